@@ -91,7 +91,7 @@ const SCRIPTS = "src/redis/scripts";
 const luaInPlace: Plugin = {
   name: "lua",
   setup({ onLoad }) {
-    onLoad({ filter: /lua-program\.ts$/ }, () => ({
+    onLoad({ filter: /lua-wasm-binary\.ts$/ }, () => ({
       contents: `import { brotliDecompressSync } from "node:zlib";
 import packed from "wasmoon-lua5.1/dist/liblua5.1.wasm";
 export const luaProgram = () => brotliDecompressSync(packed);`,
@@ -109,7 +109,7 @@ function threadInPlace(program: string): Plugin {
   const contents = `export const threadProgram = () => ${JSON.stringify(program)};`;
   return {
     name: "thread",
-    setup: ({ onLoad }) => onLoad({ filter: /thread-program\.ts$/ }, () => ({ contents })),
+    setup: ({ onLoad }) => onLoad({ filter: /worker-source\.ts$/ }, () => ({ contents })),
   };
 }
 
@@ -142,7 +142,7 @@ const withoutRedis: Plugin = {
 async function buildScripts(): Promise<void> {
   const thread = await build({
     ...shared,
-    ...{ entryPoints: [`${SCRIPTS}/thread.ts`], format: "cjs", minify: true, write: false },
+    ...{ entryPoints: [`${SCRIPTS}/worker-main.ts`], format: "cjs", minify: true, write: false },
     plugins: [luaInPlace],
   });
   const { page, inputs: inPage } = await buildPage();

@@ -26,12 +26,12 @@ export {
   type ManyEntries,
 } from "./client/api/cache.ts";
 export type { CacheOptions, ClientSecret, ConnectTarget } from "./client/api/options.ts";
-export type { ReadFrom } from "./client/client-machine.ts";
 export type { CacheStats } from "./client/load/load-stats.ts";
 export type { LoadContext } from "./client/load/loader-types.ts";
 export { type LoadOptions, loaded } from "./client/load/options.ts";
 export type { Election, Leader } from "./client/locks/election.ts";
 export type { Lock } from "./client/locks/lock.ts";
+export type { ReadFrom } from "./client/state-machine-types.ts";
 export type { Transaction } from "./client/transactions/transaction.ts";
 export type { NodeEvent } from "./core/events.ts";
 export type { Liveness, RingState } from "./core/messages/members.ts";

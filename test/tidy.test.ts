@@ -122,7 +122,7 @@ describe("The layering rule", () => {
     ["src/core/ring/a.ts", "../store/store.ts"],
     ["src/core/membership/a.ts", "../ring/ring.ts"],
     ["src/core/store/a.ts", "../cluster/hybrid-clock.ts"],
-    ["src/core/read/a.ts", "../write/proposer.ts"],
+    ["src/core/read/a.ts", "../write/paxos-proposer.ts"],
     ["src/core/locks/a.ts", "../loading/load-leases.ts"],
     ["src/core/write/a.ts", "../node-core.ts"],
     ["src/core/rebalance/a.ts", "../membership/membership.ts"],

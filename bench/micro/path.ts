@@ -32,10 +32,10 @@ import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import { readNow } from "../../src/io/clock.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 import { type Link, type LinkHandlers, OPEN_ACCESS, type RemoteIdentity } from "../../src/io/link.ts";
-import { Driver } from "../../src/server/driver.ts";
 import { ClientLinks } from "../../src/server/links/client-links.ts";
 import { PeerLinks } from "../../src/server/links/peer-links.ts";
 import { RequestMetrics } from "../../src/server/observability/request-metrics.ts";
+import { Driver } from "../../src/server/state-machine-driver.ts";
 import { decodeFrame, encodeFrame } from "../../src/wire/codec.ts";
 
 const GENESIS = "bench";
@@ -108,7 +108,7 @@ function connectLocally(
   return here;
 }
 
-/** The node of `server/node-shell.ts`, less HTTP, logs and sockets. */
+/** The node of `server/node-components.ts`, less HTTP, logs and sockets. */
 class LocalNode {
   readonly identity: RemoteIdentity;
   readonly clients: ClientLinks;

@@ -4,7 +4,7 @@
 // heartbeat measured by it. CLOCK_BOOTTIME keeps running, but must be read from a file, which is too slow for
 // every step. So it is read only when the wall clock jumps. After a suspend, both have advanced relative to
 // the monotonic clock. If only the wall clock has advanced, the system time was changed, which
-// cluster-time.ts handles.
+// skew-corrected-clock.ts handles.
 //
 // A backward step of the wall clock can hide a suspend. Such a suspend is never counted: adding it later
 // would distort intervals that began after it.

@@ -14,13 +14,13 @@ import type { Prng } from "../base/prng.ts";
 import { isInRing } from "../core/messages/members.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
 import type { Machine, Now } from "../core/state-machine.ts";
-import type { CallRequest, ClientEffect, ClientInput } from "./client-machine.ts";
 import { ConnectionPool, type UnreachableAddress } from "./connections/connection-pool.ts";
 import type { NodeLink } from "./connections/node-link.ts";
 import { TopologyView } from "./connections/topology-view.ts";
 import { Calls } from "./requests/call-table.ts";
 import { Router } from "./requests/router.ts";
-import { CLIENT_TIMING, type ClientTiming } from "./requests/timing.ts";
+import { CLIENT_TIMING, type ClientTiming } from "./requests/timeouts-and-limits.ts";
+import type { CallRequest, ClientEffect, ClientInput } from "./state-machine-types.ts";
 
 export interface ClientCoreOptions {
   /** `host:port` of at least one node. */

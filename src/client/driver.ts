@@ -12,11 +12,10 @@ import { allowManyListeners } from "../io/abort-signals.ts";
 import { readNow, wallMs } from "../io/clock.ts";
 import { dialLink } from "../io/link-dial.ts";
 import { TickScheduler } from "../io/tick-scheduler.ts";
-import { InFlight } from "./api/in-flight.ts";
+import { InFlight } from "./api/drain-on-close.ts";
 import type { IncrementRequest } from "./api/increment-coalescing.ts";
 import type { ResolvedClientOptions } from "./api/options.ts";
 import { ClientCore } from "./client-core.ts";
-import type { CallReply, CallRequest, ClientInput, GetOptions } from "./client-machine.ts";
 import { Connections, type Dial } from "./connections/connections.ts";
 import { Batches, type ClientGets } from "./driver/batches.ts";
 import { closedError } from "./driver/call-errors.ts";
@@ -26,6 +25,7 @@ import { PendingCalls } from "./driver/pending-calls.ts";
 import type { InvalidationPoller } from "./near/invalidation-poller.ts";
 import type { NearCache } from "./near/near-cache.ts";
 import { startNearCache } from "./near/near-cache-setup.ts";
+import type { CallReply, CallRequest, ClientInput, GetOptions } from "./state-machine-types.ts";
 import { SingleWaiter, type Waiter } from "./waiters.ts";
 
 export interface CallLimits extends Pick<Waiter, "isSubCall" | "neverShed"> {

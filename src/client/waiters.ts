@@ -2,8 +2,8 @@
 
 import type { CacheError } from "../base/errors.ts";
 import type { Outcome } from "../core/messages/values.ts";
-import type { CallReply } from "./client-machine.ts";
 import type { LoadStats } from "./load/load-stats.ts";
+import type { CallReply } from "./state-machine-types.ts";
 import type { Decode } from "./values/value-codec.ts";
 
 export type CallResult = CallReply | CacheError;

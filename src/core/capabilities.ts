@@ -7,7 +7,7 @@
 /** The node supports load leases (stampede protection), entry metadata and invalidation by tag. */
 export const LOADS = "loads";
 
-/** Linearizable conditional writes by Paxos (`write/proposer.ts`). */
+/** Linearizable conditional writes by Paxos (`write/paxos-proposer.ts`). */
 export const EXACT = "exact";
 
 /** The node supports multi-key transactions (`transactions/commit-participant.ts`). */
@@ -25,7 +25,7 @@ export const ABOUT = "about";
 /** The node notifies lock waiters (`locks/legacy-lock-waiters.ts`) and returns the version of a `set`. */
 export const TURNS = "turns";
 
-/** Fast path: clients send plain writes directly to all replicas (`write/direct-writes.ts`). */
+/** Fast path: clients send plain writes directly to all replicas (`write/fast-path-handler.ts`). */
 export const DIRECT = "direct";
 
 /** The node accepts the list of members that left the ring long ago (`membership/departed-members.ts`). */
@@ -37,7 +37,7 @@ export const TOPOLOGY_NEWS = "topology-news";
 /** The node supports eviction and key-use notices between replicas, pinned entries and tagged counters. */
 export const PURGES = "purges";
 
-/** The node tells peers whether its replicas are in sync, for /safez (`node/safety-check.ts`). */
+/** The node tells peers whether its replicas are in sync, for /safez (`node/safe-to-stop-check.ts`). */
 export const SAFETY = "safety";
 
 /** The node keeps wait queues for distributed locks (`locks/lock-queues.ts`). */
@@ -46,7 +46,7 @@ export const LOCK_QUEUES = "lock-queues";
 /** The node invalidates up to a version that the client names, which makes a retry idempotent. */
 export const INVALIDATE_UP_TO = "invalidate-up-to";
 
-/** The node takes part in graceful shutdown and in recovery from a lost majority (`node/recovery.ts`). */
+/** The node takes part in graceful shutdown and in recovery from a lost majority (`node/majority-loss-recovery.ts`). */
 export const RECOVERY = "recovery";
 
 /**

@@ -2,7 +2,7 @@
 //
 // A state machine consumes one input at a time and returns the effects to perform, in order. It never waits,
 // reads a clock or uses global randomness: each step receives the time, and the constructor receives the
-// random generators. A driver does the I/O: server/driver.ts in production, and test/sim in the simulator.
+// random generators. A driver does the I/O: server/state-machine-driver.ts in production, and test/sim in the simulator.
 //
 // Rules for a driver:
 // 1. `now.monoMs` never decreases from step to step. `now.wallMs` may jump.
@@ -99,7 +99,7 @@ export interface NodeIdentity {
   readonly address: string;
   /** The node's cluster ID; "" if the node has not joined a cluster. */
   readonly genesisId: string;
-  /** Whether the node can bootstrap a new cluster (membership/founder-election.ts). Older builds cannot. */
+  /** Whether the node can bootstrap a new cluster (membership/bootstrap-election.ts). Older builds cannot. */
   readonly founds: boolean;
   /** Whether the node loaded a snapshot, which gives it priority to bootstrap a cluster. @default false */
   readonly isWarm?: boolean;

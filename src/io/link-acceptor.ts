@@ -17,13 +17,13 @@ import { hasTooManyHeaders, targetOf } from "./http-request.ts";
 import { ignoreError } from "./ignore-socket-error.ts";
 import type { Link, LinkHandlers, LocalIdentity } from "./link.ts";
 import { AcceptorHandshake, type HandshakeStep } from "./link-handshake.ts";
-import { CLOSE_CODES, WebSocketLink, webSocketLimits } from "./link-socket.ts";
 import { isCertifiedFor, nodeCertificateFault } from "./node-certificate.ts";
 import { OutputBufferLimit } from "./output-buffer-limit.ts";
 import { PartialFrameLimit, POLL_INTERVAL_MS } from "./partial-frame-limit.ts";
 import { RoundRobinScheduler } from "./round-robin-scheduler.ts";
 import { clearInterval, clearTimeout, setInterval, setTimeout } from "./timers.ts";
 import { tlsChannelBinding } from "./tls-channel-binding.ts";
+import { CLOSE_CODES, WebSocketLink, webSocketLimits } from "./websocket-link.ts";
 
 export interface Refusal {
   readonly path: string;

@@ -11,11 +11,11 @@ import { allowManyListeners } from "./abort-signals.ts";
 import { certificateFaultOf, describeCertificateError, FAULT_HEADER } from "./certificate-errors.ts";
 import type { DialOptions, Link, TlsOptions } from "./link.ts";
 import { DialerHandshake, type HandshakeStep } from "./link-handshake.ts";
-import { WebSocketLink, webSocketLimits } from "./link-socket.ts";
 import { pemText } from "./pem.ts";
 import { connectPlain } from "./tcp-connect.ts";
 import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
 import { tlsChannelBinding } from "./tls-channel-binding.ts";
+import { WebSocketLink, webSocketLimits } from "./websocket-link.ts";
 
 /**
  * TCP connect timeout per IP address. The kernel would retransmit after one and three seconds; redialling is

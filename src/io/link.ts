@@ -1,7 +1,7 @@
 // Links: authenticated WebSocket connections that carry messages. This file has their interfaces. Callers see
 // only messages: encoding, batching, the handshake and slow readers are handled below them. `link-dial.ts`
 // opens links, `link-acceptor.ts` accepts them, `link-handshake.ts` authenticates both sides, and
-// `link-socket.ts` is the established link.
+// `websocket-link.ts` is the established link.
 
 import type { Grants } from "../base/acl-grants.ts";
 import type { Message, Path } from "../core/messages/message.ts";

@@ -1,5 +1,5 @@
 // Limits the memory of replies buffered for slow readers. Each connection may buffer 1 MiB plus one reply
-// (`link-socket.ts`), which adds up over many connections, so all connections of a server share one limit.
+// (`websocket-link.ts`), which adds up over many connections, so all connections of a server share one limit.
 // Above it:
 // - No large reply is produced, and none at all for a connection that has replies buffered.
 // - Connections that have read nothing for two seconds are closed, longest first, until there is room.

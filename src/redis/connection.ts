@@ -15,7 +15,7 @@ import type { Socket } from "node:net";
 import { ignoreError } from "../io/ignore-socket-error.ts";
 import { type Access, OPEN_ACCESS } from "../io/link.ts";
 import { checkAccess } from "./authorization.ts";
-import { Call, type CallListener } from "./call.ts";
+import { Call, type CallListener } from "./command-call.ts";
 import { runHandler } from "./commands/transactions.ts";
 import { ReadWindow } from "./concurrency-window.ts";
 import type { Context, Handler, Services } from "./context.ts";

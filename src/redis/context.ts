@@ -3,8 +3,8 @@
 import type { NodeStatus } from "../core/status.ts";
 import type { Access } from "../io/link.ts";
 import type { Tracker } from "./caching/tracking.ts";
-import type { Call } from "./call.ts";
 import type { ClusterMap } from "./cluster-map.ts";
+import type { Call } from "./command-call.ts";
 import type { EditQueue } from "./commands/read-modify-write.ts";
 import type { KeyScan } from "./key-scan.ts";
 import type { CoreKeyspace } from "./keyspace.ts";

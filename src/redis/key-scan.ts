@@ -9,13 +9,13 @@
 // If keys of a slot share a hash, the cursor refers to the first of them, so that no key is skipped. A page
 // never ends at a later one of those keys: the next page would restart at the first, and the scan would loop.
 
-import { batchesOf } from "../base/batches.ts";
+import { batchesOf } from "../base/batch-by-destination.ts";
 import { type Hashes, slotOfKey } from "../base/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { ScanReply } from "../core/messages/replies.ts";
 import { sleep } from "../io/timers.ts";
 import { SCAN_KEYS_MAX, SLOTS_MAX } from "../wire/limits.ts";
-import { ask, failureOf } from "./call.ts";
+import { ask, failureOf } from "./command-call.ts";
 import type { Answer, CoreKeyspace, Waiter } from "./keyspace.ts";
 import { CommandError, errorOf } from "./protocol/errors.ts";
 

@@ -47,7 +47,7 @@ import { type Handler, newCounters, type Services } from "./context.ts";
 import { endSocket } from "./graceful-close.ts";
 import { KeyScan } from "./key-scan.ts";
 import { CoreKeyspace, type CoreKeyspacePorts } from "./keyspace.ts";
-import type { ConnectionGate, Credentials, Logger, RequestMetrics } from "./node-ports.ts";
+import type { ConnectionGate, Credentials, Logger, RequestMetrics } from "./node-interfaces.ts";
 import { COMMANDS, type CommandSpec } from "./protocol/command-table.ts";
 import { hashOfName, type Request } from "./protocol/request.ts";
 import { PubSub } from "./pub-sub.ts";
@@ -58,7 +58,7 @@ import { ScriptRunner } from "./scripts/script-runner.ts";
 /**
  * Arguments per request, a quarter of Redis' limit. Parsing a request and writing its reply each block the
  * event loop: an MGET of a million keys blocked a node for 2 s, one of 250,000 for a third of a second. A
- * request's bytes and its in-flight operations (call.ts) have their own limits.
+ * request's bytes and its in-flight operations (command-call.ts) have their own limits.
  */
 const ARGUMENTS_MAX = 256 * 1024;
 /** Timeouts for the TLS handshake and for authentication after it. A late connection is closed. */

@@ -21,8 +21,8 @@ import { deferred, until, withTimeout } from "./async-helpers.ts";
 import type { CreateCore } from "./core-factory.ts";
 import { pageAnswer } from "./dashboard/routes.ts";
 import { advertisedAddress, holdConnections, listen } from "./links/listen.ts";
+import { NodeComponents, type ShellSetup } from "./node-components.ts";
 import { nameByAddress } from "./node-name.ts";
-import { NodeShell, type ShellSetup } from "./node-shell.ts";
 import { createHttpServer, type HttpPages, servePages, type Verdict } from "./observability/http.ts";
 import { createLogger, type NodeLogger, neverThrowing } from "./observability/logger.ts";
 import { isWildcardHost, type NodeOptions, type ResolvedNodeOptions, resolveNodeOptions } from "./options.ts";
@@ -121,7 +121,7 @@ class NodeServer implements RunningServer {
   readonly #snapshots: Snapshots | undefined;
   readonly #logger: NodeLogger;
   readonly #http: Server;
-  readonly #shell: NodeShell;
+  readonly #shell: NodeComponents;
   readonly #ready = deferred<void>();
   readonly #released = deferred<void>();
   readonly #ended = deferred<Error | undefined>();
@@ -200,7 +200,7 @@ class NodeServer implements RunningServer {
     // Avoid unhandled rejections when the caller does not await these promises.
     this.#ready.promise.catch(() => {});
     this.#released.promise.catch(() => {});
-    this.#shell = new NodeShell(setup, {
+    this.#shell = new NodeComponents(setup, {
       onChange: () => this.#onChange(),
       onReleased: () => this.#onReleased(),
       onFatal: (error) => this.#onBug(error),

@@ -10,11 +10,11 @@ import { readNow } from "../io/clock.ts";
 import { queueMicrotask } from "../io/timers.ts";
 import type { RedisServerHandle, RedisServerOptions, RedisServerPorts } from "../redis/redis-server.ts";
 import type { NodeMachine } from "./core-factory.ts";
-import type { Driver } from "./driver.ts";
 import { replyWithoutMetadata } from "./links/legacy-peers.ts";
 import type { ResolvedNodeOptions } from "./options.ts";
 import type { Credentials } from "./security/credentials.ts";
 import { secureContext } from "./security/tls.ts";
+import type { Driver } from "./state-machine-driver.ts";
 
 /** The Redis listener and the class that serves it, which is loaded only when the Redis server is enabled. */
 export interface ListeningRedisServer {

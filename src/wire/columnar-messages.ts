@@ -56,7 +56,7 @@ import {
   replicateStatus,
   want,
   writeMode,
-} from "./value-codecs.ts";
+} from "./message-part-codecs.ts";
 
 const READ = choice(readScope);
 const WANT = choice(want);

@@ -29,7 +29,7 @@ import {
 } from "./columnar-fields.ts";
 import { check } from "./field-codecs.ts";
 import { FRAME_ITEMS_MAX, KEY_BYTES_MAX, PULL_ENTRIES_MAX, SLOTS_MAX } from "./limits.ts";
-import { ringStatus } from "./value-codecs.ts";
+import { ringStatus } from "./message-part-codecs.ts";
 
 const STATUS = choice(ringStatus);
 const SLOT = range(0, SLOT_COUNT - 1, "a slot");

@@ -47,9 +47,9 @@ import {
   TRANSACTIONS,
   TURNS,
 } from "../core/capabilities.ts";
+import { capabilityOfChange } from "../core/capability-required-by-write.ts";
 import type { Message, Path } from "../core/messages/message.ts";
 import { HASH_VERSION, ringParameters } from "../core/ring/ring.ts";
-import { capabilityOfChange } from "../core/write-capability.ts";
 import { packValue, unpackValue } from "./codec.ts";
 import {
   address,
@@ -69,7 +69,7 @@ import {
   text,
 } from "./field-codecs.ts";
 import { FAILURE_TEXT_MAX, HANDSHAKE_BYTES_MAX } from "./limits.ts";
-import { errorCode } from "./value-codecs.ts";
+import { errorCode } from "./message-part-codecs.ts";
 
 /** Oldest and newest protocol version this build speaks. Two sides use the newest that both have. */
 export const PROTOCOL_MIN = 1;
@@ -93,7 +93,7 @@ export const ONE_LINK = "one-link";
 /** Capability: nodes send status reports for the dashboard. */
 const REPORTS = "reports";
 
-/** The node can bootstrap a new cluster jointly with other nodes (core/membership/founder-election.ts). */
+/** The node can bootstrap a new cluster jointly with other nodes (core/membership/bootstrap-election.ts). */
 export const FORMATION = "formation";
 
 /**

@@ -93,7 +93,7 @@ import {
   want,
   weight,
   writeMode,
-} from "./value-codecs.ts";
+} from "./message-part-codecs.ts";
 
 /** The codec of a message nested in another message, restricted to the given kinds. */
 function nested<M extends Message>(kinds: readonly M["kind"][]): Field<M> {

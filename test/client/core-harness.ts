@@ -6,14 +6,14 @@ import { slotOfKey } from "../../src/base/hash.ts";
 import type { MemberId } from "../../src/base/ids.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { ClientCore } from "../../src/client/client-core.ts";
+import type { ClientTiming } from "../../src/client/requests/timeouts-and-limits.ts";
 import type {
   CallReply,
   CallRequest,
   ClientEffect,
   ClientInput,
   GetOptions,
-} from "../../src/client/client-machine.ts";
-import type { ClientTiming } from "../../src/client/requests/timing.ts";
+} from "../../src/client/state-machine-types.ts";
 import type { Liveness, RingState } from "../../src/core/messages/members.ts";
 import type { ClientReply, Failure, Topology, TopologyMember } from "../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";

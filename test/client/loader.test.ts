@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { CacheError } from "../../src/base/errors.ts";
-import { InFlight } from "../../src/client/api/in-flight.ts";
-import type { CallReply, CallRequest, Claimed } from "../../src/client/client-machine.ts";
+import { InFlight } from "../../src/client/api/drain-on-close.ts";
 import { LoadStats } from "../../src/client/load/load-stats.ts";
 import { Loader } from "../../src/client/load/loader.ts";
 import type { LoadContext, LoadedValue, LoadPlan } from "../../src/client/load/loader-types.ts";
+import type { CallReply, CallRequest, Claimed } from "../../src/client/state-machine-types.ts";
 
 const NONE = {
   kind: "claimed",

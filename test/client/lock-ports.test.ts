@@ -1,9 +1,9 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import { CacheError } from "../../src/base/errors.ts";
 import type { Hashes } from "../../src/base/hash.ts";
-import type { CallReply, CallRequest } from "../../src/client/client-machine.ts";
 import { lockRequestSender } from "../../src/client/locks/lock-requests.ts";
 import type { LockState } from "../../src/client/locks/lock-state.ts";
+import type { CallReply, CallRequest } from "../../src/client/state-machine-types.ts";
 import { hasMetadata, tagHashesOf } from "../../src/core/entry-metadata.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 

@@ -4,9 +4,9 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Slot } from "../../src/base/ids.ts";
-import type { CallRequest } from "../../src/client/client-machine.ts";
 import { ChangeLogCursors } from "../../src/client/near/change-log-cursors.ts";
 import { NearCache } from "../../src/client/near/near-cache.ts";
+import type { CallRequest } from "../../src/client/state-machine-types.ts";
 import { decodeValue, encodeValue } from "../../src/client/values/value-codec.ts";
 import type { Waiter } from "../../src/client/waiters.ts";
 import type { GetReply } from "../../src/core/messages/replies.ts";

@@ -2,7 +2,7 @@
 // to it by itself.
 
 import { describe, expect, test } from "vitest";
-import type { CallRequest } from "../../src/client/client-machine.ts";
+import type { CallRequest } from "../../src/client/state-machine-types.ts";
 import type { WriteRequest } from "../../src/core/messages/requests.ts";
 import { Harness, type ScriptedNode } from "./core-harness.ts";
 

@@ -5,7 +5,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { RETRIES } from "../../src/client/flow-control/retry-budget.ts";
-import { CLIENT_TIMING } from "../../src/client/requests/timing.ts";
+import { CLIENT_TIMING } from "../../src/client/requests/timeouts-and-limits.ts";
 import { REPLICATION_DEFAULTS } from "../../src/core/options.ts";
 import { SLICE_MS } from "../../src/disk/snapshot-writer.ts";
 import { CHANNEL_LIMITS } from "../../src/server/links/peer-channel.ts";

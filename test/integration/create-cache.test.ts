@@ -176,7 +176,7 @@ test("A client does not load the server", async (context) => {
   const app = new Application(context);
   const hook = `export async function load(url, context, next) {
     const loaded = await next(url, context);
-    if (String(loaded.source).includes("NodeShell")) throw new Error("the server was loaded");
+    if (String(loaded.source).includes("NodeComponents")) throw new Error("the server was loaded");
     return loaded;
   }`;
   const NODE_OPTIONS = `--no-warnings --loader ./${app.write("hook.js", hook)}`;

@@ -6,7 +6,7 @@ import type { Change, TransactionItem } from "../../src/core/messages/values.ts"
 import { decide } from "../../src/core/replica/write-rules.ts";
 import { type AtomicRun, runAtomically } from "../../src/redis/atomic/optimistic-commit.ts";
 import { KeyView } from "../../src/redis/atomic/transaction-view.ts";
-import { ask } from "../../src/redis/call.ts";
+import { ask } from "../../src/redis/command-call.ts";
 import { EditQueue } from "../../src/redis/commands/read-modify-write.ts";
 import type { Context } from "../../src/redis/context.ts";
 import type { Keyspace, Waiter } from "../../src/redis/keyspace.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { type Change, VALUE_FORMAT } from "../../src/core/messages/values.ts";
-import { Call } from "../../src/redis/call.ts";
+import { Call } from "../../src/redis/command-call.ts";
 import { KEY_COMMANDS } from "../../src/redis/commands/keys.ts";
 import { EditQueue } from "../../src/redis/commands/read-modify-write.ts";
 import type { Context } from "../../src/redis/context.ts";

@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import type { Failure } from "../../src/core/messages/replies.ts";
 import type { Change } from "../../src/core/messages/values.ts";
-import { Call } from "../../src/redis/call.ts";
+import { Call } from "../../src/redis/command-call.ts";
 import { KEY_COMMANDS } from "../../src/redis/commands/keys.ts";
 import { EditQueue } from "../../src/redis/commands/read-modify-write.ts";
 import { STRING_COMMANDS } from "../../src/redis/commands/strings.ts";

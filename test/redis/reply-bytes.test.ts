@@ -1,7 +1,7 @@
 // What bounds replies: how much `bytesOf` says they are, and what is refused while it is gathered.
 
 import { expect, test } from "vitest";
-import type { Call } from "../../src/redis/call.ts";
+import type { Call } from "../../src/redis/command-call.ts";
 import { PUB_SUB_COMMANDS } from "../../src/redis/commands/pub-sub-commands.ts";
 import { LISTING_COMMANDS } from "../../src/redis/commands/scan-commands.ts";
 import type { Context } from "../../src/redis/context.ts";

@@ -5,9 +5,9 @@
 import type { Hashes } from "../../src/base/hash.ts";
 import { slotOfKey } from "../../src/base/hash.ts";
 import { ClientCore } from "../../src/client/client-core.ts";
-import type { CallRequest, ClientInput as CoreInput } from "../../src/client/client-machine.ts";
 import { InvalidationPoller } from "../../src/client/near/invalidation-poller.ts";
 import { NearCache } from "../../src/client/near/near-cache.ts";
+import type { CallRequest, ClientInput as CoreInput } from "../../src/client/state-machine-types.ts";
 import type { CallResult, Waiter } from "../../src/client/waiters.ts";
 import { bareValue } from "../../src/core/entry-metadata.ts";
 import type { Now } from "../../src/core/state-machine.ts";

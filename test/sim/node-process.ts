@@ -1,4 +1,4 @@
-// A simulated node process: a NodeCore and an I/O layer modelled on server/driver.ts. It dials on demand,
+// A simulated node process: a NodeCore and an I/O layer modelled on server/state-machine-driver.ts. It dials on demand,
 // sends at most one frame per step and destination, reports link changes to the core, and dials the seeds
 // until it has a cluster ID.
 

@@ -76,7 +76,7 @@ export class ProcessLoop {
 
   /**
    * Ends one hold. When it was the last, `onStall` hears how long it lasted, then the waiting input goes in,
-   * and overdue ticks come last: the order of server/driver.ts.
+   * and overdue ticks come last: the order of server/state-machine-driver.ts.
    */
   release(onStall: (ms: number) => void): void {
     if (this.#holds === 0) return;

@@ -10,8 +10,8 @@ import type { Message } from "../../src/core/messages/message.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import { decodeFrame, encodeFrame } from "../../src/wire/codec.ts";
 import { encodeHandshake, encodeWelcome, type Identity, proofInput } from "../../src/wire/handshake.ts";
+import { errorCode } from "../../src/wire/message-part-codecs.ts";
 import { codeOf, type Source } from "../../src/wire/schema.ts";
-import { errorCode } from "../../src/wire/value-codecs.ts";
 import { MESSAGE_ARBITRARIES } from "./arbitraries.ts";
 
 const RING = "0123456789abcdef" as RingId;

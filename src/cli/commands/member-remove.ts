@@ -6,6 +6,7 @@ import { isInRing } from "../../core/messages/members.ts";
 import type { MemberStatus, NodeStatus } from "../../core/status.ts";
 import { waitFor } from "../../local/wait.ts";
 import { type ConnectionOptions, commandOptions, httpOptions } from "../connection.ts";
+import { namesOf, ringCensus } from "../missing-members.ts";
 import { option, withOptions } from "../options.ts";
 import { type ClusterView, collectView } from "../output/cluster-view.ts";
 import { printMessage, printNote, printResult } from "../output/output.ts";
@@ -14,7 +15,6 @@ import { changeLine } from "../output/rebalance-progress.ts";
 import { renderPlan } from "../output/ring-table.ts";
 import type { RemovalPlan } from "../planning/removal-plan.ts";
 import { checkPresence, ringMembersOf, simulate } from "../planning/simulate-ring-change.ts";
-import { namesOf, ringCensus } from "../ring-census.ts";
 import { clientCommand } from "./client-command.ts";
 
 /** Timeout for the cluster to declare an unreachable member dead or alive. It usually takes seconds. */

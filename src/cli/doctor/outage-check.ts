@@ -1,10 +1,10 @@
 // The finding of `ringhold doctor` in an outage: which calls fail, and what the nodes will do next. Pure.
-// The predictions follow `core/node/recovery-rules.ts`.
+// The predictions follow `core/node/majority-loss-rules.ts`.
 
 import { SLOT_COUNT } from "../../base/ids.ts";
 import type { NodeStatus } from "../../core/status.ts";
+import { namesOf, type RingCensus, ringCensus } from "../missing-members.ts";
 import { isUnavailable } from "../output/cluster-view.ts";
-import { namesOf, type RingCensus, ringCensus } from "../ring-census.ts";
 import type { Finding } from "./finding.ts";
 
 /** Returns a finding if calls fail because nodes are missing. Older releases do not report failing slots. */

@@ -3,7 +3,7 @@
 
 import { isMachineZone, machineZoneOf } from "../../core/ring/fault-domains.ts";
 import type { MemberStatus, NodeStatus } from "../../core/status.ts";
-import { namesOf } from "../ring-census.ts";
+import { namesOf } from "../missing-members.ts";
 import type { Finding } from "./finding.ts";
 
 /** Checks the ring's members, given the statuses of the nodes that answered. */

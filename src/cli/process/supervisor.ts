@@ -16,7 +16,7 @@ import { EXIT } from "../errors.ts";
 import { checkNodeFlags, type NodeFlags, nodeArguments } from "../node-options.ts";
 import { CORES_MAX, TIMEOUT_MS_MAX } from "../options.ts";
 import { printMessage } from "../output/output.ts";
-import { type CoreNode, coreNodes } from "./core-nodes.ts";
+import { type CoreNode, coreNodes } from "./per-core-node-flags.ts";
 import { untilInterrupted } from "./signals.ts";
 import type { NodeReport } from "./supervisor-channel.ts";
 import { usableCores } from "./usable-cores.ts";

@@ -13,8 +13,8 @@ import {
 } from "../../core/messages/values.ts";
 import { hasUtf8LengthWithin } from "../../wire/field-codecs.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
-import { READ_FROM, type ReadFrom } from "../client-machine.ts";
 import { amended } from "../driver/call-errors.ts";
+import { READ_FROM, type ReadFrom } from "../state-machine-types.ts";
 import { isWellFormed } from "../values/validate-value.ts";
 
 /** Options that every call accepts. */

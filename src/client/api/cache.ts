@@ -16,11 +16,10 @@ import { RULES_MAX } from "../../wire/limits.ts";
 import type { BulkLimits } from "../bulk/bulk-concurrency.ts";
 import { clearAll, readMany, writeMany } from "../bulk/bulk-operations.ts";
 import { scanKeys, sweepSlots } from "../bulk/scatter-gather.ts";
-import type { CallReply, CallRequest, GetOptions } from "../client-machine.ts";
 import type { Dial } from "../connections/connections.ts";
 import { amended, closedError } from "../driver/call-errors.ts";
 import { type CallLimits, ClientDriver } from "../driver.ts";
-import { counterMetadata, encodeKept } from "../load/encode.ts";
+import { counterMetadata, encodeKept } from "../load/encode-with-metadata.ts";
 import type { CacheStats } from "../load/load-stats.ts";
 import type { LoadContext } from "../load/loader-types.ts";
 import { checkTags, type KeepPlan, type LoadOptions, resolveKeep, resolveLoad } from "../load/options.ts";
@@ -29,6 +28,7 @@ import { Election } from "../locks/election.ts";
 import type { Lock } from "../locks/lock.ts";
 import { Locks } from "../locks/locks.ts";
 import { resolveCandidate, resolveLock } from "../locks/options.ts";
+import type { CallReply, CallRequest, GetOptions } from "../state-machine-types.ts";
 import { type RunPorts, runTransaction } from "../transactions/run-transaction.ts";
 import type { Transaction } from "../transactions/transaction.ts";
 import {
@@ -68,10 +68,10 @@ import {
   type Ttl,
   type WriteOptions,
 } from "./arguments.ts";
-import { CallerQueues } from "./caller-queues.ts";
 import { traceCalls } from "./diagnostics.ts";
 import { invalidate } from "./invalidate.ts";
 import { type CacheOptions, type ConnectTarget, resolveClientOptions } from "./options.ts";
+import { CallerQueues } from "./per-key-wait-queues.ts";
 import { deleteOf, type ReadThenWritePorts, setKeepingTtl, take } from "./read-modify-write.ts";
 
 type SetChange = Extract<Change, { type: "set" }>;

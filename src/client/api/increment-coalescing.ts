@@ -4,7 +4,7 @@
 
 import type { CacheError } from "../../base/errors.ts";
 import { queueMicrotask } from "../../io/timers.ts";
-import type { CallRequest } from "../client-machine.ts";
+import type { CallRequest } from "../state-machine-types.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
 
 type WriteRequest = Extract<CallRequest, { kind: "write" }>;

@@ -9,10 +9,10 @@ import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../co
 import { SECRETS_MAX, type SecretList } from "../../io/auth-proofs.ts";
 import type { TlsOptions } from "../../io/link.ts";
 import { isPem } from "../../io/pem.ts";
-import { READ_FROM, type ReadFrom } from "../client-machine.ts";
 import { type KeepPlan, NO_KEEP, resolveKeep } from "../load/options.ts";
 import type { NearOptions } from "../near/near-cache.ts";
-import { decodeWithBuffers } from "../values/buffers.ts";
+import { READ_FROM, type ReadFrom } from "../state-machine-types.ts";
+import { decodeWithBuffers } from "../values/decode-as-buffers.ts";
 import { type Decode, decodeValue } from "../values/value-codec.ts";
 import { type KeepOptions, TIMER_MS_MAX, type Ttl, unknownOptionText } from "./arguments.ts";
 

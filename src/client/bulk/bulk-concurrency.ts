@@ -8,8 +8,8 @@
 // deadline of the calls in flight.
 
 import { allowManyListeners } from "../../io/abort-signals.ts";
-import type { CallRequest, GetOptions } from "../client-machine.ts";
 import type { ClientDriver } from "../driver.ts";
+import type { CallRequest, GetOptions } from "../state-machine-types.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
 
 /** Requests in flight per bulk call: enough to fill frames to ten nodes, few enough for fast replies. */

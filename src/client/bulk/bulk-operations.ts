@@ -2,9 +2,9 @@
 
 import { CacheError } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
-import type { CallReply, CallRequest, GetOptions } from "../client-machine.ts";
 import { amended } from "../driver/call-errors.ts";
 import type { ClientDriver } from "../driver.ts";
+import type { CallReply, CallRequest, GetOptions } from "../state-machine-types.ts";
 import { type BulkLimits, callMany, getMany } from "./bulk-concurrency.ts";
 import { allSlots } from "./scan-cursor.ts";
 

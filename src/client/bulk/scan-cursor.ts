@@ -6,7 +6,7 @@
 // scanned on enough in-sync replicas to overlap every write quorum, and duplicate keys are dropped. Writes
 // acknowledged during a partition that the first replica has not yet noticed may be missed.
 
-import { batchesOf } from "../../base/batches.ts";
+import { batchesOf } from "../../base/batch-by-destination.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { sourcesNeeded } from "../../core/cluster/cluster-view.ts";
 import { SLOTS_MAX } from "../../wire/limits.ts";

@@ -19,9 +19,9 @@ import type { Prng } from "../../base/prng.ts";
 import { interned } from "../../base/string-interning.ts";
 import type { Pong } from "../../core/messages/replies.ts";
 import type { Now } from "../../core/state-machine.ts";
-import type { ClientEffect } from "../client-machine.ts";
 import type { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
-import type { ClientTiming } from "../requests/timing.ts";
+import type { ClientTiming } from "../requests/timeouts-and-limits.ts";
+import type { ClientEffect } from "../state-machine-types.ts";
 import { type LinkFailure, NodeLink } from "./node-link.ts";
 
 /** Is notified when a link becomes usable for calls, and when it is lost. */

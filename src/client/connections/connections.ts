@@ -14,8 +14,8 @@ import { clientIdentity, type DialOptions, type Link, type LinkHandlers } from "
 import { queueMicrotask, sleep } from "../../io/timers.ts";
 import { resolveLinkLimits, VALUE_BYTES_MAX_DEFAULT } from "../../wire/limits.ts";
 import type { ResolvedClientOptions } from "../api/options.ts";
-import type { ClientInput } from "../client-machine.ts";
-import { CLIENT_TIMING } from "../requests/timing.ts";
+import { CLIENT_TIMING } from "../requests/timeouts-and-limits.ts";
+import type { ClientInput } from "../state-machine-types.ts";
 
 /** Opens a connection to a node. Tests replace it with a fake. */
 export type Dial = (options: DialOptions) => Promise<Link>;

@@ -5,12 +5,12 @@ import type { ErrorCode } from "../../base/errors.ts";
 import type { RingId } from "../../base/ids.ts";
 import { changeBytes } from "../../core/replica/write-rules.ts";
 import type { Now } from "../../core/state-machine.ts";
-import type { CallRequest, GetOptions } from "../client-machine.ts";
 import { CallQueue } from "../flow-control/call-queue.ts";
 import { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
 import { CongestionWindow } from "../flow-control/congestion-window.ts";
-import type { ClientTiming } from "../requests/timing.ts";
-import { ClockOffset, MeanLatency, SkewedAverage } from "./link-estimators.ts";
+import type { ClientTiming } from "../requests/timeouts-and-limits.ts";
+import type { CallRequest, GetOptions } from "../state-machine-types.ts";
+import { ClockOffset, MeanLatency, SkewedAverage } from "./latency-and-clock-estimators.ts";
 
 /**
  * The phases of a connection: `unused` until a call needs it, `waiting` to be dialled, `dialling`, `greeting`

@@ -12,8 +12,8 @@ import type { Now } from "../../core/state-machine.ts";
 import { readNow } from "../../io/clock.ts";
 import type { TickScheduler } from "../../io/tick-scheduler.ts";
 import type { ClientCore } from "../client-core.ts";
-import type { ClientEffect, ClientInput } from "../client-machine.ts";
 import type { Connections } from "../connections/connections.ts";
+import type { ClientEffect, ClientInput } from "../state-machine-types.ts";
 import type { FirstConnection } from "./first-connection.ts";
 import type { PendingCalls } from "./pending-calls.ts";
 

@@ -2,9 +2,9 @@
 // late.
 
 import { type CacheError, cacheErrorWithoutStack } from "../../base/errors.ts";
-import type { CallRequest } from "../client-machine.ts";
 import type { ConnectionPool } from "../connections/connection-pool.ts";
 import type { NodeLink } from "../connections/node-link.ts";
+import type { CallRequest } from "../state-machine-types.ts";
 
 /**
  * Load shedding starts when this many calls are queued in the client, so fewer concurrent callers are never

@@ -1,7 +1,7 @@
 // Stale-while-revalidate: loads that replace a value in the background, while callers are served the old one.
 
 import { CacheError } from "../../base/errors.ts";
-import type { Claimed } from "../client-machine.ts";
+import type { Claimed } from "../state-machine-types.ts";
 import { claimOnce, waitLimitOf } from "./load-lease.ts";
 import type { LoadRunner } from "./load-runner.ts";
 import type { LoaderPorts, LoadPlan } from "./loader-types.ts";

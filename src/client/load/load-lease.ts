@@ -2,7 +2,7 @@
 
 import { CacheError } from "../../base/errors.ts";
 import type { ClaimRequest } from "../../core/messages/requests.ts";
-import type { Claimed } from "../client-machine.ts";
+import type { Claimed } from "../state-machine-types.ts";
 import type { LoaderPorts, LoadPlan } from "./loader-types.ts";
 
 /** How long other callers wait for a load when no `loadTimeout` is set. */

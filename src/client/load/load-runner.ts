@@ -6,7 +6,7 @@ import { withoutMetadata } from "../../core/entry-metadata.ts";
 import { ABANDONED_REST_MS } from "../../core/messages/requests.ts";
 import type { Change } from "../../core/messages/values.ts";
 import { deleteOf } from "../api/read-modify-write.ts";
-import type { Claimed } from "../client-machine.ts";
+import type { Claimed } from "../state-machine-types.ts";
 import type { Copy, Encoded, LoadedValue, LoaderPorts, LoadPlan, Storable } from "./loader-types.ts";
 import { RecursionGuard } from "./recursion-guard.ts";
 

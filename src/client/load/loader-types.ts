@@ -2,8 +2,8 @@
 
 import type { ClaimReply } from "../../core/messages/replies.ts";
 import type { ValueFormat } from "../../core/messages/values.ts";
-import type { InFlight } from "../api/in-flight.ts";
-import type { CallReply, CallRequest } from "../client-machine.ts";
+import type { InFlight } from "../api/drain-on-close.ts";
+import type { CallReply, CallRequest } from "../state-machine-types.ts";
 import type { LoadStats } from "./load-stats.ts";
 
 /** The argument of `load`. */

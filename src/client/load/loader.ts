@@ -17,7 +17,7 @@
 
 import { CacheError } from "../../base/errors.ts";
 import { ABANDONED_REST_MS } from "../../core/messages/requests.ts";
-import type { Claimed } from "../client-machine.ts";
+import type { Claimed } from "../state-machine-types.ts";
 import { BackgroundRefresh } from "./background-refresh.ts";
 import { claimOnce, claimUntilDecided, waitLimitOf } from "./load-lease.ts";
 import { LoadRunner } from "./load-runner.ts";

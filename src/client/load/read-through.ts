@@ -13,12 +13,12 @@ import { freshUntil, hasMetadata, isNegativeOrPlaceholder, loadMsOf } from "../.
 import type { GetReply } from "../../core/messages/replies.ts";
 import { unlessAborted } from "../../io/abort-signals.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
-import type { CallReply } from "../client-machine.ts";
 import { closedError } from "../driver/call-errors.ts";
 import type { ClientDriver } from "../driver.ts";
+import type { CallReply } from "../state-machine-types.ts";
 import type { Decode } from "../values/value-codec.ts";
 import { SingleWaiter, type Waiter } from "../waiters.ts";
-import { encodeKept, type Origin } from "./encode.ts";
+import { encodeKept, type Origin } from "./encode-with-metadata.ts";
 import { LoadStats } from "./load-stats.ts";
 import { Loader } from "./loader.ts";
 import type { Copy, Encoded, LoadedValue, LoadPlan } from "./loader-types.ts";

@@ -8,7 +8,7 @@ import { LOCK_KEPT_MS, withMetadata } from "../../core/entry-metadata.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { type Change, VALUE_FORMAT } from "../../core/messages/values.ts";
 import { deleteOf } from "../api/read-modify-write.ts";
-import type { CallReply, CallRequest } from "../client-machine.ts";
+import type { CallReply, CallRequest } from "../state-machine-types.ts";
 import { decodeValue, encodeValue } from "../values/value-codec.ts";
 import type { SendLockRequest } from "./lock.ts";
 import type { LockAnswer, LockRequest } from "./lock-machine.ts";

@@ -7,7 +7,7 @@ import { allowManyListeners } from "../../io/abort-signals.ts";
 import { preciseWallMs } from "../../io/clock.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import { TIMER_MS_MAX } from "../api/arguments.ts";
-import { CallerQueues } from "../api/caller-queues.ts";
+import { CallerQueues } from "../api/per-key-wait-queues.ts";
 import { closedError } from "../driver/call-errors.ts";
 import type { ClientDriver } from "../driver.ts";
 import { Lock, LockCall, type SendLockRequest } from "./lock.ts";

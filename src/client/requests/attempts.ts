@@ -17,7 +17,6 @@ import type { GetReply } from "../../core/messages/replies.ts";
 import type { ReadScope } from "../../core/messages/values.ts";
 import { needsCurrent } from "../../core/replica/write-rules.ts";
 import type { Now } from "../../core/state-machine.ts";
-import type { CallRequest, ClientEffect, GetOptions } from "../client-machine.ts";
 import type { ConnectionPool } from "../connections/connection-pool.ts";
 import {
   ATTEMPT_MS_PER_CALL_BEFORE,
@@ -26,6 +25,7 @@ import {
   requestBytes,
 } from "../connections/node-link.ts";
 import type { TopologyView } from "../connections/topology-view.ts";
+import type { CallRequest, ClientEffect, GetOptions } from "../state-machine-types.ts";
 import { type Attempt, buildRequest, type Call, scopeOf } from "./call.ts";
 import { DirectSet } from "./fast-path-writes.ts";
 import { ReadGroup } from "./read-group.ts";

@@ -9,18 +9,18 @@ import type { Prng } from "../../base/prng.ts";
 import { Alarms } from "../../base/timer-wheel.ts";
 import type { ReadScope } from "../../core/messages/values.ts";
 import type { Now } from "../../core/state-machine.ts";
-import type { CallRequest, ClientEffect, ClientInput } from "../client-machine.ts";
 import type { ConnectionPool } from "../connections/connection-pool.ts";
 import type { TopologyView } from "../connections/topology-view.ts";
 import { LoadShedding } from "../flow-control/load-shedding.ts";
 import { HEDGES, RETRIES, RetryBudget } from "../flow-control/retry-budget.ts";
+import type { CallRequest, ClientEffect, ClientInput } from "../state-machine-types.ts";
 import { Attempts, type ReadTimes } from "./attempts.ts";
 import { type Attempt, Call, scopeOf } from "./call.ts";
 import { type DirectSet, DirectSets, type FallbackReason } from "./fast-path-writes.ts";
 import { ReadGroup } from "./read-group.ts";
 import { RetryPolicy } from "./retry-policy.ts";
 import type { Router } from "./router.ts";
-import type { ClientTiming } from "./timing.ts";
+import type { ClientTiming } from "./timeouts-and-limits.ts";
 
 export interface CallsParts {
   readonly clientId: number;

@@ -14,14 +14,14 @@ import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import type { Alarmed } from "../../base/timer-wheel.ts";
 import { FOLLOW, INVALIDATE_UP_TO, LOADS, LOCK_QUEUES, PURGES } from "../../core/capabilities.ts";
+import { capabilityOfChange } from "../../core/capability-required-by-write.ts";
 import { hasMetadata } from "../../core/entry-metadata.ts";
 import type { ClientReply, Failure } from "../../core/messages/replies.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
 import type { ReadMode, ReadScope } from "../../core/messages/values.ts";
-import { capabilityOfChange } from "../../core/write-capability.ts";
-import type { CallRequest, GetOptions } from "../client-machine.ts";
 import type { NodeLink } from "../connections/node-link.ts";
 import type { List, QueuedCall } from "../flow-control/call-queue.ts";
+import type { CallRequest, GetOptions } from "../state-machine-types.ts";
 
 /** One request sent to one node, not answered yet. */
 export interface Attempt {

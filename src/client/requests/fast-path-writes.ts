@@ -6,7 +6,7 @@
 //
 // Used only while all replicas are connected, healthy and support it, the first is no slower than the others,
 // and the value is small enough that sending three copies costs less than the extra hop.
-// `core/write/direct-writes.ts` has the checks that replicas make.
+// `core/write/fast-path-handler.ts` has the checks that replicas make.
 //
 // Overload does not disable it. For flow control, a direct write is treated like a write to the first
 // replica: it queues there, and takes the fast path when it is dequeued. The coordinator path costs the nodes
@@ -33,13 +33,13 @@ import type { Change, Entry, WriteMode } from "../../core/messages/values.ts";
 import { REPLICATION_DEFAULTS } from "../../core/options.ts";
 import { decide } from "../../core/replica/write-rules.ts";
 import type { Now } from "../../core/state-machine.ts";
-import { originOfClient } from "../../core/write/direct-writes.ts";
-import type { CallRequest, ClientEffect, ClientInput } from "../client-machine.ts";
+import { originOfClient } from "../../core/write/fast-path-handler.ts";
 import { ClusterClock } from "../connections/cluster-clock.ts";
 import type { ConnectionPool } from "../connections/connection-pool.ts";
 import { ATTEMPT_BYTES, type NodeLink } from "../connections/node-link.ts";
 import type { TopologyView } from "../connections/topology-view.ts";
 import { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
+import type { CallRequest, ClientEffect, ClientInput } from "../state-machine-types.ts";
 
 /** The fast path is used for at most this many replicas. With more, a coordinator node costs less. */
 const COPIES_MAX = 3;

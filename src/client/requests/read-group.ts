@@ -8,8 +8,8 @@
 // Invariant: a read is pending in exactly one group, or is a separate call, or has ended.
 
 import type { Alarmed } from "../../base/timer-wheel.ts";
-import type { GetOptions } from "../client-machine.ts";
 import type { NodeLink } from "../connections/node-link.ts";
+import type { GetOptions } from "../state-machine-types.ts";
 
 /** Reads per group; more start a new group. Bounds the calls that one timer has to create. */
 export const GROUP_READS_MAX = 256;

@@ -16,18 +16,18 @@ import type { Prng } from "../../base/prng.ts";
 import type { Alarms } from "../../base/timer-wheel.ts";
 import type { ClientReply, Failure, Overloaded } from "../../core/messages/replies.ts";
 import type { Now } from "../../core/state-machine.ts";
-import type { CallReply, ClientEffect } from "../client-machine.ts";
 import type { ConnectionPool } from "../connections/connection-pool.ts";
 import { type NodeLink, requestBytes } from "../connections/node-link.ts";
 import { type LoadShedding, RETRY_AFTER_MS } from "../flow-control/load-shedding.ts";
 import type { RetryBudget } from "../flow-control/retry-budget.ts";
+import type { CallReply, ClientEffect } from "../state-machine-types.ts";
 import { type Attempts, isConditionalWrite } from "./attempts.ts";
 import { type Attempt, type Call, capabilityOf, isReplyTo } from "./call.ts";
 import type { DirectSets, FallbackReason } from "./fast-path-writes.ts";
 import { Outage } from "./outage-fail-fast.ts";
 import type { ReadGroup } from "./read-group.ts";
 import type { Router } from "./router.ts";
-import type { ClientTiming } from "./timing.ts";
+import type { ClientTiming } from "./timeouts-and-limits.ts";
 
 /** The longest interval between checks of a call that waits for a link or for one specific node. */
 const WAKE_MS_MAX = 500;

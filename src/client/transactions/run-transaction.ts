@@ -11,7 +11,7 @@ import { recordKeyOf } from "../../core/replica/write-intents.ts";
 import { changeBytes } from "../../core/replica/write-rules.ts";
 import { unlessAborted } from "../../io/abort-signals.ts";
 import { clearTimeout, setTimeout, sleep } from "../../io/timers.ts";
-import type { CallerQueues, Ticket } from "../api/caller-queues.ts";
+import type { CallerQueues, Ticket } from "../api/per-key-wait-queues.ts";
 import { Transaction, type TransactionPorts } from "./transaction.ts";
 
 /** The most times that a transaction runs. With backoff, that many attempts take about three seconds. */

@@ -1,7 +1,7 @@
 // Reply dispatch for the requests that this node coordinates: it delivers peers' replies, timers and
 // membership changes to the tasks in flight. The requests themselves are handled by `write-router.ts` (which
 // has the table of write paths), `read/reads.ts`, `invalidation/bulk-removals.ts` and
-// `write/direct-writes.ts`.
+// `write/fast-path-handler.ts`.
 
 import type { MemberId } from "../../base/ids.ts";
 import { BulkRemovals } from "../invalidation/bulk-removals.ts";
@@ -15,15 +15,15 @@ import type {
   ReplicateReply,
 } from "../messages/replicas.ts";
 import type { WriteRequest } from "../messages/requests.ts";
+import { type Task, type TaskContext, Tasks } from "../quorum/in-flight-tasks.ts";
 import { Replies, type ReplyTo } from "../quorum/replies.ts";
 import { type Permissions, RequestContext } from "../quorum/request-context.ts";
 import { Forwards } from "../quorum/request-forwarding.ts";
-import { type Task, type TaskContext, Tasks } from "../quorum/tasks.ts";
 import { Reads } from "../read/reads.ts";
 import type { Now } from "../state-machine.ts";
 import { BATCH_SEQ_MIN } from "../store/entry.ts";
 import type { OwnReply, OwnRequest, Transactions } from "../transactions/commit-participant.ts";
-import { DirectWrites } from "../write/direct-writes.ts";
+import { DirectWrites } from "../write/fast-path-handler.ts";
 import { writeLoadPlaceholder } from "./load-placeholder.ts";
 import { WriteRouter } from "./write-router.ts";
 

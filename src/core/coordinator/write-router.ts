@@ -3,15 +3,15 @@
 // condition.
 //
 //   path                 used for                                               code in `core/`
-//   1 direct (fast path) first attempt of a small plain set; the client         write/direct-writes.ts
+//   1 direct (fast path) first attempt of a small plain set; the client         write/fast-path-handler.ts
 //                        chooses this path and bypasses the router
 //   2 unconditional      any other first attempt of an unconditional write      write/blind-write.ts
 //   3 without Paxos      conditional writes and retries in mode `async`         write/no-paxos/
 //   4 without Paxos,     conditional writes and retries in the other modes,     write/no-paxos/
 //     with quorums       while a 0.1.0 node is in the ring
-//   5 Paxos, prepare     first attempt of a conditional write at the acting     write/proposer.ts
+//   5 Paxos, prepare     first attempt of a conditional write at the acting     write/paxos-proposer.ts
 //     phase skipped      primary, with up to 3 replicas
-//   6 full Paxos         retries, conflicts and all other conditional writes    write/proposer.ts
+//   6 full Paxos         retries, conflicts and all other conditional writes    write/paxos-proposer.ts
 //   7 transaction        a commit: one Paxos write for each key, and one        transactions/
 //                        for the decision                                       commit-coordinator.ts
 //
@@ -37,11 +37,11 @@ import { isPinning, pinnedGrowth } from "../eviction/pinned-write-size.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import { isTaggedIncrement, type TransactionItem } from "../messages/values.ts";
 import { isFromAhead, isTooLate } from "../quorum/deadlines.ts";
+import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
 import type { Forwards } from "../quorum/request-forwarding.ts";
-import type { TaskContext } from "../quorum/tasks.ts";
-import { mayBeHeldUnseen } from "../replica/forgotten-slots.ts";
+import { mayBeHeldUnseen } from "../replica/majority-loss-clear.ts";
 import { changeBytes, needsCurrent } from "../replica/write-rules.ts";
 import type { Now } from "../state-machine.ts";
 import { isPrepared, isRecordKey } from "../store/entry.ts";
@@ -51,7 +51,7 @@ import { maybeWriteBlind } from "../write/blind-write.ts";
 import { type RunningWrite, RunningWrites } from "../write/in-flight-writes.ts";
 import { KeyQueues } from "../write/key-queues.ts";
 import { NoPaxosWrite } from "../write/no-paxos/no-paxos-write.ts";
-import { mayBeDone } from "../write/proposer.ts";
+import { mayBeDone } from "../write/paxos-proposer.ts";
 import { QuorumWrite, type Recheck } from "../write/quorum-write.ts";
 import { failure, type WriteResult } from "../write/write-result.ts";
 
@@ -291,7 +291,7 @@ export class WriteRouter {
   }
 
   /**
-   * Whether the write goes through Paxos (`write/proposer.ts`). Even an unconditional write does if it is a
+   * Whether the write goes through Paxos (`write/paxos-proposer.ts`). Even an unconditional write does if it is a
    * retry that may already have been applied, or if it would disrupt in-flight Paxos writes of its key.
    */
   #usesPaxos(running: OwnWrite): boolean {

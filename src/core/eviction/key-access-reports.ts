@@ -16,8 +16,8 @@ import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { KeyUse } from "../messages/eviction-notices.ts";
+import type { SlotPeers } from "../purge/other-slot-holders.ts";
 import { forEachKey, PackedKeys } from "../purge/packed-keys.ts";
-import type { SlotPeers } from "../purge/slot-peers.ts";
 import type { Store } from "../store/store.ts";
 
 export interface AccessReportsParts {

@@ -3,9 +3,9 @@
 import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
 import type { ClearRequest, InvalidateRequest, InvalidateUpToRequest } from "../messages/requests.ts";
 import { isFromAhead } from "../quorum/deadlines.ts";
+import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
-import type { TaskContext } from "../quorum/tasks.ts";
 import type { Now } from "../state-machine.ts";
 import { ClearTask } from "./clear-task.ts";
 import { InvalidateTask, newestOf } from "./invalidate-task.ts";

@@ -19,8 +19,8 @@ import type { ClearReplica, ClearReplicaReply } from "../messages/replicas.ts";
 import type { ClearReply } from "../messages/replies.ts";
 import type { ClearRequest } from "../messages/requests.ts";
 import { isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
+import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
 import { ASK_AGAIN_MS, LAST_REPLICA_WAIT_MS } from "../quorum/read-round.ts";
-import type { Registration, Task, TaskContext } from "../quorum/tasks.ts";
 import { FIRST_REPLICA_MS } from "../quorum/write-round.ts";
 import type { Now } from "../state-machine.ts";
 

@@ -5,9 +5,9 @@ import type { MemberId } from "../../base/ids.ts";
 import type { Probe, ProbeAck, ProbeNack, ProbeRequest } from "../messages/members.ts";
 import type { MembershipOptions } from "../options.ts";
 import type { Correspondent, GossipSender, Step } from "./gossip-sender.ts";
+import type { View } from "./gossip-update-handler.ts";
 import type { Awareness } from "./local-health.ts";
 import type { MemberTable } from "./member-table.ts";
-import type { View } from "./membership-view.ts";
 import type { ProbeAction, ProbeScheduler, ProbeView } from "./probe-scheduler.ts";
 import { isOut } from "./record-merge.ts";
 

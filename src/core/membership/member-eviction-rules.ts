@@ -29,7 +29,7 @@
 //   (Members that are gone have no data.)
 // - Of the evicted members, at most N - W (replicas minus write quorum) may still be running behind a
 //   partition, so every acknowledged write is also on a remaining replica.
-// - Those members have been dead for `leaseMs`, so they coordinate no requests (node/view-lease.ts).
+// - Those members have been dead for `leaseMs`, so they coordinate no requests (node/membership-lease.ts).
 
 import type { MemberId } from "../../base/ids.ts";
 import type { MembershipOptions } from "../options.ts";

@@ -6,9 +6,9 @@ import type { Prng } from "../../base/prng.ts";
 import { isInRing } from "../messages/members.ts";
 import type { MembershipOptions } from "../options.ts";
 import { type GossipSender, type Step, updateOf } from "./gossip-sender.ts";
+import type { View } from "./gossip-update-handler.ts";
 import type { Candidate, EvictionGuard } from "./member-eviction-rules.ts";
 import type { Member, MemberTable } from "./member-table.ts";
-import type { View } from "./membership-view.ts";
 
 /** Interval between eviction checks. */
 const CHECK_MS = 1_000;

@@ -2,16 +2,16 @@
 // the part that handles it:
 //
 //   record-merge.ts, member-table.ts              member records and their merge order
-//   membership-view.ts, suspicion.ts              applying updates; suspicion timers
+//   gossip-update-handler.ts, suspicion.ts              applying updates; suspicion timers
 //   gossip-sender.ts, broadcast-queue.ts          dissemination
 //   failure-detector.ts, probe-scheduler.ts       probes; local-health.ts: local health
-//   full-syncs.ts, lagging-members.ts             anti-entropy of the member table
+//   member-table-sync.ts, lagging-members.ts             anti-entropy of the member table
 //   discovery-runner.ts, discovery-schedule.ts    seed discovery and partition healing
 //   member-evictor.ts, member-eviction-rules.ts   removing dead members from the ring
 //
 // A member is *out* when its ring state is `left` or `evicted`.
 //
-// Invariants (those of the view are in membership-view.ts):
+// Invariants (those of the view are in gossip-update-handler.ts):
 // 1. A ring member is never forgotten and always retried, so a partition of any duration heals. A member that
 //    is out is soon dropped, except for a tombstone with its generation (`departed-members.ts`).
 // 2. Messages from a member that has left or was evicted are ignored until it restarts. Such a member
@@ -37,15 +37,15 @@ import type { FormerMember } from "../warm-start.ts";
 import { DiscoveryRunner } from "./discovery-runner.ts";
 import { DiscoverySchedule } from "./discovery-schedule.ts";
 import { FailureDetector } from "./failure-detector.ts";
-import { FullSyncs } from "./full-syncs.ts";
 import { type Correspondent, GossipSender, type Step, updateOf } from "./gossip-sender.ts";
-import { formerRecord, initialRecord } from "./initial-records.ts";
+import { View } from "./gossip-update-handler.ts";
+import { formerRecord, initialRecord } from "./initial-member-records.ts";
 import { LaggingMembers } from "./lagging-members.ts";
 import { Awareness } from "./local-health.ts";
 import { EvictionGuard } from "./member-eviction-rules.ts";
 import { type EvictionPace, Evictor } from "./member-evictor.ts";
 import { type Member, MemberTable } from "./member-table.ts";
-import { View } from "./membership-view.ts";
+import { FullSyncs } from "./member-table-sync.ts";
 import { ProbeScheduler } from "./probe-scheduler.ts";
 import { isOut } from "./record-merge.ts";
 

@@ -33,7 +33,7 @@ export interface Report {
 
 export type ReportMessage = AskReport | Report;
 
-/** Asks whether the receiver is in sync, for /safez (`node/safety-check.ts`). */
+/** Asks whether the receiver is in sync, for /safez (`node/safe-to-stop-check.ts`). */
 export interface SafetyQuery {
   readonly kind: "safetyQuery";
   /** When the query was sent, in the sender's monotonic clock. */
@@ -56,7 +56,7 @@ export interface Stopping {
   readonly isReply: boolean;
 }
 
-/** Tells a member to remove all entries up to `version`, or confirms that (`node/recovery.ts`). */
+/** Tells a member to remove all entries up to `version`, or confirms that (`node/majority-loss-recovery.ts`). */
 export interface Forget {
   readonly kind: "forget";
   readonly version: number;

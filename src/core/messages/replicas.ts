@@ -50,7 +50,7 @@ export interface ReadReplicaReply {
 /**
  * Stores one version of a key on a replica. `purpose`: `client` is a foreground write, which needs matching
  * rings; `repair` and `hint` are stored if newer; `rehearsal` is an unanswered copy for a replica of the next
- * ring. Clients also send this message, on the fast path (`write/direct-writes.ts`).
+ * ring. Clients also send this message, on the fast path (`write/fast-path-handler.ts`).
  */
 export interface Replicate {
   readonly kind: "replicate";
@@ -90,7 +90,7 @@ export interface ReplicateReply {
 /**
  * Paxos prepare: the replica promises to store nothing older than this ballot under the key, and returns its
  * entry. It starts a conditional write that the coordinator cannot decide from its own copy
- * (`write/proposer.ts`). Other fields as in {@link ReadReplica}.
+ * (`write/paxos-proposer.ts`). Other fields as in {@link ReadReplica}.
  */
 export interface PromiseRequest extends Omit<ReadReplica, "kind"> {
   readonly kind: "promise";

@@ -1,13 +1,13 @@
 // Cluster bootstrap: which cluster this node belongs to. The node founds one at startup, learns the ID from
-// the first member that it meets, or founds one when discovery finds none (membership/founder-election.ts).
+// the first member that it meets, or founds one when discovery finds none (membership/bootstrap-election.ts).
 // The cluster ID (`genesisId`) keeps clusters of the same name apart. It changes only when the node abandons
-// a cluster that has died or lost its majority (recovery.ts).
+// a cluster that has died or lost its majority (majority-loss-recovery.ts).
 
 import { outranks, successorId } from "../../base/cluster-id.ts";
 import type { Hashes } from "../../base/hash.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { Outbox } from "../cluster/outbox.ts";
-import { FounderElection } from "../membership/founder-election.ts";
+import { FounderElection } from "../membership/bootstrap-election.ts";
 import { isInRing } from "../messages/members.ts";
 import type { NodeCoreOptions } from "../options.ts";
 import type { DiscoveryResult, NodeIdentity, Now } from "../state-machine.ts";

@@ -20,7 +20,7 @@ import type { ChangeLog } from "../store/change-log.ts";
 import { updateOf } from "../topology-updates.ts";
 import { Admission } from "./admission-control.ts";
 import type { Cluster } from "./cluster.ts";
-import type { Recovery } from "./recovery.ts";
+import type { Recovery } from "./majority-loss-recovery.ts";
 import type { RingLifecycle } from "./ring-lifecycle.ts";
 
 /** The most request ids in one `overloaded` reply. */

@@ -2,7 +2,7 @@
 // too far off to assign versions.
 //
 // Heartbeats measure the skew (heartbeats.ts), and each housekeeping round applies the correction
-// (cluster-time.ts). Small differences are ignored, since the estimates are no more precise.
+// (skew-corrected-clock.ts). Small differences are ignored, since the estimates are no more precise.
 //
 // A new process assigns no versions or TTLs, answers no reads and accepts no transfers until it has compared
 // its clock. That takes one heartbeat, or a timeout if there are too few peers. A clock that is hours ahead
@@ -13,8 +13,8 @@ import type { HybridClock } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { Now } from "../state-machine.ts";
 import type { Cluster } from "./cluster.ts";
-import type { ClusterTime } from "./cluster-time.ts";
 import { CLOCKS_MIN, type Heartbeats } from "./heartbeats.ts";
+import type { ClusterTime } from "./skew-corrected-clock.ts";
 
 /** Clock skew below this is not corrected, because the measurements are no more precise. */
 const SKEW_DEAD_BAND_MS = 50;

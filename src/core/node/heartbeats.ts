@@ -6,7 +6,7 @@
 //
 // Every 250 ms this node pings:
 // 1. The next members in round-robin order: sixteen, or as many as it takes to reach all within one lease.
-//    Half of the ring then answers within half a lease (view-lease.ts). In a small cluster that is all
+//    Half of the ring then answers within half a lease (membership-lease.ts). In a small cluster that is all
 //    members.
 // 2. Members that have been silent since a message was sent to them, owe a pong, or are unreachable. So a
 //    large cluster detects silence nearly as fast as a small one.

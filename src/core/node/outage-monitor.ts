@@ -39,7 +39,7 @@ export class OutageMonitor {
     const { ring } = cluster;
     const missing = cluster.ringMemberIds().filter((id) => cluster.isMissing(id));
     if (ring === undefined || missing.length === 0) return 0;
-    // With more than half of the members missing, no node may coordinate quorum writes (view-lease.ts).
+    // With more than half of the members missing, no node may coordinate quorum writes (membership-lease.ts).
     if (2 * missing.length > ring.members.length) return SLOT_COUNT;
     const key = `${cluster.viewVersion} ${missing.join()}`;
     if (key !== this.#cached.key) {

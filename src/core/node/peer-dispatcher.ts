@@ -18,9 +18,9 @@ import type { ClearReplica, Pull, PullLoaded, PullNewer, Replicate } from "../me
 import type { PurgeHistory } from "../purge/missing-key-causes.ts";
 import type { PurgeNotices } from "../purge/purge-notices.ts";
 import { FIRST_REPLICA_MS } from "../quorum/write-round.ts";
-import type { CatchUp } from "../repair/catch-up.ts";
 import type { CopyScheduler } from "../repair/copy-scheduler.ts";
 import type { Hints } from "../repair/hinted-handoff.ts";
+import type { CatchUp } from "../repair/missed-write-catch-up.ts";
 import { answerPull } from "../repair/pull-handler.ts";
 import type { Acceptor } from "../replica/paxos-acceptor.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -31,9 +31,9 @@ import type { ClientDispatcher } from "./client-dispatcher.ts";
 import type { Cluster } from "./cluster.ts";
 import type { GracefulStop } from "./graceful-stop.ts";
 import type { Heartbeats } from "./heartbeats.ts";
+import type { Recovery } from "./majority-loss-recovery.ts";
 import { hasForgedVersion, type Offence, Quarantine } from "./quarantine.ts";
-import type { Recovery } from "./recovery.ts";
-import type { SafetyCheck } from "./safety-check.ts";
+import type { SafetyCheck } from "./safe-to-stop-check.ts";
 import type { SnapshotData } from "./snapshot-data.ts";
 
 export interface PeersParts {

@@ -21,6 +21,7 @@ import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import { PROMISE_MS } from "../replica/paxos-promises.ts";
 import type { Now } from "../state-machine.ts";
 import { isKept, isSameVersion } from "../store/entry.ts";
+import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
 import { PurgeAwareRead } from "./purge-aware-read.ts";
 import {
   type Answer,
@@ -31,7 +32,6 @@ import {
 } from "./read-round.ts";
 import { isReplaced, type RetryOutcome, retryOutcomeOf } from "./retry-outcome.ts";
 import { attemptAbove, type DeadVersions, newestAlive } from "./superseded-versions.ts";
-import type { Registration, Task, TaskContext } from "./tasks.ts";
 import { WriteRound, type WriteRoundOwner } from "./write-round.ts";
 
 /**

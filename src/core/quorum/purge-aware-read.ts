@@ -21,6 +21,7 @@ import type { Entry } from "../messages/values.ts";
 import { packVersions } from "../purge/packed-keys.ts";
 import type { Now } from "../state-machine.ts";
 import { isSameVersion, isUnevictable } from "../store/entry.ts";
+import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
 import {
   type Answer,
   askAgainMs,
@@ -31,7 +32,6 @@ import {
   type ReadRoundSuccess,
 } from "./read-round.ts";
 import { type DeadVersions, newestAlive } from "./superseded-versions.ts";
-import type { Registration, Task, TaskContext } from "./tasks.ts";
 
 export interface CheckedReadPlan {
   readonly request: ReadRoundRequest;

@@ -14,7 +14,7 @@
 // No read repair follows a `degraded` read. So if one replica of the majority holds an entry and another
 // holds none, the round waits briefly for the rest: the empty one may have evicted a newer version.
 //
-// With `promise` the replicas are also asked for a Paxos promise (`write/proposer.ts`). The first replica
+// With `promise` the replicas are also asked for a Paxos promise (`write/paxos-proposer.ts`). The first replica
 // that has promised or holds a newer version ends the round.
 //
 // A slot's new replicas cannot know a write that was stored before the ring changed. So the replicas of the
@@ -28,7 +28,7 @@ import type { PromiseReply, PromiseRequest, ReadReplicaReply } from "../messages
 import type { Entry } from "../messages/values.ts";
 import type { Now } from "../state-machine.ts";
 import { compareVersions, type EntryVersion, isSameVersion, isTombstone } from "../store/entry.ts";
-import type { Registration, Task, TaskContext } from "./tasks.ts";
+import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
 
 /**
  * Exponential backoff: the first pause before asking a replica again that gave no usable answer. It doubles

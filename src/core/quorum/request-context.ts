@@ -3,9 +3,9 @@
 
 import { LOADS } from "../capabilities.ts";
 import type { Now } from "../state-machine.ts";
+import type { TaskContext } from "./in-flight-tasks.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
 import type { Forwards } from "./request-forwarding.ts";
-import type { TaskContext } from "./tasks.ts";
 
 /** The checks that decide whether this node may serve a request now. */
 export interface Permissions {
@@ -17,7 +17,7 @@ export interface Permissions {
   readObstacle(now: Now): string | undefined;
   /**
    * Whether this node holds its view lease: it is in contact with enough of the ring to start and acknowledge
-   * quorum operations (`node/view-lease.ts`).
+   * quorum operations (`node/membership-lease.ts`).
    */
   hasLease(now: Now): boolean;
   /** The longest time for which any member has answered no heartbeat. */

@@ -17,8 +17,8 @@ import { MemberSet } from "../cluster/member-set.ts";
 import type { Decide, Replicate, ReplicateReply } from "../messages/replicas.ts";
 import type { Entry, WriteMode } from "../messages/values.ts";
 import type { Now } from "../state-machine.ts";
+import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
 import { askAgainMs } from "./read-round.ts";
-import type { Registration, Task, TaskContext } from "./tasks.ts";
 
 /**
  * Once a quorum has stored a write, the longest extra wait for the key's first replica, which serves most

@@ -13,9 +13,9 @@ import type { CountRequest, GetRequest, ScanRequest } from "../messages/requests
 import type { Entry, ReadScope } from "../messages/values.ts";
 import { SuspectKeys } from "../purge/read-repair-queue.ts";
 import { isTooLate } from "../quorum/deadlines.ts";
+import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
-import type { TaskContext } from "../quorum/tasks.ts";
 import type { Now } from "../state-machine.ts";
 import type { PollState } from "../store/change-log.ts";
 import { isKept, isLive, isPrepared } from "../store/entry.ts";

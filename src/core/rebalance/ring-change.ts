@@ -191,7 +191,7 @@ function moveOf(record: MemberRecord): readonly RingStateChange[] {
 /**
  * Whether the member stays in the planned ring. A member marked for eviction stays if it turns out to be
  * alive. A leaving member that is dead stays until it returns or is marked for eviction, because it may only
- * be partitioned and still serving quorums (`node/view-lease.ts`).
+ * be partitioned and still serving quorums (`node/membership-lease.ts`).
  */
 function isStaying({ ringState, liveness }: MemberRecord): boolean {
   if (ringState === "condemned") return liveness !== "dead";

@@ -5,7 +5,7 @@
 // have not copied the slot when G gains it, only A, B and C have it.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { othersThan } from "../purge/slot-peers.ts";
+import { othersThan } from "../purge/other-slot-holders.ts";
 import { rememberByLists } from "../ring/memoize-list-pairs.ts";
 import type { Ring } from "../ring/ring.ts";
 

@@ -16,7 +16,7 @@
 import type { RingId, Slot } from "../../base/ids.ts";
 import { SNAPSHOTS } from "../capabilities.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
-import { forgetSlot, forgettingVersion } from "../replica/forgotten-slots.ts";
+import { forgetSlot, forgettingVersion } from "../replica/majority-loss-clear.ts";
 import { PROMISE_MS } from "../replica/paxos-promises.ts";
 import { rememberByLists } from "../ring/memoize-list-pairs.ts";
 import type { Ring } from "../ring/ring.ts";

@@ -1,12 +1,12 @@
 // The Paxos acceptor for conditional writes: it promises versions (ballots) and stores decided entries.
-// `write/proposer.ts` is the proposer.
+// `write/paxos-proposer.ts` is the proposer.
 //
 // A decided version arrives in one of two ways:
 // 1. After a prepare phase, in which a majority promised it. It is stored unless a newer version was promised
 //    or stored since.
 // 2. On the fast path: the coordinator skipped the prepare phase and decided on its own copy. Only an in-sync
 //    replica that holds the same base version stores it; one that is still copying the slot cannot check
-//    that. `write/proposer.ts` explains why this is safe with up to three replicas.
+//    that. `write/paxos-proposer.ts` explains why this is safe with up to three replicas.
 //
 // One version may stand for a batch of operations. The batch's list is kept beside the entry for as long as a
 // client may retry one of them, and travels with the version when it is proposed again: without the list a
@@ -38,7 +38,7 @@ import {
 } from "../store/entry.ts";
 import type { EntryHead } from "../store/store.ts";
 import { ABOVE_HELD, PLAIN } from "./deduplication-table.ts";
-import { mayBeHeldUnseen } from "./forgotten-slots.ts";
+import { mayBeHeldUnseen } from "./majority-loss-clear.ts";
 import { isDead, mayBeRepeated, type Replica, type ReplicaParts, wasStored } from "./replica.ts";
 import { isSettledFrom } from "./write-intents.ts";
 import { rememberedOf } from "./write-rules.ts";

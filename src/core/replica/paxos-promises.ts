@@ -1,7 +1,7 @@
 // Paxos promises: a replica's commitments to store nothing under a key that is older than a given version.
 //
 // A proposer has a majority promise the write's version (the ballot) before it uses their entries
-// (`write/proposer.ts`). So an older write that they did not report can never take effect later. A promise
+// (`write/paxos-proposer.ts`). So an older write that they did not report can never take effect later. A promise
 // ends when the key holds a version at least as new, usually one round trip later.
 //
 // Invariants:

@@ -1,7 +1,7 @@
 // Blind write: the first attempt of an unconditional write gets a version and is replicated without a read.
 // `quorum-write.ts` replicates it and handles rejections.
 
-import type { TaskContext } from "../quorum/tasks.ts";
+import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import { decide, needsCurrent } from "../replica/write-rules.ts";
 import type { Now } from "../state-machine.ts";
 import type { QuorumWrite, Replaced } from "./quorum-write.ts";

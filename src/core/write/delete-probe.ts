@@ -3,8 +3,8 @@
 // replica missed it and holds the previous one.
 
 import type { Slot } from "../../base/ids.ts";
+import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import { LAST_REPLICA_WAIT_MS, ReadRound, type ReadRoundResult } from "../quorum/read-round.ts";
-import type { TaskContext } from "../quorum/tasks.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import type { Now } from "../state-machine.ts";
 

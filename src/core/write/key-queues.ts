@@ -3,9 +3,9 @@
 // conditional write without Paxos takes its turn in the same queue, alone.
 
 import type { Slot } from "../../base/ids.ts";
-import type { TaskContext } from "../quorum/tasks.ts";
+import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { Now } from "../state-machine.ts";
-import { type Change, isPreparing, mayBeDone, Proposer } from "./proposer.ts";
+import { type Change, isPreparing, mayBeDone, Proposer } from "./paxos-proposer.ts";
 
 /** The most writes in one Paxos batch: the wire limit (`DECIDED_OPERATIONS_MAX`). The rest stay queued. */
 const BATCH_CHANGES_MAX = 1_024;

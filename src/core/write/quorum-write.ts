@@ -13,7 +13,7 @@ import type { RingId, Slot } from "../../base/ids.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { Entry, Outcome } from "../messages/values.ts";
 import { isTooLate } from "../quorum/deadlines.ts";
-import type { TaskContext } from "../quorum/tasks.ts";
+import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import { WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
 import { type Decision, needsCurrent } from "../replica/write-rules.ts";
 import type { Now } from "../state-machine.ts";

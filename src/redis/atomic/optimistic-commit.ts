@@ -16,7 +16,7 @@ import type { Change, TransactionItem } from "../../core/messages/values.ts";
 import { recordKeyOf } from "../../core/replica/write-intents.ts";
 import { sleep } from "../../io/timers.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
-import { ask, askAll } from "../call.ts";
+import { ask, askAll } from "../command-call.ts";
 import type { Context, Services } from "../context.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { NO_BYTES } from "../protocol/values.ts";

@@ -2,7 +2,7 @@
 // (longest common subsequence).
 
 import type { GetReply } from "../../core/messages/replies.ts";
-import { type Call, callAll } from "../call.ts";
+import { type Call, callAll } from "../command-call.ts";
 import type { KeyHandler } from "../context.ts";
 import type { Waiter } from "../keyspace.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";

@@ -1,7 +1,7 @@
 // Connection management commands: HELLO, AUTH, CLIENT, PING, SELECT, RESET and others.
 
 import { OPEN_ACCESS } from "../../io/link.ts";
-import type { Call } from "../call.ts";
+import type { Call } from "../command-call.ts";
 import type { Context, Handler } from "../context.ts";
 import { CommandError, NO_SUCH_DATABASE, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";

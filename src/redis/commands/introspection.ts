@@ -1,7 +1,7 @@
 // Command introspection: COMMAND with its subcommands, and the HELP subcommands. All replies are derived from
 // the command table.
 
-import type { Call } from "../call.ts";
+import type { Call } from "../command-call.ts";
 import type { Handler } from "../context.ts";
 import {
   COMMANDS,

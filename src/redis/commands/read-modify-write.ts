@@ -8,7 +8,7 @@
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Change, Entry } from "../../core/messages/values.ts";
 import { queueMicrotask, setTimeout } from "../../io/timers.ts";
-import type { Call } from "../call.ts";
+import type { Call } from "../command-call.ts";
 import type { Answer } from "../keyspace.ts";
 import { errorOf, replyToError } from "../protocol/errors.ts";
 import { ErrorReply, type Reply } from "../protocol/reply.ts";

@@ -1,7 +1,7 @@
 // The commands that list keys: SCAN, KEYS, RANDOMKEY. Keys that the user may not see are omitted.
 
 import { hasGrantedPrefix } from "../../base/acl-grants.ts";
-import { ask, type Call } from "../call.ts";
+import { ask, type Call } from "../command-call.ts";
 import type { Handler } from "../context.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, globOf, globPrefix } from "../protocol/glob.ts";

@@ -6,13 +6,13 @@ import { slotOfKey } from "../../base/hash.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { runAtomically } from "../atomic/optimistic-commit.ts";
 import { KeyView } from "../atomic/transaction-view.ts";
-import { ask, type Call } from "../call.ts";
+import { ask, type Call } from "../command-call.ts";
 import type { Context, Handler } from "../context.ts";
 import { CommandError, errorOf } from "../protocol/errors.ts";
 import { ErrorReply, OK, RawReply, type Reply } from "../protocol/reply.ts";
 import { keyOf } from "../protocol/values.ts";
-import { errorLine } from "../scripts/line-replies.ts";
 import type { Script } from "../scripts/script-cache.ts";
+import { errorLine } from "../scripts/status-and-error-replies.ts";
 import type { ScriptRun } from "../scripts/worker-messages.ts";
 
 /** Limit on a script's reruns. It runs again each time that it reads a key not declared in KEYS. */

@@ -2,7 +2,7 @@
 // that computes on the current value, such as APPEND, is a read-modify-write (read-modify-write.ts).
 
 import { type Change, VALUE_FORMAT } from "../../core/messages/values.ts";
-import { type Call, callAll, failureOf, forAll } from "../call.ts";
+import { type Call, callAll, failureOf, forAll } from "../command-call.ts";
 import type { KeyHandler } from "../context.ts";
 import type { Answer, Waiter } from "../keyspace.ts";
 import {

@@ -2,7 +2,7 @@
 // Options, checks and error texts follow Redis 7.0.
 
 import { PREFIXES_MAX } from "../caching/tracking.ts";
-import type { Call } from "../call.ts";
+import type { Call } from "../command-call.ts";
 import type { Context } from "../context.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern } from "../protocol/glob.ts";

@@ -8,8 +8,8 @@
 // Values cross the boundary as the types below. Strings are bytes, held as Latin-1 text.
 
 import { CALL_ADAPTER, HOOK_ADAPTER, type LuaExports, type Pointer, TYPE, wasm } from "./lua-exports.ts";
-import { luaProgram } from "./lua-program.ts";
 import { type Libraries, LuaBroken, LuaHeap, LuaStack, type Native } from "./lua-stack.ts";
+import { luaProgram } from "./lua-wasm-binary.ts";
 
 /** Represents `cjson.null`, the JSON null value in scripts. */
 export const LUA_NULL = Symbol("null");

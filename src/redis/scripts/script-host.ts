@@ -7,7 +7,6 @@ import { errorTable } from "./conversions.ts";
 import { WIDE_INTEGERS } from "./int64-wrappers.ts";
 import { fromJson, toJson } from "./json.ts";
 import { KILLED, SCRIPT_BYTES_MAX, SCRIPT_STEPS_MAX } from "./limits.ts";
-import { untilZero } from "./line-replies.ts";
 import { LUA_NULL, Lua, LuaError, LuaStopped, type LuaValue } from "./lua.ts";
 import { type Libraries, LuaBroken } from "./lua-stack.ts";
 import { unpackAll, unpackLimit, unpackOne } from "./msgpack-decoder.ts";
@@ -15,6 +14,7 @@ import { packMessages } from "./msgpack-encoder.ts";
 import { formatNumber } from "./number-format.ts";
 import { BOOT } from "./sandbox.ts";
 import { Run } from "./script-run.ts";
+import { untilZero } from "./status-and-error-replies.ts";
 import { STRUCT } from "./struct-library.ts";
 import type { ScriptJob, ScriptResult } from "./worker-messages.ts";
 

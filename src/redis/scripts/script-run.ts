@@ -2,7 +2,7 @@
 
 import { KeyView } from "../atomic/transaction-view.ts";
 import { checkAccess } from "../authorization.ts";
-import { Call } from "../call.ts";
+import { Call } from "../command-call.ts";
 import { BIT_COMMANDS } from "../commands/bit-commands.ts";
 import { KEY_COMMANDS } from "../commands/keys.ts";
 import { EditQueue } from "../commands/read-modify-write.ts";

@@ -51,7 +51,7 @@ export class ScriptRunner {
 
   /** Queues a script job and resolves to its result. A script error is a `failed` result, not a rejection. */
   async run(job: Omit<ScriptJob, "id">): Promise<ScriptResult> {
-    this.#program ??= (await import("./thread-program.ts")).threadProgram();
+    this.#program ??= (await import("./worker-source.ts")).threadProgram();
     this.#lastId = (this.#lastId + 1) >>> 0;
     const numbered = { ...job, id: this.#lastId };
     return new Promise((settle) => {

@@ -1,7 +1,7 @@
 // The dashboard's search for keys by prefix. Keys are not indexed, so it scans each slot on one replica,
 // until it has enough keys or its time is up. The result says if some slots could not be listed.
 
-import { batchesOf } from "../../base/batches.ts";
+import { batchesOf } from "../../base/batch-by-destination.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { SearchReport } from "../../dashboard/report.ts";

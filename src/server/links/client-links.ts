@@ -9,11 +9,11 @@ import type { ClientReply, Failure, Overloaded } from "../../core/messages/repli
 import type { ClientRequest } from "../../core/messages/requests.ts";
 import type { ClientHandle, Input } from "../../core/state-machine.ts";
 import type { Access, Link, LinkHandlers } from "../../io/link.ts";
-import type { PublishEffect } from "../driver.ts";
 import type { RequestKind, RequestMetrics } from "../observability/request-metrics.ts";
 import { denialReason, filterScanReply } from "../security/authorization.ts";
-import { failuresOf, notApplied } from "./failures.ts";
+import type { PublishEffect } from "../state-machine-driver.ts";
 import { downgradeFor } from "./legacy-peers.ts";
+import { failuresOf, notApplied } from "./rejection-replies.ts";
 
 export interface ClientLinksPorts {
   /** Passes an input to the node's state machine: synchronously, unless that is processing another input. */

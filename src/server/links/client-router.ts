@@ -4,14 +4,14 @@
 import type { ClientReply, CommandReply } from "../../core/messages/replies.ts";
 import type { ClientHandle, Input } from "../../core/state-machine.ts";
 import { readNow } from "../../io/clock.ts";
-import { REDIS_CLIENT_HANDLE } from "../../redis/client-handle.ts";
+import { REDIS_CLIENT_HANDLE } from "../../redis/internal-client-id.ts";
 import type { RedisServerHandle } from "../../redis/redis-server.ts";
 import type { DashboardApi } from "../dashboard/dashboard-api.ts";
 import { DASHBOARD_HANDLE } from "../dashboard/key-lookup.ts";
-import type { Driver, PublishEffect } from "../driver.ts";
 import type { Snapshots } from "../snapshots.ts";
+import type { Driver, PublishEffect } from "../state-machine-driver.ts";
 import type { ClientLinks } from "./client-links.ts";
-import { failuresOf, notApplied } from "./failures.ts";
+import { failuresOf, notApplied } from "./rejection-replies.ts";
 
 export interface ClientRouterPorts {
   readonly driver: Driver;

@@ -31,9 +31,9 @@ import type { Input, NodeIdentity } from "../../core/state-machine.ts";
 import { type Access, type Link, type LinkHandlers, NO_HANDLERS } from "../../io/link.ts";
 import { setTimeout } from "../../io/timers.ts";
 import { FORMATION, ONE_LINK } from "../../wire/handshake.ts";
-import type { SendEffect } from "../driver.ts";
-import { notApplied } from "./failures.ts";
+import type { SendEffect } from "../state-machine-driver.ts";
 import { Channel, mayReceive, type NodeMessage } from "./peer-channel.ts";
+import { notApplied } from "./rejection-replies.ts";
 
 /** The two kinds of link between nodes: `peer` carries data, and `gossip` carries membership messages. */
 export type NodePath = "peer" | "gossip";

@@ -7,10 +7,10 @@ import type { Input } from "../../core/state-machine.ts";
 import type { MemberStatus } from "../../core/status.ts";
 import type { RedisServerHandle } from "../../redis/redis-server.ts";
 import type { DashboardApi } from "../dashboard/dashboard-api.ts";
-import type { Driver } from "../driver.ts";
 import { BUILD } from "../observability/build-name.ts";
 import type { CredentialRotation } from "../security/credential-rotation.ts";
 import type { SlotWatchers } from "../slot-change-notifications.ts";
+import type { Driver } from "../state-machine-driver.ts";
 import { isForRedisServer, isReport, type PeerLinks } from "./peer-links.ts";
 
 export interface PeerRouterPorts {

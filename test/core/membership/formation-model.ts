@@ -4,7 +4,7 @@
 
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Prng } from "../../../src/base/prng.ts";
-import type { FounderElection } from "../../../src/core/membership/founder-election.ts";
+import type { FounderElection } from "../../../src/core/membership/bootstrap-election.ts";
 import type { DiscoveryResult, NodeIdentity } from "../../../src/core/state-machine.ts";
 
 const STEPS_MAX = 600;

@@ -3,8 +3,8 @@ import { HybridClock } from "../../../src/core/cluster/hybrid-clock.ts";
 import { Outbox } from "../../../src/core/cluster/outbox.ts";
 import { ClockSkewMonitor } from "../../../src/core/node/clock-skew-monitor.ts";
 import type { Cluster } from "../../../src/core/node/cluster.ts";
-import { ClusterTime } from "../../../src/core/node/cluster-time.ts";
 import type { Heartbeats } from "../../../src/core/node/heartbeats.ts";
+import { ClusterTime } from "../../../src/core/node/skew-corrected-clock.ts";
 import type { Now } from "../../../src/core/state-machine.ts";
 
 const at = (ms: number): Now => ({ monoMs: ms, wallMs: 1_800_000_000_000 + ms });

@@ -20,7 +20,7 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   "src/core/coordinator/write-router.ts": { UNCERTAIN_KEYS_MAX: 4 },
   "src/core/read/reads.ts": { REPAIRS_MAX: 4 },
   "src/core/repair/hinted-handoff.ts": { CLEAR_SLOTS_MAX: 16 },
-  "src/core/write/direct-writes.ts": { UNCONFIRMED_MAX: 16 },
+  "src/core/write/fast-path-handler.ts": { UNCONFIRMED_MAX: 16 },
   // A node that is away for some seconds loses purge notices, and a batch of them is soon full.
   "src/core/purge/purge-log.ts": { PURGES_MAX: 256 },
   "src/core/purge/packed-keys.ts": { PACKED_ITEMS_MAX: 32 },

@@ -15,13 +15,13 @@ import { wallMsOf } from "../../cluster/hybrid-clock.ts";
 import type { WriteRequest } from "../../messages/requests.ts";
 import type { Entry, Outcome } from "../../messages/values.ts";
 import { knownBegunAt } from "../../quorum/deadlines.ts";
+import type { TaskContext } from "../../quorum/in-flight-tasks.ts";
 import {
   type Answer,
   LAST_REPLICA_WAIT_MS,
   ReadRound,
   type ReadRoundResult,
 } from "../../quorum/read-round.ts";
-import type { TaskContext } from "../../quorum/tasks.ts";
 import { isNothing, type ReadResult, ReadTask } from "../../read/quorum-read.ts";
 import {
   currentFor,

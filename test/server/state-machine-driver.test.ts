@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
-import { Driver, type DriverPorts } from "../../src/server/driver.ts";
+import { Driver, type DriverPorts } from "../../src/server/state-machine-driver.ts";
 import { ScriptedCore } from "./fakes.ts";
 
 vi.mock("../../src/io/timers.ts", () => import("../support/global-timers.ts"));

@@ -1,4 +1,4 @@
-// Recovery from a lost majority. When `recovery-rules.ts` allows it, one survivor founds a new cluster, and
+// Recovery from a lost majority. When `majority-loss-rules.ts` allows it, one survivor founds a new cluster, and
 // every node that meets a member of that cluster discards its data and joins it.
 //
 // The new cluster has a new ID, so no message of the old one reaches it, and the two never form a quorum
@@ -6,7 +6,7 @@
 //
 // Invariants:
 // 1. The founder keeps only slots of which it holds every acknowledged write: those with one or two replicas,
-//    where each write needs them all. All other slots are forgotten (`replica/forgotten-slots.ts`).
+//    where each write needs them all. All other slots are forgotten (`replica/majority-loss-clear.ts`).
 // 2. A node that leaves a cluster for its rival discards all its data.
 // 3. If its cluster accepted writes that the rival cannot know, any of the rival's entries may have been
 //    overwritten or deleted. So the node has the rival forget everything, and joins only after that.
@@ -19,12 +19,12 @@ import type { SlotStates } from "../cluster/slot-states.ts";
 import { isInRing } from "../messages/members.ts";
 import type { Forget } from "../messages/node-info.ts";
 import type { NodeCoreOptions } from "../options.ts";
-import { forgetSlot, forgettingVersion } from "../replica/forgotten-slots.ts";
+import { forgetSlot, forgettingVersion } from "../replica/majority-loss-clear.ts";
 import type { NodeIdentity, Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
 import type { Bootstrap } from "./bootstrap.ts";
 import type { Cluster } from "./cluster.ts";
-import { type Census, isMajorityLost, recoveryDelayMs } from "./recovery-rules.ts";
+import { type Census, isMajorityLost, recoveryDelayMs } from "./majority-loss-rules.ts";
 
 /** If the survivor with the lowest ID has not recovered after this long, the next one does. */
 const TAKEOVER_MS = 3_000;

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { batchesOf } from "../../src/base/batches.ts";
+import { batchesOf } from "../../src/base/batch-by-destination.ts";
 
 describe("batchesOf", () => {
   test("sorts by destination, in the order of the first items, and begins another batch when one is full", () => {

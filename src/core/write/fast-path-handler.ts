@@ -29,7 +29,7 @@ import { NO_MEMBER } from "../replica/replica.ts";
 import { ORIGIN_MAX } from "../replica/write-intents.ts";
 import type { ClientHandle, Now } from "../state-machine.ts";
 import { isBatched, isPrepared } from "../store/entry.ts";
-import { Unconfirmed } from "./unconfirmed-writes.ts";
+import { Unconfirmed } from "./unconfirmed-fast-path-writes.ts";
 
 /** If a client has not confirmed by then that all replicas have its fast-path write, hints are stored. */
 const CONFIRMED_MS_MAX = 1_000;

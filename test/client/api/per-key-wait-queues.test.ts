@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { CallerQueues } from "../../../src/client/api/caller-queues.ts";
+import { CallerQueues } from "../../../src/client/api/per-key-wait-queues.ts";
 
 test("CallerQueues gives a turn to just those callers that no earlier one shares a key with", async () => {
   const step = fc.oneof(fc.subarray(["a", "b", "c"]), fc.nat());

@@ -1,7 +1,7 @@
 // What a client takes a node's clock for.
 
 import { expect, test } from "vitest";
-import { ClockOffset } from "../../../src/client/connections/link-estimators.ts";
+import { ClockOffset } from "../../../src/client/connections/latency-and-clock-estimators.ts";
 
 test("a node's clock is told early by what the fastest of its answers leaves open, and never late", () => {
   const clock = new ClockOffset();

@@ -3,7 +3,7 @@ import type { Hashes } from "../../../src/base/hash.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { CatchUpReply } from "../../../src/core/messages/replicas.ts";
-import { CatchUp } from "../../../src/core/repair/catch-up.ts";
+import { CatchUp } from "../../../src/core/repair/missed-write-catch-up.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, makeFixture, SELF, sent } from "../fixture.ts";
 

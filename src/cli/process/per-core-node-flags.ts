@@ -1,7 +1,7 @@
 // Derives the flags of each node of `ringhold node --cores` from the flags of the command.
 //
 // Nodes agree on which of them creates a new cluster only if they all list each other as seeds
-// (`core/membership/founder-election.ts`). Without `--join` they do, so all start together. With `--join`,
+// (`core/membership/bootstrap-election.ts`). Without `--join` they do, so all start together. With `--join`,
 // the ports used on other machines are unknown here. Only the first node and those whose port is in the seed
 // list then start at once. The rest start when one of those has found the cluster.
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { FounderElection, type Verdict } from "../../../src/core/membership/founder-election.ts";
+import { FounderElection, type Verdict } from "../../../src/core/membership/bootstrap-election.ts";
 import type { DiscoveryResult, NodeIdentity } from "../../../src/core/state-machine.ts";
 import { FormationModel } from "./formation-model.ts";
 

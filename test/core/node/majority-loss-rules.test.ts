@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { isMajorityLost, recoveryDelayMs } from "../../../src/core/node/recovery-rules.ts";
+import { isMajorityLost, recoveryDelayMs } from "../../../src/core/node/majority-loss-rules.ts";
 import { MEMBERSHIP_DEFAULTS } from "../../../src/core/options.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;

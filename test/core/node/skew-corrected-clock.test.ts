@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { ClusterTime } from "../../../src/core/node/cluster-time.ts";
+import { ClusterTime } from "../../../src/core/node/skew-corrected-clock.ts";
 
 const WALL = 1_800_000_000_000;
 const now = (monoMs: number, errorMs = 0) => ({ monoMs, wallMs: WALL + monoMs + errorMs });

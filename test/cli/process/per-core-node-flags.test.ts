@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { type NodeFlags, nodeArguments } from "../../../src/cli/node-options.ts";
-import { coreNodes } from "../../../src/cli/process/core-nodes.ts";
+import { coreNodes } from "../../../src/cli/process/per-core-node-flags.ts";
 import { buildProgram } from "../../../src/cli/program.ts";
 
 const flags = (changes: Partial<NodeFlags>) =>

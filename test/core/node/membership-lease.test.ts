@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
-import { ViewLease } from "../../../src/core/node/view-lease.ts";
+import { ViewLease } from "../../../src/core/node/membership-lease.ts";
 
 const LEASE_MS = 5_000;
 

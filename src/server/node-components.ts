@@ -3,25 +3,24 @@
 
 import type { Server } from "node:http";
 import type { CacheError } from "../base/errors.ts";
-import type { SafetyVerdict } from "../core/node/safety-check.ts";
+import type { SafetyVerdict } from "../core/node/safe-to-stop-check.ts";
 import type { NodeCore } from "../core/node-core.ts";
 import type { NodeStatus } from "../core/status.ts";
 import type { Store } from "../core/store/store.ts";
 import { monotonicMs, readNow } from "../io/clock.ts";
 import { sleep } from "../io/timers.ts";
-import { REDIS_CLIENT_HANDLE } from "../redis/client-handle.ts";
+import { REDIS_CLIENT_HANDLE } from "../redis/internal-client-id.ts";
 import type { RedisServerHandle } from "../redis/redis-server.ts";
 import { type CoreSetup, type CreateCore, coreOptions, type NodeMachine, realCore } from "./core-factory.ts";
 import { createDashboardApi, type DashboardApi } from "./dashboard/dashboard-api.ts";
 import type { PageSources } from "./dashboard/routes.ts";
-import { Driver } from "./driver.ts";
 import { ClientLinks } from "./links/client-links.ts";
 import { ClientRouter } from "./links/client-router.ts";
 import type { ConnectionGate } from "./links/connection-limiter.ts";
-import { nodeStopping } from "./links/failures.ts";
 import { LinkEndpoint, type LinkEndpointSetup } from "./links/link-endpoint.ts";
 import { PeerLinks } from "./links/peer-links.ts";
 import { PeerRouter } from "./links/peer-router.ts";
+import { nodeStopping } from "./links/rejection-replies.ts";
 import { liveMembers, SeedDiscovery } from "./links/seed-discovery.ts";
 import { EventRecorder } from "./observability/events.ts";
 import type { NodeLogger } from "./observability/logger.ts";
@@ -33,6 +32,7 @@ import { Denials } from "./security/acl-denial-log.ts";
 import { CredentialRotation } from "./security/credential-rotation.ts";
 import { SlotWatchers } from "./slot-change-notifications.ts";
 import type { Snapshots } from "./snapshots.ts";
+import { Driver } from "./state-machine-driver.ts";
 
 /** How often a `/safez` request checks whether the other members have replied. */
 const SAFETY_POLL_MS = 5;
@@ -55,7 +55,7 @@ export interface ShellListener {
 }
 
 /** Builds a node's components, and starts, drains and stops them in order. */
-export class NodeShell {
+export class NodeComponents {
   readonly #core: NodeMachine;
   readonly #driver: Driver;
   readonly #endpoint: LinkEndpoint;
@@ -74,7 +74,7 @@ export class NodeShell {
   #messagesDropped = 0;
   #loopLateMsMax = 0;
 
-  /** Creates the core; nothing runs until {@link NodeShell.start}. */
+  /** Creates the core; nothing runs until {@link NodeComponents.start}. */
   constructor(setup: ShellSetup, listener: ShellListener) {
     const { options, credentials, logger, snapshots } = setup;
     const now = readNow();
@@ -139,7 +139,7 @@ export class NodeShell {
     this.#driver.feed({ kind: "leave" });
   }
 
-  /** Tells the core to begin a graceful shutdown. {@link NodeShell.mayExit} says when that is complete. */
+  /** Tells the core to begin a graceful shutdown. {@link NodeComponents.mayExit} says when that is complete. */
   prepareStop(): void {
     this.#driver.feed({ kind: "stop" });
   }

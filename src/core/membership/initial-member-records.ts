@@ -3,7 +3,7 @@
 
 import type { MemberRecord } from "../messages/members.ts";
 import type { FormerMember } from "../warm-start.ts";
-import { placeAfterRestart } from "./membership-view.ts";
+import { placeAfterRestart } from "./gossip-update-handler.ts";
 import { absentRecord } from "./record-merge.ts";
 
 export interface InitialMembers {

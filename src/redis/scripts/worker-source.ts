@@ -1,9 +1,9 @@
-// The entry program of the script worker thread. The build replaces this file with the bundled `thread.ts`
+// The entry program of the script worker thread. The build replaces this file with the bundled `worker-main.ts`
 // (`esbuild.config.ts`), so the thread starts wherever an application puts its files.
 
 /** Returns the CommonJS source that the script worker thread evaluates at startup. */
 export function threadProgram(): string {
-  const file = JSON.stringify(import.meta.url.replace("thread-program", "thread"));
+  const file = JSON.stringify(import.meta.url.replace("worker-source", "worker-main"));
   const run = `import(${file})`;
   // Node 20 needs the TypeScript loader registered in each thread.
   return file.endsWith('.ts"') ? `import("tsx/esm/api").then((tsx) => { tsx.register(); ${run}; })` : run;
