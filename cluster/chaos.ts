@@ -1,6 +1,8 @@
 // `npm run chaos [-- --rounds N] [--keys N] [--only NAME,...] [--json]`: every scenario against real
 // processes, ten rounds each of what may happen any time, and a table of what was promised and what was seen.
 // It takes about ten minutes.
+// `npm run chaos -- --only lifecycles`: deploys, autoscaling and crashes of an application with embedded
+// nodes (lifecycles/lifecycles.ts), on Linux. `--only` also takes the name of each.
 // `npm run chaos -- --nodes N [--zones N] [--rate N] [--keys N] [--json]`: that many nodes on hosts of their
 // own, as root on Linux: joins, a rolling restart, and the loss and return of a zone (zones.ts).
 // `npm run chaos -- --minutes N [--seed S] [--faults NAME,...] [--plain] [--json]`: a chaos run with faults
@@ -11,6 +13,7 @@ import { parseArgs, styleText } from "node:util";
 import { formatCount, renderTable } from "../src/base/text-table.ts";
 import { deletesWhileAway, expiryThroughFailover } from "./aging.ts";
 import { type ChaosResult, type ChaosRow, FAULT_NAMES, isRowKept, runChaos } from "./chaos-run.ts";
+import { LIFECYCLES } from "./lifecycles/lifecycles.ts";
 import {
   type Check,
   killAll,
@@ -24,7 +27,9 @@ import {
 } from "./scenarios.ts";
 import { liveInZones } from "./zones.ts";
 
-const SCENARIOS: Readonly<Record<string, (options: ScenarioOptions) => Promise<ScenarioResult>>> = {
+type Scenarios = Readonly<Record<string, (options: ScenarioOptions) => Promise<ScenarioResult>>>;
+
+const DEFAULT_SCENARIOS: Scenarios = {
   kill: killOne,
   pause: pauseOne,
   "kill-async": killOneAsync,
@@ -34,6 +39,7 @@ const SCENARIOS: Readonly<Record<string, (options: ScenarioOptions) => Promise<S
   deletes: deletesWhileAway,
   ttl: expiryThroughFailover,
 };
+const SCENARIOS: Scenarios = { ...DEFAULT_SCENARIOS, ...LIFECYCLES };
 
 /** Runs what was asked for and returns the exit code. */
 async function main(): Promise<number> {
@@ -54,12 +60,13 @@ async function main(): Promise<number> {
   });
   if (values.minutes !== undefined) return chaosRun({ ...values, minutes: values.minutes });
   if (values.nodes !== undefined) return zones({ ...values, nodes: values.nodes });
-  const names = values.only?.split(",") ?? Object.keys(SCENARIOS);
+  const asked = values.only?.split(",") ?? Object.keys(DEFAULT_SCENARIOS);
+  const names = asked.flatMap((name) => (name === "lifecycles" ? Object.keys(LIFECYCLES) : [name]));
   const unknown = names.find((name) => SCENARIOS[name] === undefined);
   const [rounds, keys] = [countOf(values.rounds), countOf(values.keys)];
   if (unknown !== undefined || rounds === 0 || keys === 0) {
     process.stderr.write(
-      `usage: chaos [--rounds COUNT] [--keys COUNT] [--only ${Object.keys(SCENARIOS).join(",")}] [--json]\n`,
+      `usage: chaos [--rounds COUNT] [--keys COUNT] [--only ${Object.keys(SCENARIOS).join(",")},lifecycles] [--json]\n`,
     );
     return 2;
   }

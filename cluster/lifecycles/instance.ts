@@ -1,0 +1,111 @@
+// The platform's handle on one application process (application.ts).
+
+import { type ChildProcess, fork } from "node:child_process";
+import cluster from "node:cluster";
+import { extname } from "node:path";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import type { NodeOptions, NodeStatus } from "../../src/index.ts";
+import { type Call, type Launch, type Outcome, type Reply, START_ID } from "./messages.ts";
+
+/** For a start, a call, a stop or a cluster to settle. What takes longer is stuck, not slow. */
+export const PATIENCE_MS = 120_000;
+
+/** `npm run chaos` runs the compiled files, and tests run the sources. */
+const EXTENSION = extname(import.meta.url);
+const PROGRAM = fileURLToPath(new URL(`application${EXTENSION}`, import.meta.url));
+
+export interface InstanceOptions extends Launch {
+  /** Whether the process is a `node:cluster` worker. */
+  readonly isWorker: boolean;
+  readonly onLog: (line: string) => void;
+}
+
+export class Instance {
+  readonly options: NodeOptions;
+  /** Resolves to the outcome of `startNode`. */
+  readonly started: Promise<Outcome>;
+  /** Resolves to the exit code, or to the signal that ended the process. */
+  readonly ended: Promise<number | string>;
+  readonly #process: ChildProcess;
+  readonly #pending = new Map<number, (outcome: Outcome) => void>();
+  #lastId = START_ID;
+  /** Whether `startNode` has resolved. */
+  isReady = false;
+
+  constructor({ options, hostsFile, isWorker, onLog }: InstanceOptions) {
+    this.options = options;
+    this.#process = spawnApplication({ options, hostsFile }, isWorker);
+    this.#process.on("error", (error) => onLog(`${options.listen}: ${error.message}`));
+    this.#process.on("message", ({ id, outcome }: Reply) => this.#pending.get(id)?.(outcome));
+    if (this.#process.stderr !== null) createInterface(this.#process.stderr).on("line", onLog);
+    this.started = this.#outcomeOf(START_ID).then((outcome) => {
+      this.isReady = outcome.kind === "done";
+      return outcome;
+    });
+    this.ended = new Promise((resolve) => {
+      this.#process.once("close", (code, signal) => {
+        for (const settle of this.#pending.values()) settle(unanswered("the process ended"));
+        resolve(code ?? String(signal));
+      });
+    });
+  }
+
+  /** Never rejects. */
+  call(call: Call): Promise<Outcome> {
+    if (!this.#process.connected) return Promise.resolve({ kind: "refused" });
+    const id = ++this.#lastId;
+    this.#process.send({ id, call });
+    return this.#outcomeOf(id);
+  }
+
+  /** Returns the result of a call. @throws {Error} if the call fails */
+  async require(call: Call): Promise<unknown> {
+    const outcome = await this.call(call);
+    if (outcome.kind === "done") return outcome.value;
+    const reason = outcome.kind === "failed" ? outcome.error : "the process is ending";
+    throw new Error(`The ${call.kind} call to ${this.options.listen} failed: ${reason}`);
+  }
+
+  async status(): Promise<NodeStatus> {
+    return (await this.require({ kind: "status" })) as NodeStatus;
+  }
+
+  /** Sends the signal, and SIGKILL if the process is stuck. Resolves like {@link ended}. */
+  end(signal: "SIGTERM" | "SIGKILL"): Promise<number | string> {
+    this.#process.kill(signal);
+    const timer = setTimeout(() => this.#process.kill("SIGKILL"), PATIENCE_MS);
+    return this.ended.finally(() => clearTimeout(timer));
+  }
+
+  #outcomeOf(id: number): Promise<Outcome> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => settle(unanswered("the process did not answer")), PATIENCE_MS);
+      const settle = (outcome: Outcome): void => {
+        clearTimeout(timer);
+        this.#pending.delete(id);
+        resolve(outcome);
+      };
+      this.#pending.set(id, settle);
+    });
+  }
+}
+
+function spawnApplication(launch: Launch, isWorker: boolean): ChildProcess {
+  const args = [JSON.stringify(launch)];
+  const execArgv = EXTENSION === ".ts" ? ["--import", "tsx"] : [];
+  // JSON would turn the `undefined` of a miss into `null`.
+  const settings = {
+    execArgv,
+    serialization: "advanced" as const,
+    stdio: ["ignore", "ignore", "pipe", "ipc"],
+  };
+  if (!isWorker) return fork(PROGRAM, args, settings as Parameters<typeof fork>[2]);
+  cluster.setupPrimary({ ...settings, exec: PROGRAM, args });
+  // The worker repeats the errors of its process, which the instance logs.
+  return cluster.fork().on("error", () => {}).process;
+}
+
+function unanswered(error: string): Outcome {
+  return { kind: "failed", error, applied: "maybe" };
+}

@@ -1,0 +1,40 @@
+// What the platform and an application process (application.ts) send each other.
+
+import type { Applied, NodeOptions } from "../../src/index.ts";
+
+/** The DNS name of all running instances, like a headless service in Kubernetes. */
+export const SERVICE_NAME = "cache.test";
+
+/** The application's only command-line argument, as JSON. */
+export interface Launch {
+  readonly options: NodeOptions;
+  /** A JSON file with the IP addresses of {@link SERVICE_NAME}. */
+  readonly hostsFile: string;
+}
+
+/** `fill` and `audit` are not measured, and have a long timeout. The other calls have default options. */
+export type Call =
+  | { readonly kind: "get" | "delete"; readonly key: string }
+  | { readonly kind: "set"; readonly key: string; readonly value: string }
+  | { readonly kind: "fill"; readonly entries: readonly (readonly [string, string])[] }
+  | { readonly kind: "audit"; readonly keys: readonly string[] }
+  | { readonly kind: "status" };
+
+/** `refused`: the application is shutting down, and did not pass the call to its cache. */
+export type Outcome =
+  | { readonly kind: "done"; readonly value: unknown }
+  | { readonly kind: "failed"; readonly error: string; readonly applied: Applied }
+  | { readonly kind: "refused" };
+
+export interface Request {
+  readonly id: number;
+  readonly call: Call;
+}
+
+export interface Reply {
+  readonly id: number;
+  readonly outcome: Outcome;
+}
+
+/** The ID of the reply that reports the outcome of `startNode`. */
+export const START_ID = 0;

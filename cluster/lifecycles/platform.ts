@@ -1,0 +1,139 @@
+// A small container platform on loopback. It starts instances of an application at new addresses, lists the
+// running ones under one DNS name, and stops or kills them.
+//
+// Each 127.0.0.x address stands for a machine. Linux has all of them; macOS needs an alias for each.
+
+import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { NodeOptions, NodeStatus } from "../../src/index.ts";
+import { findFreePorts } from "../../src/local/free-port.ts";
+import { Instance } from "./instance.ts";
+import { SERVICE_NAME } from "./messages.ts";
+
+/** The most ports that a lifecycle uses on one machine. */
+const PORT_COUNT = 6;
+
+export class Platform {
+  /** Every machine uses the same ports. The service name is joined at the first. */
+  readonly ports: readonly number[];
+  /** Temporary, and removed with the platform. */
+  readonly folder = mkdtempSync(join(tmpdir(), "ringhold-lifecycle-"));
+  /** The nodes' logs and the platform's actions, in order of arrival. */
+  readonly log: string[] = [];
+  /** Starts that failed, and processes that crashed without being killed. */
+  readonly faults: string[] = [];
+  startMsMax = 0;
+  stopMsMax = 0;
+  readonly #overrides: NodeOptions;
+  readonly #hostsFile = join(this.folder, "hosts.json");
+  readonly #all: Instance[] = [];
+  /** The instances that have not ended, and have not been told to. */
+  readonly #running = new Set<Instance>();
+  #lastHost = 1;
+
+  /** Lets `use` work with a new platform, then kills its instances and removes its folder. */
+  static async with<T>(overrides: NodeOptions, use: (platform: Platform) => Promise<T>): Promise<T> {
+    const platform = new Platform(await findFreePorts(PORT_COUNT), overrides);
+    const removeFolder = (): void => rmSync(platform.folder, { recursive: true, force: true, maxRetries: 3 });
+    // Ctrl-C: the instances end with this process, and the folder must not stay behind.
+    const onInterrupt = (): void => process.exit(130);
+    process.once("exit", removeFolder).once("SIGINT", onInterrupt).once("SIGTERM", onInterrupt);
+    try {
+      return await use(platform);
+    } finally {
+      await platform.kill(platform.#all);
+      process.off("exit", removeFolder).off("SIGINT", onInterrupt).off("SIGTERM", onInterrupt);
+      removeFolder();
+    }
+  }
+
+  private constructor(ports: readonly number[], overrides: NodeOptions) {
+    this.ports = ports;
+    this.#overrides = overrides;
+  }
+
+  /** The instances that a load balancer would send requests to, oldest first. */
+  serving(): Instance[] {
+    return [...this.#running].filter(({ isReady }) => isReady);
+  }
+
+  statuses(): Promise<NodeStatus[]> {
+    return Promise.all(this.serving().map((instance) => instance.status()));
+  }
+
+  /** Returns the options of the nodes of new machines: an address that was never used, and the service. */
+  newMachines(count: number, { nodesEach = 1 } = {}): NodeOptions[] {
+    const hosts = Array.from({ length: count }, () => `127.0.0.${++this.#lastHost}`);
+    const join = `${SERVICE_NAME}:${this.ports[0]}`;
+    return hosts.flatMap((host) =>
+      this.ports.slice(0, nodesEach).map((port) => ({ listen: `${host}:${port}`, join })),
+    );
+  }
+
+  /** Starts instances together, and resolves when all are ready. @throws {Error} if a start fails */
+  async start(nodes: readonly NodeOptions[], { isWorker = false } = {}): Promise<Instance[]> {
+    const instances = await this.tryStart(nodes, { isWorker });
+    if (instances.some(({ isReady }) => !isReady)) throw new Error("An instance did not start");
+    return instances;
+  }
+
+  /** Starts instances together, and resolves when each is ready or has failed. */
+  async tryStart(nodes: readonly NodeOptions[], { isWorker = false } = {}): Promise<Instance[]> {
+    const startMs = performance.now();
+    const shared = { hostsFile: this.#hostsFile, isWorker, onLog: (line: string) => this.log.push(line) };
+    // Published first, so that no new instance finds the name without its peers.
+    this.#publish(nodes);
+    const instances = nodes.map(
+      (node) => new Instance({ ...shared, options: { ...node, ...this.#overrides } }),
+    );
+    await Promise.all(instances.map((instance) => this.#supervise(instance)));
+    this.startMsMax = Math.max(this.startMsMax, performance.now() - startMs);
+    return instances;
+  }
+
+  /** Sends SIGTERM to all at once, and resolves when they have ended. Never rejects. */
+  async stop(instances: readonly Instance[]): Promise<void> {
+    const startMs = performance.now();
+    const codes = await this.#end(instances, "SIGTERM");
+    this.stopMsMax = Math.max(this.stopMsMax, performance.now() - startMs);
+    for (const code of codes) if (code !== 0) this.faults.push(`a stop ended with ${code}`);
+  }
+
+  async kill(instances: readonly Instance[]): Promise<void> {
+    await this.#end(instances, "SIGKILL");
+  }
+
+  /** Adds a line to the log. */
+  note(text: string): void {
+    this.log.push(JSON.stringify({ time: new Date(), platform: text }));
+  }
+
+  async #supervise(instance: Instance): Promise<void> {
+    const { listen } = instance.options;
+    this.note(`start ${listen}`);
+    this.#all.push(instance);
+    this.#running.add(instance);
+    void instance.ended.then((code) => {
+      const isUnasked = this.#running.delete(instance);
+      if (isUnasked && instance.isReady) this.faults.push(`${listen} crashed with ${code}`);
+    });
+    const outcome = await instance.started;
+    if (outcome.kind === "failed") this.faults.push(`${listen} did not start: ${outcome.error}`);
+  }
+
+  #end(instances: readonly Instance[], signal: "SIGTERM" | "SIGKILL"): Promise<(number | string)[]> {
+    for (const instance of instances)
+      if (this.#running.delete(instance)) this.note(`${signal} ${instance.options.listen}`);
+    this.#publish([]);
+    return Promise.all(instances.map((instance) => instance.end(signal)));
+  }
+
+  /** The name includes instances that are not ready yet, or the first ones could not find each other. */
+  #publish(starting: readonly NodeOptions[]): void {
+    const nodes = [...[...this.#running].map(({ options }) => options), ...starting];
+    const hosts = new Set(nodes.map(({ listen }) => listen?.split(":")[0]));
+    writeFileSync(`${this.#hostsFile}.new`, JSON.stringify([...hosts]));
+    renameSync(`${this.#hostsFile}.new`, this.#hostsFile);
+  }
+}

@@ -1,0 +1,18 @@
+// Deploys, scaling and crashes of an application with embedded nodes. These tests assert only what holds at
+// any speed. `npm run chaos -- --only lifecycles` also checks times and failed calls, with default timeouts.
+
+import { describe, expect, test } from "vitest";
+import { LIFECYCLES } from "../../cluster/lifecycles/lifecycles.ts";
+import { safetyViolations } from "../../cluster/scenarios.ts";
+
+const SHORT = ["scale-down", "2-of-3"];
+const overrides = { stopTimeout: "100s", readyTimeout: "100s" };
+
+// Only Linux has the addresses 127.0.0.x without configuration.
+describe.skipIf(process.platform !== "linux")("An application with embedded nodes", () => {
+  for (const [name, run] of Object.entries(LIFECYCLES)) {
+    test(`keeps the safety goals of ${name}`, { tags: SHORT.includes(name) ? [] : ["soak"] }, async () => {
+      expect(safetyViolations(await run({ overrides }))).toEqual([]);
+    });
+  }
+});
