@@ -89,7 +89,8 @@ export async function openServer(options: NodeOptions = {}, createCore?: CreateC
 }
 
 /**
- * Starts a node and resolves once it is in the ring and serving.
+ * Starts a node and resolves once it is in the ring and serving. After `readyTimeout` it also resolves, with
+ * a warning, if the node is still copying slots or the cluster is unavailable.
  *
  * @param createCore Replaces the core, for tests.
  * @throws {CacheError} ERR_INVALID_OPTION naming the option (`listen` also when the address cannot be bound);
@@ -243,11 +244,9 @@ class NodeServer implements RunningServer {
     try {
       await (timeoutMs > 0 ? withTimeout(outcome, timeoutMs, () => this.#lateError(timeoutMs)) : outcome);
     } catch (error) {
-      // An application must not crash-loop because its cache is down: its new node is what ends the outage.
       const isLate = error instanceof CacheError && error.code === "ERR_TIMEOUT";
-      const { slotsUnavailable = 0, verdict } = isLate ? this.status() : {};
-      if (slotsUnavailable === 0 || this.#options.recover === "never") throw error;
-      this.#logger.warn({ verdict }, "continuing although this node is not in the ring yet");
+      if (!isLate || !this.#mayStartUnready()) throw error;
+      this.#logger.warn({ verdict: this.status().verdict }, "continuing although this node is not ready yet");
     } finally {
       this.#failStart = undefined;
     }
@@ -272,6 +271,16 @@ class NodeServer implements RunningServer {
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
+  }
+
+  /**
+   * Whether failing the start would only make the application crash-loop. In an outage, its new node is what
+   * ends the outage. A node that is copying slots would have to begin again, and may be needed for a quorum.
+   */
+  #mayStartUnready(): boolean {
+    const { id, change, slotsWarming, slotsUnavailable = 0 } = this.status();
+    if (slotsUnavailable > 0) return this.#options.recover !== "never";
+    return slotsWarming > 0 || change.entering.includes(id);
   }
 
   async #stop(): Promise<void> {

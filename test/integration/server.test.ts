@@ -10,6 +10,7 @@ import type { NodeEvent } from "../../src/core/events.ts";
 import type { Message, Path } from "../../src/core/messages/message.ts";
 import type { NodeCoreOptions } from "../../src/core/options.ts";
 import type { Effect, Input } from "../../src/core/state-machine.ts";
+import type { NodeStatus } from "../../src/core/status.ts";
 import type { Link, LocalIdentity } from "../../src/io/link.ts";
 import { dialLink } from "../../src/io/link-dial.ts";
 import { openServer, type RunningServer, startServer } from "../../src/server/node.ts";
@@ -554,6 +555,19 @@ describe("startServer", () => {
 
     expect(error.code).toBe("ERR_TIMEOUT");
     expect(error.message).toContain("not in the ring");
+  });
+
+  test.each<[string, Partial<NodeStatus>]>([
+    ["pre-copies its slots", { change: { ...aStatus().change, entering: ["n1" as MemberId] } }],
+    ["fills its slots", { slotsWarming: 1 }],
+    ["waits for an unavailable cluster", { slotsUnavailable: 1 }],
+  ])("resolves after readyTimeout while the node %s", async (_, status) => {
+    const core = new ScriptedCore();
+    core.statusNow = aStatus({ isReady: false, ...status });
+
+    const server = await start({ readyTimeout: 1 }, core);
+
+    expect(server.status().isReady).toBe(false);
   });
 
   test("leaves nothing behind when it fails", async () => {
