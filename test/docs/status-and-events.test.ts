@@ -83,8 +83,10 @@ describe("The event table", () => {
   test("gives the log level of each event", () => {
     for (const row of rows) {
       const [type] = codesIn(row.event!);
-      // Only the level of `clockOff` depends on a field.
-      const levels = [true, false].map((isOff) => describeEvent({ type, isOff } as NodeEvent).level);
+      // Only the levels of `clockOff` and `availability` depend on a field.
+      const levels = [true, false].map(
+        (isBad) => describeEvent({ type, isOff: isBad, isAvailable: !isBad } as NodeEvent).level,
+      );
 
       expect([type, row["log level"]!.match(/error|warn|info|debug/g)]).toEqual([type, [...new Set(levels)]]);
     }
