@@ -5,14 +5,24 @@ import { describe, expect, test } from "vitest";
 import { LIFECYCLES } from "../../cluster/lifecycles/lifecycles.ts";
 import { safetyViolations } from "../../cluster/scenarios.ts";
 
-const SHORT = ["scale-down", "2-of-3"];
+type Name = keyof typeof LIFECYCLES;
+
+const SHORT: readonly Name[] = ["scale-down", "2-of-3"];
 const overrides = { stopTimeout: "100s", readyTimeout: "100s" };
 
 // Only Linux has the addresses 127.0.0.x without configuration.
 describe.skipIf(process.platform !== "linux")("An application with embedded nodes", () => {
-  for (const [name, run] of Object.entries(LIFECYCLES)) {
-    test(`keeps the safety goals of ${name}`, { tags: SHORT.includes(name) ? [] : ["soak"] }, async () => {
-      expect(safetyViolations(await run({ overrides }))).toEqual([]);
-    });
-  }
+  const names = Object.keys(LIFECYCLES) as Name[];
+  const keepsSafetyGoals = async (name: Name): Promise<void> => {
+    expect(safetyViolations(await LIFECYCLES[name]({ overrides }))).toEqual([]);
+  };
+
+  // These mostly wait for timers, so they can run side by side.
+  test.concurrent.for(SHORT)("keeps the safety goals of %s", keepsSafetyGoals);
+
+  test.for(names.filter((name) => !SHORT.includes(name)))(
+    "keeps the safety goals of %s",
+    { tags: ["soak"] },
+    keepsSafetyGoals,
+  );
 });
