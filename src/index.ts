@@ -26,19 +26,21 @@ export {
   type ManyEntries,
 } from "./client/api/cache.ts";
 export type { CacheOptions, ClientSecret, ConnectTarget } from "./client/api/options.ts";
-export type { ReadFrom } from "./client/client-machine.ts";
 export type { CacheStats } from "./client/load/load-stats.ts";
 export type { LoadContext } from "./client/load/loader-types.ts";
 export { type LoadOptions, loaded } from "./client/load/options.ts";
 export type { Election, Leader } from "./client/locks/election.ts";
 export type { Lock } from "./client/locks/lock.ts";
+export type { ReadFrom } from "./client/state-machine-types.ts";
 export type { Transaction } from "./client/transactions/transaction.ts";
 export type { NodeEvent } from "./core/events.ts";
 export type { Liveness, RingState } from "./core/messages/members.ts";
 export type { ReadMode, WriteMode } from "./core/messages/values.ts";
 export type { RecoverMode } from "./core/options.ts";
 export type { MemberStatus, NodeStatus } from "./core/status.ts";
+export { createCache } from "./create-cache.ts";
 export { type EmbeddedNode, type NodeCacheOptions, startNode } from "./embedded.ts";
+export type { CreateCacheOptions } from "./hosting/settings.ts";
 export type { TlsOptions } from "./io/link.ts";
 export type { NodeOptions } from "./server/options.ts";
 export type { NodeTls, NodeTlsFiles } from "./server/security/tls.ts";

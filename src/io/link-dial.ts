@@ -11,11 +11,11 @@ import { allowManyListeners } from "./abort-signals.ts";
 import { certificateFaultOf, describeCertificateError, FAULT_HEADER } from "./certificate-errors.ts";
 import type { DialOptions, Link, TlsOptions } from "./link.ts";
 import { DialerHandshake, type HandshakeStep } from "./link-handshake.ts";
-import { WebSocketLink, webSocketLimits } from "./link-socket.ts";
 import { pemText } from "./pem.ts";
 import { connectPlain } from "./tcp-connect.ts";
 import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
 import { tlsChannelBinding } from "./tls-channel-binding.ts";
+import { WebSocketLink, webSocketLimits } from "./websocket-link.ts";
 
 /**
  * TCP connect timeout per IP address. The kernel would retransmit after one and three seconds; redialling is
@@ -119,7 +119,7 @@ class Dial {
     const begin = () => {
       clearTimeout(this.#connectTimer);
       if (this.#isSettled) return;
-      // Poll first: the connection may have completed while this process was stalled.
+      // Check after pending I/O is read: the connection may have completed while this process was paused.
       this.#connectTimer = setTimeout(() => setImmediate(check), CONNECT_MS_MAX);
       if (this.#options.unref === true) this.#connectTimer.unref();
     };

@@ -1,11 +1,11 @@
-// The node lifecycle: resolves options, binds ports, builds the shell, and shuts down. Embedding programs use
-// `startServer` (through `startNode`, which adds a client); the command line uses `openServer`, which does
-// not wait for a cluster.
+// The node lifecycle: resolves options, binds ports, builds the node's components, and shuts down. Embedding
+// programs use `startServer` (through `startNode`, which adds a client); the command line uses `openServer`,
+// which does not wait for a cluster.
 //
 // A node ends in one of three ways:
-// - stop: graceful shutdown. If the others cannot spare the node, it first transfers its slots. New requests
-//   are rejected so that clients fail over, in-flight requests are answered (up to a timeout), and then the
-//   links close. Clients that still wait retry on another node, and retried writes are deduplicated.
+// - stop: graceful shutdown. If the other nodes need this node's replicas, it first transfers its slots. New
+//   requests are rejected so that clients fail over, in-flight requests are answered (up to a timeout), and
+//   then the links close. Clients that still wait retry on another node, and retried writes are deduplicated.
 // - leave: transfers its slots first, then stops.
 // - a bug: the core threw. It is never stepped again, and everything closes at once: peers treat it as a
 //   crash.
@@ -21,8 +21,8 @@ import { deferred, until, withTimeout } from "./async-helpers.ts";
 import type { CreateCore } from "./core-factory.ts";
 import { pageAnswer } from "./dashboard/routes.ts";
 import { advertisedAddress, holdConnections, listen } from "./links/listen.ts";
+import { NodeComponents, type ShellSetup } from "./node-components.ts";
 import { nameByAddress } from "./node-name.ts";
-import { NodeShell, type ShellSetup } from "./node-shell.ts";
 import { createHttpServer, type HttpPages, servePages, type Verdict } from "./observability/http.ts";
 import { createLogger, type NodeLogger, neverThrowing } from "./observability/logger.ts";
 import { isWildcardHost, type NodeOptions, type ResolvedNodeOptions, resolveNodeOptions } from "./options.ts";
@@ -122,7 +122,7 @@ class NodeServer implements RunningServer {
   readonly #snapshots: Snapshots | undefined;
   readonly #logger: NodeLogger;
   readonly #http: Server;
-  readonly #shell: NodeShell;
+  readonly #shell: NodeComponents;
   readonly #ready = deferred<void>();
   readonly #released = deferred<void>();
   readonly #ended = deferred<Error | undefined>();
@@ -201,7 +201,7 @@ class NodeServer implements RunningServer {
     // Avoid unhandled rejections when the caller does not await these promises.
     this.#ready.promise.catch(() => {});
     this.#released.promise.catch(() => {});
-    this.#shell = new NodeShell(setup, {
+    this.#shell = new NodeComponents(setup, {
       onChange: () => this.#onChange(),
       onReleased: () => this.#onReleased(),
       onFatal: (error) => this.#onBug(error),
@@ -348,7 +348,7 @@ class NodeServer implements RunningServer {
     this.#ready.resolve();
   }
 
-  /** An operator may have ordered the leave remotely, so there may be no local caller to close the node. */
+  /** Closes the node after it has left the ring. A remote `leave` command has no local caller to do that. */
   #onReleased(): void {
     this.#released.resolve();
     void this.close();

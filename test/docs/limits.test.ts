@@ -5,7 +5,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { RETRIES } from "../../src/client/flow-control/retry-budget.ts";
-import { CLIENT_TIMING } from "../../src/client/requests/timing.ts";
+import { CLIENT_TIMING } from "../../src/client/requests/timeouts-and-limits.ts";
 import { REPLICATION_DEFAULTS } from "../../src/core/options.ts";
 import { SLICE_MS } from "../../src/disk/snapshot-writer.ts";
 import { CHANNEL_LIMITS } from "../../src/server/links/peer-channel.ts";
@@ -35,6 +35,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "possibly stale keys queued for repair": ["core/purge SUSPECTS_MAX"],
   tombstones: ["core/store tombstoneTtlMs"],
   "dashboard history per node": ["dashboard SAMPLES_MAX", "dashboard SAMPLE_MS", "dashboard JOURNAL_MAX"],
+  "dashboard searches by prefix": ["server FOUND_KEYS_MAX", "server SEARCH_MS_MAX", "server SEARCHES_MAX"],
   "hints for one unreachable node (hinted handoff)": [
     REPLICATION_DEFAULTS.hintsPerTargetMax,
     REPLICATION_DEFAULTS.hintBytesPerTargetMax,

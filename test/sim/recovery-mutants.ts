@@ -2,7 +2,7 @@
 
 import type { Slot } from "../../src/base/ids.ts";
 import { wallMsOf } from "../../src/core/cluster/hybrid-clock.ts";
-import { forgettingVersion } from "../../src/core/replica/forgotten-slots.ts";
+import { forgettingVersion } from "../../src/core/replica/majority-loss-clear.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import type { Control } from "./controls.ts";
 import { ObservedStore } from "./observed-store.ts";
@@ -52,21 +52,21 @@ export const RECOVERY_MUTANTS: readonly Control[] = [
     name: "keeps-unvouched",
     title: "a recovery keeps the entries that no survivor can vouch for",
     overrides: { isFull: true, Store: UnforgettingStore },
-    scenario: "platform",
+    scenario: "lost-majority",
     catches: ["no old value is read", "a lock has one holder"],
   },
   {
     name: "forgets-leases",
     title: "a lock whose entry was forgotten is granted at once",
     overrides: { isFull: true, Store: UnmarkedStore },
-    scenario: "platform",
+    scenario: "lost-majority",
     catches: ["a lock has one holder"],
   },
   {
     name: "merge-keeps",
     title: "the cluster that prevails after a partition keeps what the other side has overwritten",
     overrides: { isFull: true, createNode: (...made) => new UnmergingNode(...made) },
-    scenario: "platform",
+    scenario: "split-brain",
     catches: ["no old value is read"],
   },
   {

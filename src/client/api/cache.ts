@@ -16,11 +16,10 @@ import { RULES_MAX } from "../../wire/limits.ts";
 import type { BulkLimits } from "../bulk/bulk-concurrency.ts";
 import { clearAll, readMany, writeMany } from "../bulk/bulk-operations.ts";
 import { scanKeys, sweepSlots } from "../bulk/scatter-gather.ts";
-import type { CallReply, CallRequest, GetOptions } from "../client-machine.ts";
 import type { Dial } from "../connections/connections.ts";
 import { amended, closedError } from "../driver/call-errors.ts";
 import { type CallLimits, ClientDriver } from "../driver.ts";
-import { counterMetadata, encodeKept } from "../load/encode.ts";
+import { counterMetadata, encodeKept } from "../load/encode-with-metadata.ts";
 import type { CacheStats } from "../load/load-stats.ts";
 import type { LoadContext } from "../load/loader-types.ts";
 import { checkTags, type KeepPlan, type LoadOptions, resolveKeep, resolveLoad } from "../load/options.ts";
@@ -29,6 +28,7 @@ import { Election } from "../locks/election.ts";
 import type { Lock } from "../locks/lock.ts";
 import { Locks } from "../locks/locks.ts";
 import { resolveCandidate, resolveLock } from "../locks/options.ts";
+import type { CallReply, CallRequest, GetOptions } from "../state-machine-types.ts";
 import { type RunPorts, runTransaction } from "../transactions/run-transaction.ts";
 import type { Transaction } from "../transactions/transaction.ts";
 import {
@@ -68,10 +68,10 @@ import {
   type Ttl,
   type WriteOptions,
 } from "./arguments.ts";
-import { CallerQueues } from "./caller-queues.ts";
 import { traceCalls } from "./diagnostics.ts";
 import { invalidate } from "./invalidate.ts";
 import { type CacheOptions, type ConnectTarget, resolveClientOptions } from "./options.ts";
+import { CallerQueues } from "./per-key-wait-queues.ts";
 import { deleteOf, type ReadThenWritePorts, setKeepingTtl, take } from "./read-modify-write.ts";
 
 type SetChange = Extract<Change, { type: "set" }>;
@@ -105,8 +105,8 @@ interface Shared {
 export interface CacheEntry<T = unknown> {
   readonly value: T;
   /**
-   * For compare-and-set (`set` with `ifVersion`). Changes with every write, and sometimes without one after a
-   * retried call; then read the entry again.
+   * The entry's version, for compare-and-set (`set` with `ifVersion`). Every write changes it. A retried call
+   * can also change it without changing the value; if compare-and-set fails, read the entry again.
    */
   readonly version: number;
   /** Until when the value is fresh, in milliseconds since 1970; left out when it does not expire. */
@@ -210,6 +210,8 @@ export class Cache {
   }
 
   readonly #driver: ClientDriver;
+  /** Replaces the driver's `close` in a cache that also has a node to stop. */
+  readonly #close: (() => Promise<void>) | undefined;
   /** The resolved options of a `get` without options. */
   readonly #plainGet: GetOptions;
   /** The key prefix of a view; "" for the root cache. */
@@ -220,9 +222,10 @@ export class Cache {
   /** The encoded tags for new counters. Computed at the first increment, so that views stay cheap. */
   #counterMetadata: Uint8Array | undefined;
 
-  /** Use {@link connect}, or {@link Cache.view}. */
-  constructor(driver: ClientDriver, view?: View) {
+  /** Use `createCache`, {@link connect}, or {@link Cache.view}. */
+  constructor(driver: ClientDriver, view?: View, close?: () => Promise<void>) {
     this.#driver = driver;
+    this.#close = close;
     this.#prefix = view?.prefix ?? "";
     this.#keep = view?.keep ?? driver.options.keep;
     this.#shared = view?.shared ?? {
@@ -772,7 +775,7 @@ export class Cache {
   /**
    * Releases this client's locks, waits for calls in flight, then closes the connections. Loads, background
    * refreshes and transactions get five seconds. New calls fail with ERR_CLOSED. Idempotent: joins a close in
-   * progress. Does nothing on a view.
+   * progress. Does nothing on a view. Also stops a node that `createCache` started.
    *
    * @example
    * ```ts
@@ -780,7 +783,7 @@ export class Cache {
    * ```
    */
   async close(): Promise<void> {
-    if (this.#prefix === "") await this.#driver.close();
+    if (this.#prefix === "") await (this.#close?.() ?? this.#driver.close());
   }
 
   /** {@link Cache.close}, for `await using`. */
@@ -794,7 +797,7 @@ export class Cache {
     }) as Promise<GetReply>;
   }
 
-  /** Validates a read and batches it with the others of its task. A read with a signal is sent alone. */
+  /** Validates a read and batches it until the caller returns or awaits, unless it has an abort signal. */
   #startRead(
     key: unknown,
     want: Want,
@@ -870,12 +873,12 @@ export class Cache {
 
   #getOptions(wanted: Want, given: ReadOptions): GetOptions {
     const { options } = this.#driver;
-    // The near cache needs whole entries, to serve every kind of read.
+    // With a near (in-process) cache, also fetch version and expiry, so that it can answer `getEntry` too.
     const want = wanted === "value" && options.near !== undefined ? "entry" : wanted;
     return { want, read: given.read ?? options.read, readFrom: given.readFrom ?? options.readFrom };
   }
 
-  /** Waits for a lazy client's first attempt to connect, within the call's timeout. */
+  /** With option `lazy`: waits for the first background attempt to connect, within the call's timeout. */
   async #awaitFirstAttempt(given: CallOptions): Promise<void> {
     const ended = new AbortController();
     const timeout = sleep(this.#timeoutOf(given), ended.signal);
@@ -884,7 +887,7 @@ export class Cache {
     );
   }
 
-  /** Whether a lazy client has yet to reach its cluster. Throws ERR_UNAUTHORIZED if the nodes refuse it. */
+  /** Whether a `lazy` client has not connected yet. Throws ERR_UNAUTHORIZED if its secret was refused. */
   #isUnconnected(applied?: Applied): boolean {
     const { options, core, isClosed } = this.#driver;
     if (!options.isLazy || core.view.ring !== undefined || isClosed) return false;

@@ -1,7 +1,7 @@
 // Stale-while-revalidate: loads that replace a value in the background, while callers are served the old one.
 
 import { CacheError } from "../../base/errors.ts";
-import type { Claimed } from "../client-machine.ts";
+import type { Claimed } from "../state-machine-types.ts";
 import { claimOnce, waitLimitOf } from "./load-lease.ts";
 import type { LoadRunner } from "./load-runner.ts";
 import type { LoaderPorts, LoadPlan } from "./loader-types.ts";
@@ -27,7 +27,7 @@ export class BackgroundRefresh {
     this.#claimAndRenew(plan, { isEarly: true });
   }
 
-  /** After serving a stale value: refreshes it if this client got the load lease, or else rechecks later. */
+  /** After serving a stale value: reloads it if the node chose this client to do so, else rechecks later. */
   served(plan: LoadPlan, claimed: Claimed): void {
     if (claimed.status !== "yours") this.#recheck(plan);
     else
@@ -36,7 +36,7 @@ export class BackgroundRefresh {
       });
   }
 
-  /** Aborts the signals of the renewals that still run. */
+  /** Aborts the signals of the background refreshes that are still running. */
   abort(reason: unknown): void {
     for (const abort of this.#running) abort.abort(reason);
   }
@@ -72,7 +72,7 @@ export class BackgroundRefresh {
     this.#ports.inFlight.track(this.#runner.stack.detached(work)).catch(plan.onError);
   }
 
-  /** Resolves to whether the refresh succeeded. An overdue load continues, but gives up its lease. */
+  /** Resolves to whether the refresh succeeded. If it is overdue, it continues but other clients may load. */
   #renew(plan: LoadPlan, claimed: Claimed): Promise<boolean> {
     const abort = new AbortController();
     this.#running.add(abort);

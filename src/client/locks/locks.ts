@@ -7,14 +7,14 @@ import { allowManyListeners } from "../../io/abort-signals.ts";
 import { preciseWallMs } from "../../io/clock.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import { TIMER_MS_MAX } from "../api/arguments.ts";
-import { CallerQueues } from "../api/caller-queues.ts";
+import { CallerQueues } from "../api/per-key-wait-queues.ts";
 import { closedError } from "../driver/call-errors.ts";
 import type { ClientDriver } from "../driver.ts";
 import { Lock, LockCall, type SendLockRequest } from "./lock.ts";
 import type { LockMachine, LockParameters } from "./lock-machine.ts";
 import { lockRequestSender } from "./lock-requests.ts";
 
-/** Waiters are ordered by the finer local clock while it is within this of the cluster's time. */
+/** Waiters are timestamped by the more precise local clock, unless it is this far off the cluster's clock. */
 const CLOCK_ERROR_MS_MAX = 50;
 
 export interface LockPlan extends Pick<LockParameters, "leaseMs" | "waitMs" | "as"> {
@@ -67,7 +67,7 @@ export class Locks {
     });
   }
 
-  /** Starts the call when it is first in the local queue, or when its wait ends, to read the lock once. */
+  /** Starts the call once it is first in this process's queue, or for one last try when its wait runs out. */
   #startInTurn(call: LockCall, { key, waitMs }: LockPlan): void {
     const ticket = this.#queues.join([key]);
     const timer = waitMs < TIMER_MS_MAX ? setTimeout(() => call.start(), waitMs) : undefined;

@@ -1,7 +1,7 @@
 // Reply dispatch for the requests that this node coordinates: it delivers peers' replies, timers and
 // membership changes to the tasks in flight. The requests themselves are handled by `write-router.ts` (which
 // has the table of write paths), `read/reads.ts`, `invalidation/bulk-removals.ts` and
-// `write/direct-writes.ts`.
+// `write/fast-path-handler.ts`.
 
 import type { MemberId } from "../../base/ids.ts";
 import { BulkRemovals } from "../invalidation/bulk-removals.ts";
@@ -15,15 +15,15 @@ import type {
   ReplicateReply,
 } from "../messages/replicas.ts";
 import type { WriteRequest } from "../messages/requests.ts";
+import { type Task, type TaskContext, Tasks } from "../quorum/in-flight-tasks.ts";
 import { Replies, type ReplyTo } from "../quorum/replies.ts";
 import { type Permissions, RequestContext } from "../quorum/request-context.ts";
 import { Forwards } from "../quorum/request-forwarding.ts";
-import { type Task, type TaskContext, Tasks } from "../quorum/tasks.ts";
 import { Reads } from "../read/reads.ts";
 import type { Now } from "../state-machine.ts";
 import { BATCH_SEQ_MIN } from "../store/entry.ts";
 import type { OwnReply, OwnRequest, Transactions } from "../transactions/commit-participant.ts";
-import { DirectWrites } from "../write/direct-writes.ts";
+import { DirectWrites } from "../write/fast-path-handler.ts";
 import { writeLoadPlaceholder } from "./load-placeholder.ts";
 import { WriteRouter } from "./write-router.ts";
 
@@ -78,7 +78,7 @@ export class Coordinator {
     this.#writes.write(request, replyTo, isForwarded, now);
   }
 
-  /** Runs a get or write that this node itself issues. `then` is called at the end of a step. */
+  /** Runs a get or write for this node itself, not for a client. `then` runs at the end of a step. */
   call(own: OwnRequest, then: (reply: OwnReply, now: Now) => void, now: Now): void {
     // A get or a write has no other kinds of reply.
     const replyTo: ReplyTo = { type: "own", id: 0, tell: (reply, at) => then(reply as OwnReply, at) };
@@ -107,7 +107,7 @@ export class Coordinator {
     writeLoadPlaceholder({ requestContext: this.#requestContext, writes: this.#writes }, key, now, then);
   }
 
-  /** Starts the work that was queued during a step. */
+  /** Starts the reads and writes that were queued while the node handled the current input. */
   flush(now: Now): void {
     this.reads.suspects.flush(now);
     do this.#writes.flush(now);

@@ -6,9 +6,9 @@ import type { Prng } from "../../base/prng.ts";
 import { isInRing } from "../messages/members.ts";
 import type { MembershipOptions } from "../options.ts";
 import { type GossipSender, type Step, updateOf } from "./gossip-sender.ts";
+import type { View } from "./gossip-update-handler.ts";
 import type { Candidate, EvictionGuard } from "./member-eviction-rules.ts";
 import type { Member, MemberTable } from "./member-table.ts";
-import type { View } from "./membership-view.ts";
 
 /** Interval between eviction checks. */
 const CHECK_MS = 1_000;
@@ -18,8 +18,9 @@ const CONDEMNED_MS_MAX = 300_000;
 const ASKS_MAX = 3;
 
 /**
- * `prompt`: members that are gone are evicted without a grace period when the ring needs it. `delayed`: they
- * are not, because an older build is a member. `paused`: the majority is lost, and recovery takes over.
+ * How soon dead members are evicted. `prompt`: a member that has certainly shut down may skip the grace
+ * period. `delayed`: it may not, because a member runs an older build. `paused`: no evictions, because the
+ * cluster is recovering from a lost majority.
  */
 export type EvictionPace = "prompt" | "delayed" | "paused";
 

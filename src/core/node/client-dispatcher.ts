@@ -12,7 +12,7 @@ import type { LoadLeases } from "../loading/load-leases.ts";
 import type { LegacyLockWaiters } from "../locks/legacy-lock-waiters.ts";
 import type { LockQueues } from "../locks/lock-queues.ts";
 import { isInRing } from "../messages/members.ts";
-import type { FollowReply, Topology } from "../messages/replies.ts";
+import type { CommandReply, Failure, FollowReply, Topology } from "../messages/replies.ts";
 import type { ClientRequest, FollowRequest } from "../messages/requests.ts";
 import type { NodeCoreOptions } from "../options.ts";
 import type { ClientHandle, Input, Now } from "../state-machine.ts";
@@ -20,7 +20,7 @@ import type { ChangeLog } from "../store/change-log.ts";
 import { updateOf } from "../topology-updates.ts";
 import { Admission } from "./admission-control.ts";
 import type { Cluster } from "./cluster.ts";
-import type { Recovery } from "./recovery.ts";
+import type { Recovery } from "./majority-loss-recovery.ts";
 import type { RingLifecycle } from "./ring-lifecycle.ts";
 
 /** The most request ids in one `overloaded` reply. */
@@ -48,6 +48,7 @@ const NEVER_SHED = new Set<RequestKind>([
   "command",
   "place",
   "snapshot",
+  "recover",
   "follow",
   "release",
   "confirm",
@@ -70,7 +71,7 @@ export class ClientDispatcher {
   /** The topology last sent to all clients; `undefined` until the first client connects. */
   #published: Topology | undefined;
   #isTopologyStale = false;
-  /** The load shedding state that the last `overload` event reported. */
+  /** Whether the node was shedding load when it last emitted an `overload` event. */
   #isOverloaded = false;
   #servedMs = Number.NEGATIVE_INFINITY;
 
@@ -92,7 +93,7 @@ export class ClientDispatcher {
     this.#servedMs = now.monoMs;
   }
 
-  /** Discounts the queueing delay that a stall of this process caused. */
+  /** Tells admission control to ignore the queueing delay caused by a pause of this process. */
   stalled(): void {
     this.#admission.stalled();
   }
@@ -181,6 +182,9 @@ export class ClientDispatcher {
           elsewhere: false,
         });
         return;
+      case "recover":
+        outbox.reply(client, this.#recover(request.id));
+        return;
       case "command":
         this.#command(request, realNow);
         outbox.reply(client, { kind: "commanded", id: request.id });
@@ -224,7 +228,7 @@ export class ClientDispatcher {
     return true;
   }
 
-  /** Ends load shedding even if no frame arrives. */
+  /** Periodic check: ends load shedding if the delay is low, and times out unconfirmed fast-path writes. */
   review(now: Now): void {
     this.#admission.review(now.monoMs);
     this.#parts.coordinator.direct.review(now);
@@ -255,6 +259,13 @@ export class ClientDispatcher {
     const { cluster, outbox, ringLifecycle } = this.#parts;
     if (command === "leave") ringLifecycle.leave(now);
     else cluster.membership.evict(member as MemberId, now, outbox.effects);
+  }
+
+  #recover(id: number): CommandReply | Failure {
+    const { cluster, recovery } = this.#parts;
+    if (isInRing(cluster.own.ringState) && recovery.force()) return { kind: "commanded", id };
+    const message = "This node is not in a ring that has lost its majority and can recover";
+    return { kind: "failed", id, code: "ERR_CONFLICT", message, applied: "no", elsewhere: false };
   }
 
   #noteOverload(waitedMs: number): void {

@@ -18,9 +18,9 @@ import type { ClearReplica, Pull, PullLoaded, PullNewer, Replicate } from "../me
 import type { PurgeHistory } from "../purge/missing-key-causes.ts";
 import type { PurgeNotices } from "../purge/purge-notices.ts";
 import { FIRST_REPLICA_MS } from "../quorum/write-round.ts";
-import type { CatchUp } from "../repair/catch-up.ts";
 import type { CopyScheduler } from "../repair/copy-scheduler.ts";
 import type { Hints } from "../repair/hinted-handoff.ts";
+import type { CatchUp } from "../repair/missed-write-catch-up.ts";
 import { answerPull } from "../repair/pull-handler.ts";
 import type { Acceptor } from "../replica/paxos-acceptor.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -31,9 +31,9 @@ import type { ClientDispatcher } from "./client-dispatcher.ts";
 import type { Cluster } from "./cluster.ts";
 import type { GracefulStop } from "./graceful-stop.ts";
 import type { Heartbeats } from "./heartbeats.ts";
+import type { Recovery } from "./majority-loss-recovery.ts";
 import { hasForgedVersion, type Offence, Quarantine } from "./quarantine.ts";
-import type { Recovery } from "./recovery.ts";
-import type { SafetyCheck } from "./safety-check.ts";
+import type { SafetyCheck } from "./safe-to-stop-check.ts";
 import type { SnapshotData } from "./snapshot-data.ts";
 
 export interface PeersParts {
@@ -63,7 +63,7 @@ export interface PeersParts {
   isInSync(): boolean;
 }
 
-/** Dispatches peer messages. `realNow` is this process's own clock; `now` has the cluster's wall time. */
+/** Dispatches peer messages. `realNow` is the raw local clock; `now` is corrected for clock skew. */
 export class PeerDispatcher {
   readonly #parts: PeersParts;
   readonly #quarantine = new Quarantine();
@@ -99,7 +99,7 @@ export class PeerDispatcher {
     const { catchUp, cluster, heartbeats, invalidationSync, outbox } = this.#parts;
     if (path === "peer" && isUp) cluster.introduced(member, capabilities);
     if (path === "peer" && !isUp) cluster.parted(member);
-    // The peer redialled although a connection was open, so it may have written without this node.
+    // The peer reconnected, so it may have lost its connection and completed writes without this node.
     if (path === "peer" && isUp && heartbeats.isReachable(member)) {
       catchUp.begin([member], now);
       this.#parts.store.reportNextReads();
@@ -160,7 +160,7 @@ export class PeerDispatcher {
     const { acceptor, catchUp, clients, cluster, coordinator, fill, hints, outbox, replica } = this.#parts;
     switch (message.kind) {
       case "ping": {
-        // A member considered dead must learn that before a pong renews its lease (view-lease.ts).
+        // No pong for a member declared dead: it would renew its quorum lease before learning its status.
         if (cluster.membership.get(from)?.liveness === "dead") return;
         const { monoMs, wallMs } = realNow;
         outbox.heartbeat(from, { kind: "pong", sentMs: message.sentMs, monoMs, wallMs });
@@ -347,7 +347,7 @@ export class PeerDispatcher {
       outbox.event(event);
   }
 
-  /** Calls `run`, then fetches missed writes if this node had to refute a suspicion meanwhile. */
+  /** Calls `run`. If it shows that peers suspected this node of being down, fetches the missed writes. */
   #withRefutations(now: Now, run: () => void): void {
     const { effects } = this.#parts.outbox;
     const before = effects.length;

@@ -6,16 +6,16 @@ import { slotOfKey } from "../../base/hash.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { runAtomically } from "../atomic/optimistic-commit.ts";
 import { KeyView } from "../atomic/transaction-view.ts";
-import { ask, type Call } from "../call.ts";
+import { ask, type Call } from "../command-call.ts";
 import type { Context, Handler } from "../context.ts";
 import { CommandError, errorOf } from "../protocol/errors.ts";
 import { ErrorReply, OK, RawReply, type Reply } from "../protocol/reply.ts";
 import { keyOf } from "../protocol/values.ts";
-import { errorLine } from "../scripts/line-replies.ts";
 import type { Script } from "../scripts/script-cache.ts";
+import { errorLine } from "../scripts/status-and-error-replies.ts";
 import type { ScriptRun } from "../scripts/worker-messages.ts";
 
-/** Limit on a script's runs. The script is run again each time that it reads a key not declared in KEYS. */
+/** Limit on a script's reruns. It runs again each time that it reads a key not declared in KEYS. */
 const DISCOVERIES_MAX = 100;
 /** Limit on the total size of the values that one script reads. */
 const ENTRIES_BYTES_MAX = 32 * 1024 * 1024;
@@ -81,7 +81,7 @@ function isMarkedReadOnly(source: string): boolean {
   return flags.includes("no-writes");
 }
 
-/** Runs the script until all keys that it reads have been fetched, then buffers its writes in the view. */
+/** Runs the script, and reruns it whenever it needs a key not yet fetched. Buffers its writes in `view`. */
 async function runOn(view: KeyView, context: Context, evaluation: Evaluation): Promise<Reply> {
   const { session, services } = context;
   const { script, isReadOnly } = evaluation;

@@ -1,0 +1,178 @@
+// Health checks for `ringhold doctor`: rules that turn node statuses into problems and risks, each with a
+// remedy. Pure; `commands/doctor.ts` collects the statuses.
+
+import { formatDuration } from "../../base/units.ts";
+import { isInRing } from "../../core/messages/members.ts";
+import type { MemberStatus, NodeStatus } from "../../core/status.ts";
+import { hasLeftRing } from "../output/members-table.ts";
+import type { Finding } from "./finding.ts";
+import { checkOutage } from "./outage-check.ts";
+import { checkPlacement } from "./placement-checks.ts";
+
+/** The statuses of all nodes at one time. */
+export interface Sample {
+  readonly atMs: number;
+  /** Each node's status by node id. Nodes that did not answer are missing. */
+  readonly answers: ReadonlyMap<string, NodeStatus>;
+  /** Each node's worst recent event loop lag. */
+  readonly lagMs: ReadonlyMap<string, number>;
+}
+
+/** Clock skew above this is reported. A smaller measured skew may be only network latency. */
+const SKEW_MS_MAX = 250;
+const LAG_MS_MAX = 500;
+/** A node is reported if its memory is projected to be full within this time. */
+const FULL_SOON_MS = 7 * 24 * 3_600_000;
+/** Fraction of memory in use from which `doctor` predicts when it is full. Earlier estimates are noisy. */
+const USED_MIN = 0.5;
+
+/** Returns the findings from two samples taken some seconds apart. */
+export function diagnose(before: Sample, now: Sample): readonly Finding[] {
+  const statuses = [...now.answers.values()];
+  const known = new Map(statuses.flatMap(({ members: seen }) => seen.map((member) => [member.id, member])));
+  const members = [...known.values()].filter((member) => !hasLeftRing(member));
+  const outage = checkOutage(statuses);
+  return [
+    ...outage,
+    ...checkMembers(now, members, outage.length > 0),
+    ...checkLinks(now),
+    ...(outage.length > 0 ? [] : checkReplication(statuses)),
+    ...checkPlacement(
+      statuses,
+      members.filter(({ ringState }) => isInRing(ringState)),
+    ),
+    ...checkSettings(statuses),
+    ...statuses.flatMap(checkSnapshots),
+    ...statuses.flatMap((status) => checkClockAndLag(status, now.lagMs.get(status.id) ?? 0)),
+    ...statuses.flatMap((status) =>
+      checkMemory(before.answers.get(status.id), status, now.atMs - before.atMs),
+    ),
+  ];
+}
+
+function checkMembers(
+  { answers }: Sample,
+  members: readonly MemberStatus[],
+  isOutage: boolean,
+): readonly Finding[] {
+  return members.flatMap(({ id, address, liveness }): readonly Finding[] => {
+    if (answers.has(id)) return [];
+    if (liveness === "dead") {
+      const otherwise = `; otherwise the others evict it, after --dead-grace at the earliest, or now with \`ringhold member remove ${id}\``;
+      const cure = `restart it or start a replacement${isOutage ? "" : otherwise}`;
+      return [{ degree: "wrong", what: `${id} is dead`, cure }];
+    }
+    const cure = "check its log, and that its port is reachable from this machine";
+    return [{ degree: "wrong", what: `${id} (${address}) does not report its status`, cure }];
+  });
+}
+
+/** Checks that each pair of nodes is connected in both directions. */
+function checkLinks({ answers }: Sample): readonly Finding[] {
+  return [...answers.values()].flatMap((from) =>
+    from.members.flatMap((to): readonly Finding[] => {
+      const other = answers.get(to.id);
+      if (other === undefined || to.isReachable) return [];
+      const isMutual = other.members.some(({ id, isReachable }) => id === from.id && !isReachable);
+      if (isMutual && from.id > to.id) return [];
+      const what = isMutual
+        ? `${from.id} and ${to.id} cannot reach each other`
+        : `${from.id} cannot reach ${to.id}, although ${to.id} reaches it`;
+      const cure = `check the firewall and routes between them, and that other nodes can use the address ${to.address}`;
+      return [{ degree: "wrong", what, cure }];
+    }),
+  );
+}
+
+function checkReplication(statuses: readonly NodeStatus[]): readonly Finding[] {
+  const unsafe = statuses.find(({ isSafe }) => !isSafe);
+  if (unsafe === undefined) return [];
+  const isChanging = unsafe.change.phase !== "none" || statuses.some(({ slotsWarming }) => slotsWarming > 0);
+  const settledCure = unsafe.verdict.startsWith("UNSAFE")
+    ? "run at least three nodes, with --replicas 3"
+    : "stop no node; bring back those that are missing";
+  const cure = isChanging
+    ? "copies are being made: stop no node before `ringhold status` says SAFE"
+    : settledCure;
+  return [{ degree: "wrong", what: unsafe.verdict, cure }];
+}
+
+/** Checks the settings that must be equal on all nodes. */
+function checkSettings(statuses: readonly NodeStatus[]): readonly Finding[] {
+  const findings: Finding[] = [];
+  const counts = new Set(statuses.map(({ replicas }) => replicas));
+  if (counts.size > 1) {
+    const told = statuses.map(({ id, replicas }) => `${id} ${replicas}`).join(", ");
+    const cure = "start all nodes with the same --replicas";
+    findings.push({ degree: "wrong", what: `nodes keep different numbers of copies: ${told}`, cure });
+  }
+  const modes = statuses.filter(({ recover }) => recover !== undefined);
+  if (new Set(modes.map(({ recover }) => recover)).size > 1) {
+    const what = `nodes have different recover modes: ${modes.map(({ id, recover }) => `${id} ${recover}`).join(", ")}`;
+    const cure =
+      "start all nodes with the same --recover: the survivor with the most permissive mode decides";
+    findings.push({ degree: "risk", what, cure });
+  }
+  const older = new Set(statuses.flatMap(({ lacking = {} }) => Object.values(lacking).flat()));
+  if (older.size > 0) {
+    const what = `${[...older].join(", ")} run an earlier build: new features stay disabled until they are upgraded`;
+    findings.push({ degree: "risk", what, cure: "upgrade them, one at a time" });
+  }
+  const behind = new Map(
+    statuses.flatMap(({ secrets }) => (secrets?.behind ?? []).map((each) => [each.member, each.difference])),
+  );
+  for (const [member, difference] of behind) {
+    const cure = "copy the other nodes' secret file to it before the next step of the secret rotation";
+    findings.push({ degree: "risk", what: `${member} has other secrets: ${difference}`, cure });
+  }
+  return findings;
+}
+
+/** Checks one node's clock skew and event loop lag. */
+function checkClockAndLag({ id, clockSkewMs }: NodeStatus, lagMs: number): readonly Finding[] {
+  const findings: Finding[] = [];
+  if (Math.abs(clockSkewMs) > SKEW_MS_MAX) {
+    const side = clockSkewMs > 0 ? "ahead of" : "behind";
+    const what = `the clock of ${id} is ${formatDuration(Math.abs(clockSkewMs))} ${side} the others`;
+    const cure = "let the machine set its clock by NTP (chrony, timesyncd)";
+    findings.push({ degree: "wrong", what, cure });
+  }
+  if (lagMs > LAG_MS_MAX) {
+    const what = `${id} stalled for ${formatDuration(lagMs)}: its clients waited or failed over`;
+    findings.push({ degree: "risk", what, cure: "give it a core of its own, and memory that does not swap" });
+  }
+  return findings;
+}
+
+function checkSnapshots({ id, snapshots: status }: NodeStatus): readonly Finding[] {
+  if (status?.problem === undefined) return [];
+  const cure =
+    "fix its data folder, then test it with `ringhold snapshot`: until then a restart loads old data";
+  return [{ degree: "wrong", what: `${id} cannot write snapshots: ${status.problem}`, cure }];
+}
+
+function checkMemory(
+  before: NodeStatus | undefined,
+  { id, store }: NodeStatus,
+  ms: number,
+): readonly Finding[] {
+  if (before === undefined || ms <= 0) return [];
+  const cure = "give it more --memory, or the cluster more nodes; or keep values for a shorter time";
+  const evicted = store.evictionsTotal - before.store.evictionsTotal;
+  if (evicted > 0) {
+    const rate = Math.ceil((1_000 * evicted) / ms);
+    return [{ degree: "risk", what: `${id} is full: it evicts ${rate} entries a second`, cure }];
+  }
+  const growth = (store.bytes - before.store.bytes) / ms;
+  const leftMs = (store.bytesMax - store.bytes) / growth;
+  if (growth <= 0 || leftMs > FULL_SOON_MS || store.bytes < USED_MIN * store.bytesMax) return [];
+  return [
+    { degree: "risk", what: `${id} will be full in ${inWords(leftMs)} at its current growth rate`, cure },
+  ];
+}
+
+function inWords(ms: number): string {
+  const hours = ms / 3_600_000;
+  if (hours < 1) return `${Math.max(1, Math.round(60 * hours))} min`;
+  return hours < 48 ? `${Math.round(hours)} h` : `${Math.round(hours / 24)} days`;
+}

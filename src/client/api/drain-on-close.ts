@@ -1,0 +1,35 @@
+// Tracks multi-step work that `close` waits for: loads, background refreshes and transactions. This work runs
+// application code, which may hang, so the wait is bounded.
+
+import { sleep } from "../../io/timers.ts";
+
+/** How long `close` waits: enough for a slow query, and within a container's ten-second stop timeout. */
+const DRAIN_MS_MAX = 5_000;
+
+export class InFlight {
+  #count = 0;
+  #onIdle: (() => void) | undefined;
+
+  /** Counts one more operation as in flight. Call {@link InFlight.end} once when it finishes. */
+  begin(): void {
+    this.#count++;
+  }
+
+  readonly end = (): void => {
+    if (--this.#count === 0) this.#onIdle?.();
+  };
+
+  /** Counts the promise as an operation in flight until it resolves or rejects. */
+  track<T>(work: Promise<T>): Promise<T> {
+    this.begin();
+    return work.finally(this.end);
+  }
+
+  /** Resolves when no work is left, or after five seconds. */
+  async drain(): Promise<void> {
+    if (this.#count === 0) return;
+    const idle = new AbortController();
+    this.#onIdle = () => idle.abort();
+    await sleep(DRAIN_MS_MAX, idle.signal);
+  }
+}

@@ -1,0 +1,71 @@
+// Per-node estimators, fed by replies: clock offset, latency and reply size. All are deterministic.
+
+/** Clock samples kept: four seconds of heartbeats. More would add drift; fewer may lack a fast reply. */
+const OFFSET_SAMPLES_MAX = 16;
+/** Covers the drift between two clocks (at most 250 ppm) over the four seconds of samples. */
+const DRIFT_MARGIN_MS = 1;
+
+/**
+ * Estimates a node's monotonic clock from the client's. The estimate is never ahead of the node's clock.
+ *
+ * Each heartbeat reply carries the node's clock reading. The reply takes time to arrive, so the reading minus
+ * the local arrival time underestimates the offset. The largest sample is therefore the best one. A request
+ * deadline converted with this offset may expire slightly early on the node, but never late.
+ */
+export class ClockOffset {
+  readonly #samples: number[] = [];
+  #next = 0;
+  #offsetMs = Number.NEGATIVE_INFINITY;
+
+  get isKnown(): boolean {
+    return this.#samples.length > 0;
+  }
+
+  /** Records the node's clock reading from a heartbeat that was sent at `sentMs`. */
+  sample(remoteMs: number, { sentMs, receivedMs }: { sentMs: number; receivedMs: number }): void {
+    // Start over if the estimate exceeds the largest offset this reply allows: the node's clock was paused.
+    if (this.#offsetMs > remoteMs - sentMs + DRIFT_MARGIN_MS) this.reset();
+    this.#samples[this.#next] = remoteMs - receivedMs;
+    this.#next = (this.#next + 1) % OFFSET_SAMPLES_MAX;
+    this.#offsetMs = Math.max(...this.#samples);
+  }
+
+  /** Converts a local monotonic time to the node's clock, in whole ms above 0; 0 before the first sample. */
+  toRemoteMs(localMs: number): number {
+    if (!this.isKnown) return 0;
+    return Math.max(1, Math.floor(localMs + this.#offsetMs - DRIFT_MARGIN_MS));
+  }
+
+  /** Drops all samples, because another process may now answer at the address. */
+  reset(): void {
+    this.#samples.length = 0;
+    this.#next = 0;
+    this.#offsetMs = Number.NEGATIVE_INFINITY;
+  }
+}
+
+/** An exponential moving average with separate weights for samples above and below the current value. */
+export class SkewedAverage {
+  value: number;
+  readonly #riseWeight: number;
+  readonly #fallWeight: number;
+
+  constructor({ start, rise, fall }: Record<"start" | "rise" | "fall", number>) {
+    this.value = start;
+    this.#riseWeight = rise;
+    this.#fallWeight = fall;
+  }
+
+  sample(value: number): void {
+    this.value += (value - this.value) * (value > this.value ? this.#riseWeight : this.#fallWeight);
+  }
+}
+
+/** A node's moving average latency. It is 0 before the first sample, so that unmeasured nodes get tried. */
+export class MeanLatency {
+  ms = 0;
+
+  sample(ms: number): void {
+    this.ms += this.ms === 0 ? ms : (ms - this.ms) * 0.2;
+  }
+}

@@ -1,0 +1,59 @@
+// A client's internal timeouts and limits. Users see only `timeout`; these are constants in production and
+// adjustable in tests and simulations.
+
+export interface ClientTiming {
+  /**
+   * An attempt times out at four times the node's tail latency, within these bounds. Lower values fail over
+   * sooner and retry more often.
+   */
+  readonly attemptMsMin: number;
+  readonly attemptMsMax: number;
+  /** The attempt timeout until a node's latency has been measured. */
+  readonly attemptMsStart: number;
+  /** Pause after every reachable candidate has been tried; doubles per round up to the maximum. */
+  readonly roundBackoffMsMin: number;
+  readonly roundBackoffMsMax: number;
+  readonly pingIntervalMs: number;
+  /** A link that is silent for this long is dropped and dialled again: two heartbeats plus a reply's time. */
+  readonly silenceMsMax: number;
+  /** Pause before a link is dialled again; doubles per failure up to the maximum. */
+  readonly redialMsMin: number;
+  readonly redialMsMax: number;
+  /** The timeout of a connection attempt. */
+  readonly dialMsMax: number;
+  /**
+   * The number of persistent links. In a larger cluster each client keeps its own subset, and opens other
+   * links on demand.
+   */
+  readonly standingLinksMax: number;
+  /** An on-demand link is closed after this long without a call. */
+  readonly linkIdleMsMax: number;
+  /** The heartbeat interval of idle links, in a cluster with more than `standingLinksMax` members. */
+  readonly restMsMax: number;
+  /** The most calls in flight in one client. Further calls fail with ERR_OVERLOADED. */
+  readonly pendingMax: number;
+  /** Bytes in flight per link (values sent plus expected reply sizes); further calls queue in the client. */
+  readonly linkBytesMax: number;
+  /** The largest value that the client sends straight to all replicas (fast-path-writes.ts); 0 for never. */
+  readonly directBytesMax: number;
+}
+
+export const CLIENT_TIMING: ClientTiming = Object.freeze({
+  attemptMsMin: 120,
+  attemptMsMax: 1_600,
+  attemptMsStart: 150,
+  roundBackoffMsMin: 10,
+  roundBackoffMsMax: 100,
+  pingIntervalMs: 250,
+  silenceMsMax: 550,
+  redialMsMin: 50,
+  redialMsMax: 1_000,
+  dialMsMax: 2_000,
+  standingLinksMax: 16,
+  linkIdleMsMax: 60_000,
+  restMsMax: 5_000,
+  pendingMax: 100_000,
+  // Half of the send buffer limit at which a connection is closed as a slow reader (wire/limits.ts).
+  linkBytesMax: 4 * 1024 * 1024,
+  directBytesMax: 16_384,
+});

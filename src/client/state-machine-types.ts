@@ -1,0 +1,162 @@
+// The inputs and effects of the client's state machine (`client-core.ts`). `driver.ts` and the simulator feed
+// it these inputs and carry out these effects, by the rules in `core/state-machine.ts`.
+
+import type { CacheError, ErrorCode } from "../base/errors.ts";
+import type { Slot } from "../base/ids.ts";
+import type {
+  AwaitReply,
+  ClaimReply,
+  ClearReply,
+  ClientReply,
+  CommandReply,
+  CountReply,
+  FollowReply,
+  GetReply,
+  QueueReply,
+  ScanReply,
+  WriteReply,
+} from "../core/messages/replies.ts";
+import type {
+  ClaimRequest,
+  ClientRequest,
+  FollowRequest,
+  InvalidateRequest,
+  InvalidateUpToRequest,
+  QueueRequest,
+  ReleaseRequest,
+  UseRequest,
+  Want,
+} from "../core/messages/requests.ts";
+import type { Change, ReadMode, WriteMode } from "../core/messages/values.ts";
+
+/** Which replica a read tries first: the key's first replica in ring order, or a fast, lightly loaded one. */
+export const READ_FROM = ["first", "any"] as const;
+export type ReadFrom = (typeof READ_FROM)[number];
+
+/** How to read a key. An omitted mode is the cluster's default. */
+export interface GetOptions {
+  readonly want: Want;
+  readonly read?: ReadMode | undefined;
+  /** @default "first" */
+  readonly readFrom?: ReadFrom | undefined;
+}
+
+/** What a call asks for. An omitted read or write mode is the cluster's default. `target` fixes the node. */
+export type CallRequest =
+  | ({ readonly kind: "get"; readonly key: string } & GetOptions)
+  | {
+      readonly kind: "write";
+      readonly key: string;
+      readonly change: Change;
+      readonly write?: WriteMode | undefined;
+    }
+  | {
+      readonly kind: "scan";
+      readonly target: string;
+      readonly slots: readonly Slot[];
+      readonly after: string;
+      readonly prefix: string;
+      readonly limit: number;
+      /** Whether this node is the only one asked about these slots. */
+      readonly isAlone: boolean;
+    }
+  | { readonly kind: "clear"; readonly slots: readonly Slot[] }
+  /** See `core/messages/requests.ts` for the kinds below. Only nodes that announce support accept them. */
+  | ({ readonly kind: "claim" } & Pick<ClaimRequest, "key" | "isEarly" | "waitMs">)
+  | Omit<QueueRequest, "id" | "notAfter">
+  | Omit<InvalidateUpToRequest, "id" | "notAfter">
+  | ({ readonly kind: "release"; readonly target: string } & Omit<ReleaseRequest, "kind" | "id">)
+  | ({ readonly kind: "invalidateAll" } & Pick<InvalidateRequest, "tags" | "prefixes">)
+  | ({ readonly kind: "follow"; readonly target: string } & Omit<FollowRequest, "kind" | "id">)
+  | ({ readonly target: string } & Omit<UseRequest, "id">)
+  | { readonly kind: "count"; readonly target: string; readonly slots: readonly Slot[] }
+  | {
+      readonly kind: "command";
+      readonly target: string;
+      readonly command: "leave" | "evict";
+      readonly member: string;
+    };
+
+export type CallReply =
+  | GetReply
+  | WriteReply
+  | ScanReply
+  | ClearReply
+  | CountReply
+  | CommandReply
+  | FollowReply
+  | QueueReply
+  | AwaitReply
+  | Claimed;
+
+/** A node's reply to a request for the right to load a key, plus the node's address for the later release. */
+export interface Claimed extends ClaimReply {
+  readonly address: string;
+}
+
+export type ClientInput =
+  /** Starts a call. `callId` is above 0 and unique in flight; `deadlineMs` is on the monotonic clock. */
+  | {
+      readonly kind: "call";
+      readonly callId: number;
+      readonly request: CallRequest;
+      readonly deadlineMs: number;
+      /** Exempt from load shedding, because its caller limits its own concurrency. @default false */
+      readonly neverShed?: boolean;
+    }
+  /** A batch of reads: one call per key, with consecutive IDs starting at `callId`. */
+  | {
+      readonly kind: "gets";
+      readonly callId: number;
+      readonly keys: readonly string[];
+      readonly get: GetOptions;
+      readonly deadlineMs: number;
+      /** Exempts the reads from load shedding. @default false */
+      readonly neverShed?: boolean;
+    }
+  /** The caller cancelled these calls, so no result is reported for them. */
+  | { readonly kind: "cancel"; readonly callIds: readonly number[] }
+  /** Moves the deadline of these calls. Does nothing for those that have ended. */
+  | { readonly kind: "extend"; readonly callIds: readonly number[]; readonly deadlineMs: number }
+  /** A reply from a node. `ownMs`: how much of the round trip may be local event-loop lag. @default 0 */
+  | {
+      readonly kind: "message";
+      readonly address: string;
+      readonly message: ClientReply;
+      readonly ownMs?: number;
+    }
+  /** The messages of one frame, in order. */
+  | {
+      readonly kind: "messages";
+      readonly address: string;
+      readonly messages: readonly ClientReply[];
+      readonly ownMs?: number;
+    }
+  /** A connection attempt succeeded or failed, or a connection closed. */
+  | {
+      readonly kind: "link";
+      readonly address: string;
+      readonly isUp: boolean;
+      /** The capabilities that both ends of a new connection share. @default all of this version */
+      readonly capabilities?: readonly string[] | "all";
+      readonly reason?: string;
+      readonly code?: ErrorCode;
+    }
+  | { readonly kind: "tick" }
+  /** Final: links are dropped, and calls in flight end with ERR_CLOSED. */
+  | { readonly kind: "close" };
+
+export type ClientEffect =
+  | { readonly kind: "send"; readonly address: string; readonly message: ClientRequest }
+  /** Open a connection. The driver must report success or failure with exactly one `link` input. */
+  | { readonly kind: "dial"; readonly address: string }
+  /** Close the connection or abort the dial, and report nothing more: the address may be dialled again. */
+  | { readonly kind: "drop"; readonly address: string }
+  | {
+      readonly kind: "settle";
+      readonly callId: number;
+      readonly result: CallReply | CacheError;
+      /** For a read: the address of the node that answered. */
+      readonly address?: string;
+    }
+  | { readonly kind: "topology" };

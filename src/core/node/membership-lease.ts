@@ -1,0 +1,78 @@
+// A lease on this node's view of the ring, which fences a partitioned node. The node coordinates quorum
+// operations only while at least half of its ring, itself included, has answered a heartbeat sent within the
+// lease. Operations without a quorum (`async` writes, reads of mode `one`) need no lease.
+//
+// Why: a strict majority of the ring may evict a member that has been dead for `leaseMs`, and reassign its
+// slots without its knowledge. Members evicted together may be a majority of some slot's replicas. They would
+// still form a quorum among themselves, and read values that were overwritten elsewhere (split brain).
+//
+// Two rules prevent that:
+// 1. A heartbeat counts from when it was *sent*, so time in a socket or in a paused process never extends a
+//    lease.
+// 2. A heartbeat from a member that is held dead is not answered (`node/peer-dispatcher.ts`), so after a
+//    partition a node learns its status before it regains a lease. A member that has left does answer. But it
+//    announces its departure in the same step, and syncs with each member until it exits, so a member whose
+//    ring still includes it learns of the departure with the answer.
+//
+// The bound: a node partitioned at T coordinates no quorum operation from T + `leaseMs` on, whatever its
+// failure detector says. The others cannot evict it earlier: they find it dead after T, and then wait
+// `leaseMs`. Half of the ring is enough, because the rest is then no strict majority.
+//
+// A leaving member that is dead is no exception. One that leaves while partitioned, and is not yet found
+// dead, is waited for (`repair/replica-warm-up.ts`).
+//
+// In a healthy cluster of any size, every member is pinged within one lease (heartbeats.ts), so half of the
+// ring has answered within half a lease.
+// Source: leases counted from the sending of a heartbeat, as in Raft (Ongaro, 6.4.1).
+
+import type { MemberId } from "../../base/ids.ts";
+import type { Now } from "../state-machine.ts";
+
+export interface ViewLeaseParts {
+  readonly self: MemberId;
+  readonly leaseMs: number;
+  /** The members of this node's ring; empty while the node has no ring. */
+  ringMemberIds(): readonly MemberId[];
+  /** The monotonic send time of the latest heartbeat that the member answered. */
+  answeredMs(member: MemberId): number;
+}
+
+/** Tracks whether half of the ring has answered a heartbeat within the lease. */
+export class ViewLease {
+  readonly #parts: ViewLeaseParts;
+  /** The cached end of the lease. It is recomputed only after it has passed. */
+  #endsMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: ViewLeaseParts) {
+    this.#parts = parts;
+  }
+
+  /** Whether this node may coordinate quorum operations. O(1) while the lease holds, else O(members). */
+  isHeld({ monoMs }: Now): boolean {
+    if (monoMs < this.#endsMs) return true;
+    this.#endsMs = this.#halfAnsweredMs(monoMs) + this.#parts.leaseMs;
+    return monoMs < this.#endsMs;
+  }
+
+  /** The longest time for which any ring member has answered no heartbeat. */
+  silenceMs({ monoMs }: Now): number {
+    return monoMs - Math.min(monoMs, ...this.#answeredMs(monoMs));
+  }
+
+  /** Revokes the lease, after a clock jump has invalidated the heartbeat answers that it was based on. */
+  end(): void {
+    this.#endsMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** The latest time T such that half of the ring has answered a heartbeat sent at or after T. */
+  #halfAnsweredMs(monoMs: number): number {
+    const times = this.#answeredMs(monoMs).sort((a, b) => b - a);
+    return times[Math.ceil(times.length / 2) - 1] ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /** For each ring member, when its last answered heartbeat was sent; now for this node. */
+  #answeredMs(monoMs: number): number[] {
+    const { self, answeredMs, ringMemberIds } = this.#parts;
+    return ringMemberIds().map((id) => (id === self ? monoMs : answeredMs(id)));
+  }
+}

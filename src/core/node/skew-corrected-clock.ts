@@ -1,0 +1,129 @@
+// Cluster time: this node's wall clock, corrected by the skew measured against its peers (heartbeats.ts).
+// Versions, expiry and tombstones follow it, so a clock jump must not be trusted before it is compared: a
+// clock an hour ahead would expire every entry with a TTL within a tenth of a second.
+//
+// So a jump of the wall clock against the monotonic clock is ignored for a second. By then the peers' clocks
+// have been measured again, and if all jumped alike, the new time is adopted. Earlier measurements are
+// discarded. A node that cannot compare (it is partitioned, or its peers are down) keeps to its monotonic
+// clock and the last correction until it can. Otherwise a wrong clock would give versions an hour ahead to
+// writes that need no quorum, and no write could replace those for an hour.
+//
+// A forward jump of a second or more is a *leap*: either the clock was set, or the machine was suspended
+// together with its monotonic clock (a virtual machine that was paused, saved or migrated). The node cannot
+// tell which, so the time is unknown until the next comparison, one heartbeat later. Meanwhile it neither
+// serves entries that may have expired nor drops entries that may be fresh. A suspended node whose wall clock
+// was not set finds its peers' clocks suddenly ahead, which is also a leap.
+//
+// Before the first comparison there is no trusted time to keep: the jump may be correcting a wrong clock. The
+// time is then unknown for that second.
+
+import type { Now } from "../state-machine.ts";
+
+/** A larger change of the wall clock against the monotonic clock between two steps counts as a jump. */
+const JUMP_MS_MIN = 100;
+/** A wall clock jump is ignored for this long, which gives heartbeats time to measure the skew again. */
+const HOLD_MS = 1_000;
+/** A smaller forward jump counts as clock error, not as a suspended machine. TTLs may be off this much. */
+const LEAP_MS_MIN = 1_000;
+
+export interface TimeListener {
+  /** The wall clock was set: earlier skew measurements are invalid. */
+  jumped(): void;
+  /** The time jumped forward by `ms`: the clock was set, or the machine was suspended. */
+  leapt(ms: number): void;
+}
+
+const NO_LISTENER: TimeListener = { jumped: () => {}, leapt: () => {} };
+
+/** Computes cluster time (the wall clock corrected by its skew from the peers), and detects clock jumps. */
+export class ClusterTime {
+  /** The wall clock minus the monotonic clock, at the last reading. */
+  #offsetMs: number;
+  #skewMs = 0;
+  /** The corrected time minus the monotonic clock, as it was before a wall clock jump that is ignored. */
+  #heldOffsetMs: number | undefined;
+  #heldUntilMs = 0;
+  /** Whether the clock skew has been measured since the last wall clock jump; true if there was no jump. */
+  #isJumpCompared = true;
+  #isCompared = false;
+  #unknownUntilMs = Number.NEGATIVE_INFINITY;
+  /** True from a forward clock jump of a second or more until the next skew measurement. */
+  #isLeapUnresolved = false;
+  readonly #listener: TimeListener;
+
+  constructor(now: Now, listener: TimeListener = NO_LISTENER) {
+    this.#listener = listener;
+    this.#offsetMs = now.wallMs - now.monoMs;
+  }
+
+  /** Sets the measured correction to add to the wall clock; 0 if the clock is right. */
+  correct(skewMs: number): void {
+    this.#isJumpCompared = true;
+    const forwardMs = skewMs - this.#skewMs;
+    const isLeap = this.#isCompared && this.#heldOffsetMs === undefined && forwardMs >= LEAP_MS_MIN;
+    this.#skewMs = skewMs;
+    this.#isCompared = true;
+    this.#decide();
+    if (isLeap) this.#listener.leapt(forwardMs);
+  }
+
+  /** The measured correction that is added to the wall clock, in ms. */
+  get skewMs(): number {
+    return this.#skewMs;
+  }
+
+  /** Accepts this node's clock when no peer can check it. An earlier skew correction stays in effect. */
+  trustOwn(): void {
+    this.#isJumpCompared = true;
+    this.#decide();
+  }
+
+  /** Ends the uncertainty about the time that a large forward clock jump caused. */
+  #decide(): void {
+    if (!this.#isLeapUnresolved) return;
+    this.#isLeapUnresolved = false;
+    this.#heldOffsetMs = undefined;
+  }
+
+  /** Whether a large forward clock jump still awaits comparison with the peers' clocks. */
+  get isLeapUnresolved(): boolean {
+    return this.#isLeapUnresolved;
+  }
+
+  /** The ms added to the wall clock: the measured skew or, while a jump is ignored, what cancels the jump. */
+  get addedMs(): number {
+    return this.#heldOffsetMs === undefined ? this.#skewMs : this.#heldOffsetMs - this.#offsetMs;
+  }
+
+  /** Whether the time is trusted. It is not while a clock jump awaits comparison with the peers' clocks. */
+  isKnown({ monoMs }: Now): boolean {
+    return !this.#isLeapUnresolved && monoMs >= this.#unknownUntilMs;
+  }
+
+  /** Returns `now` with its wall time corrected for skew, and detects clock jumps. Call it on every input. */
+  at(now: Now): Now {
+    const offsetMs = now.wallMs - now.monoMs;
+    const forwardMs = offsetMs - this.#offsetMs;
+    if (Math.abs(forwardMs) > JUMP_MS_MIN) this.#jumped(now, forwardMs);
+    this.#offsetMs = offsetMs;
+    if (this.#isJumpCompared && now.monoMs >= this.#heldUntilMs) this.#heldOffsetMs = undefined;
+    const usedMs = this.#heldOffsetMs ?? offsetMs + this.#skewMs;
+    return usedMs === offsetMs ? now : { monoMs: now.monoMs, wallMs: now.monoMs + usedMs };
+  }
+
+  #jumped({ monoMs }: Now, forwardMs: number): void {
+    this.#listener.jumped();
+    if (forwardMs >= LEAP_MS_MIN) this.#listener.leapt(forwardMs);
+    // Clock skew that was measured before the wall clock jumped is no longer valid.
+    this.#isJumpCompared = false;
+    if (!this.#isCompared) {
+      this.#unknownUntilMs = monoMs + HOLD_MS;
+      return;
+    }
+    this.#heldOffsetMs ??= this.#offsetMs + this.#skewMs;
+    // The old correction was valid only for the clock as it was before the jump.
+    this.#skewMs = 0;
+    this.#heldUntilMs = monoMs + HOLD_MS;
+    if (forwardMs >= LEAP_MS_MIN) this.#isLeapUnresolved = true;
+  }
+}

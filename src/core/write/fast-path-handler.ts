@@ -1,0 +1,165 @@
+// Replica side of the fast path (direct writes). The client assigns the version of an unconditional `set`,
+// sends it to all replicas of the key at once, and counts their acknowledgements
+// (`client/requests/fast-path-writes.ts`). That takes one round trip instead of two.
+//
+// A replica handles a direct write like a coordinator's `Replicate`, and also makes the coordinator's checks:
+// it may accept writes, holds its lease, all members support direct writes, no planned ring change adds
+// replicas that would need the write, and no Paxos write of the key is in flight here. If a check fails, the
+// replica rejects the write and the client retries the same operation through a coordinator. The ordinary
+// retry logic then completes or cancels the first attempt.
+//
+// Invariants:
+// 1. The client's claims are verified: its version is close to this node's clock, the origin is its own, and
+//    the entry is a plain value.
+// 2. A client may crash when only some replicas have its write. So each replica remembers a write until the
+//    client confirms that all have it. It stores hints for the other replicas if the client reports the write
+//    as missed, does not confirm it in time, or disconnects.
+// 3. A confirmation is valid only if all earlier reports of missed writes arrived. If one was lost, any
+//    remembered write may have been in it.
+
+import { mix32, slotOfKey } from "../../base/hash.ts";
+import type { Slot } from "../../base/ids.ts";
+import { DIRECT } from "../capabilities.ts";
+import { isTooFarAhead, stampOf } from "../cluster/hybrid-clock.ts";
+import type { Replicate, ReplicateReply } from "../messages/replicas.ts";
+import type { ConfirmRequest } from "../messages/requests.ts";
+import type { Entry } from "../messages/values.ts";
+import type { RequestContext } from "../quorum/request-context.ts";
+import { NO_MEMBER } from "../replica/replica.ts";
+import { ORIGIN_MAX } from "../replica/write-intents.ts";
+import type { ClientHandle, Now } from "../state-machine.ts";
+import { isBatched, isPrepared } from "../store/entry.ts";
+import { Unconfirmed } from "./unconfirmed-fast-path-writes.ts";
+
+/** If a client has not confirmed by then that all replicas have its fast-path write, hints are stored. */
+const CONFIRMED_MS_MAX = 1_000;
+/** The most unconfirmed fast-path writes per client. Past it, hints are stored for the oldest at once. */
+const UNCONFIRMED_MAX = 16_384;
+
+/**
+ * How far the version of a write with a TTL may lag this node's clock. A client on a resumed machine has a
+ * stale clock until it hears from the nodes, and its entries would expire early.
+ */
+const BEHIND_MS_MAX = 1_000;
+
+/** Stores writes that clients send straight to all replicas, and tracks each until its client confirms it. */
+export class DirectWrites {
+  readonly #requestContext: RequestContext;
+  readonly #isChanging: (key: string) => boolean;
+  readonly #unconfirmed = new Map<ClientHandle, Unconfirmed>();
+
+  /** @param isChanging Whether Paxos writes of the key are in flight here, which a client's would disrupt. */
+  constructor(requestContext: RequestContext, isChanging: (key: string) => boolean) {
+    this.#requestContext = requestContext;
+    this.#isChanging = isChanging;
+  }
+
+  take(client: ClientHandle, request: Replicate, now: Now): void {
+    const { id, entry } = request;
+    const { context, state, replies } = this.#requestContext;
+    if (isForged(request) || (entry.value?.length ?? 0) > state.valueBytesMax) {
+      const message = "Malformed write: a Ringhold client never sends this request";
+      replies.fail({ type: "client", client, id }, "ERR_PROTOCOL", message, { elsewhere: false });
+      return;
+    }
+    const slot = slotOfKey(entry.key);
+    const { view, replica, slots, outbox } = context;
+    const isFirst = view.ring?.ownerOf(slot) === view.self;
+    const obstacle = this.#obstacle(request, slot, now);
+    let reply: ReplicateReply;
+    if (obstacle === undefined) {
+      reply = replica.replicate(request, NO_MEMBER, now, slot);
+    } else {
+      reply = { kind: "replicated", id, status: obstacle, counts: false, heldVersion: 0 };
+      // The client needs the first replica's acknowledgement, but may reach a quorum without any other
+      // replica. This one would then lack the write: flag the slot for anti-entropy.
+      if (!isFirst) slots.flagForRepair(slot);
+    }
+    if (reply.status === "stored") this.#remember(client, entry, now);
+    if (isFirst) outbox.reply(client, reply);
+    else outbox.replyUnmetered(client, reply);
+  }
+
+  /**
+   * Why a write sent straight from a client must go through a coordinator instead: `newer` for a conflict on
+   * this key, `ring` for any other reason. `undefined` if it can be stored.
+   */
+  #obstacle({ entry }: Replicate, slot: Slot, now: Now): "newer" | "ring" | undefined {
+    const { context, state } = this.#requestContext;
+    const { view, options } = context;
+    const skewMsMax = options.clockSkewMsMax;
+    if (state.writeObstacle(now) !== undefined || !state.hasLease(now)) return "ring";
+    if (!view.allSupport(DIRECT) || view.newcomers(slot).length > 0) return "ring";
+    if (isTooFarAhead(entry.version, { wallMs: now.wallMs, skewMsMax, held: 0 })) return "ring";
+    if (entry.expiresAt > 0 && entry.version < stampOf(now.wallMs - BEHIND_MS_MAX)) return "ring";
+    return this.#isChanging(entry.key) ? "newer" : undefined;
+  }
+
+  #remember(client: ClientHandle, entry: Entry, now: Now): void {
+    let unconfirmed = this.#unconfirmed.get(client);
+    if (unconfirmed === undefined) {
+      unconfirmed = new Unconfirmed();
+      this.#unconfirmed.set(client, unconfirmed);
+    }
+    unconfirmed.add(entry, now.monoMs);
+    if (unconfirmed.size > UNCONFIRMED_MAX) this.#storeHints(unconfirmed.takeFirst(), now);
+  }
+
+  /**
+   * Handles a confirmation: all replicas have the client's writes up to `upTo`, except those that it reports
+   * as missed, now or earlier.
+   */
+  confirm(client: ClientHandle, { upTo, lacking, namedBefore }: ConfirmRequest, now: Now): void {
+    const unconfirmed = this.#unconfirmed.get(client);
+    if (unconfirmed === undefined) return;
+    if (namedBefore > unconfirmed.namedCount) this.#storeAllHints(unconfirmed, now);
+    unconfirmed.namedCount = Math.max(unconfirmed.namedCount, namedBefore + lacking.length);
+    if (lacking.length > 0)
+      for (const key of unconfirmed.keysOf(new Set(lacking))) this.#storeHints(key, now);
+    while (unconfirmed.size > 0 && unconfirmed.firstSeq <= upTo) unconfirmed.takeFirst();
+  }
+
+  closed(client: ClientHandle, now: Now): void {
+    const unconfirmed = this.#unconfirmed.get(client);
+    if (unconfirmed === undefined) return;
+    this.#unconfirmed.delete(client);
+    this.#storeAllHints(unconfirmed, now);
+  }
+
+  /** Stores hints for writes that were not confirmed in time. Called periodically. */
+  review(now: Now): void {
+    for (const unconfirmed of this.#unconfirmed.values()) {
+      while (unconfirmed.size > 0 && now.monoMs - unconfirmed.firstMs > CONFIRMED_MS_MAX)
+        this.#storeHints(unconfirmed.takeFirst(), now);
+    }
+  }
+
+  #storeAllHints(unconfirmed: Unconfirmed, now: Now): void {
+    while (unconfirmed.size > 0) this.#storeHints(unconfirmed.takeFirst(), now);
+  }
+
+  /** Stores a hint for each other replica. Handoff sends whichever version is newest here by then. */
+  #storeHints(key: string, now: Now): void {
+    const { view, hints } = this.#requestContext.context;
+    const slot = slotOfKey(key);
+    for (const member of view.ring?.preferenceList(slot) ?? [])
+      if (member !== view.self) hints.add(member, { key, slot }, now);
+  }
+}
+
+/**
+ * The origin (version tie-breaker) for writes that a client sends straight to the replicas. It is derived
+ * from the client ID, so all replicas compute the same one.
+ */
+export function originOfClient(clientId: number): number {
+  const high = Math.floor(clientId / 0x1_0000_0000);
+  return Math.min(ORIGIN_MAX, mix32((clientId >>> 0) ^ mix32(high)));
+}
+
+/** Whether a fast-path write has fields that no genuine Ringhold client would send. */
+function isForged({ entry, purpose, over }: Replicate): boolean {
+  const isOwn = entry.opClient > 0 && entry.opAttempt === 1 && !isBatched(entry);
+  const isPlain = entry.value !== undefined && !isPrepared(entry);
+  const isOrderly = purpose === "client" && over === entry.version - 1;
+  return !isOwn || !isPlain || !isOrderly || entry.origin !== originOfClient(entry.opClient);
+}

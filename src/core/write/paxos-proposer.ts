@@ -1,0 +1,516 @@
+// Paxos proposer (CASPaxos) for conditional writes: increments, compare-and-set, deletes, touches. The
+// changes queued for a key are decided as a batch and stored as one version. The version is the ballot.
+//
+//   decide on the local copy (no prepare phase) --> stored by a majority --> answered
+//          | rejected                                  | rejected
+//          v                                           v
+//   prepare phase (`quorum/prepare-round.ts`) --> decide on its entry, under the promised ballot
+//                                             --> stored by a majority --> answered
+//
+// Why no change is lost or applied twice, with N replicas and a majority W:
+// 1. Of two versions that a majority stored, the newer is based on the older or on a later one. A decision
+//    after a prepare phase accounts for every older version: the majority that promised either reported it or
+//    rejects it.
+// 2. The same holds without a prepare phase for up to three replicas. The proposer promises the ballot to
+//    itself, and stores its own copy only after another replica has. A majority that stored an older version
+//    meanwhile included either this node, which rejects versions below its promise, or all the others, one of
+//    which would have had to accept both. With more replicas, two may be outside that majority, so the
+//    prepare phase is always run.
+// 3. A replica accepts such a version only over the exact version that it is based on. So the base is on a
+//    majority too, whichever node wrote it.
+// 4. A rejected or unanswered proposal is never simply resent: a prepare phase finds out whether it took
+//    effect, and fences it if not.
+// 5. "Nothing to write" is answered only from an entry that a majority holds. If an earlier try may have left
+//    a version on some replica, it is answered only after a newer version is stored.
+
+import { assert } from "../../base/assert.ts";
+import type { ErrorCode } from "../../base/errors.ts";
+import type { RingId, Slot } from "../../base/ids.ts";
+import { isFromLoader } from "../entry-metadata.ts";
+import type { Decide } from "../messages/replicas.ts";
+import type { WriteRequest } from "../messages/requests.ts";
+import type { Entry, WriteMode } from "../messages/values.ts";
+import { isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
+import type { TaskContext } from "../quorum/in-flight-tasks.ts";
+import {
+  baseOf,
+  type Contention,
+  type PrepareResult,
+  PrepareRound,
+  type PrepareSuccess,
+  type RetriedOperations,
+} from "../quorum/prepare-round.ts";
+import type { RetryOutcome } from "../quorum/retry-outcome.ts";
+import { type WriteBasis, WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
+import { ReadTask } from "../read/quorum-read.ts";
+import { PROMISE_MS } from "../replica/paxos-promises.ts";
+import { needsCurrent, outcomeOf } from "../replica/write-rules.ts";
+import type { Now } from "../state-machine.ts";
+import { isBatched, isPrepared } from "../store/entry.ts";
+import { type AppliedBatch, applyBatch, type ChangeOutcome } from "./apply-batch.ts";
+import { type Probed, probeBeforeDelete } from "./delete-probe.ts";
+import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
+
+/** With more replicas than this, skipping the Paxos prepare phase could lose a write, so it always runs. */
+const REPLICAS_WITHOUT_PREPARE_MAX = 3;
+
+type Outcomes = ReadonlyMap<Change, ChangeOutcome>;
+type Groups = readonly (readonly Change[])[];
+
+/** A client's write request, queued for a Paxos batch. */
+export interface Change {
+  readonly request: WriteRequest;
+  /** Whether a replica may have stored this write already, by another write path or under another ring. */
+  readonly wasSent: boolean;
+  /** The caller's deadline, after which the change gets no new version; 0 for none. */
+  readonly notAfter: number;
+
+  answer(result: WriteResult, now: Now): void;
+}
+
+export interface ProposerPlan {
+  readonly key: string;
+  readonly slot: Slot;
+  readonly write: WriteMode;
+  readonly deadlineMs: number;
+  /**
+   * Whether this node is the slot's usual proposer. Other nodes start with a prepare phase, or two proposers
+   * would keep rejecting each other's writes.
+   */
+  readonly isUsualProposer: boolean;
+  /** Whether other writes of the key are queued behind this batch. */
+  hasWaiters(): boolean;
+}
+
+/** Runs Paxos for one batch of changes to a key, and answers each change once. */
+export class Proposer implements WriteRoundOwner {
+  readonly #context: TaskContext;
+  readonly #plan: ProposerPlan;
+  /** The changes that are not answered yet. */
+  #changes: readonly Change[];
+  /** Called when the proposer ends. `again` holds unanswered batches that each need a new proposer. */
+  readonly #done: (again: Groups, now: Now) => void;
+  /** The latest replication round, until a quorum has acknowledged it. */
+  #round: WriteRound | undefined;
+  /** The result for each change, to be sent once a majority has stored the latest proposal. */
+  #outcomes: Outcomes = new Map();
+  /** The results of each proposal sent for this batch, indexed by attempt number minus 1. */
+  readonly #sent: Outcomes[] = [];
+  /** The operation ID that this node gave to the batch, if it has several changes. */
+  #batchOperation: { readonly opClient: number; readonly opSeq: number } | undefined;
+  /** The ring under which {@link #batchOperation} was first sent. */
+  #ringId: RingId | undefined;
+  /** Some replica may hold a version with these changes. */
+  #mayBeStored = false;
+  /** The newest version that any replica was found to hold or to have promised. */
+  #newest = 0;
+  /** When the promises for the current ballot expire. */
+  #untilMs = 0;
+  /** When the latest accept phase began, and how many accept phases were rejected. */
+  #sentMs = 0;
+  #rejections = 0;
+  #alwaysWritesTombstone = false;
+  /** Whether replicas rejected the batch because a client has retried one of its writes elsewhere. */
+  #isFenced = false;
+  #isOver = false;
+  /** Retries that each need a proposer of their own. */
+  readonly #alone: (readonly Change[])[] = [];
+
+  constructor(
+    context: TaskContext,
+    plan: ProposerPlan,
+    changes: readonly Change[],
+    done: (again: Groups, now: Now) => void,
+  ) {
+    this.#context = context;
+    this.#plan = plan;
+    this.#changes = changes;
+    this.#mayBeStored = changes.some(({ wasSent }) => wasSent);
+    this.#done = done;
+  }
+
+  start(now: Now): void {
+    const { view } = this.#context;
+    const replicas = view.ring?.preferenceList(this.#plan.slot).length ?? 0;
+    const maySkipPrepare = this.#plan.isUsualProposer && replicas <= REPLICAS_WITHOUT_PREPARE_MAX;
+    if (now.monoMs >= this.#plan.deadlineMs) this.#failAll("ERR_TIMEOUT", REASONS.callerGone, now);
+    else if (maySkipPrepare && !this.#isRepeat()) this.#decideOnLocalCopy(now);
+    else this.#prepare(now);
+  }
+
+  /** Whether the changes may have been applied already. Retries are never batched with first attempts. */
+  #isRepeat(): boolean {
+    return this.#changes.some((change) => mayBeDone(this.#context, change));
+  }
+
+  #decideOnLocalCopy(now: Now): void {
+    const { key, slot } = this.#plan;
+    const held = this.#context.transactions.seen(this.#context.store.peek(slot, key));
+    const decided = this.#decide(held, now);
+    if (decided === undefined) return;
+    if (decided.content === undefined) {
+      this.#confirm(now);
+      return;
+    }
+    const { acceptor } = this.#context;
+    this.#newest = Math.max(this.#newest, held?.version ?? 0, acceptor.promisedOf(slot, key));
+    const version = this.#nextVersion(now);
+    this.#untilMs = now.monoMs + PROMISE_MS;
+    acceptor.promiseSelf(slot, key, { version, origin: this.#context.origin }, now);
+    this.#store(decided, version, "held", held, now);
+  }
+
+  /**
+   * Fails the changes whose deadline has passed, and applies the rest to `held`. Returns `undefined` when
+   * none is left, or a transaction has prepared the key.
+   */
+  #decide(held: Entry | undefined, now: Now): AppliedBatch | undefined {
+    if (!this.#failExpired(now)) return undefined;
+    if (held !== undefined && isPrepared(held)) {
+      this.#waitForTransaction(held, now);
+      return undefined;
+    }
+    const requests = this.#changes.map(({ request }) => request);
+    return applyBatch(requests, held, {
+      wallMs: now.wallMs,
+      alwaysWritesTombstone: this.#alwaysWritesTombstone,
+      isInvalidated: (change) => {
+        if (change.type !== "put" || change.condition !== "version" || !isFromLoader(change)) return false;
+        const { invalidations } = this.#context.store;
+        return invalidations.versionFor(this.#plan.key, change.format, change.value) >= change.ifVersion;
+      },
+    });
+  }
+
+  /** Fails the changes whose callers have stopped waiting. Returns whether any change is left. */
+  #failExpired(now: Now): boolean {
+    const expired = this.#changes.filter(({ notAfter }) => isTooLate(notAfter, now));
+    if (expired.length > 0) this.#changes = this.#changes.filter((change) => !expired.includes(change));
+    for (const change of expired) {
+      const mayBeStored = this.#mayBeStored || mayBeDone(this.#context, change);
+      change.answer(failure("ERR_TIMEOUT", REASONS.callerGone, mayBeStored), now);
+    }
+    if (this.#changes.length === 0) this.#finish([], now);
+    return this.#changes.length > 0;
+  }
+
+  /**
+   * Waits for the transaction that prepared the key. Another transaction gets a conflict, to avoid deadlock.
+   */
+  #waitForTransaction(held: Entry, now: Now): void {
+    const [first] = this.#changes;
+    if (first !== undefined && isPreparing(first)) {
+      this.#answerAll(new Map([[first, { status: "ok", outcome: false }]]), now);
+      return;
+    }
+    const settled = (at: Now) => (this.#mayBeStored ? this.#prepareInTime(at) : this.start(at));
+    this.#context.transactions.whenSettled(held, this.#plan.deadlineMs, settled, now);
+  }
+
+  /** The local copy says that there is nothing to write. It may be stale, so confirm with a quorum read. */
+  #confirm(now: Now): void {
+    const { key, slot, deadlineMs } = this.#plan;
+    if (this.#changes.some(({ request }) => request.change.type === "delete")) {
+      probeBeforeDelete(this.#context, this.#plan, (probed, at) => this.#probed(probed, at), now);
+      return;
+    }
+    new ReadTask(this.#context, { key, slot, mode: "quorum", deadlineMs }, (result, at) => {
+      if (result.status === "noQuorum") this.#failAll("ERR_NO_QUORUM", REASONS.noMajority, at);
+      else this.#answerOrPrepare(result.entry, at);
+    }).start(now);
+  }
+
+  #answerOrPrepare(entry: Entry | undefined, now: Now): void {
+    const decided = this.#decide(this.#context.transactions.seen(entry), now);
+    if (decided === undefined) return;
+    if (decided.content === undefined) this.#answerAll(this.#outcomesOf(decided), now);
+    else this.#prepare(now);
+  }
+
+  #probed(probed: Probed, now: Now): void {
+    this.#alwaysWritesTombstone = probed !== "nothing";
+    if (probed === "nothing") this.#answerOrPrepare(undefined, now);
+    else this.#prepare(now);
+  }
+
+  #prepare(now: Now, contention?: Contention): void {
+    if (!this.#failExpired(now)) return;
+    const { key, slot, deadlineMs, hasWaiters } = this.#plan;
+    const asked = this.#asked(now);
+    const plan = { key, slot, deadlineMs, asked, hasWaiters };
+    const round = new PrepareRound(this.#context, plan, this.#newest, (promised, at) => {
+      // A ring change during the prepare phase turned the changes into retries (`WriteRouter.ringChanged`).
+      if (promised.status === "ok" && asked === undefined && this.#isRepeat()) this.#prepareInTime(at);
+      else this.#prepareDone(promised, at);
+    });
+    if (contention === undefined) round.start(now);
+    else round.startAfterBackoff(contention, now);
+  }
+
+  /** The operations that the prepare phase must ask about: the batch's own, or those of retried changes. */
+  #asked(now: Now): RetriedOperations | undefined {
+    const begunAts = this.#changes.map(({ request }) => knownBegunAt(request.begunAt, now));
+    const begunAt = Math.min(now.monoMs, ...begunAts);
+    if (this.#batchOperation !== undefined)
+      return { operations: [{ attempt: 1, ...this.#batchOperation }], begunAt, isPlain: false };
+    if (!this.#mayBeStored && !this.#isRepeat()) return undefined;
+    const operations = this.#changes.map(({ request: { opClient, opSeq, attempt } }) => ({
+      opClient,
+      opSeq,
+      attempt,
+    }));
+    return { operations, begunAt, isPlain: this.#changes.slice(0, 1).every(isPlain) };
+  }
+
+  #prepareDone(promised: PrepareResult, now: Now): void {
+    if (promised.status === "noQuorum") {
+      this.#failAll("ERR_NO_QUORUM", REASONS.noMajority, now);
+      return;
+    }
+    if (this.#batchOperation === undefined) this.#settleFound(promised.retryOutcomes, now);
+    else this.#settleSent(promised.retryOutcomes[0], now);
+    if (this.#changes.length === 0) {
+      this.#finish([], now);
+    } else if (this.#batchOperation !== undefined && this.#ringId !== this.#context.view.ring?.id) {
+      // The batch did not take effect, but a client's retry of one of its writes may have. After a ring
+      // change the new replicas would not reject the duplicate, so ask about each write separately.
+      this.#batchOperation = undefined;
+      this.#sent.length = 0;
+      this.#isFenced = false;
+      this.#prepareInTime(now);
+    } else if (this.#isFenced && this.#changes.length > 1) {
+      // Another coordinator is retrying one of the changes, and the rejection does not say which: bisect.
+      const half = this.#changes.length >> 1;
+      this.#finish([this.#changes.slice(0, half), this.#changes.slice(half)], now);
+    } else if (this.#isFenced) {
+      this.#failAll("ERR_TIMEOUT", REASONS.takenOver, now);
+    } else {
+      this.#decideAfterPrepare(promised, now);
+    }
+  }
+
+  /** Answers the retries that had already taken effect, each with its remembered outcome. */
+  #settleFound(retryOutcomes: readonly RetryOutcome[], now: Now): void {
+    const asked = this.#changes;
+    const left: Change[] = [];
+    for (const [index, change] of asked.entries()) {
+      const retryOutcome = retryOutcomes[index];
+      if (retryOutcome === undefined) left.push(change);
+      else if (retryOutcome !== "cannotTell") this.#answerDone(change, retryOutcome, now);
+      // Outcome unknown: retry this write alone. After a ring change only the old replicas may know it, and
+      // they answer for one write at a time.
+      else if (asked.length > 1) this.#alone.push([change]);
+      else change.answer(CANNOT_TELL, now);
+    }
+    this.#changes = left;
+  }
+
+  #answerDone(change: Change, remembered: readonly number[], now: Now): void {
+    this.#context.outbox.event({ type: "writeDeduplicated" });
+    change.answer({ status: "ok", outcome: outcomeOf(change.request.change, remembered) }, now);
+  }
+
+  /** Answers all changes if the prepare phase found that a version of the batch took effect. */
+  #settleSent(retryOutcome: RetryOutcome, now: Now): void {
+    if (retryOutcome === undefined) return;
+    const changes = this.#changes;
+    this.#changes = [];
+    if (retryOutcome === "cannotTell") {
+      for (const change of changes) change.answer(CANNOT_TELL, now);
+      return;
+    }
+    const tried = retryOutcome.find((number) => number > 0) ?? this.#sent.length;
+    const outcomes = this.#sent[tried - 1]!; // only this proposer sends versions of the batch
+    for (const change of changes) change.answer(resultOf(outcomes.get(change)!), now);
+  }
+
+  #decideAfterPrepare(promised: PrepareSuccess, now: Now): void {
+    const { version, untilMs } = promised;
+    const entry = this.#context.transactions.seen(promised.entry);
+    if (version === 0) {
+      // The prepare phase used the ballot to store the current entry again: start over on top of that.
+      this.start(now);
+      return;
+    }
+    this.#newest = Math.max(this.#newest, version);
+    this.#untilMs = untilMs;
+    this.#alwaysWritesTombstone = true;
+    const decided = this.#decide(entry, now);
+    if (decided === undefined) return;
+    if (decided.content !== undefined) this.#store(decided, version, "promised", entry, now);
+    else if (this.#mayBeLeft()) this.#seal({ ...promised, entry }, decided, now);
+    else this.#answerAll(this.#outcomesOf(decided), now);
+  }
+
+  /** Whether an earlier try may have left a version on a replica that has not replied. */
+  #mayBeLeft(): boolean {
+    return this.#mayBeStored || this.#changes.some(({ request }) => request.attempt > 1);
+  }
+
+  /**
+   * When the batch changes nothing, stores the current entry again under the new ballot. That supersedes any
+   * version that an earlier attempt left on some replica.
+   */
+  #seal({ entry, operations, version }: PrepareSuccess, decided: AppliedBatch, now: Now): void {
+    const { key } = this.#plan;
+    const { origin } = this.#context;
+    const sealed = entry ?? { key, expiresAt: 0, format: 0, value: undefined, ...NO_WRITER };
+    const writeBasis = { basis: "again", ...baseOf(entry, now), operations } as const;
+    this.#send({ ...sealed, version, origin }, this.#outcomesOf(decided), writeBasis, now);
+  }
+
+  #nextVersion(now: Now): number {
+    return this.#context.clock.next(now.wallMs, this.#newest);
+  }
+
+  #store(
+    decided: AppliedBatch,
+    version: number,
+    basis: Decide["basis"],
+    held: Entry | undefined,
+    now: Now,
+  ): void {
+    const outcomes = this.#toldVersion(version) ?? this.#outcomesOf(decided);
+    const { opClient, opSeq, opAttempt } = this.#writer(outcomes);
+    const { key, expiresAt, format, value } = decided.content!; // checked by the caller
+    const { origin } = this.#context;
+    const entry = { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt };
+    const operations = isBatched(entry) ? decided.operations : [];
+    const { baseVersion, baseOrigin, hadValue } = baseOf(held, now);
+    const writeBasis = { basis, baseVersion, baseOrigin, hadValue, operations };
+    this.#mayBeStored = true;
+    this.#send(entry, outcomes, writeBasis, now);
+  }
+
+  /**
+   * The operation ID of the new version: that of the only change, or the batch's with its next attempt
+   * number.
+   */
+  #writer(outcomes: Outcomes): Pick<Entry, "opClient" | "opSeq" | "opAttempt"> {
+    const [change] = this.#changes;
+    if (this.#batchOperation === undefined && change !== undefined && this.#changes.length === 1) {
+      const { opClient, opSeq, attempt: opAttempt } = change.request;
+      return { opClient, opSeq, opAttempt };
+    }
+    if (this.#batchOperation === undefined) {
+      this.#batchOperation = this.#context.nextOperation();
+      this.#ringId = this.#context.view.ring?.id;
+    }
+    this.#sent.push(outcomes);
+    return { opAttempt: this.#sent.length, ...this.#batchOperation };
+  }
+
+  #outcomesOf({ outcomes }: AppliedBatch): Outcomes {
+    return new Map(this.#changes.map((change, index) => [change, outcomes[index]!]));
+  }
+
+  /** For a batch of one `set` that asked for its version, a result with that version; else `undefined`. */
+  #toldVersion(version: number): Outcomes | undefined {
+    const [only] = this.#changes;
+    if (only === undefined || this.#changes.length > 1) return undefined;
+    const { change } = only.request;
+    if (change.type !== "set" || !change.wantsVersion) return undefined;
+    return new Map([[only, { status: "ok", outcome: version }]]);
+  }
+
+  #send(entry: Entry, outcomes: Outcomes, writeBasis: WriteBasis, now: Now): void {
+    const { slot, write } = this.#plan;
+    const deadlineMs = Math.min(this.#plan.deadlineMs, this.#untilMs);
+    this.#outcomes = outcomes;
+    this.#sentMs = now.monoMs;
+    this.#round = new WriteRound(this.#context, { slot, deadlineMs, write }, this);
+    this.#round.begin(entry, writeBasis, now);
+  }
+
+  acknowledged(now: Now): void {
+    this.#round = undefined;
+    this.#answerAll(this.#outcomes, now);
+  }
+
+  overtaken(heldVersion: number): void {
+    this.#newest = Math.max(this.#newest, heldVersion);
+  }
+
+  outdated(now: Now): void {
+    const { outbox, acceptor } = this.#context;
+    outbox.event({ type: "writeReissued" });
+    this.#round?.abandon();
+    // A first rejection usually means a stale local copy. A higher promise means that proposers are duelling.
+    const isPreempted =
+      acceptor.promisedOf(this.#plan.slot, this.#plan.key) > (this.#round?.entry?.version ?? 0);
+    const isFirst = this.#rejections++ === 0 && !isPreempted;
+    const contention = { tries: 1 + this.#rejections, roundMs: now.monoMs - this.#sentMs };
+    this.#prepareInTime(now, isFirst ? undefined : contention);
+  }
+
+  fenced(now: Now): void {
+    this.#isFenced = true;
+    this.outdated(now);
+  }
+
+  /** The promises have expired, or the request's deadline has passed. */
+  late(now: Now): void {
+    this.#round?.abandon();
+    this.#prepareInTime(now);
+  }
+
+  #prepareInTime(now: Now, contention?: Contention): void {
+    if (now.monoMs < this.#plan.deadlineMs) this.#prepare(now, contention);
+    else this.#failAll("ERR_TIMEOUT", REASONS.notAcknowledged, now);
+  }
+
+  #answerAll(outcomes: Outcomes, now: Now): void {
+    const changes = this.#changes;
+    this.#changes = [];
+    for (const change of changes) {
+      const outcome = outcomes.get(change);
+      assert(outcome !== undefined, "an outcome for each change");
+      change.answer(resultOf(outcome), now);
+    }
+    this.#finish([], now);
+  }
+
+  #failAll(code: ErrorCode, message: string, now: Now): void {
+    const changes = this.#changes;
+    this.#changes = [];
+    for (const change of changes) change.answer(failure(code, message, this.#mayBeStored), now);
+    this.#finish([], now);
+  }
+
+  #finish(again: Groups, now: Now): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#round?.end(now);
+    this.#done([...this.#alone, ...again], now);
+  }
+}
+
+/** Whether the change prepares its key for a transaction. */
+export function isPreparing({ request: { change } }: Pick<Change, "request">): boolean {
+  return change.type === "put" && isPrepared(change);
+}
+
+function isPlain({ request: { change } }: Change): boolean {
+  return !needsCurrent(change) && !(change.type === "set" && change.wantsVersion);
+}
+
+/** Whether the write may be stored already: it was sent before, is a retry, or is known to this replica. */
+export function mayBeDone(
+  { replica }: TaskContext,
+  { request: { attempt, opClient, opSeq }, wasSent }: Pick<Change, "request" | "wasSent">,
+): boolean {
+  return wasSent || attempt > 1 || replica.knows(opClient, opSeq);
+}
+
+const CANNOT_TELL = Object.freeze(
+  failure(
+    "ERR_TIMEOUT",
+    "The write may have been applied: only a replica that is unavailable could tell",
+    true,
+  ),
+);
+const NO_WRITER = Object.freeze({ opClient: 0, opSeq: 0, opAttempt: 0 });
+
+function resultOf(outcome: ChangeOutcome): WriteResult {
+  return outcome.status === "ok" ? outcome : refusal(outcome);
+}

@@ -1,0 +1,50 @@
+// The fast-path writes that one client has not yet confirmed as stored on all replicas, in sequence order.
+// Stored as parallel arrays: V8 would pretenure objects that live this long, and from the old generation they
+// would keep alive everything that they refer to.
+
+import type { Entry } from "../messages/values.ts";
+
+/** A FIFO queue of unconfirmed writes. `firstSeq`, `firstMs` and `takeFirst` require that it is not empty. */
+export class Unconfirmed {
+  /** How many writes the client has reported as missed by some replica, as far as this node has heard. */
+  namedCount = 0;
+  readonly #keys: string[] = [];
+  readonly #seqs: number[] = [];
+  readonly #timesMs: number[] = [];
+  /** Index of the oldest write; earlier elements have been taken. */
+  #head = 0;
+
+  get size(): number {
+    return this.#keys.length - this.#head;
+  }
+
+  get firstSeq(): number {
+    return this.#seqs[this.#head]!;
+  }
+
+  get firstMs(): number {
+    return this.#timesMs[this.#head]!;
+  }
+
+  /** The keys of the writes with these sequence numbers. */
+  keysOf(seqs: ReadonlySet<number>): readonly string[] {
+    return this.#keys.filter((_, index) => index >= this.#head && seqs.has(this.#seqs[index]!));
+  }
+
+  add({ key, opSeq }: Entry, nowMs: number): void {
+    this.#keys.push(key);
+    this.#seqs.push(opSeq);
+    this.#timesMs.push(nowMs);
+  }
+
+  /** Removes the oldest write and returns its key. */
+  takeFirst(): string {
+    const key = this.#keys[this.#head++]!;
+    // Amortized compaction: it moves fewer elements than were taken since the last one.
+    if (2 * this.#head > this.#keys.length) {
+      for (const column of [this.#keys, this.#seqs, this.#timesMs]) column.splice(0, this.#head);
+      this.#head = 0;
+    }
+    return key;
+  }
+}

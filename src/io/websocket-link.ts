@@ -1,0 +1,459 @@
+// An established link over one WebSocket: batches outgoing messages, decodes incoming frames, and bounds
+// buffered data with backpressure.
+//
+// When a frame is sent:
+// - Client requests: at the end of the event loop turn, so that concurrent calls share a frame. While the
+//   previous frame is unanswered, a small batch waits up to 1 ms for the reply (like Nagle's algorithm);
+//   otherwise replies that trickle in would cause requests that trickle out. A full batch is sent at once, to
+//   keep the node busy.
+// - Replies to a client: as soon as its frame has been handled, since no more replies will join them.
+// - Between nodes: at the end of the turn, since much of a turn's work goes to the same few links.
+//
+// The end of a turn is its check phase (`setImmediate`), after all callbacks and promise continuations and
+// before the loop waits again. So a lone message with nothing unanswered is not delayed.
+//
+// Bounds:
+// - A slow reader is disconnected when more than `outputBytesMax` is buffered for it.
+// - Backpressure: a node stops reading a client's requests while over 1 MiB of replies is buffered, and
+//   delivers large batches in portions. A client that asks for a lot is served as fast as it reads, instead
+//   of being disconnected.
+// - Connections with large replies are scheduled round-robin (`round-robin-scheduler.ts`), and share one
+//   limit on buffered output (`output-buffer-limit.ts`).
+
+import type { Socket } from "node:net";
+import type WebSocket from "ws";
+import type { Message, Path } from "../core/messages/message.ts";
+import { decodeFrame, encodeFrame, releaseFrame } from "../wire/codec.ts";
+import type { FrameCost } from "../wire/field-codecs.ts";
+import { FRAME_ITEMS_MAX, type LinkLimits } from "../wire/limits.ts";
+import { costOf } from "../wire/schema.ts";
+import type { Link, LinkHandlers, RemoteIdentity } from "./link.ts";
+import type { OutputBufferLimit } from "./output-buffer-limit.ts";
+import type { Writer } from "./partial-frame-limit.ts";
+import type { RoundRobinScheduler } from "./round-robin-scheduler.ts";
+import { SHORT_FRAME_BYTES_MAX, shortFrame } from "./small-websocket-frame.ts";
+import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
+
+/** Close codes of RFC 6455, section 7.4.1. */
+export const CLOSE_CODES = { normal: 1000, protocolError: 1002, notBinary: 1003, policy: 1008 } as const;
+
+/** Milliseconds after `close()` until the socket is destroyed, if the peer does not close too. */
+const CLOSE_TIMEOUT_MS = 1_000;
+
+/** Maximum encoding overhead of a frame: the array of messages and the protocol version. */
+const FRAME_COST: FrameCost = { bytes: 16, items: 2 };
+
+/** After a frame of at least this size is sent, its buffer is returned to the encoder's pool. */
+const LARGE_FRAME_BYTES = 64 * 1024;
+
+// High and low watermarks of buffered output: reading pauses above the first and resumes below the second.
+// One megabyte keeps a 10 Gbit/s reader busy for a millisecond.
+const OUTPUT_HIGH_BYTES = 1024 * 1024;
+const OUTPUT_LOW_BYTES = 256 * 1024;
+/** Buffered output below this size does not count towards the node's limit for all connections. */
+const UNREAD_BYTES_MIN = 16 * 1024;
+
+// Maximum requests delivered between two checks of the buffered output; fewer after large replies.
+const PORTION_MESSAGES_MAX = 1_024;
+/** Replies above this size are scheduled round-robin: one costs as much as a hundred small requests. */
+const LARGE_REPLY_BYTES = 64 * 1024;
+/** Decay factor, per reply, of the remembered peak reply size. */
+const REPLY_PEAK_DECAY = 0.95;
+
+/** A batch of this many messages is sent even while the previous frame is unanswered. */
+const BATCH_MESSAGES = 64;
+/** A client sends a batch of this size at once: the frame's overhead is well amortised by then. */
+const FULL_FRAME_MESSAGES = 128;
+/** How long a small batch waits for the reply to the previous frame. Timers have no finer resolution. */
+const BATCH_DELAY_MS = 1;
+/** A batch waits for the previous frame's reply only if that frame had more messages than this. */
+const FEW_MESSAGES = 4;
+/** Messages between two checks of the output limit; a large message is always checked. */
+const CHECK_MESSAGES = 64;
+const CHECK_BYTES = 16 * 1024;
+
+/**
+ * The ws options of both ends: no compression (decompression bombs), and frames of at most `maxPayload` bytes
+ * in few fragments. The types of ws lack `maxFragments`, `maxBufferedChunks` and `closeTimeout`.
+ */
+export function webSocketLimits(maxPayload: number) {
+  return {
+    perMessageDeflate: false,
+    maxPayload,
+    maxFragments: 64,
+    // The most socket reads that one frame may take: one per KiB. A legitimate read may be as small as one
+    // TCP segment (about 1.4 KiB). The limit stops a peer that wastes memory by sending a frame byte by byte.
+    maxBufferedChunks: Math.max(1_024, Math.ceil(maxPayload / 1_024)),
+    closeTimeout: CLOSE_TIMEOUT_MS,
+  };
+}
+
+export interface LinkParts {
+  readonly webSocket: WebSocket;
+  readonly socket: Socket;
+  readonly path: Path;
+  readonly remote: RemoteIdentity;
+  readonly limits: LinkLimits;
+  /** The scheduler and output limit shared by all of a node's client connections; otherwise `undefined`. */
+  readonly sharing: { readonly turns: RoundRobinScheduler; readonly unread: OutputBufferLimit } | undefined;
+  /** Whether this side has opened the connection. */
+  readonly isDialler: boolean;
+  /** The owner's set of open links. This link is in it from start to close. */
+  readonly register: Set<WebSocketLink> | undefined;
+}
+
+/** A {@link Link} over a WebSocket. The owner calls {@link start} once, before anything else. */
+export class WebSocketLink implements Link, Writer {
+  readonly path: Path;
+  readonly remote: RemoteIdentity;
+  readonly remoteAddress: string;
+  readonly #parts: LinkParts;
+  /** Whether this is a client's end of the link, where small batches wait for replies. */
+  readonly #isClient: boolean;
+  #handlers: LinkHandlers | undefined;
+  #state: "open" | "closing" | "closed" = "open";
+  /** The first close reason that this side recorded, which `onClose` reports. */
+  #reason: string | undefined;
+  /** Messages queued in this event loop turn. The next two fields are upper bounds on their encoded size. */
+  #queue: Message[] = [];
+  #queuedBytes = 0;
+  #queuedItems = 0;
+  #isFlushDue = false;
+  /** Whether {@link #receive} is running, which flushes the queue when it ends. */
+  #isReceiving = false;
+  /** The socket's `bytesRead` at the end of the last complete frame. */
+  #bytesReadBefore: number;
+  /** The number of messages in the last frame sent; reset when any frame arrives. */
+  #unanswered = 0;
+  #batchTimer: NodeJS.Timeout | undefined;
+  #portion = 1;
+  /** Decaying peak of recent read reply sizes, in bytes. */
+  #replyBytesPeak = 0;
+  /** Received messages held back by backpressure. Only on a link that serves requests. */
+  #inbox: readonly Message[] = [];
+  #isDelivering = false;
+
+  constructor(parts: LinkParts) {
+    this.#parts = parts;
+    this.#isClient = parts.isDialler && parts.path === "client";
+    this.path = parts.path;
+    this.remote = parts.remote;
+    this.remoteAddress = `${parts.socket.remoteAddress ?? "unknown"}:${parts.socket.remotePort ?? 0}`;
+    this.#bytesReadBefore = parts.socket.bytesRead;
+  }
+
+  /** Starts receiving. Calls `onLink` first, so that no message arrives before the handlers are set. */
+  start(onLink: (link: Link) => LinkHandlers): void {
+    const { webSocket, register } = this.#parts;
+    register?.add(this);
+    webSocket.on("message", (data, isBinary) => this.#receive(data as Uint8Array, isBinary));
+    webSocket.on("error", (error) => {
+      this.#reason ??= describeError(error);
+      this.#stopTraffic();
+    });
+    webSocket.on("close", (code, reason) => this.#finish(describeClose(code, reason.toString())));
+    this.#handlers = onLink(this);
+  }
+
+  get bufferedBytes(): number {
+    return this.#queuedBytes + this.#parts.webSocket.bufferedAmount;
+  }
+
+  get isOpen(): boolean {
+    return this.#state === "open";
+  }
+
+  /**
+   * The partly received frame. Empty while reading is paused, since the delay is then not the peer's fault.
+   */
+  get unfinished(): Writer["unfinished"] {
+    const { socket, webSocket } = this.#parts;
+    const bytes = webSocket.isPaused ? 0 : socket.bytesRead - this.#bytesReadBefore;
+    return { bytes, since: this.#bytesReadBefore };
+  }
+
+  send(message: Message): void {
+    if (this.#state !== "open") return;
+    const { bytes, items } = costOf(message);
+    if (message.kind === "got")
+      this.#replyBytesPeak = Math.max(bytes, REPLY_PEAK_DECAY * this.#replyBytesPeak);
+    const count = this.#queue.push(message);
+    this.#queuedBytes += bytes;
+    this.#queuedItems += items;
+    const mustCheck = count % CHECK_MESSAGES === 1 || bytes > CHECK_BYTES;
+    if (mustCheck && this.bufferedBytes > this.#parts.limits.outputBytesMax[this.path]) {
+      this.terminate("slow reader");
+    } else if (this.#isClient && count >= FULL_FRAME_MESSAGES) {
+      this.#flush();
+    } else if (!this.#isFlushDue && !this.#isReceiving) {
+      this.#scheduleFlush();
+    }
+  }
+
+  /** Schedules a flush for the end of this event-loop turn. A small batch may wait for a reply instead. */
+  #scheduleFlush(): void {
+    const isBusy = this.#isClient && this.#unanswered > FEW_MESSAGES;
+    if (isBusy && this.#queue.length < BATCH_MESSAGES && this.#queuedBytes < CHECK_BYTES) {
+      this.#batchTimer ??= setTimeout(this.#onBatchDelay, BATCH_DELAY_MS);
+    } else {
+      this.#isFlushDue = true;
+      setImmediate(this.#onTurnEnd);
+    }
+  }
+
+  readonly #onTurnEnd = (): void => this.#flush();
+
+  readonly #onBatchDelay = (): void => {
+    this.#batchTimer = undefined;
+    this.#flush();
+  };
+
+  close(): void {
+    if (this.#state !== "open") return;
+    this.#flush();
+    this.#close(CLOSE_CODES.normal, "closed");
+  }
+
+  terminate(reason = "terminated"): void {
+    if (this.#state === "closed") return;
+    this.#reason ??= reason;
+    this.#stopTraffic();
+    this.#parts.webSocket.terminate();
+  }
+
+  ref(): void {
+    this.#parts.socket.ref();
+  }
+
+  unref(): void {
+    this.#parts.socket.unref();
+  }
+
+  /** Sends the queued messages, in as many frames as needed. */
+  #flush(): void {
+    this.#isFlushDue = false;
+    if (this.#state !== "open" || this.#queue.length === 0) return;
+    if (this.#batchTimer !== undefined) {
+      clearTimeout(this.#batchTimer);
+      this.#batchTimer = undefined;
+    }
+    const queue = this.#queue;
+    const bytesMax = this.#parts.limits.frameBytesMax[this.path];
+    const fits =
+      this.#queuedBytes + FRAME_COST.bytes <= bytesMax &&
+      this.#queuedItems + FRAME_COST.items <= FRAME_ITEMS_MAX;
+    this.#queue = [];
+    this.#queuedBytes = 0;
+    this.#queuedItems = 0;
+    this.#unanswered = queue.length;
+    if (fits) this.#sendFrame(queue);
+    else this.#sendInParts(queue, bytesMax);
+    this.#noteUnread();
+  }
+
+  #sendInParts(queue: readonly Message[], bytesMax: number): void {
+    let batch: Message[] = [];
+    let { bytes, items } = FRAME_COST;
+    for (const message of queue) {
+      const cost = costOf(message);
+      if (batch.length > 0 && (bytes + cost.bytes > bytesMax || items + cost.items > FRAME_ITEMS_MAX)) {
+        this.#sendFrame(batch);
+        batch = [];
+        ({ bytes, items } = FRAME_COST);
+      }
+      batch.push(message);
+      bytes += cost.bytes;
+      items += cost.items;
+    }
+    this.#sendFrame(batch);
+  }
+
+  #sendFrame(batch: readonly Message[]): void {
+    const { webSocket, socket, limits, isDialler } = this.#parts;
+    const frame = encodeFrame(batch);
+    if (frame.length > limits.frameBytesMax[this.path]) {
+      // Batches are split below the limit, so this is a single oversized message.
+      for (const message of batch) {
+        this.#handlers?.onOversized?.(message, `a ${message.kind} of ${frame.length} bytes`);
+      }
+      return;
+    }
+    if (frame.length <= SHORT_FRAME_BYTES_MAX && this.#isFlowing()) {
+      socket.write(shortFrame(frame, isDialler));
+      return;
+    }
+    if (frame.length < LARGE_FRAME_BYTES) {
+      webSocket.send(frame, this.#onSent);
+      return;
+    }
+    this.#handlers?.onLargeWritten?.(batch);
+    webSocket.send(frame, () => {
+      releaseFrame(frame);
+      this.#onSent();
+    });
+  }
+
+  /** Nothing is buffered and reading is not paused, so a short frame needs no completion callback. */
+  #isFlowing(): boolean {
+    const { webSocket } = this.#parts;
+    return webSocket.readyState === webSocket.OPEN && webSocket.bufferedAmount === 0 && !webSocket.isPaused;
+  }
+
+  /** Reports this link's buffered output to the shared limit, if there is one. */
+  #noteUnread(): void {
+    const { sharing, webSocket } = this.#parts;
+    if (sharing === undefined) return;
+    const bytes = this.#state === "open" ? webSocket.bufferedAmount : 0;
+    sharing.unread.setBuffered(this, bytes > UNREAD_BYTES_MIN ? bytes : 0);
+  }
+
+  /** The OS has accepted a frame, so there may be room for more replies. */
+  readonly #onSent = (): void => {
+    this.#noteUnread();
+    if (this.#parts.webSocket.isPaused && this.bufferedBytes <= OUTPUT_LOW_BYTES) this.#scheduleDelivery();
+  };
+
+  #receive(data: Uint8Array, isBinary: boolean): void {
+    if (this.#state !== "open") return;
+    // Only a node's client links need `bytesRead`, and reading it costs more than the rest of this method.
+    if (this.#parts.sharing !== undefined) this.#bytesReadBefore = this.#parts.socket.bytesRead;
+    this.#unanswered = 0;
+    this.#isReceiving = true;
+    this.#take(data, isBinary);
+    this.#isReceiving = false;
+    if (this.#queue.length === 0) return;
+    if (this.#parts.sharing !== undefined) this.#flush();
+    // On a client, flush later, so that queued requests share a frame with those that these replies trigger.
+    else if (!this.#isFlushDue) this.#scheduleFlush();
+  }
+
+  #take(data: Uint8Array, isBinary: boolean): void {
+    if (!isBinary) {
+      this.#close(CLOSE_CODES.notBinary, "protocol: a text frame");
+      return;
+    }
+    const decoded = decodeFrame(data, { path: this.path, from: this.remote.role });
+    if (!decoded.ok) {
+      this.#close(CLOSE_CODES.protocolError, `protocol: ${decoded.reason}`);
+    } else if (this.#parts.sharing !== undefined) {
+      if (this.#inbox.length === 0) this.#inbox = decoded.messages;
+      else this.#inbox = [...this.#inbox, ...decoded.messages];
+      this.#scheduleDelivery();
+    } else if (decoded.messages.length > 0) {
+      this.#handlers?.onMessages(decoded.messages);
+    }
+  }
+
+  #hasLargeReplies(): boolean {
+    return this.#replyBytesPeak > LARGE_REPLY_BYTES;
+  }
+
+  /** Delivers received messages, now or in this link's round-robin turn. */
+  #scheduleDelivery(): void {
+    const { sharing } = this.#parts;
+    if (sharing === undefined || !this.#hasLargeReplies()) {
+      this.#deliver();
+      return;
+    }
+    // Stop reading until the round-robin scheduler runs this link.
+    this.#setPaused(true);
+    sharing.turns.next(this.#deliver);
+  }
+
+  /** Hands received requests to the node while the send buffer has room. Returns the bytes of the replies. */
+  readonly #deliver = (): number => {
+    if (this.#isDelivering || this.#state !== "open") return 0;
+    this.#isDelivering = true;
+    const bytesBefore = this.#queuedBytes;
+    let start = 0;
+    do {
+      if (start >= this.#inbox.length || !this.#hasRoom()) break;
+      const isAll = start === 0 && this.#inbox.length <= this.#portion;
+      const portion = isAll ? this.#inbox : this.#inbox.slice(start, start + this.#portion);
+      start += portion.length;
+      this.#handlers?.onMessages(portion);
+      this.#choosePortion();
+    } while (!this.#hasLargeReplies());
+    this.#inbox = start < this.#inbox.length ? this.#inbox.slice(start) : NO_MESSAGES;
+    this.#isDelivering = false;
+    const bytes = this.#queuedBytes - bytesBefore;
+    if (this.#inbox.length > 0 && this.#hasRoom()) this.#scheduleDelivery();
+    else this.#setPaused(this.#inbox.length > 0 || !this.#hasRoom());
+    return bytes;
+  };
+
+  #hasRoom(): boolean {
+    if (this.#state !== "open") return false;
+    const bytes = this.bufferedBytes;
+    return (
+      bytes <= UNREAD_BYTES_MIN ||
+      (bytes <= OUTPUT_HIGH_BYTES && this.#parts.sharing?.unread.isFull() !== true)
+    );
+  }
+
+  /** Chooses how many requests to handle next, so that their replies fit the send buffer. Grows slowly. */
+  #choosePortion(): void {
+    const portion = Math.floor(OUTPUT_LOW_BYTES / Math.max(1, this.#replyBytesPeak));
+    this.#portion = Math.max(1, Math.min(PORTION_MESSAGES_MAX, 2 * this.#portion, portion));
+  }
+
+  #setPaused(isPaused: boolean): void {
+    const { webSocket, socket, limits } = this.#parts;
+    if (this.#state !== "open" || webSocket.isPaused === isPaused) return;
+    if (isPaused) webSocket.pause();
+    else webSocket.resume();
+    // Uses the socket's idle timeout, which notices when the peer has read part of a frame.
+    socket.setTimeout(isPaused ? limits.readerStallMs : 0, this.#onStalled);
+  }
+
+  readonly #onStalled = (): void => this.terminate("slow reader");
+
+  #close(code: number, reason: string): void {
+    this.#reason ??= reason;
+    this.#stopTraffic();
+    // A paused socket would never see the other side's close.
+    if (this.#parts.webSocket.isPaused) this.#parts.webSocket.resume();
+    this.#parts.webSocket.close(code, reason.slice(0, CLOSE_REASON_MAX));
+  }
+
+  /** Stops queueing and delivering messages, and drops those that are buffered. */
+  #stopTraffic(): void {
+    if (this.#state === "open") this.#state = "closing";
+    this.#queue = [];
+    this.#queuedBytes = 0;
+    this.#queuedItems = 0;
+    this.#inbox = NO_MESSAGES;
+    this.#parts.sharing?.turns.leave(this.#deliver);
+    this.#noteUnread();
+    this.#parts.socket.setTimeout(0, this.#onStalled);
+    clearTimeout(this.#batchTimer);
+  }
+
+  #finish(reason: string): void {
+    if (this.#state === "closed") return;
+    this.#stopTraffic();
+    this.#state = "closed";
+    this.#parts.register?.delete(this);
+    this.#handlers?.onClose(this.#reason ?? reason);
+  }
+}
+
+const NO_MESSAGES: readonly Message[] = Object.freeze([]);
+
+/** A close frame holds at most 123 bytes of reason, and ours are ASCII. */
+const CLOSE_REASON_MAX = 120;
+
+function describeError(error: Error): string {
+  const code = "code" in error ? String(error.code) : "";
+  return code.startsWith("WS_ERR_")
+    ? `protocol: ${error.message}`
+    : `connection lost: ${code || error.message}`;
+}
+
+function describeClose(code: number, reason: string): string {
+  if (code === CLOSE_CODES.normal) return "closed by the other side";
+  if (code === 1006) return "connection lost";
+  // The peer controls this text: keep only printable ASCII, and truncate it for the log.
+  const text = reason.replaceAll(/[^\x20-\x7e]/g, "?").slice(0, CLOSE_REASON_MAX);
+  return `closed by the other side: ${code}${text === "" ? "" : ` ${text}`}`;
+}

@@ -1,0 +1,390 @@
+// The node's shell: the I/O around its core state machine. Wires together core, driver, links, events and
+// metrics, and can start, drain and close them. The lifecycle (node.ts) decides when.
+
+import type { Server } from "node:http";
+import type { CacheError } from "../base/errors.ts";
+import type { SafetyVerdict } from "../core/node/safe-to-stop-check.ts";
+import type { NodeCore } from "../core/node-core.ts";
+import type { NodeStatus } from "../core/status.ts";
+import type { Store } from "../core/store/store.ts";
+import { monotonicMs, readNow } from "../io/clock.ts";
+import { sleep } from "../io/timers.ts";
+import { REDIS_CLIENT_HANDLE } from "../redis/internal-client-id.ts";
+import type { RedisServerHandle } from "../redis/redis-server.ts";
+import { type CoreSetup, type CreateCore, coreOptions, type NodeMachine, realCore } from "./core-factory.ts";
+import { createDashboardApi, type DashboardApi } from "./dashboard/dashboard-api.ts";
+import type { PageSources } from "./dashboard/routes.ts";
+import { ClientLinks } from "./links/client-links.ts";
+import { ClientRouter } from "./links/client-router.ts";
+import type { ConnectionGate } from "./links/connection-limiter.ts";
+import { LinkEndpoint, type LinkEndpointSetup } from "./links/link-endpoint.ts";
+import { PeerLinks } from "./links/peer-links.ts";
+import { PeerRouter } from "./links/peer-router.ts";
+import { nodeStopping } from "./links/rejection-replies.ts";
+import { liveMembers, SeedDiscovery } from "./links/seed-discovery.ts";
+import { EventRecorder } from "./observability/events.ts";
+import type { NodeLogger } from "./observability/logger.ts";
+import { metricsPage } from "./observability/metrics.ts";
+import type { MetricsOptions } from "./observability/prometheus.ts";
+import { RequestMetrics } from "./observability/request-metrics.ts";
+import { type ListeningRedisServer, newRedisServer } from "./redis-wiring.ts";
+import { Denials } from "./security/acl-denial-log.ts";
+import { CredentialRotation } from "./security/credential-rotation.ts";
+import { SlotWatchers } from "./slot-change-notifications.ts";
+import type { Snapshots } from "./snapshots.ts";
+import { Driver } from "./state-machine-driver.ts";
+
+/** How often a `/safez` request checks whether the other members have replied. */
+const SAFETY_POLL_MS = 5;
+
+/** The settings and resources of a node whose ports are already bound. */
+export interface ShellSetup extends CoreSetup, LinkEndpointSetup {
+  /** This node's advertised `host:port`. */
+  readonly address: string;
+  readonly createCore: CreateCore | undefined;
+  /** The Redis server's listening socket and advertised address; `undefined` when it is disabled. */
+  readonly redis: ListeningRedisServer | undefined;
+}
+
+/** Callbacks from the running node to its lifecycle (node.ts). */
+export interface ShellListener {
+  /** Called when the node's status may have changed, and at least every 100 ms. */
+  onChange(): void;
+  onReleased(): void;
+  onFatal(error: unknown): void;
+}
+
+/** Builds a node's components, and starts, drains and stops them in order. */
+export class NodeComponents {
+  readonly #core: NodeMachine;
+  readonly #driver: Driver;
+  readonly #endpoint: LinkEndpoint;
+  readonly #clients: ClientLinks;
+  readonly #clientRouter: ClientRouter;
+  readonly #peers: PeerLinks;
+  readonly #peerRouter: PeerRouter;
+  readonly #seedDiscovery: SeedDiscovery;
+  readonly #rotation: CredentialRotation;
+  readonly #denials: Denials;
+  readonly #events: EventRecorder;
+  readonly #requests = new RequestMetrics();
+  readonly #redis: RedisServerHandle | undefined;
+  readonly #snapshots: Snapshots | undefined;
+  readonly #dashboard: DashboardApi;
+  #messagesDropped = 0;
+  #loopLateMsMax = 0;
+
+  /** Creates the core; nothing runs until {@link NodeComponents.start}. */
+  constructor(setup: ShellSetup, listener: ShellListener) {
+    const { options, credentials, logger, snapshots } = setup;
+    const now = readNow();
+    const generation = Math.max(1, Math.floor(now.wallMs));
+    this.#snapshots = snapshots;
+    this.#events = new EventRecorder(logger, options.onEvent);
+    const watchers = new SlotWatchers({
+      send: (member, message) => this.#peerRouter.tell(member, message),
+      random: () => Math.floor(Math.random() * 2 ** 32),
+    });
+    let store: Store | undefined;
+    const createCore =
+      setup.createCore ??
+      realCore(setup, watchers, (made) => {
+        store = made;
+      });
+    this.#core = createCore(coreOptions(options, setup.address, generation), now);
+    this.#dashboard = this.#newDashboard(() => store);
+    this.#endpoint = this.#newEndpoint(setup, generation);
+    this.#denials = new Denials(logger, monotonicMs);
+    this.#clients = this.#newClientLinks(setup);
+    this.#peers = this.#newPeerLinks(setup, generation);
+    this.#seedDiscovery = this.#newSeedDiscovery(setup.address);
+    this.#driver = this.#newDriver(logger, listener);
+
+    const [driver, clients, peers, dashboard] = [this.#driver, this.#clients, this.#peers, this.#dashboard];
+    const redis = (): RedisServerHandle | undefined => this.#redis;
+    const status = (): NodeStatus => this.status();
+    const rotationPorts = { peers, clients, redis, status, logger };
+    const rotation = new CredentialRotation(options.name, credentials, rotationPorts);
+    this.#rotation = rotation;
+    this.#clientRouter = new ClientRouter({ driver, clients, dashboard, snapshots, redis });
+    this.#peerRouter = new PeerRouter(options.name, { driver, peers, dashboard, rotation, watchers, redis });
+    this.#redis = this.#newRedisServer(setup);
+  }
+
+  /** Starts the timers and accepts connections. */
+  start(server: Server): void {
+    this.#endpoint.attach(server);
+    this.#driver.start();
+    this.#startSnapshots();
+    this.#rotation.start(server);
+    if (this.#redis !== undefined) this.#driver.feed({ kind: "clientOpened", client: REDIS_CLIENT_HANDLE });
+  }
+
+  /** The connection limiter, to which the HTTP routes report successful and failed authentications. */
+  get gate(): ConnectionGate {
+    return this.#endpoint.gate;
+  }
+
+  /** The Redis server's advertised `host:port`; `undefined` when it is disabled. */
+  get redisAddress(): string | undefined {
+    return this.#redis?.address;
+  }
+
+  get page(): PageSources {
+    return this.#dashboard;
+  }
+
+  /** Tells the core to leave the ring. */
+  leave(): void {
+    this.#driver.feed({ kind: "leave" });
+  }
+
+  /** Tells the core to begin a graceful shutdown. {@link NodeComponents.mayExit} says when that is complete. */
+  prepareStop(): void {
+    this.#driver.feed({ kind: "stop" });
+  }
+
+  get mayExit(): boolean {
+    return this.#core.mayExit ?? true;
+  }
+
+  status(): NodeStatus {
+    const core = this.#core.status(readNow());
+    const members = this.#peerRouter.withBuilds(core.members);
+    const disk = this.#snapshots === undefined ? {} : { snapshots: this.#snapshots.status };
+    const status = { ...core, members, traffic: this.#dashboard.own.traffic, ...disk };
+    const secrets = this.#rotation.status(members);
+    return secrets === undefined ? status : { ...status, secrets };
+  }
+
+  /**
+   * Asks the other members whether the cluster can lose a node without data loss. Resolves within a second.
+   */
+  async checkSafety(): Promise<SafetyVerdict> {
+    const askedMs = readNow().monoMs;
+    this.#driver.feed({ kind: "checkSafety" });
+    for (;;) {
+      const verdict = this.#core.safety(askedMs, readNow());
+      if (verdict !== undefined) return verdict;
+      await sleep(SAFETY_POLL_MS);
+    }
+  }
+
+  get isReady(): boolean {
+    return this.#core.isReady;
+  }
+
+  /** The cluster ID; "" until a seed has answered. */
+  get genesisId(): string {
+    return this.#core.genesisId;
+  }
+
+  /** Why the last discovery round found no cluster at each seed. */
+  seedErrors(): ReadonlyMap<string, Error> {
+    return this.#seedDiscovery.problems;
+  }
+
+  /** The startup error if every seed node rejected this node; otherwise `undefined`. */
+  get refusal(): CacheError | undefined {
+    return this.#seedDiscovery.refusal;
+  }
+
+  /** Rejects new requests of clients and other nodes from now on, so that they fail over. */
+  drain(): void {
+    this.#clients.drain();
+    this.#peers.drain();
+    this.#redis?.drain();
+  }
+
+  /** Whether every accepted request has been answered. */
+  get isDrained(): boolean {
+    const isRedisDrained = this.#redis === undefined || this.#redis.isDrained;
+    return this.#clients.inFlightCount === 0 && isRedisDrained && this.status().pending === 0;
+  }
+
+  /** Flushes and closes the connections of all clients, including Redis clients. */
+  closeClients(): void {
+    this.#clients.close();
+    this.#redis?.close();
+  }
+
+  /** Tells the other nodes that this node is stopping, then flushes and closes their links. */
+  closePeers(): void {
+    this.#driver.feed({ kind: "farewell" });
+    this.#endpoint.stopDialling();
+    this.#peers.close();
+  }
+
+  get clientCount(): number {
+    return this.#clients.count;
+  }
+
+  get peerLinkCount(): number {
+    return this.#peers.openCount;
+  }
+
+  /** The cluster ID and ring members, for the final snapshot. See {@link NodeCore.lineage}. */
+  get lineage(): NodeCore["lineage"] {
+    return this.#core.lineage;
+  }
+
+  /** Stops the core and closes any remaining connections. */
+  stop(): void {
+    this.#rotation.stop();
+    this.#endpoint.gate.stop();
+    this.#driver.stop();
+    this.#endpoint.close();
+  }
+
+  /** Renders the metrics in the Prometheus text format, and resets the maximum event loop lag. */
+  metrics(options?: MetricsOptions): string {
+    const loopLateMsMax = this.#loopLateMsMax;
+    this.#loopLateMsMax = 0;
+    return metricsPage({ events: this.#events, requests: this.#requests, ...options }, this.status(), {
+      clients: this.#clients.count,
+      peerLinks: this.#peers.openCount,
+      messagesDroppedTotal: this.#messagesDropped,
+      refusalsTotal: this.#endpoint.refusals,
+      deniedTotal: this.#denials.total,
+      redis: this.#redis?.counts,
+      loopLateMsMax,
+    });
+  }
+
+  #newDashboard(store: () => Store | undefined): DashboardApi {
+    return createDashboardApi({
+      coreStatus: () => this.#core.status(readNow()),
+      status: () => this.status(),
+      view: this.#core.view,
+      store,
+      clients: () => this.#clients.count + (this.#redis?.counts.connections ?? 0),
+      metrics: this.#requests,
+      feed: (input) => this.#driver.feed(input),
+      wallMs: () => this.#core.wallMs(readNow()),
+      tell: (member, message) => this.#peers.tell(member, message),
+    });
+  }
+
+  #newEndpoint(setup: ShellSetup, generation: number): LinkEndpoint {
+    const { options } = setup;
+    return new LinkEndpoint(setup, {
+      identity: {
+        role: "node",
+        clusterName: options.cluster,
+        id: options.name,
+        generation,
+        address: setup.address,
+        clientId: 0,
+        replicas: options.replicas,
+        isWarm: (setup.snapshots?.warm.genesisId ?? "") !== "",
+      },
+      genesisId: () => this.#core.genesisId,
+      accept: (link) => (link.path === "client" ? this.#clients.accept(link) : this.#peers.accept(link)),
+      onRefused: (code) => this.#dashboard.own.say(`refuses connections (${code})`, "bad"),
+    });
+  }
+
+  #newClientLinks({ options }: ShellSetup): ClientLinks {
+    return new ClientLinks({
+      nowMs: monotonicMs,
+      waitedMs: (atMs) => this.#driver.waitedMs(atMs),
+      refusal: (id) => nodeStopping(options.name, id),
+      metrics: this.#requests,
+      feed: (input) => this.#clientRouter.feed(input),
+      onDenied: (user, remoteAddress, reason) => this.#denials.note(user, remoteAddress, reason),
+      giveBack: (value) => this.#core.giveBack?.(value),
+    });
+  }
+
+  #newPeerLinks({ options, logger }: ShellSetup, generation: number): PeerLinks {
+    return new PeerLinks({
+      feed: (input) => this.#peerRouter.feed(input),
+      nowMs: monotonicMs,
+      refusal: (id) => nodeStopping(options.name, id),
+      self: () => ({ id: options.name, generation, genesisId: this.#core.genesisId }),
+      wouldJoin: (genesisId) => this.#core.wouldJoin?.(genesisId, readNow()) ?? true,
+      dial: (address, path, onLink, ip) => this.#endpoint.dial({ address, path, onLink, ip }),
+      onEvent: (event) => this.#events.record(event),
+      random: Math.random,
+      onDropped: (count) => {
+        this.#messagesDropped += count;
+      },
+      trace: (text, facts) => logger.debug(facts, text),
+    });
+  }
+
+  #newSeedDiscovery(ownAddress: string): SeedDiscovery {
+    return new SeedDiscovery({
+      ownAddress,
+      hasCluster: () => this.genesisId !== "",
+      liveMembers: () => liveMembers(this.genesisId, this.status()),
+      meet: (at, ip) =>
+        this.#peers.dialSeed(at, ip).catch((error) => {
+          if (this.#endpoint.isSelfDial(error)) return undefined;
+          throw error;
+        }),
+      feed: (input) => this.#driver.feed(input),
+    });
+  }
+
+  #newDriver(logger: NodeLogger, listener: ShellListener): Driver {
+    return new Driver(this.#core, {
+      now: readNow,
+      send: (effect) => this.#peers.send(effect),
+      redial: (member, path) => this.#peers.redial(member, path),
+      unlink: (hasClients) => {
+        this.#peers.unlink();
+        if (hasClients) this.#clients.close();
+      },
+      look: (at) => void this.#seedDiscovery.look(at),
+      reply: (client, message, atMs, isPart) => this.#clientRouter.reply(client, message, atMs, isPart),
+      publish: (effect) => this.#clientRouter.publish(effect),
+      onEvent: (event) => {
+        this.#events.record(event, event.type === "waitingForSeeds" ? this.#seedReasons() : undefined);
+        this.#dashboard.own.note(event);
+        listener.onChange();
+      },
+      onReleased: () => listener.onReleased(),
+      onBeat: (lateMs) => {
+        this.#loopLateMsMax = Math.max(this.#loopLateMsMax, lateMs);
+        this.#dashboard.own.beat(lateMs);
+        listener.onChange();
+      },
+      onFatal: (error, inputKind) => {
+        logger.error({ err: error, input: inputKind }, "a bug stopped this node: please report it");
+        listener.onFatal(error);
+      },
+    });
+  }
+
+  #newRedisServer(setup: ShellSetup): RedisServerHandle | undefined {
+    const { redis, options, credentials, hashes, logger } = setup;
+    if (redis === undefined) return undefined;
+    return newRedisServer(redis, options, {
+      ...{ credentials, hashes, logger },
+      core: this.#core,
+      driver: this.#driver,
+      gate: this.#endpoint.gate,
+      metrics: this.#requests,
+      status: () => this.status(),
+      tell: (member, message) => this.#peerRouter.tell(member, message),
+      onDenied: (user, remoteAddress, reason) => this.#denials.note(user, remoteAddress, reason),
+    });
+  }
+
+  #startSnapshots(): void {
+    const core = this.#core;
+    this.#snapshots?.start({
+      get lineage() {
+        return core.lineage;
+      },
+      wallMs: () => core.wallMs(readNow()),
+      isServing: () => core.isServing?.(readNow()) ?? false,
+    });
+  }
+
+  #seedReasons(): object {
+    const reasons = [...this.seedErrors()].map(([seed, { message }]) => [seed, message]);
+    return { reasons: Object.fromEntries(reasons) };
+  }
+}

@@ -1,0 +1,172 @@
+// Runs a node's core (its I/O-free state machine) in real time: reads the clocks, feeds one input at a time,
+// executes the resulting effects, and keeps one timer for the core's deadline.
+//
+// After an event loop stall (see stall-detector.ts), the core gets its inputs in this order:
+// 1. A `stall` input. The core thus learns that it may have missed writes before it answers any request.
+// 2. The messages that waited in the sockets.
+// 3. Any overdue timer tick (io/tick-scheduler.ts). It comes last so that the failure detector does not
+//    suspect peers whose replies were only unread.
+//
+// A stall between a step and the sending of its reply is undetectable. The late reply is still not a stale
+// read, because the value was read between the client's call and the reply.
+//
+// Invariants: a step's effects are executed before the next step. An input caused by an effect (a link that
+// breaks during a send) waits in a queue. Any exception is a bug, and the machine is never stepped again.
+
+import { assertNever } from "../base/assert.ts";
+import type { MemberId } from "../base/ids.ts";
+import type { NodeEvent } from "../core/events.ts";
+import type { ClientReply } from "../core/messages/replies.ts";
+import type { ClientHandle, Effect, Input, Machine, Now } from "../core/state-machine.ts";
+import { TickScheduler } from "../io/tick-scheduler.ts";
+import { clearInterval, setInterval } from "../io/timers.ts";
+import { HEARTBEAT_MS, StallDetector } from "./resources/stall-detector.ts";
+
+/** A message to a member, or to the node at an address if `to` is "". */
+export type SendEffect = Extract<Effect, { kind: "send" }>;
+
+export type PublishEffect = Extract<Effect, { kind: "publish" }>;
+
+/** The callbacks through which the driver executes the core's effects. None of them may throw. */
+export interface DriverPorts {
+  /** Reads the monotonic clock and the wall clock. */
+  now(): Now;
+  send(effect: SendEffect): void;
+  redial(member: MemberId, path: "peer" | "gossip"): void;
+  unlink(hasClients: boolean): void;
+  /** Dials these seed addresses to find the cluster. Must report the result as exactly one `looked` input. */
+  look(at: readonly string[]): void;
+  /** Sends a reply to a client. The last argument is true if another node records the call's metrics. */
+  reply(client: ClientHandle, message: ClientReply, nowMs: number, isPart?: boolean): void;
+  publish(effect: PublishEffect): void;
+  onEvent(event: NodeEvent): void;
+  onReleased(): void;
+  /** Called every {@link HEARTBEAT_MS}, with the event loop lag. */
+  onBeat(lateMs: number): void;
+  /** Called when the core throws, which is a bug. The core is never stepped again. */
+  onFatal(error: unknown, inputKind: Input["kind"]): void;
+}
+
+/** Limit on the inputs queued during one step. Each broken connection adds one, so more means a loop. */
+const PENDING_MAX = 10_000;
+
+/** Runs the core. Idle until {@link Driver.start}; does nothing after {@link Driver.stop}. */
+export class Driver {
+  readonly #core: Machine<Input, Effect>;
+  readonly #ports: DriverPorts;
+  readonly #watch: StallDetector;
+  readonly #scheduler: TickScheduler;
+  readonly #pending: Input[] = [];
+  #isStepping = false;
+  #isStopped = false;
+  #heartbeat: NodeJS.Timeout | undefined;
+
+  constructor(core: Machine<Input, Effect>, ports: DriverPorts) {
+    this.#core = core;
+    this.#ports = ports;
+    this.#watch = new StallDetector(ports.now().monoMs);
+    this.#scheduler = new TickScheduler({
+      nowMs: () => ports.now().monoMs,
+      deadline: () => core.deadline(),
+      tick: () => this.feed({ kind: "tick" }),
+    });
+  }
+
+  start(): void {
+    this.#heartbeat = setInterval(() => this.#onBeat(), HEARTBEAT_MS);
+    this.#scheduler.arm(this.#ports.now().monoMs);
+  }
+
+  /** Stops the driver permanently: no step or effect follows. Idempotent. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#pending.length = 0;
+    clearInterval(this.#heartbeat);
+    this.#scheduler.stop();
+  }
+
+  /** Feeds one input to the core. During a step, the input is queued until the step's effects are done. */
+  feed(input: Input): void {
+    if (this.#isStopped) return;
+    if (this.#isStepping) {
+      this.#pending.push(input);
+      if (this.#pending.length > PENDING_MAX)
+        this.#fail(
+          new Error("The node's input queue overflowed: handling each input keeps producing new ones"),
+          input.kind,
+        );
+      return;
+    }
+    const now = this.#ports.now();
+    this.#scheduler.enterTurn(now.monoMs);
+    const stallMs = this.#watch.enter(now.monoMs);
+    if (stallMs > 0) this.#stalled(stallMs, now);
+    // After a stall, timer ticks wait until the sockets have been read. The scheduler then sends a new one.
+    if (input.kind === "tick" && this.#scheduler.isHolding) return;
+    this.#run(input, now);
+    this.#scheduler.arm(now.monoMs);
+  }
+
+  /**
+   * Returns the current time for a direct read of the core's state, after telling the core of any event loop
+   * stall. Returns `undefined` if the core must not be read: it is processing an input, or has stopped.
+   */
+  look(): Now | undefined {
+    if (this.#isStopped || this.#isStepping) return undefined;
+    const now = this.#ports.now();
+    const stallMs = this.#watch.enter(now.monoMs);
+    if (stallMs > 0) this.#stalled(stallMs, now);
+    return this.#isStopped ? undefined : now;
+  }
+
+  /** The estimated time that the current input has waited for the event loop. */
+  waitedMs(nowMs: number): number {
+    return this.#scheduler.waitedMs(nowMs);
+  }
+
+  #run(first: Input, firstNow: Now): void {
+    let input: Input | undefined = first;
+    let now = firstNow;
+    this.#isStepping = true;
+    while (input !== undefined && !this.#isStopped) {
+      try {
+        for (const effect of this.#core.step(input, now)) this.#execute(effect, now);
+      } catch (error) {
+        this.#fail(error, input.kind);
+      }
+      input = this.#pending.shift();
+      if (input !== undefined) now = this.#ports.now();
+    }
+    this.#isStepping = false;
+  }
+
+  #execute(effect: Effect, now: Now): void {
+    const ports = this.#ports;
+    if (effect.kind === "send") ports.send(effect);
+    else if (effect.kind === "reply") ports.reply(effect.client, effect.message, now.monoMs, effect.isPart);
+    else if (effect.kind === "publish") ports.publish(effect);
+    else if (effect.kind === "redial") ports.redial(effect.member, effect.path);
+    else if (effect.kind === "unlink") ports.unlink(effect.hasClients === true);
+    else if (effect.kind === "look") ports.look(effect.at);
+    else if (effect.kind === "event") ports.onEvent(effect.event);
+    else if (effect.kind === "released") ports.onReleased();
+    else assertNever(effect);
+  }
+
+  #fail(error: unknown, inputKind: Input["kind"]): void {
+    this.stop();
+    this.#ports.onFatal(error, inputKind);
+  }
+
+  #onBeat(): void {
+    const now = this.#ports.now();
+    const { lateMs, stallMs } = this.#watch.beat(now.monoMs);
+    if (stallMs > 0) this.#stalled(stallMs, now);
+    this.#ports.onBeat(lateMs);
+  }
+
+  #stalled(ms: number, now: Now): void {
+    this.#scheduler.hold();
+    this.#run({ kind: "stall", ms }, now);
+  }
+}
