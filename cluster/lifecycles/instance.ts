@@ -60,7 +60,7 @@ export class Instance {
   }
 
   /** Returns the result of a call. @throws {Error} if the call fails */
-  async require(call: Call): Promise<unknown> {
+  async resultOf(call: Call): Promise<unknown> {
     const outcome = await this.call(call);
     if (outcome.kind === "done") return outcome.value;
     const reason = outcome.kind === "failed" ? outcome.error : "the process is ending";
@@ -68,7 +68,7 @@ export class Instance {
   }
 
   async status(): Promise<NodeStatus> {
-    return (await this.require({ kind: "status" })) as NodeStatus;
+    return (await this.resultOf({ kind: "status" })) as NodeStatus;
   }
 
   /** Sends the signal, and SIGKILL if the process is stuck. Resolves like {@link ended}. */

@@ -42,7 +42,7 @@ export class Traffic {
     const entries = writes.map(
       ({ key, sequence }) => [key, ledgerValue(key, sequence, VALUE_BYTES)] as const,
     );
-    await this.#anyInstance().require({ kind: "fill", entries });
+    await this.#anyInstance().resultOf({ kind: "fill", entries });
     for (const write of writes) this.#ledger.settle(write, "acknowledged");
     this.#timer = setInterval(() => {
       if (this.#platform.serving().length === 0) return;
@@ -60,7 +60,7 @@ export class Traffic {
   async audit(): Promise<{ readonly lost: string[]; readonly wrong: string[] }> {
     const lost: string[] = [];
     const wrong: string[] = [];
-    const values = (await this.#anyInstance().require({ kind: "audit", keys: KEYS })) as unknown[];
+    const values = (await this.#anyInstance().resultOf({ kind: "audit", keys: KEYS })) as unknown[];
     for (const [index, key] of KEYS.entries()) {
       const value = values[index];
       if (this.#ledger.check(key, value) === "ok") continue;
