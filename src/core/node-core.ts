@@ -227,7 +227,7 @@ export class NodeCore implements Machine<Input, Effect> {
     const originOf = (member: MemberId) => Math.min(ORIGIN_MAX, hashes.hash32(member));
     const origin = originOf(options.id);
     const copies = { ...shared, operations, promises, transactions, clockSkewMsMax, onStored };
-    const replica = new Replica(copies);
+    const replica = new Replica({ ...copies, onDemand: (slot) => this.#fill.demand(slot) });
     const acceptor = new Acceptor(copies, replica);
     this.#invalidationSync = new InvalidationSync(shared);
     const hints = new Hints({

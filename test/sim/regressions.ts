@@ -384,4 +384,15 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 9002920,
     cause: "the checker went by the new version of a set that a majority had stored under its first one",
   },
+  {
+    scenario: "changes",
+    seed: 46008,
+    cause:
+      "a hinted tombstone that was older than a purged version started a comparison, which hinted it again",
+  },
+  {
+    scenario: "platform",
+    seed: 46022,
+    cause: "leaving members built a ring that never existed, and could not answer for their former slots",
+  },
 ];

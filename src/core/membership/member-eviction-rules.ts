@@ -20,19 +20,21 @@
 //
 // A process is *gone* when it announced its own shutdown, or another process has its address. It needs no
 // witnesses, is left out when the majority is computed, and is exempt from the rate limit. It also gets no
-// grace period if another member is leaving, or if too few replicas remain for a quorum.
+// grace period if another member is leaving, or if too few replicas remain for a quorum. Its grace period is
+// short if another gone member has just been evicted: in a deploy with new names, none of them returns.
 //
 // Node replacement: when there is a joining node for each dead member, the newcomers take their places in one
 // ring change. The replicas must be rebuilt anyway, so the grace period and the rate limit are skipped.
 // Acknowledged writes survive, because all of this holds:
 // - Every other member is alive and has all its slots, so none waits for data that only the dead may have.
 //   (Members that are gone have no data.)
-// - Of the evicted members, at most N - W (replicas minus write quorum) may still be running behind a
-//   partition, so every acknowledged write is also on a remaining replica.
+// - Of each slot's replicas, at most N - W (replicas minus write quorum) are evicted members that may still
+//   be running behind a partition, so every acknowledged write is also on a remaining replica.
 // - Those members have been dead for `leaseMs`, so they coordinate no requests (node/membership-lease.ts).
 
 import type { MemberId } from "../../base/ids.ts";
 import type { MembershipOptions } from "../options.ts";
+import { computeZoneRule } from "../ring/preference-lists.ts";
 
 /** How many members must consider a member dead before it is evicted. */
 const WITNESSES_NEEDED = 3;
@@ -88,6 +90,9 @@ export class EvictionGuard {
   readonly #self: MemberId;
   /** N - W: how many replicas of a slot can be lost without losing an acknowledged write. */
   readonly #spareCopies: number;
+  readonly #replicas: number;
+  /** When a member that was gone was last evicted, by any node. */
+  #goneEvictedMs = Number.NEGATIVE_INFINITY;
   /** Evictions by any node that count towards the rate limit, oldest first. */
   #evictions: Eviction[] = [];
   /** Weight that was added to the ring, oldest first. */
@@ -100,6 +105,7 @@ export class EvictionGuard {
   constructor(self: MemberId, options: MembershipOptions, replicas: number) {
     this.#self = self;
     this.#options = options;
+    this.#replicas = replicas;
     this.#spareCopies = Math.floor((replicas - 1) / 2);
   }
 
@@ -109,6 +115,7 @@ export class EvictionGuard {
    */
   note({ weight, zone }: Pick<Candidate, "weight" | "zone">, nowMs: number, isGone = false): void {
     this.#eligibleSinceMs = undefined;
+    if (isGone) this.#goneEvictedMs = nowMs;
     const index = this.#newcomersMs.findLastIndex((atMs) => isGone || atMs === nowMs);
     if (index === -1) remember(this.#evictions, { atMs: nowMs, weight, zone });
     else this.#newcomersMs.splice(index, 1);
@@ -136,7 +143,7 @@ export class EvictionGuard {
   decide(ring: readonly Candidate[], nowMs: number, joining = 0, isPrompt = false): EvictionDecision {
     const alive = ring.filter(({ liveness }) => liveness === "alive");
     const replaced = this.#replaceable(ring, joining);
-    const replaceable = replaced.length === 0 && isPrompt ? this.#goneAndDue(ring) : replaced;
+    const replaceable = replaced.length === 0 && isPrompt ? this.#goneAndDue(ring, nowMs) : replaced;
     const isPastGrace = ({ deadForMs }: Candidate) => deadForMs >= this.#options.deadGraceMs;
     const dead = replaceable.length > 0 ? replaceable : ring.filter(isPastGrace);
     const whole = ring.filter(({ isGone }) => !isGone).length;
@@ -174,22 +181,33 @@ export class EvictionGuard {
     // If all dead members have shut down, do not wait for others to finish copying: they may wait forever.
     const areAllGone = uncertain.length === 0 && dead.every(isLong);
     const mayGo =
-      (areOthersInSync || areAllGone) && uncertain.every(isLong) && uncertain.length <= this.#spareCopies;
+      (areOthersInSync || areAllGone) &&
+      uncertain.every(isLong) &&
+      this.#copiesOn(uncertain, ring) <= this.#spareCopies;
     const isPastGrace = dead.every(({ deadForMs }) => deadForMs >= this.#options.deadGraceMs);
     return (mayGo || isPastGrace) && dead.length <= joining ? dead : [];
   }
 
+  /** The most replicas of one slot that these members hold. With enough zones, a zone holds one. */
+  #copiesOn(members: readonly Candidate[], ring: readonly Candidate[]): number {
+    const isSpread = computeZoneRule(ring, this.#replicas) === "distinct";
+    return isSpread ? new Set(members.map(({ zone }) => zone)).size : members.length;
+  }
+
   /**
    * Returns the members whose processes have certainly ended, if they should be evicted now: their grace
-   * period is over, another member is waiting to leave, or too few replicas remain for a quorum.
+   * period is over, another member is waiting to leave, too few replicas remain for a quorum, or a deploy is
+   * replacing members.
    */
-  #goneAndDue(ring: readonly Candidate[]): readonly Candidate[] {
+  #goneAndDue(ring: readonly Candidate[], nowMs: number): readonly Candidate[] {
     const gone = ring.filter(({ isGone }) => isGone);
     const isAnyLeaving = ring.some(({ isLeaving, liveness }) => isLeaving === true && liveness === "alive");
     const spare = Math.min(this.#spareCopies, Math.floor((ring.length - 1) / 2));
     const isLong = ({ deadForMs }: Candidate) => deadForMs >= this.#options.leaseMs;
     const isPastGrace = gone.every(({ deadForMs }) => deadForMs >= this.#options.deadGraceMs);
-    return isAnyLeaving || isPastGrace || (gone.length > spare && gone.every(isLong)) ? gone : [];
+    const isDeploying = nowMs - this.#goneEvictedMs < this.#options.deadGraceMs;
+    const isDue = (gone.length > spare || isDeploying) && gone.every(isLong);
+    return isAnyLeaving || isPastGrace || isDue ? gone : [];
   }
 
   #pause(decision: EvictionDecision): EvictionDecision {

@@ -93,6 +93,11 @@ export class CopyScheduler {
     if (this.#preCopy.begin(target, now)) this.advance(now);
   }
 
+  /** Tells the warm-up that a request needs a slot that is not in sync yet. */
+  demand(slot: Slot): void {
+    this.#warming.copy?.demand(slot);
+  }
+
   /** Stores a write to a slot that is being pre-copied. */
   written(entry: Entry, now: Now): void {
     if (this.#parts.isTimeKnown(now)) this.#preCopy.written(entry, now);

@@ -7,7 +7,7 @@
 //
 // While clients are being served, each reply is followed by a rest of a few times its duration. The source
 // rests, and so does the copying node if it serves clients too. Clients keep most of the time, even before
-// any delay is measured.
+// any delay is measured. A reply with little data took little work, and is followed by a shorter pause.
 //
 // A reply may stop in the middle of a slot. The next pull resumes after the last key received.
 
@@ -35,6 +35,9 @@ const PAUSE_MS_MAX = 250;
 const REST_SHARE_MIN = 5;
 const REST_SHARE_MAX = 12;
 const REST_SHARE_STEP = 0.9;
+/** Pauses after a smaller reply are shortened in proportion, down to {@link PAUSE_SCALE_MIN}. */
+const FULL_REPLY_BYTES = 64 * 1024;
+const PAUSE_SCALE_MIN = 0.1;
 
 /** Status of a slot at one source member: not requested yet. The next constants are the other statuses. */
 export const SLOT_UNKNOWN = 0;
@@ -74,6 +77,8 @@ export class CopySource {
   #restShare = REST_SHARE_MAX;
   #todo: Slot[] = [];
   #head = 0;
+  /** How many slots were moved to the front since the last pull was sent. */
+  #promoted = 0;
   #slotsMax = SLOTS_START;
   /** An estimate of how many slots fit into one reply. Requesting more would waste digest computations. */
   #slotsUseful = SLOTS_MAX;
@@ -94,12 +99,25 @@ export class CopySource {
     this.#todo.push(slot);
   }
 
+  /** Moves a queued slot into the next pull, and ends the pause before that pull. */
+  promote(slot: Slot): void {
+    if (this.status[slot] !== SLOT_QUEUED) return;
+    const todo = this.#todo;
+    const front = this.#head + (this.asked?.slots.length ?? Number(this.after !== "")) + this.#promoted;
+    const index = todo.indexOf(slot, front);
+    if (index === -1) return;
+    [todo[front], todo[index]] = [slot, todo[front]!];
+    this.#promoted++;
+    this.nextMs = Number.NEGATIVE_INFINITY;
+  }
+
   /**
    * The next slots to request from this source, ascending. Slots that clients wait for are not mixed with
    * others. They stay queued until {@link taken}. A pull must list its slots in ascending order, so without
    * sorting an unordered queue would need many small pulls.
    */
   next(): readonly Slot[] {
+    this.#promoted = 0;
     const todo = this.#todo;
     const head = this.#head;
     const first = todo[head]!;
@@ -144,11 +162,11 @@ export class CopySource {
   /**
    * Updates the pacing after a reply that completed `slotsDone` slots: the size of the next pull, and the
    * pause before it. `rests`: pause longer, because the source is serving clients that do not need these
-   * slots.
+   * slots. `bytes`: the size of the reply's entries.
    */
   answered(
     { slots, sentMs }: Asked,
-    { slotsDone, rests }: { slotsDone: number; rests: boolean },
+    { slotsDone, rests, bytes = FULL_REPLY_BYTES }: { slotsDone: number; rests: boolean; bytes?: number },
     nowMs: number,
   ): void {
     const tookMs = nowMs - sentMs;
@@ -159,12 +177,13 @@ export class CopySource {
     this.#quickestMs = Math.min(this.#quickestMs, tookMs);
     const delayMs = tookMs - this.#quickestMs;
     this.#slotsMax = Math.min(SLOTS_MAX, this.#slotsMax << 1);
-    const pauseMs = delayMs <= DELAY_MS_QUIET ? 0 : delayMs;
+    const scale = Math.min(1, Math.max(PAUSE_SCALE_MIN, bytes / FULL_REPLY_BYTES));
+    const pauseMs = delayMs <= DELAY_MS_QUIET || this.#promoted > 0 ? 0 : scale * delayMs;
     this.#restShare =
       delayMs > DELAY_MS_BUSY
         ? Math.min(REST_SHARE_MAX, 1.5 * this.#restShare)
         : Math.max(REST_SHARE_MIN, REST_SHARE_STEP * this.#restShare);
-    this.restMs = Math.min(PAUSE_MS_MAX, this.#restShare * tookMs);
+    this.restMs = scale * Math.min(PAUSE_MS_MAX, this.#restShare * tookMs);
     this.nextMs = nowMs + Math.max(Math.min(PAUSE_MS_MAX, pauseMs), rests ? this.restMs : 0);
   }
 

@@ -39,6 +39,10 @@ const PULL_TIMEOUT_MS = 2_000;
 const SOURCE_REST_MS = 100;
 /** Interval for asking a source again for a slot that the source itself is still copying. */
 const ASK_AGAIN_MS = 1_000;
+/** The work of copying an entry apart from its key and value, expressed in bytes. */
+const ENTRY_COST_BYTES = 64;
+/** The same for comparing one slot in anti-entropy, which takes work even if no entry differs. */
+const COMPARISON_COST_BYTES = 256;
 
 export interface CopyParts extends UnmatchedValuesParts {
   readonly clock: HybridClock;
@@ -154,6 +158,8 @@ export class Copy {
   readonly #inFlight = new Uint8Array(SLOT_COUNT);
   /** Per slot: how many of its sources had nothing to send, because they are still copying it themselves. */
   readonly #blank = new Uint8Array(SLOT_COUNT);
+  /** Slots for which a client request is known to be waiting. */
+  readonly #demanded = new Set<Slot>();
   /** Slots not yet assigned to any source: all of the job's slots, until the first {@link advance}. */
   #unassigned: readonly Slot[];
   /** Unfinished slots that are not queued at any source, for example because none is reachable. */
@@ -227,6 +233,13 @@ export class Copy {
     this.pump(now);
   }
 
+  /** Copies an urgent slot ahead of the others, because a request for one of its keys has arrived. */
+  demand(slot: Slot): void {
+    if (this.#demanded.has(slot) || !this.#job.isUrgent(slot)) return;
+    this.#demanded.add(slot);
+    for (const source of this.#sources.values()) source.promote(slot);
+  }
+
   /** Sends the pulls that are due: one per source, or one in total while this node serves clients. */
   pump(now: Now): void {
     this.#isThrottled = this.#parts.isServing(now) && !this.#isUrgent;
@@ -265,6 +278,7 @@ export class Copy {
       if (status === SLOT_COPIED || status === SLOT_NO_AUTHORITY) heard++;
       else if (status === SLOT_UNKNOWN && source.isUsable) {
         source.queue(slot);
+        if (this.#demanded.has(slot)) source.promote(slot);
         this.#inFlight[slot]! += 1;
       } else if (source.isMember) {
         isAnyAwaited = this.#copied[slot]! < enough;
@@ -330,7 +344,9 @@ export class Copy {
     source.asked = undefined;
     this.#isUrgent = this.#job.isUrgent(asked.slots[0]!);
     const rests = reply.isBusy && !this.#isUrgent;
-    source.answered(asked, { slotsDone: reply.slotsDone, rests }, now.monoMs);
+    const bytes =
+      costOf(reply.entries) + (this.#job.isComparison ? COMPARISON_COST_BYTES * reply.slotsDone : 0);
+    source.answered(asked, { slotsDone: reply.slotsDone, rests, bytes }, now.monoMs);
     this.#restUntilMs = now.monoMs + source.restMs;
     this.#refreshSources();
     this.#merge(source, reply.entries, asked.sentMs, now);
@@ -548,6 +564,13 @@ export class Copy {
     }
     return source;
   }
+}
+
+function costOf(entries: readonly Entry[]): number {
+  return entries.reduce(
+    (sum, { key, value }) => sum + ENTRY_COST_BYTES + key.length + (value?.length ?? 0),
+    0,
+  );
 }
 
 const NO_KEYS: ReadonlySet<string> = new Set();

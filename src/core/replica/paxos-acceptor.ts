@@ -148,7 +148,10 @@ export class Acceptor {
     const merged = store.merge(slot, entry, now.wallMs);
     if (merged.status === "full") return { ...reply, status: "full" };
     // The entry is older than a version purged from its slot. Anti-entropy can tell if it is really stale.
-    if (merged.status === "newer" && store.head(slot, entry.key) === undefined) slots.flagForRepair(slot);
+    // A hinted tombstone needs none: it changes nothing, and each comparison would cause the hint again.
+    const isMissing = merged.status === "newer" && store.head(slot, entry.key) === undefined;
+    const isHintedTombstone = entry.value === undefined && isHint(message, from === this.#parts.view.self);
+    if (isMissing && !isHintedTombstone) slots.flagForRepair(slot);
     if (merged.status === "newer" && !this.#wasStored(entry, reply.counts))
       return { ...reply, status: "newer", heldVersion: merged.heldVersion };
     promises.stored(entry.key, entry.version);

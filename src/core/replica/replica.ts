@@ -63,6 +63,8 @@ export interface ReplicaParts {
   readonly transactions: Pick<PreparedValues, "blocks">;
   /** Called when a write is accepted, including a duplicate of a write that was stored earlier. */
   onStored(entry: Entry, now: Now): void;
+  /** Called when a client request needs a slot that this node is still copying. */
+  onDemand?(slot: Slot): void;
 }
 
 /** The sender ID of a message that comes directly from a client. */
@@ -96,6 +98,7 @@ export class Replica {
     const isFormer = request.opClient > 0 && request.ringId === view.previousRing?.id;
     if (view.ring === undefined || (request.ringId !== view.ring.id && !isFormer)) return reply;
     if (!isFormer && !view.ring.isReplica(slot, view.self)) return { ...reply, status: "notReplica" };
+    if (slots.isWarming(slot)) this.#parts.onDemand?.(slot);
     const known = operations.find(request.opClient, request.opSeq);
     if (request.opClient > 0) operations.fence(request.opClient, request.opSeq, request.attempt);
     const entry = store.peek(slot, request.key);
@@ -170,6 +173,7 @@ export class Replica {
     const reply = this.check(request, { from, slot }, now);
     const { store, operations, clock, slots, promises, purges } = this.#parts;
     const { entry } = request;
+    if (request.purpose === "client" && slots.isWarming(slot)) this.#parts.onDemand?.(slot);
     // Advance the clock even past a refused version: another replica may store it, and this node's later
     // writes must be newer.
     if (mayBeHeld(reply.status)) clock.observe(entry.version, now.wallMs);

@@ -295,6 +295,15 @@ describe("a member that announced its shutdown", () => {
     expect(evicted([alive("a"), alive("b"), gone("c", GRACE_MS - 1)])).toEqual([]);
   });
 
+  test("is evicted after one lease when another such member has just been evicted", () => {
+    const guard = guardOf("a");
+    const ring = [alive("a"), alive("b"), gone("c", MEMBERSHIP_DEFAULTS.leaseMs)];
+    guard.note({ weight: 1, zone: "" }, 0, true);
+
+    expect(guard.decide(ring, GRACE_MS - 1, 0, true).evict).toEqual(["c"]);
+    expect(guard.decide(ring, GRACE_MS, 0, true).evict).toEqual([]);
+  });
+
   test("is evicted at once when another member is leaving", () => {
     expect(evicted([alive("a"), alive("b", { isLeaving: true }), gone("c", 0)])).toEqual(["c"]);
   });
@@ -306,4 +315,16 @@ describe("a member that announced its shutdown", () => {
     expect(evicted([alive("a"), gone("b", leaseMs)])).toEqual(["b"]);
     expect(evicted([alive("a"), gone("b", leaseMs)], false)).toEqual([]);
   });
+});
+
+test.each([
+  ["one zone", "z", ["x", "y"]],
+  ["two zones", "a", []],
+])("two crashed members of %s in a ring of three zones, with replacements waiting", (_, zone, evicted) => {
+  const crashed = (name: string, itsZone: string) =>
+    dead(name, "bcd", { zone: itsZone, deadForMs: MEMBERSHIP_DEFAULTS.leaseMs });
+  const live = [..."abcd"].map((name, index) => alive(name, { zone: index < 2 ? "a" : "b" }));
+  const ring = [...live, alive("e", { zone: "z" }), crashed("x", "z"), crashed("y", zone)];
+
+  expect(guardOf("a").decide(ring, 0, 2).evict).toEqual(evicted);
 });

@@ -105,3 +105,35 @@ describe("CopySource", () => {
     expect(rests.at(-1)).toBe(10);
   });
 });
+
+describe("a slot that a request is waiting for", () => {
+  test("is in the next pull, and leaves the pull in flight as it is", () => {
+    const source = makeSource(2_000);
+    const inFlight = { id: 1, slots: source.next(), sentMs: 0 };
+    source.asked = inFlight;
+
+    source.promote(1_500 as Slot);
+    source.asked = undefined;
+    source.answered(inFlight, { slotsDone: 64, rests: false }, 1);
+    source.taken(64);
+
+    expect(source.next()).toContain(1_500);
+    const pulled = [...inFlight.slots];
+    while (source.hasWork) {
+      const slots = source.next();
+      pulled.push(...slots);
+      source.taken(slots.length);
+    }
+    expect(pulled.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 2_000 }, (_, slot) => slot));
+  });
+});
+
+test("the rest after a reply without data is a tenth of the rest after a full one", () => {
+  const restAfter = (bytes: number) => {
+    const source = makeSource(100);
+    source.answered({ id: 1, slots: source.next(), sentMs: 0 }, { slotsDone: 64, rests: true, bytes }, 10);
+    return source.restMs;
+  };
+
+  expect(restAfter(0)).toBeCloseTo(restAfter(2 ** 20) / 10);
+});
