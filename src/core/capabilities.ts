@@ -46,7 +46,10 @@ export const LOCK_QUEUES = "lock-queues";
 /** The node invalidates up to a version that the client names, which makes a retry idempotent. */
 export const INVALIDATE_UP_TO = "invalidate-up-to";
 
-/** The node takes part in graceful shutdown and in recovery from a lost majority (`node/majority-loss-recovery.ts`). */
+/**
+ * The node takes part in graceful shutdown and in recovery from a lost majority
+ * (`node/majority-loss-recovery.ts`).
+ */
 export const RECOVERY = "recovery";
 
 /**

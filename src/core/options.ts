@@ -8,7 +8,9 @@ import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "./messag
 
 export const RECOVER_MODES = ["replaced", "always", "never"] as const;
 
-/** When the survivors of a lost majority go on without the missing members (`node/majority-loss-rules.ts`). */
+/**
+ * When the survivors of a lost majority go on without the missing members (`node/majority-loss-rules.ts`).
+ */
 export type RecoverMode = (typeof RECOVER_MODES)[number];
 
 /** Timing and limits of failure detection (see `membership/membership.ts` for the formulas). */
@@ -42,8 +44,8 @@ export interface MembershipOptions {
   readonly deadGraceMs: number;
   /**
    * How many milliseconds a node keeps running quorum operations after it has lost contact with most of the
-   * ring (node/membership-lease.ts). At most `deadGraceMs`. Lower rejects calls sooner in a partition; below 1000,
-   * late heartbeats also cause rejections. @default 5000, or half of `deadGraceMs` where that is less
+   * ring (node/membership-lease.ts). At most `deadGraceMs`. Lower rejects calls sooner in a partition; below
+   * 1000, late heartbeats also cause rejections. @default 5000, or half of `deadGraceMs` where that is less
    */
   readonly leaseMs: number;
   /** The shortest time between two batches of member evictions, in milliseconds. @default 30000 */

@@ -2,7 +2,8 @@
 //
 // A state machine consumes one input at a time and returns the effects to perform, in order. It never waits,
 // reads a clock or uses global randomness: each step receives the time, and the constructor receives the
-// random generators. A driver does the I/O: server/state-machine-driver.ts in production, and test/sim in the simulator.
+// random generators. A driver does the I/O: server/state-machine-driver.ts in production, and test/sim in the
+// simulator.
 //
 // Rules for a driver:
 // 1. `now.monoMs` never decreases from step to step. `now.wallMs` may jump.

@@ -139,7 +139,9 @@ export class NodeComponents {
     this.#driver.feed({ kind: "leave" });
   }
 
-  /** Tells the core to begin a graceful shutdown. {@link NodeComponents.mayExit} says when that is complete. */
+  /**
+   * Tells the core to begin a graceful shutdown. {@link NodeComponents.mayExit} says when that is complete.
+   */
   prepareStop(): void {
     this.#driver.feed({ kind: "stop" });
   }

@@ -1,6 +1,6 @@
-// A simulated node process: a NodeCore and an I/O layer modelled on server/state-machine-driver.ts. It dials on demand,
-// sends at most one frame per step and destination, reports link changes to the core, and dials the seeds
-// until it has a cluster ID.
+// A simulated node process: a NodeCore and an I/O layer modelled on server/state-machine-driver.ts. It dials
+// on demand, sends at most one frame per step and destination, reports link changes to the core, and dials
+// the seeds until it has a cluster ID.
 
 import { areRivals } from "../../src/base/cluster-id.ts";
 import type { Hashes } from "../../src/base/hash.ts";

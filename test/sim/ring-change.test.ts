@@ -59,7 +59,7 @@ describe("A change of the ring", () => {
   });
 
   test("is not waited for by a leaving node of two whose peer is dead", () => {
-    const world = new World({ seed: 1, hashes });
+    const world = new World({ seed: 1, hashes, node: { recover: "never" } });
     world.bootCluster(2);
     world.crash("n2");
     world.run(10_000);
@@ -71,7 +71,7 @@ describe("A change of the ring", () => {
   });
 
   test("still hands over from a leaving node whose peer comes back", () => {
-    const world = new World({ seed: 1, hashes });
+    const world = new World({ seed: 1, hashes, node: { recover: "never" } });
     world.bootCluster(2);
     world.crash("n2");
     world.run(10_000);

@@ -12,7 +12,9 @@ export class Outbox {
   /** Members that were sent a message other than a heartbeat while {@link notesReceivers} was set. */
   readonly receivers = new Set<MemberId>();
   notesReceivers = false;
-  /** Set when this node stores or acknowledges a write. `node/majority-loss-recovery.ts` reads and resets it. */
+  /**
+   * Set when this node stores or acknowledges a write. `node/majority-loss-recovery.ts` reads and resets it.
+   */
   hasWritten = false;
   #effects: Effect[] = [];
   readonly #addressOf: (member: MemberId) => string | undefined;

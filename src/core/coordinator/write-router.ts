@@ -291,8 +291,8 @@ export class WriteRouter {
   }
 
   /**
-   * Whether the write goes through Paxos (`write/paxos-proposer.ts`). Even an unconditional write does if it is a
-   * retry that may already have been applied, or if it would disrupt in-flight Paxos writes of its key.
+   * Whether the write goes through Paxos (`write/paxos-proposer.ts`). Even an unconditional write does if it
+   * is a retry that may already have been applied, or if it would disrupt in-flight Paxos writes of its key.
    */
   #usesPaxos(running: OwnWrite): boolean {
     const { change, key, write } = running.request;

@@ -56,7 +56,9 @@ export interface Stopping {
   readonly isReply: boolean;
 }
 
-/** Tells a member to remove all entries up to `version`, or confirms that (`node/majority-loss-recovery.ts`). */
+/**
+ * Tells a member to remove all entries up to `version`, or confirms that (`node/majority-loss-recovery.ts`).
+ */
 export interface Forget {
   readonly kind: "forget";
   readonly version: number;

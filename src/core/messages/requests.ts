@@ -95,8 +95,8 @@ export interface SnapshotRequest {
 }
 
 /**
- * An operator's order to go on without a lost majority (`node/majority-loss-recovery.ts`). Answered before the recovery
- * begins, or with ERR_CONFLICT if the node cannot recover. Needs the capability `recovery`.
+ * An operator's order to go on without a lost majority (`node/majority-loss-recovery.ts`). Answered before
+ * the recovery begins, or with ERR_CONFLICT if the node cannot recover. Needs the capability `recovery`.
  */
 export interface RecoverRequest {
   readonly kind: "recover";

@@ -1,5 +1,5 @@
-// Recovery from a lost majority. When `majority-loss-rules.ts` allows it, one survivor founds a new cluster, and
-// every node that meets a member of that cluster discards its data and joins it.
+// Recovery from a lost majority. When `majority-loss-rules.ts` allows it, one survivor founds a new cluster,
+// and every node that meets a member of that cluster discards its data and joins it.
 //
 // The new cluster has a new ID, so no message of the old one reaches it, and the two never form a quorum
 // together. Evicting the missing members instead would let both sides of a partition evict each other.

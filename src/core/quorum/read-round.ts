@@ -14,8 +14,8 @@
 // No read repair follows a `degraded` read. So if one replica of the majority holds an entry and another
 // holds none, the round waits briefly for the rest: the empty one may have evicted a newer version.
 //
-// With `promise` the replicas are also asked for a Paxos promise (`write/paxos-proposer.ts`). The first replica
-// that has promised or holds a newer version ends the round.
+// With `promise` the replicas are also asked for a Paxos promise (`write/paxos-proposer.ts`). The first
+// replica that has promised or holds a newer version ends the round.
 //
 // A slot's new replicas cannot know a write that was stored before the ring changed. So the replicas of the
 // previous ring are asked as well, including those that lost the slot. Once a majority of them has answered,

@@ -1,8 +1,8 @@
 // Paxos promises: a replica's commitments to store nothing under a key that is older than a given version.
 //
 // A proposer has a majority promise the write's version (the ballot) before it uses their entries
-// (`write/paxos-proposer.ts`). So an older write that they did not report can never take effect later. A promise
-// ends when the key holds a version at least as new, usually one round trip later.
+// (`write/paxos-proposer.ts`). So an older write that they did not report can never take effect later. A
+// promise ends when the key holds a version at least as new, usually one round trip later.
 //
 // Invariants:
 // 1. A version that a replica stores is above all its promises for the key, or is the promised version

@@ -2,7 +2,8 @@
 
 import { describe, expect, test } from "vitest";
 import { SLOT_COUNT } from "../../../src/base/ids.ts";
-import { computeReplicaTable, computeZoneRule } from "../../../src/core/ring/preference-lists.ts";
+import { computeReplicaTable } from "../../../src/core/ring/preference-lists.ts";
+import { computeZoneRule } from "../../../src/core/zone-rule.ts";
 
 const member = (zone: string, weight = 1) => ({ zone, weight });
 

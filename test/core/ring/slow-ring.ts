@@ -3,8 +3,8 @@
 // members.
 
 import { SLOT_COUNT } from "../../../src/base/ids.ts";
-import { computeZoneRule } from "../../../src/core/ring/preference-lists.ts";
 import type { RingMember } from "../../../src/core/ring/ring.ts";
+import { computeZoneRule } from "../../../src/core/zone-rule.ts";
 
 /** How much `slot` wants `member`, an index. */
 export type ScoreOf = (slot: number, member: number) => number;

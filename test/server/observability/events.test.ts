@@ -45,12 +45,17 @@ describe("describe", () => {
     }
   });
 
-  test("asks for a human exactly when one must act", () => {
+  test("logs an error only for an outage, or when an operator must act", () => {
     const errors = Object.values(ONE_EVENT_OF_EACH_TYPE).filter(
       (event) => describeEvent(event).level === "error",
     );
 
-    expect(errors.map(({ type }) => type)).toEqual(["duplicateId", "clockOff", "quarantined"]);
+    expect(errors.map(({ type }) => type)).toEqual([
+      "duplicateId",
+      "availability",
+      "clockOff",
+      "quarantined",
+    ]);
   });
 
   test("keeps what can happen with each request at debug", () => {
