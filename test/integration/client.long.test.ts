@@ -161,8 +161,10 @@ describe("Cache on real nodes", () => {
   });
 
   test("startNode says for whom a node waits that may not join", async () => {
-    // One newcomer may take the place of one dead member at once. Here two are dead.
-    const [first, , , fourth, fifth] = await startCluster(5);
+    // One newcomer may take the place of one dead member at once. Here two are dead. They stop without a
+    // handover, and a long lease keeps them from being evicted.
+    const staysDown = { stopTimeout: 0, membership: { leaseMs: 60_000 } };
+    const [first, , , fourth, fifth] = await startCluster(5, staysDown);
     await Promise.all([fourth!.stop(), fifth!.stop()]);
     await waitFor(() => first!.status().members.filter(({ liveness }) => liveness === "dead").length === 2);
 

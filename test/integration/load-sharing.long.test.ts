@@ -251,7 +251,8 @@ test("counters that a tagged view creates end with the tag", async () => {
 });
 
 test("getOrSet loads by itself after a few requests when no majority can be written", async () => {
-  const three = await startThree();
+  // The nodes stop without a handover, and a long lease keeps them from being evicted.
+  const three = await startThree({ stopTimeout: 0, membership: { leaseMs: 60_000 } });
   const cache = await client({}, three[0]!.url);
   await Promise.all([three[1]!.stop(), three[2]!.stop()]);
   await expect

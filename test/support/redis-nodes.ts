@@ -17,10 +17,13 @@ export async function start(options: NodeOptions = {}): Promise<EmbeddedNode> {
 }
 
 /** A cluster of three that has settled. */
-export async function startThree(): Promise<readonly EmbeddedNode[]> {
-  const first = await start({ name: "n1" });
+export async function startThree(options: NodeOptions = {}): Promise<readonly EmbeddedNode[]> {
+  const first = await start({ ...options, name: "n1" });
   const join = new URL(first.url).host;
-  const three = [first, ...(await Promise.all(["n2", "n3"].map((name) => start({ name, join }))))];
+  const three = [
+    first,
+    ...(await Promise.all(["n2", "n3"].map((name) => start({ ...options, name, join })))),
+  ];
   await waitFor(() => three.every((node) => node.status().isSafe), {
     what: "the nodes to settle",
     timeoutMs: 30_000,

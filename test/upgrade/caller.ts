@@ -133,13 +133,26 @@ function redisTarget(): LoadTarget {
     keyPrefix: `${orders.name}/`,
   });
   redis.on("error", () => {});
-  const get = async (key: string) => (await redis.get(key)) ?? undefined;
+  const get = async (key: string) => (await untilAnswered(() => redis.get(key))) ?? undefined;
+  const set = (key: string, value: string) => untilAnswered(() => redis.set(key, value));
   return {
     get,
-    set: (key, value) => redis.set(key, value),
-    delete: (key) => redis.del(key),
+    set,
+    delete: (key) => untilAnswered(() => redis.del(key)),
     increment: (key) => redis.incr(key),
     getMany: (keys) => Promise.all(keys.map(get)),
-    setMany: (entries) => Promise.all(entries.map(([key, value]) => redis.set(key, value))),
+    setMany: (entries) => Promise.all(entries.map(([key, value]) => set(key, value))),
   };
+}
+
+/** Gives an idempotent Redis command as long as the other callers have: a node gives up after two seconds. */
+async function untilAnswered<T>(command: () => Promise<T>): Promise<T> {
+  const deadlineMs = performance.now() + CALL_TIMEOUT_MS;
+  for (;;) {
+    try {
+      return await command();
+    } catch (error) {
+      if (!(error as Error).message.startsWith("TIMEOUT") || performance.now() > deadlineMs) throw error;
+    }
+  }
 }
