@@ -18,7 +18,8 @@ import { ConnectionPool, type UnreachableAddress } from "./connections/connectio
 import type { NodeLink } from "./connections/node-link.ts";
 import { TopologyView } from "./connections/topology-view.ts";
 import { Calls } from "./requests/call-table.ts";
-import { Router } from "./requests/router.ts";
+import { RecentWrites } from "./requests/recent-writes.ts";
+import { type DistanceOf, Router } from "./requests/router.ts";
 import { CLIENT_TIMING, type ClientTiming } from "./requests/timeouts-and-limits.ts";
 import type { CallRequest, ClientEffect, ClientInput } from "./state-machine-types.ts";
 
@@ -33,6 +34,8 @@ export interface ClientCoreOptions {
 export interface ClientCorePorts {
   readonly hashes: Hashes;
   readonly prng: Prng;
+  /** @default all nodes are equally far */
+  readonly distanceOf?: DistanceOf;
 }
 
 /** How long a topology delta may stay unusable before the client reconnects to get the full topology. */
@@ -46,12 +49,13 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
   readonly #hashes: Hashes;
   /** The cluster topology as this client sees it. Callers must not modify it. */
   readonly view: TopologyView;
+  readonly recentWrites = new RecentWrites();
   readonly #links: ConnectionPool;
   readonly #calls: Calls;
   #clusterAheadMs = 0;
   #hasStarted = false;
 
-  constructor(options: ClientCoreOptions, { hashes, prng }: ClientCorePorts, now: Now) {
+  constructor(options: ClientCoreOptions, { hashes, prng, distanceOf }: ClientCorePorts, now: Now) {
     const { clientId } = options;
     const timing = { ...CLIENT_TIMING, ...options.timing };
     const view = new TopologyView(hashes);
@@ -59,12 +63,15 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
       linkUp: (link, at, out) => this.#calls.retryPolicy.linkUp(link, at, out),
       linkDown: (link, at, out) => this.#calls.retryPolicy.linkDown(link, at, out),
     });
-    const router = new Router(view, links, prng.fork("router"));
+    const router = new Router(view, links, prng.fork("router"), distanceOf);
     this.#clientId = clientId;
     this.#hashes = hashes;
     this.view = view;
     this.#links = links;
-    this.#calls = new Calls({ clientId, timing, view, links, router, prng }, now);
+    this.#calls = new Calls(
+      { clientId, timing, view, links, router, prng, recentWrites: this.recentWrites },
+      now,
+    );
   }
 
   /** Converts local wall time to the cluster's, using the latest heartbeat reply. */
@@ -125,15 +132,18 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     const out: ClientEffect[] = [];
     switch (input.kind) {
       case "call":
+        this.recentWrites.started(input.callId, input.request, input.deadlineMs);
         this.#calls.start(input, now, out);
         break;
       case "gets":
         this.#calls.startReads(input, now, out);
         break;
       case "cancel":
+        for (const callId of input.callIds) this.recentWrites.ended(callId, now.monoMs);
         this.#calls.cancel(input.callIds, now, out);
         break;
       case "extend":
+        this.recentWrites.extended(input.deadlineMs, now.monoMs);
         this.#calls.extend(input.callIds, input.deadlineMs);
         break;
       case "message":
@@ -155,6 +165,9 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
         this.#links.close(out);
         break;
     }
+    if (this.recentWrites.hasWritesInFlight)
+      for (const effect of out)
+        if (effect.kind === "settle") this.recentWrites.ended(effect.callId, now.monoMs);
     return out;
   }
 

@@ -7,9 +7,10 @@ import type { Grants } from "../base/acl-grants.ts";
 import type { CacheError } from "../base/errors.ts";
 import type { Hashes } from "../base/hash.ts";
 import { Prng } from "../base/prng.ts";
+import type { GetReply } from "../core/messages/replies.ts";
 import type { Now } from "../core/state-machine.ts";
 import { allowManyListeners } from "../io/abort-signals.ts";
-import { readNow, wallMs } from "../io/clock.ts";
+import { fastMonotonicMs, readNow, wallMs } from "../io/clock.ts";
 import { dialLink } from "../io/link-dial.ts";
 import { TickScheduler } from "../io/tick-scheduler.ts";
 import { InFlight } from "./api/drain-on-close.ts";
@@ -17,6 +18,7 @@ import type { IncrementRequest } from "./api/increment-coalescing.ts";
 import type { ResolvedClientOptions } from "./api/options.ts";
 import { ClientCore } from "./client-core.ts";
 import { Connections, type Dial } from "./connections/connections.ts";
+import { distancesFrom } from "./connections/member-distance.ts";
 import { Batches, type ClientGets } from "./driver/batches.ts";
 import { closedError } from "./driver/call-errors.ts";
 import { CoreRunner } from "./driver/core-runner.ts";
@@ -25,6 +27,7 @@ import { PendingCalls } from "./driver/pending-calls.ts";
 import type { InvalidationPoller } from "./near/invalidation-poller.ts";
 import type { NearCache } from "./near/near-cache.ts";
 import { startNearCache } from "./near/near-cache-setup.ts";
+import { scopeOf } from "./requests/call.ts";
 import type { CallReply, CallRequest, ClientInput, GetOptions } from "./state-machine-types.ts";
 import { SingleWaiter, type Waiter } from "./waiters.ts";
 
@@ -61,9 +64,10 @@ export class ClientDriver {
       feed: (input) => this.#stepper.feed(input),
       receive: (...frame) => this.#stepper.receive(...frame),
     });
+    const distanceOf = distancesFrom({ zone: options.zone, nodeAddress: options.ownNode?.address ?? "" });
     const core = new ClientCore(
       { seeds: options.seeds, clientId: connections.clientId },
-      { hashes, prng: new Prng(randomInt(2 ** 32)) },
+      { hashes, prng: new Prng(randomInt(2 ** 32)), distanceOf },
       readNow(),
     );
     const scheduler = new TickScheduler({
@@ -153,7 +157,19 @@ export class ClientDriver {
       this.start({ kind: "get", key, ...get }, this.nowMs() + timeoutMs, caller);
       return;
     }
-    this.#batches.addRead(key, get, timeoutMs, this.near?.reading(key, get.want, caller) ?? caller);
+    const own = this.readOwnReplica(key, get);
+    if (own !== undefined) caller.settle(own);
+    else this.#batches.addRead(key, get, timeoutMs, this.near?.reading(key, get.want, caller) ?? caller);
+  }
+
+  /** Answers a read from the embedded node's store, if `readFrom: "nearest"` allows that for the key now. */
+  readOwnReplica(key: string, get: GetOptions): GetReply | undefined {
+    const { ownNode } = this.options;
+    if (ownNode === undefined || get.readFrom !== "nearest") return undefined;
+    if (this.core.view.ring === undefined || scopeOf(get, this.core.view.defaultRead) !== "any")
+      return undefined;
+    this.#batches.flushWrites();
+    return this.core.recentWrites.includes(key, fastMonotonicMs()) ? undefined : ownNode.read(key, get.want);
   }
 
   /** Starts one read per key, exempt from load shedding. Returns the first call ID, or 0 when closed. */

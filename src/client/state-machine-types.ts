@@ -29,8 +29,8 @@ import type {
 } from "../core/messages/requests.ts";
 import type { Change, ReadMode, WriteMode } from "../core/messages/values.ts";
 
-/** Which replica a read tries first: the key's first replica in ring order, or a fast, lightly loaded one. */
-export const READ_FROM = ["first", "any"] as const;
+/** Which replica a read tries first: the key's first replica, a lightly loaded one, or the nearest. */
+export const READ_FROM = ["first", "any", "nearest"] as const;
 export type ReadFrom = (typeof READ_FROM)[number];
 
 /** How to read a key. An omitted mode is the cluster's default. */

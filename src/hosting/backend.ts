@@ -27,14 +27,20 @@ export interface Backend {
 
 /** Returns the options of a client of a node in this process, with that node's credentials. */
 export function ownClientOptions(
-  { url, credentials }: RunningServer,
+  { url, address, zone, credentials, readOwnReplica }: RunningServer,
   given: CacheOptions,
 ): ResolvedClientOptions {
   // Secrets and certificates are read at each connection, because the node may have reloaded its files.
   const secret =
     credentials.secrets.length === 0 ? undefined : () => credentials.secrets as readonly string[];
   return {
-    ...resolveClientOptions(url, { ...given, secret, tls: credentials.tls }),
+    ...resolveClientOptions(url, {
+      ...given,
+      zone: given.zone ?? (zone || undefined),
+      secret,
+      tls: credentials.tls,
+    }),
+    ownNode: { address, read: readOwnReplica },
     get tls() {
       return credentials.tls;
     },

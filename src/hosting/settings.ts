@@ -46,7 +46,11 @@ export function resolveSettings(options: CreateCacheOptions, environment: NodeJS
     throw conflict(`node.${reserved}`, `Option node.${reserved} is not allowed: ${INSTEAD}`);
   const variable: Variables = (name) => environment[`RINGHOLD_${name}`] || undefined;
   const [url, join] = [variable("URL"), variable("JOIN")];
-  const client = { unref: true, ...defined({ cluster: variable("CLUSTER") }), ...defined(given) };
+  const client = {
+    unref: true,
+    ...defined({ cluster: variable("CLUSTER"), zone: variable("ZONE") }),
+    ...defined(given),
+  };
   if (url !== undefined && join !== undefined) throw conflict("join", BOTH_SET);
   if (url !== undefined)
     return { kind: "remote", url, client: { ...clientCredentials(url, client, variable), ...client } };

@@ -14,6 +14,7 @@ import type { RedisServerHandle } from "../redis/redis-server.ts";
 import { type CoreSetup, type CreateCore, coreOptions, type NodeMachine, realCore } from "./core-factory.ts";
 import { createDashboardApi, type DashboardApi } from "./dashboard/dashboard-api.ts";
 import type { PageSources } from "./dashboard/routes.ts";
+import { InProcessReads } from "./in-process-reads.ts";
 import { ClientLinks } from "./links/client-links.ts";
 import { ClientRouter } from "./links/client-router.ts";
 import type { ConnectionGate } from "./links/connection-limiter.ts";
@@ -56,6 +57,7 @@ export interface ShellListener {
 
 /** Builds a node's components, and starts, drains and stops them in order. */
 export class NodeComponents {
+  readonly inProcessReads: InProcessReads;
   readonly #core: NodeMachine;
   readonly #driver: Driver;
   readonly #endpoint: LinkEndpoint;
@@ -99,6 +101,7 @@ export class NodeComponents {
     this.#peers = this.#newPeerLinks(setup, generation);
     this.#seedDiscovery = this.#newSeedDiscovery(setup.address);
     this.#driver = this.#newDriver(logger, listener);
+    this.inProcessReads = new InProcessReads(this.#core, this.#driver, this.#requests);
 
     const [driver, clients, peers, dashboard] = [this.#driver, this.#clients, this.#peers, this.#dashboard];
     const redis = (): RedisServerHandle | undefined => this.#redis;

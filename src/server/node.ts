@@ -20,6 +20,7 @@ import { loadHashes } from "../io/hashes.ts";
 import { deferred, until, withTimeout } from "./async-helpers.ts";
 import type { CreateCore } from "./core-factory.ts";
 import { pageAnswer } from "./dashboard/routes.ts";
+import type { InProcessReads } from "./in-process-reads.ts";
 import { advertisedAddress, holdConnections, listen } from "./links/listen.ts";
 import { NodeComponents, type ShellSetup } from "./node-components.ts";
 import { nameByAddress } from "./node-name.ts";
@@ -61,6 +62,10 @@ export interface RunningServer {
   status(): NodeStatus;
   /** The node's current secrets and certificates, for clients in the same process. */
   readonly credentials: Pick<Credentials, "secrets" | "tls">;
+  /** The zone that the node was started with; "" for none. */
+  readonly zone: string;
+  /** Reads the node's own replica of a key, for clients in the same process. */
+  readonly readOwnReplica: InProcessReads["read"];
   /** Why the last discovery round found no cluster at each seed. Empty once a cluster is found. */
   seedErrors(): ReadonlyMap<string, Error>;
   /**
@@ -231,6 +236,12 @@ class NodeServer implements RunningServer {
   status(): NodeStatus {
     return this.#shell.status();
   }
+
+  get zone(): string {
+    return this.#options.zone;
+  }
+
+  readonly readOwnReplica: InProcessReads["read"] = (key, want) => this.#shell.inProcessReads.read(key, want);
 
   seedErrors(): ReadonlyMap<string, Error> {
     return this.#shell.genesisId === "" ? this.#shell.seedErrors() : new Map();

@@ -17,6 +17,7 @@ export type Operation =
       readonly read: ReadMode;
       /** Whether the version is told as well. */
       readonly wantsVersion?: true;
+      readonly readFrom?: "nearest" | undefined;
     }
   | {
       readonly f: "set";

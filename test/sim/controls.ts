@@ -1,6 +1,7 @@
 // Mutants: deliberately broken nodes and clients, which show that the checkers can detect bugs. Each wraps
 // the real core, so the code under test needs no hooks.
 
+import { ClientCore } from "../../src/client/client-core.ts";
 import { EXACT } from "../../src/core/capabilities.ts";
 import type { FollowReply } from "../../src/core/messages/replies.ts";
 import type { ClearRequest, ClientRequest, WriteRequest } from "../../src/core/messages/requests.ts";
@@ -13,7 +14,7 @@ import type { ClientEffect, ClientInput, ClientMachine } from "./client-adapter.
 import type { NodeFactory, NodePorts } from "./node-process.ts";
 import { PURGE_MUTANTS } from "./purge-mutants.ts";
 import { RECOVERY_MUTANTS } from "./recovery-mutants.ts";
-import { createCoreClient, createDirectClient } from "./subjects.ts";
+import { createClientWith, createCoreClient, createDirectClient } from "./subjects.ts";
 import type { ClientFactory, WorldOptions } from "./world.ts";
 import { WrappedNode } from "./wrapped-node.ts";
 
@@ -342,6 +343,13 @@ class HastyWriter implements ClientMachine {
 /** How far a client that counts in two ways is ahead with one of them. */
 const AHEAD = 5;
 
+class AlwaysNearestCore extends ClientCore {
+  override step(...[input, now]: Parameters<ClientCore["step"]>): ReturnType<ClientCore["step"]> {
+    this.recentWrites.includes = () => false;
+    return super.step(input, now);
+  }
+}
+
 /** Numbers the sets that it sends to replicas itself apart from all other writes. */
 class TwoMindedClient implements ClientMachine {
   readonly #core: ClientMachine;
@@ -461,6 +469,13 @@ export const CONTROLS: readonly Control[] = [
     },
     scenario: "calm",
     catches: ["no acknowledged write lost"],
+  },
+  {
+    name: "unseen-own-writes",
+    title: "a client reads a key from the nearest replica just after writing it",
+    overrides: { createClient: createClientWith({}, AlwaysNearestCore) },
+    scenario: "nearest",
+    catches: ["a client reads its own writes"],
   },
   {
     name: "two-sequences",

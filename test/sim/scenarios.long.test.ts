@@ -19,6 +19,7 @@ const OTHERWISE_UNTESTED = [
   "platform",
   "lost-majority",
   "split-brain",
+  "nearest",
 ];
 const SWARM_SEEDS = [3, 4, 5, 6, 7, 8];
 

@@ -8,7 +8,17 @@ const SEED = 1;
 /** They take longest, and are left to `npm run test:long`. */
 const LONG: readonly string[] = [
   ...["long-cut", "surge", "gray", "behind", "evicted-pair", "one-way", "rolling-crash", "async-crash"],
-  ...["pause", "clock", "forgetful", "clearing", "dense", "platform", "lost-majority", "split-brain"],
+  ...[
+    "pause",
+    "clock",
+    "forgetful",
+    "clearing",
+    "dense",
+    "platform",
+    "lost-majority",
+    "split-brain",
+    "nearest",
+  ],
 ];
 
 let options: RunOptions;

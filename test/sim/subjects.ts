@@ -5,6 +5,7 @@ import type { Hashes } from "../../src/base/hash.ts";
 import { allSlots, ScanCursor } from "../../src/client/bulk/scan-cursor.ts";
 import { ClientCore } from "../../src/client/client-core.ts";
 import { answerIn, lockRequest } from "../../src/client/locks/lock-requests.ts";
+import type { DistanceOf } from "../../src/client/requests/router.ts";
 import type { ClientTiming } from "../../src/client/requests/timeouts-and-limits.ts";
 import type { CallReply, CallRequest } from "../../src/client/state-machine-types.ts";
 import { asPinned, bareValue, withMetadata } from "../../src/core/entry-metadata.ts";
@@ -49,17 +50,23 @@ interface Walking {
 
 export const createCoreNode: NodeFactory = (options, ports, now) => new NodeCore(options, ports, now);
 
-const createWith =
-  (timing: Partial<ClientTiming>): ClientFactory =>
+export const createClientWith =
+  (timing: Partial<ClientTiming>, Core = ClientCore): ClientFactory =>
   ({ seed, name, seeds, hashes, now, pins }) => {
     const prng = prngFor(seed, `client ${name}`);
     const clientId = 1 + prng.uint32();
-    return new CoreClient(new ClientCore({ seeds, clientId, timing }, { hashes, prng }, now), hashes, pins);
+    // Each client has its own order of nearness.
+    const distanceOf: DistanceOf = ({ id }) => hashes.hash32(id, clientId >>> 0) % 4;
+    return new CoreClient(
+      new Core({ seeds, clientId, timing }, { hashes, prng, distanceOf }, now),
+      hashes,
+      pins,
+    );
   };
 
 /** One that sends its sets to all replicas itself (`client/requests/fast-path-writes.ts`). */
-export const createDirectClient = createWith({});
-const createFormerClient = createWith({ directBytesMax: 0 });
+export const createDirectClient = createClientWith({});
+const createFormerClient = createClientWith({ directBytesMax: 0 });
 /** One in four leaves all sets to coordinators, as clients of the release before do. */
 export const createCoreClient: ClientFactory = (spec) =>
   (prngFor(spec.seed, `way of ${spec.name}`).below(4) === 0 ? createFormerClient : createDirectClient)(spec);
@@ -110,8 +117,8 @@ export class CoreClient implements ClientMachine {
       this.#stepCore(input, now, effects);
     } else if (input.operation.f === "get" && isSimple(input.operation, input.call)) {
       const { call, operation, timeoutMs } = input;
-      const { key, read } = operation;
-      this.#gets({ kind: "gets", call, keys: [key], read, timeoutMs }, now, effects);
+      const { key, read, readFrom } = operation;
+      this.#gets({ kind: "gets", call, keys: [key], read, timeoutMs }, now, effects, readFrom);
     } else if (isWalk(input.operation)) {
       const walking = {
         call: input.call,
@@ -142,8 +149,9 @@ export class CoreClient implements ClientMachine {
     { call: callId, keys, read, timeoutMs }: Extract<ClientInput, { kind: "gets" }>,
     now: Now,
     effects: ClientEffect[],
+    readFrom?: "nearest",
   ): void {
-    const get = { want: "value", read } as const;
+    const get = { want: "value", read, readFrom } as const;
     this.#stepCore({ kind: "gets", callId, keys, get, deadlineMs: now.monoMs + timeoutMs }, now, effects);
   }
 
@@ -219,6 +227,7 @@ export class CoreClient implements ClientMachine {
           key,
           want: operation.wantsVersion === true ? "entry" : "value",
           read: operation.read,
+          readFrom: operation.readFrom,
         };
       case "claim":
         return { kind: "claim", key, isEarly: operation.isEarly, waitMs: operation.waitMs };

@@ -42,6 +42,7 @@ export interface WorkloadOptions {
   readonly timeoutMs: number;
   readonly write: WriteMode;
   readonly read: ReadMode;
+  readonly readFrom?: "nearest";
   /** Relative frequencies. */
   readonly weights: {
     readonly get?: number;
@@ -208,7 +209,7 @@ export class Workload {
   }
 
   #draw(caller: Caller): Operation {
-    const { keys, name, read, write } = this.#options;
+    const { keys, name, read, readFrom, write } = this.#options;
     const { prng } = caller;
     const kind = drawKind(prng, this.#options.weights);
     const number = prng.below(keys);
@@ -217,7 +218,7 @@ export class Workload {
     const set = { f: "set", value, write, ttlMs: 0, condition: "none" } as const;
     switch (kind) {
       case "get":
-        return { f: "get", key: this.#anyKey(caller, number), read };
+        return { f: "get", key: this.#anyKey(caller, number), read, ...(readFrom && { readFrom }) };
       case "set":
         return { ...set, key: register };
       case "clear":

@@ -601,8 +601,8 @@ export class Cache {
     if (this.#isUnconnected()) return list.map(() => undefined);
     const get = this.#getOptions("value", given);
     const near = this.#isNear(get, given) ? this.#driver.near : undefined;
-    const found = list.map((key) => near?.get(key));
-    const left = near === undefined ? list : list.filter((_, index) => found[index] === undefined);
+    const found = list.map((key) => near?.get(key) ?? this.#driver.readOwnReplica(key, get));
+    const left = list.filter((_, index) => found[index] === undefined);
     const read = left.length === 0 ? [] : await readMany(this.#driver, left, get, this.#bulkLimits(given));
     let next = 0;
     const replies = found.map((reply) => reply ?? read[next++]!);

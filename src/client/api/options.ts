@@ -5,6 +5,8 @@ import { types } from "node:util";
 import { parseSeeds, SEEDS_MAX, splitLogin } from "../../base/address.ts";
 import { CacheError, invalidOption } from "../../base/errors.ts";
 import { parseBytes, parseDurationMs } from "../../base/units.ts";
+import type { GetReply } from "../../core/messages/replies.ts";
+import type { Want } from "../../core/messages/requests.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../core/messages/values.ts";
 import { SECRETS_MAX, type SecretList } from "../../io/auth-proofs.ts";
 import type { TlsOptions } from "../../io/link.ts";
@@ -50,12 +52,15 @@ export interface CacheOptions extends KeepOptions {
   /** The consistency of reads unless the call says otherwise. @default the cluster's */
   readonly read?: ReadMode | undefined;
   /**
-   * Which replica serves reads of mode `one` unless the call says otherwise: the key's `first` replica, which
-   * sees this client's own writes, or `any` replica, chosen by latency and load. Replicas other than the
-   * first may lack writes of the last few milliseconds.
+   * Which replica serves reads of mode `one` unless the call says otherwise. `first`: the key's first
+   * replica, which sees all acknowledged writes. `any`: one chosen by latency and load, which may lack writes
+   * of the last few milliseconds. `nearest`: the one in this process, on this machine or in `zone`, which may
+   * lack the latest writes of other clients, but not of this one.
    * @default "first"
    */
   readonly readFrom?: ReadFrom | undefined;
+  /** The zone that this client runs in, for `readFrom: "nearest"`. @default its embedded node's, or none */
+  readonly zone?: string | undefined;
   /** The cluster's name; nodes of another one are refused. @default "ringhold" */
   readonly cluster?: string | undefined;
   /** Whether the process may exit while the cache is open. Calls in flight keep it alive. @default false */
@@ -104,6 +109,10 @@ export interface ResolvedClientOptions {
   readonly write: WriteMode | undefined;
   readonly read: ReadMode | undefined;
   readonly readFrom: ReadFrom;
+  /** "" for none. */
+  readonly zone: string;
+  /** The embedded node that this client belongs to. */
+  readonly ownNode?: OwnNode;
   readonly cluster: string;
   readonly isUnref: boolean;
   readonly isLazy: boolean;
@@ -111,6 +120,13 @@ export interface ResolvedClientOptions {
   /** The default storage options of writes: `ttl`, `staleFor`, `tags` and `pinned`. */
   readonly keep: KeepPlan;
   readonly near: NearOptions | undefined;
+}
+
+/** A node in the client's process. */
+export interface OwnNode {
+  readonly address: string;
+  /** Reads the node's own replica; `undefined` if it has none that is current. */
+  read(key: string, want: Want): GetReply | undefined;
 }
 
 const TIMEOUT_MS_DEFAULT = 1_000;
@@ -128,6 +144,7 @@ const OPTION_NAMES = Object.keys({
   write: 0,
   read: 0,
   readFrom: 0,
+  zone: 0,
   cluster: 0,
   unref: 0,
   lazy: 0,
@@ -172,6 +189,7 @@ export function resolveClientOptions(target: unknown, options: unknown = {}): Re
     write: oneOf("write", given.write, WRITE_MODES),
     read: oneOf("read", given.read, READ_MODES),
     readFrom: oneOf("readFrom", given.readFrom, READ_FROM) ?? "first",
+    zone: given.zone === undefined ? "" : identifier("zone", given.zone),
     cluster: identifier("cluster", given.cluster ?? "ringhold"),
     isUnref: boolean("unref", given.unref ?? false),
     isLazy: boolean("lazy", given.lazy ?? false),

@@ -64,6 +64,11 @@ export class Batches {
     this.#increments.add(request, timeoutMs, caller);
   }
 
+  /** Starts the increments that are waiting to be coalesced, and leaves a batch of reads open. */
+  flushWrites(): void {
+    this.#increments.flush();
+  }
+
   readonly flush = (): void => {
     this.#increments.flush();
     const batch = this.#readBatch;

@@ -18,6 +18,7 @@ import { Attempts, type ReadTimes } from "./attempts.ts";
 import { type Attempt, Call, scopeOf } from "./call.ts";
 import { type DirectSet, DirectSets, type FallbackReason } from "./fast-path-writes.ts";
 import { ReadGroup } from "./read-group.ts";
+import type { RecentWrites } from "./recent-writes.ts";
 import { RetryPolicy } from "./retry-policy.ts";
 import type { Router } from "./router.ts";
 import type { ClientTiming } from "./timeouts-and-limits.ts";
@@ -29,6 +30,7 @@ export interface CallsParts {
   readonly links: ConnectionPool;
   readonly router: Router;
   readonly prng: Prng;
+  readonly recentWrites: RecentWrites;
 }
 
 export class Calls {
@@ -39,6 +41,7 @@ export class Calls {
   readonly #timing: ClientTiming;
   readonly #view: TopologyView;
   readonly #router: Router;
+  readonly #recentWrites: RecentWrites;
   readonly #budget: RetryBudget;
   readonly #hedges: RetryBudget;
   readonly #open = new NumberMap<Call>();
@@ -47,11 +50,12 @@ export class Calls {
   #opSeq = 0;
   #isClosed = false;
 
-  constructor({ clientId, timing, view, links, router, prng }: CallsParts, now: Now) {
+  constructor({ clientId, timing, view, links, router, prng, recentWrites }: CallsParts, now: Now) {
     const alarms = this.#alarms;
     this.#timing = timing;
     this.#view = view;
     this.#router = router;
+    this.#recentWrites = recentWrites;
     const budget = new RetryBudget(RETRIES, now.monoMs);
     const hedges = new RetryBudget(HEDGES, now.monoMs);
     const queues = new LoadShedding(links, this);
@@ -96,7 +100,8 @@ export class Calls {
       this.#deposit(undefined);
       return;
     }
-    const call = new Call(callId, input.request, opSeq, { startMs: now.monoMs, deadlineMs });
+    const request = this.#withOwnWritesVisible(input.request, now);
+    const call = new Call(callId, request, opSeq, { startMs: now.monoMs, deadlineMs });
     call.neverShed = input.neverShed === true;
     if (refusal !== undefined) {
       const applied = call.isWrite ? ({ applied: "no" } as const) : {};
@@ -104,9 +109,16 @@ export class Calls {
       return;
     }
     this.#open.set(callId, call);
-    const { request } = input;
     this.#deposit(request.kind === "get" ? scopeOf(request, this.#view.defaultRead) : undefined);
     this.retryPolicy.begin(call, now, out);
+  }
+
+  /** Read-your-writes: a key that this client has just written is not read from the nearest replica. */
+  #withOwnWritesVisible(request: CallRequest, now: Now): CallRequest {
+    const isNearest = request.kind === "get" && request.readFrom === "nearest";
+    return isNearest && this.#recentWrites.includes(request.key, now.monoMs)
+      ? { ...request, readFrom: "first" }
+      : request;
   }
 
   #make(callId: number, request: CallRequest, times: ReadTimes): Call {
@@ -152,10 +164,14 @@ export class Calls {
     const { keys, get, deadlineMs, neverShed = false } = input;
     const read = scopeOf(get, this.#view.defaultRead);
     const isOpen = now.monoMs < deadlineMs && !this.#isClosed;
+    const isNearest = read === "any" && get.readFrom === "nearest";
     const common = { get, read, neverShed, sentMs: now.monoMs, deadlineMs };
     for (const [index, key] of keys.entries()) {
       const callId = input.callId + index;
-      const link = isOpen ? this.#router.first(slotOfKey(key), read, now.monoMs) : undefined;
+      const mayGroup = isOpen && !(isNearest && this.#recentWrites.includes(key, now.monoMs));
+      const link = mayGroup
+        ? this.#router.first(slotOfKey(key), isNearest ? "nearest" : read, now.monoMs)
+        : undefined;
       const hasRoom = link?.hasRoom(link.answerWeight(get)) === true;
       if (link === undefined || !hasRoom || this.pending >= this.#timing.pendingMax) {
         const request = { kind: "get", key, ...get } as const;

@@ -279,7 +279,7 @@ export function capabilityOf(request: CallRequest): string | undefined {
 /** Resolves a read's options to the replicas that may answer it. */
 export function scopeOf({ read, readFrom }: GetOptions, defaultRead: ReadMode): ReadScope {
   const mode = read ?? defaultRead;
-  return mode === "one" && readFrom === "any" ? "any" : mode;
+  return mode === "one" && (readFrom === "any" || readFrom === "nearest") ? "any" : mode;
 }
 
 /** Builds the wire message for one attempt of a call. */

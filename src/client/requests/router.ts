@@ -6,10 +6,12 @@
 // skipped if this call already has an attempt in flight there.
 //
 // A read that any replica may answer starts with the better of two random replicas, by latency and calls in
-// flight. This spreads load and avoids herding (Mitzenmacher, "The power of two choices", 2001).
+// flight. This spreads load and avoids herding (Mitzenmacher, "The power of two choices", 2001). With
+// `readFrom: "nearest"` the choice is first made among the nearest healthy replicas.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
+import type { TopologyMember } from "../../core/messages/replies.ts";
 import type { ReadScope } from "../../core/messages/values.ts";
 import type { ConnectionPool } from "../connections/connection-pool.ts";
 import type { NodeLink } from "../connections/node-link.ts";
@@ -21,15 +23,20 @@ const OTHERS_PER_ROUND_MAX = 2;
 /** One in this many `readFrom: "any"` reads picks a replica at random, ignoring latency and load. */
 const EXPLORE_ONE_IN = 16;
 
+/** How far a node is from this client. Lower is nearer. */
+export type DistanceOf = (member: TopologyMember) => number;
+
 export class Router {
   readonly #view: TopologyView;
   readonly #links: ConnectionPool;
   readonly #prng: Prng;
+  readonly #distanceOf: DistanceOf;
 
-  constructor(view: TopologyView, links: ConnectionPool, prng: Prng) {
+  constructor(view: TopologyView, links: ConnectionPool, prng: Prng, distanceOf: DistanceOf = () => 0) {
     this.#view = view;
     this.#links = links;
     this.#prng = prng;
+    this.#distanceOf = distanceOf;
   }
 
   /** Returns the preferred node that the call has not tried in this round. Usually allocates nothing. */
@@ -41,7 +48,10 @@ export class Router {
     const list = this.#view.preferenceList(call.slot);
     const { request } = call;
     if (request.kind === "get" && scopeOf(request, this.#view.defaultRead) === "any") {
-      const better = this.#betterOfTwo(list, nowMs, call);
+      const better =
+        request.readFrom === "nearest"
+          ? this.#nearest(list, nowMs, call)
+          : this.#betterOfTwo(list, nowMs, call);
       if (better !== undefined) return better;
     }
     let degraded: NodeLink | undefined;
@@ -61,8 +71,9 @@ export class Router {
    * A shortcut of {@link Router.pick} for a read's first attempt: the better of two replicas for an `any`
    * read, else the slot's first replica if it is healthy.
    */
-  first(slot: Slot, read: ReadScope, nowMs: number): NodeLink | undefined {
+  first(slot: Slot, read: ReadScope | "nearest", nowMs: number): NodeLink | undefined {
     const list = this.#view.preferenceList(slot);
+    if (read === "nearest") return this.#nearest(list, nowMs);
     if (read === "any") return this.#betterOfTwo(list, nowMs);
     const id = list[0];
     if (id === undefined || !this.#view.isHealthy(id)) return undefined;
@@ -87,6 +98,23 @@ export class Router {
       if (link?.phase === "up") return link !== chosen;
     }
     return false;
+  }
+
+  /** The better of the nearest usable replicas. Further ones are not connected to while that exists. */
+  #nearest(list: readonly MemberId[], nowMs: number, call?: Call): NodeLink | undefined {
+    const distances = list.map((id) => {
+      const member = this.#view.member(id);
+      return member === undefined ? Number.POSITIVE_INFINITY : this.#distanceOf(member);
+    });
+    for (const distance of distances.toSorted((a, b) => a - b)) {
+      const link = this.#betterOfTwo(
+        list.filter((_, index) => distances[index] === distance),
+        nowMs,
+        call,
+      );
+      if (link !== undefined) return link;
+    }
+    return undefined;
   }
 
   #linkTo(id: MemberId, nowMs: number): NodeLink | undefined {

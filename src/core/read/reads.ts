@@ -9,7 +9,8 @@ import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
 import { isLoadPlaceholder } from "../entry-metadata.ts";
-import type { CountRequest, GetRequest, ScanRequest } from "../messages/requests.ts";
+import type { GetReply } from "../messages/replies.ts";
+import type { CountRequest, GetRequest, ScanRequest, Want } from "../messages/requests.ts";
 import type { Entry, ReadScope } from "../messages/values.ts";
 import { SuspectKeys } from "../purge/read-repair-queue.ts";
 import { isTooLate } from "../quorum/deadlines.ts";
@@ -201,17 +202,7 @@ export class Reads {
   }
 
   #replyWith(replyTo: ReplyTo, request: GetRequest, entry: Entry | undefined): void {
-    const wantsBytes = entry?.value !== undefined && request.want !== "exists";
-    const isEntry = entry !== undefined && request.want === "entry";
-    this.#requestContext.replies.send(replyTo, {
-      kind: "got",
-      id: replyTo.id,
-      found: entry !== undefined,
-      format: entry?.format ?? 0,
-      value: wantsBytes ? entry.value! : NO_BYTES,
-      version: isEntry ? entry.version : 0,
-      expiresAt: isEntry ? entry.expiresAt : 0,
-    });
+    this.#requestContext.replies.send(replyTo, getReplyOf(replyTo.id, request.want, entry));
   }
 
   scan(request: ScanRequest, replyTo: ReplyTo, now: Now): void {
@@ -273,6 +264,21 @@ export class Reads {
     const request = { key, slot, mode: "quorum", deadlineMs, othersWaitMs: REPAIR_WAIT_MS } as const;
     new ReadTask(this.#context, request, then).start(now);
   }
+}
+
+/** The reply to a read that found this entry, or none. */
+export function getReplyOf(id: number, want: Want, entry: Entry | undefined): GetReply {
+  const wantsBytes = entry?.value !== undefined && want !== "exists";
+  const isEntry = entry !== undefined && want === "entry";
+  return {
+    kind: "got",
+    id,
+    found: entry !== undefined,
+    format: entry?.format ?? 0,
+    value: wantsBytes ? entry.value! : NO_BYTES,
+    version: isEntry ? entry.version : 0,
+    expiresAt: isEntry ? entry.expiresAt : 0,
+  };
 }
 
 function liveOf(entry: Entry | undefined, { wallMs }: Now): Entry | undefined {

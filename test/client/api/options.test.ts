@@ -36,6 +36,7 @@ describe("resolveClientOptions", () => {
       write: undefined,
       read: undefined,
       readFrom: "first",
+      zone: "",
       cluster: "ringhold",
       isUnref: false,
       isLazy: false,

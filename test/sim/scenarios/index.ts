@@ -12,6 +12,7 @@ import { gray } from "./gray.ts";
 import { hotKeys } from "./hot-keys.ts";
 import { joinAndLeave, twin } from "./membership.ts";
 import { mixedVersions } from "./mixed-versions.ts";
+import { nearest } from "./nearest.ts";
 import { overlap } from "./overlap.ts";
 import { evictedPair, longCut, oneWay, partition } from "./partitions.ts";
 import { pause } from "./pauses.ts";
@@ -56,6 +57,7 @@ export const SCENARIOS: readonly Scenario[] = [
   platform,
   lostMajority,
   splitBrain,
+  nearest,
   mixedVersions,
   clockOffset,
   clockOfPair,

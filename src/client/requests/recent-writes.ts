@@ -1,0 +1,93 @@
+// Read-your-writes for `readFrom: "nearest"`: remembers which keys this client has written recently.
+//
+// A write is acknowledged before it has reached every replica, so the nearest one may lack it. Reads of a key
+// go to its first replica while this client writes the key, and for one second afterwards. By then the other
+// replicas have the write, or know that they are catching up.
+//
+// Keys are tracked by groups of slots, so memory is fixed. A collision only sends a read further.
+
+import { slotOfKey } from "../../base/hash.ts";
+import { NumberMap } from "../../base/number-map.ts";
+import type { CallRequest } from "../state-machine-types.ts";
+
+export const RECENT_WRITE_MS = 1_000;
+
+const GROUPS = 8_192;
+/** The extra group for calls that can change any key, such as `clear`. */
+const ALL_KEYS = GROUPS;
+
+/** Per group of slots. */
+interface Table {
+  readonly writesInFlight: Uint32Array;
+  readonly recentUntilMs: Float64Array;
+}
+
+/** Tracks this client's writes by key. Until the first question it keeps only one time, and costs nothing. */
+export class RecentWrites {
+  /** The groups of each write in flight, by call ID. */
+  readonly #inFlight = new NumberMap<readonly number[]>();
+  #table: Table | undefined;
+  /** The latest deadline of a write that began before there was a table. */
+  #untrackedUntilMs = Number.NEGATIVE_INFINITY;
+
+  get hasWritesInFlight(): boolean {
+    return this.#inFlight.size > 0;
+  }
+
+  /** Whether this client may be writing the key, or may have written it within the last second. */
+  includes(key: string, nowMs: number): boolean {
+    this.#table ??= {
+      writesInFlight: new Uint32Array(GROUPS + 1),
+      recentUntilMs: new Float64Array(GROUPS + 1).fill(this.#untrackedUntilMs + RECENT_WRITE_MS),
+    };
+    const { writesInFlight, recentUntilMs } = this.#table;
+    const group = groupOf(key);
+    if (writesInFlight[group]! + writesInFlight[ALL_KEYS]! > 0) return true;
+    return nowMs < Math.max(recentUntilMs[group]!, recentUntilMs[ALL_KEYS]!);
+  }
+
+  /** To be called for every call that starts. Ignores calls that change no key. */
+  started(callId: number, request: CallRequest, deadlineMs: number): void {
+    if (request.kind !== "write" && !changesAnyKey(request)) return;
+    if (this.#table === undefined) {
+      this.#untrackedUntilMs = Math.max(this.#untrackedUntilMs, deadlineMs);
+      return;
+    }
+    const groups = request.kind === "write" ? groupsOf(request) : [ALL_KEYS];
+    for (const group of groups) this.#table.writesInFlight[group]!++;
+    this.#inFlight.set(callId, groups);
+  }
+
+  /** To be called when deadlines move: an untracked write may be among those calls. */
+  extended(deadlineMs: number, nowMs: number): void {
+    if (nowMs > this.#untrackedUntilMs) return;
+    this.#untrackedUntilMs = Math.max(this.#untrackedUntilMs, deadlineMs);
+    if (this.#table !== undefined) this.#markRecent(this.#table, ALL_KEYS, deadlineMs);
+  }
+
+  /** To be called for every call that ends or is cancelled. */
+  ended(callId: number, nowMs: number): void {
+    const groups = this.#inFlight.take(callId);
+    if (groups === undefined || this.#table === undefined) return;
+    for (const group of groups) {
+      this.#table.writesInFlight[group]!--;
+      this.#markRecent(this.#table, group, nowMs);
+    }
+  }
+
+  #markRecent({ recentUntilMs }: Table, group: number, writtenMs: number): void {
+    recentUntilMs[group] = Math.max(recentUntilMs[group]!, writtenMs + RECENT_WRITE_MS);
+  }
+}
+
+function groupOf(key: string): number {
+  return slotOfKey(key) % GROUPS;
+}
+
+function groupsOf({ key, change }: Extract<CallRequest, { kind: "write" }>): readonly number[] {
+  return change.type === "commit" ? change.items.map((item) => groupOf(item.key)) : [groupOf(key)];
+}
+
+function changesAnyKey({ kind }: CallRequest): boolean {
+  return kind === "clear" || kind === "invalidateAll" || kind === "invalidateUpTo";
+}

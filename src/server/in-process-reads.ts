@@ -1,0 +1,50 @@
+// Reads of an embedded node's own replica by the application in the same process: a lookup in the store,
+// without a request or a socket.
+//
+// Such a read resolves at once, so a loop of them would never let the event loop run, and the node would not
+// answer its peers. After a few milliseconds, reads are therefore declined until the next event loop turn.
+
+import type { GetReply } from "../core/messages/replies.ts";
+import type { Want } from "../core/messages/requests.ts";
+import { getReplyOf, NOT_ALONE } from "../core/read/reads.ts";
+import { setImmediate } from "../io/timers.ts";
+import type { NodeMachine } from "./core-factory.ts";
+import type { RequestMetrics } from "./observability/request-metrics.ts";
+import type { Driver } from "./state-machine-driver.ts";
+
+const TURN_MS_MAX = 5;
+
+export class InProcessReads {
+  readonly #core: NodeMachine;
+  readonly #driver: Driver;
+  readonly #metrics: RequestMetrics;
+  /** When the first read of this event loop turn was made. */
+  #turnStartMs: number | undefined;
+
+  constructor(core: NodeMachine, driver: Driver, metrics: RequestMetrics) {
+    this.#core = core;
+    this.#driver = driver;
+    this.#metrics = metrics;
+  }
+
+  /** Returns `undefined` if this node has no current replica of the key, so that the client must ask. */
+  read(key: string, want: Want): GetReply | undefined {
+    const now = this.#driver.look();
+    if (now === undefined) return undefined;
+    if (this.#turnStartMs === undefined) {
+      this.#turnStartMs = now.monoMs;
+      setImmediate(this.#onTurnEnd);
+    }
+    if (now.monoMs - this.#turnStartMs > TURN_MS_MAX) return undefined;
+    const entry = this.#core.getAlone(key, "any", now);
+    if (entry === NOT_ALONE) return undefined;
+    this.#metrics.hotKeys.read(key);
+    this.#metrics.observe("get", "ok", 0);
+    this.#metrics.read(entry !== undefined);
+    return getReplyOf(0, want, entry);
+  }
+
+  readonly #onTurnEnd = (): void => {
+    this.#turnStartMs = undefined;
+  };
+}
