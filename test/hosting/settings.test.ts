@@ -42,7 +42,7 @@ describe("resolveSettings", () => {
 
     expect(resolveSettings({ node: { memory: "2gb", zone: undefined } }, variables)).toEqual({
       kind: "embedded",
-      client: { cluster: "shop", unref: true },
+      client: { cluster: "shop", zone: "1", unref: true },
       node: {
         join: "a",
         secret: ["new", "old"],
