@@ -88,6 +88,12 @@ describe("The released build", () => {
     }
   });
 
+  test("refuses a value with records, and does not misread it", () => {
+    const { format, bytes } = values.encodeValue([{ id: 1 }, { id: 2 }], 1_000, true);
+
+    expect(() => old.decodeValue(format, bytes)).toThrow("cannot be decoded: an unknown extension");
+  });
+
   test("takes this build's hello and welcome, with all its capabilities", () => {
     const identity: handshake.Identity = {
       ...{ role: "node", clusterName: "c", genesisId: "g", id: "n1", generation: 5 },

@@ -919,8 +919,9 @@ export class Cache {
   }
 
   #unconditional(value: unknown, keep: KeepPlan): SetChange {
-    const { core, hashes } = this.#driver;
-    const { format, bytes, ttlMs } = encodeKept(value, keep, { hashes, bytesMax: core.view.valueBytesMax });
+    const { core, hashes, options } = this.#driver;
+    const encoding = { hashes, bytesMax: core.view.valueBytesMax, useRecords: options.useRecords };
+    const { format, bytes, ttlMs } = encodeKept(value, keep, encoding);
     return { type: "set", value: bytes, format, ttlMs, condition: "none", ifVersion: 0 };
   }
 

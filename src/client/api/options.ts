@@ -73,6 +73,13 @@ export interface CacheOptions extends KeepOptions {
    */
   readonly buffers?: boolean | undefined;
   /**
+   * Whether this client stores objects as records: the property names of similar objects are written once per
+   * value, so lists of rows are smaller and faster to read. Every client of this version reads them, whatever
+   * its options. Clients of 0.2.0 and earlier fail with ERR_PROTOCOL, so upgrade all readers first.
+   * @default false
+   */
+  readonly records?: boolean | undefined;
+  /**
    * Enables the near cache, which serves recently read values from this process's memory. `memory`: its size,
    * 64 MiB by default. `staleFor`: its maximum staleness, one second by default. `true` uses both defaults.
    * @default false
@@ -108,6 +115,7 @@ export interface ResolvedClientOptions {
   readonly isUnref: boolean;
   readonly isLazy: boolean;
   readonly decode: Decode;
+  readonly useRecords: boolean;
   /** The default storage options of writes: `ttl`, `staleFor`, `tags` and `pinned`. */
   readonly keep: KeepPlan;
   readonly near: NearOptions | undefined;
@@ -132,6 +140,7 @@ const OPTION_NAMES = Object.keys({
   unref: 0,
   lazy: 0,
   buffers: 0,
+  records: 0,
   ttl: 0,
   staleFor: 0,
   tags: 0,
@@ -176,6 +185,7 @@ export function resolveClientOptions(target: unknown, options: unknown = {}): Re
     isUnref: boolean("unref", given.unref ?? false),
     isLazy: boolean("lazy", given.lazy ?? false),
     decode: boolean("buffers", given.buffers ?? false) ? decodeWithBuffers : decodeValue,
+    useRecords: boolean("records", given.records ?? false),
     keep: resolveDefaults(given),
     near: resolveNear(given.near),
   });

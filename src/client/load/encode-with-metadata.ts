@@ -16,6 +16,13 @@ export interface Origin {
   readonly isNothing?: boolean;
 }
 
+interface Encoding {
+  readonly hashes: Hashes;
+  readonly bytesMax: number;
+  /** The client's option `records`. @default false */
+  readonly useRecords?: boolean;
+}
+
 const NOT_LOADED: Origin = Object.freeze({ loadMs: 0, since: 0 });
 
 /**
@@ -26,11 +33,11 @@ const NOT_LOADED: Origin = Object.freeze({ loadMs: 0, since: 0 });
 export function encodeKept(
   value: unknown,
   { ttlMs, staleMs, tags, isPinned }: KeepPlan,
-  { hashes, bytesMax }: { readonly hashes: Hashes; readonly bytesMax: number },
+  { hashes, bytesMax, useRecords }: Encoding,
   origin = NOT_LOADED,
 ): EncodedValue & { readonly ttlMs: number } {
   checkTagCount(tags);
-  const encoded = encodeValue(origin.isNothing === true ? null : value, bytesMax);
+  const encoded = encodeValue(origin.isNothing === true ? null : value, bytesMax, useRecords);
   const isPlain = origin === NOT_LOADED && !isPinned && tags.length === 0 && (ttlMs === 0 || staleMs === 0);
   if (isPlain) return { format: encoded.format, bytes: encoded.bytes, ttlMs };
   const metadata: Metadata = {

@@ -121,10 +121,10 @@ export class ReadThrough {
   #encode(loaded: LoadedValue, origin: Origin): Encoded {
     const isNothing = loaded.value === undefined;
     if (isNothing && loaded.emptyMs === 0) return { copy: NOTHING, storable: undefined };
-    const { hashes, core } = this.#driver;
+    const { hashes, core, options } = this.#driver;
     const plan = isNothing ? { ...loaded, ttlMs: loaded.emptyMs, staleMs: 0 } : loaded;
     try {
-      const unlimited = { hashes, bytesMax: Number.POSITIVE_INFINITY };
+      const unlimited = { hashes, bytesMax: Number.POSITIVE_INFINITY, useRecords: options.useRecords };
       const { format, bytes, ttlMs } = encodeKept(loaded.value, plan, unlimited, { ...origin, isNothing });
       const copy = isNothing ? NOTHING : () => this.decode(format, bytes);
       const isTooLarge = bytes.length > core.view.valueBytesMax;

@@ -10,6 +10,8 @@ const HEX_BYTES_MAX = 512;
 addExtension({ type: 0x6d, read: mapOf });
 addExtension({ type: 0x6e, unpack: () => -0 });
 addExtension({ type: 0x6f, unpack: (bytes: Uint8Array) => new TextDecoder().decode(bytes) });
+// The marker before a value with records. msgpackr reads the records themselves.
+addExtension({ type: 0x52, read: (value: unknown) => value });
 
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true });
 

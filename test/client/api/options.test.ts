@@ -40,6 +40,7 @@ describe("resolveClientOptions", () => {
       isUnref: false,
       isLazy: false,
       decode: decodeValue,
+      useRecords: false,
       keep: { ttlMs: 0, staleMs: 0, tags: [], isPinned: false },
     });
     expect(resolveClientOptions("a", { timeout: 9_000 }).connectTimeoutMs).toBe(9_000);
@@ -101,6 +102,7 @@ describe("resolveClientOptions", () => {
     ["a path", "ringhold://a:1/db", {}, "Option seeds"],
     ["two schemes", { seeds: ["ringhold://a", "ringholds://b"] }, {}, "all ringhold:// or all ringholds://"],
     ["seeds in the options", "a", { seeds: ["b"] }, "part of the first argument"],
+    ["records that is no boolean", "a", { records: "yes" }, "Option records must be true or false"],
     ["timeout 0", "a", { timeout: 0 }, "Option timeout"],
     ["a timeout that is no number", "a", { timeout: "1s" }, "Option timeout"],
     ["a timeout that is NaN", "a", { timeout: Number.NaN }, "Option timeout"],

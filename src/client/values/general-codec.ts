@@ -1,0 +1,139 @@
+// Encodes and decodes every storable value as msgpack, in two passes: validation, then msgpackr. This is the
+// general path. `plain-writer.ts` and `plain-reader.ts` handle plain data in one pass, with the same results.
+//
+// A Map (plain objects are msgpack maps), -0 and a string that begins with a byte order mark are encoded as
+// msgpack extensions. Only values that need an extension are rebuilt before they are packed.
+
+import { addExtension, Packr, Unpackr } from "msgpackr";
+import { CacheError } from "../../base/errors.ts";
+import { packError, unpackError } from "./error-codec.ts";
+import { kindOf } from "./object-kinds.ts";
+import { packView, unpackView } from "./typed-arrays.ts";
+import { scanValue } from "./validate-msgpack.ts";
+import { checkValue, jsonOf, needsExtension, type ValueNeeds } from "./validate-value.ts";
+
+/** Wraps a value that is packed as a msgpack extension. Not exported, so user values never contain one. */
+class StandIn<T> {
+  readonly subject: T;
+  constructor(subject: T) {
+    this.subject = subject;
+  }
+}
+class PackedMap extends StandIn<readonly unknown[]> {}
+class PackedText extends StandIn<string> {}
+class PackedNegativeZero extends StandIn<number> {}
+class PackedError extends StandIn<readonly unknown[]> {}
+class PackedView extends StandIn<ArrayBufferView | ArrayBuffer> {}
+
+const subjectOf = <T>({ subject }: StandIn<T>): T => subject;
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+// `validate-msgpack.ts` lists the same extension types. Registering them process-wide is harmless: only this
+// file packs these classes, and the project's other decoders reject all extensions. Errors and typed arrays
+// use msgpackr's own type numbers and format, so an application that also uses msgpackr is unaffected.
+addExtension({ Class: PackedMap, type: 0x6d, write: subjectOf, read: unpackMap });
+addExtension({ Class: PackedError, type: 0x65, write: subjectOf, read: unpackError });
+addExtension({
+  Class: PackedView,
+  type: 0x74,
+  pack: ({ subject }: PackedView) => packView(subject),
+  unpack: unpackView,
+});
+addExtension({
+  Class: PackedNegativeZero,
+  type: 0x6e,
+  pack: () => Uint8Array.of(0),
+  unpack: () => -0,
+});
+addExtension({
+  Class: PackedText,
+  type: 0x6f,
+  pack: ({ subject }: PackedText) => encoder.encode(subject),
+  unpack: (bytes: Uint8Array) => decoder.decode(bytes),
+});
+
+const packr = new Packr({ useRecords: false, moreTypes: true, variableMapSize: true });
+const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true, copyBuffers: true });
+
+/**
+ * Encodes a value as msgpack. Errors from its getters, proxies or `toJSON` become ERR_INVALID_ARGUMENT.
+ *
+ * @param packCopy An encoder to try first, on a copy in which class instances have become plain objects.
+ * @throws {CacheError} as `checkValue` does
+ */
+export function packGeneral(
+  value: unknown,
+  packCopy?: (copy: unknown) => Uint8Array | undefined,
+): Uint8Array {
+  try {
+    const needs = checkValue(value);
+    if (needs === undefined && packCopy === undefined) return packr.pack(value);
+    const copy = rebuild(value, needs);
+    return packCopy?.(copy) ?? packr.pack(copy);
+  } catch (error) {
+    if (error instanceof CacheError) throw error;
+    const reason = (error instanceof Error ? error.message : String(error)).slice(0, 100);
+    throw new CacheError("ERR_INVALID_ARGUMENT", `Value cannot be stored: reading it failed (${reason})`, {
+      details: { argument: "value" },
+      applied: "no",
+      cause: error,
+    });
+  }
+}
+
+/** Decodes untrusted msgpack. @throws {CacheError} ERR_PROTOCOL when the bytes are invalid */
+export function unpackGeneral(bytes: Uint8Array): unknown {
+  const problem = scanValue(bytes);
+  if (problem !== undefined) throw undecodable(problem);
+  try {
+    // Given a Buffer, msgpackr would return Buffers.
+    return unpackr.unpack(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length));
+  } catch (error) {
+    throw undecodable("its msgpack contents are malformed", error);
+  }
+}
+
+function unpackMap(entries: unknown): Map<unknown, unknown> {
+  if (!Array.isArray(entries) || entries.length % 2 !== 0)
+    throw new TypeError("A stored Map must be a list of keys and values");
+  const map = new Map<unknown, unknown>();
+  for (let index = 0; index < entries.length; index += 2) map.set(entries[index], entries[index + 1]);
+  return map;
+}
+
+/** Copies a value, wrapping the parts that need a msgpack extension. `checkValue` has bounded the depth. */
+function rebuild(value: unknown, needs: ValueNeeds | undefined): unknown {
+  const subject = jsonOf(value);
+  if (typeof subject === "string") return needsExtension(subject) ? new PackedText(subject) : subject;
+  if (typeof subject === "number") return needsExtension(subject) ? new PackedNegativeZero(subject) : subject;
+  if (typeof subject !== "object" || subject === null) return subject;
+  const part = (one: unknown): unknown => rebuild(one, needs);
+  switch (kindOf(subject)) {
+    case "array":
+      return Array.from(subject as readonly unknown[], part);
+    case "buffer":
+    case "view":
+      return new PackedView(subject as ArrayBufferView | ArrayBuffer);
+    case "date":
+      return new Date((subject as Date).getTime());
+    case "error":
+      return new PackedError(
+        packError(subject as Error, (name) => needs?.isLeftOut(subject, name) === true).map(part),
+      );
+    case "map":
+      return new PackedMap([...(subject as ReadonlyMap<unknown, unknown>)].flat().map(part));
+    case "object":
+      return Object.fromEntries(Object.entries(subject).map(([key, one]) => [key, part(one)]));
+    case "pattern":
+      return new RegExp((subject as RegExp).source, (subject as RegExp).flags);
+    case "set":
+      return new Set([...(subject as ReadonlySet<unknown>)].map(part));
+  }
+}
+
+/** The error for stored bytes that are not a valid value. */
+export function undecodable(reason: string, cause?: unknown): CacheError {
+  return new CacheError("ERR_PROTOCOL", `The stored value cannot be decoded: ${reason}`, { cause });
+}
