@@ -11,7 +11,8 @@ import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LRUCache } from "lru-cache";
 import { Prng } from "../../src/base/prng.ts";
-import { startRedisServers, startRingholdNodes, versionOf } from "../../src/benchmarks/peers/servers.ts";
+import { findRedis } from "../../src/benchmarks/peers/redis-program.ts";
+import { startRedisServers, startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
 import { type Cache, connect } from "../../src/index.ts";
 import { median } from "../lib/median.ts";
 
@@ -76,12 +77,14 @@ interface RedisReader {
   set(key: string, value: string): Promise<unknown>;
 }
 
-/** By name; none without redis-server. */
+/** By name; none without Valkey or Redis. */
 async function startRedis(): Promise<{
   readonly clients: Record<string, RedisReader>;
   stop(): Promise<void>;
 }> {
-  if (versionOf("redis-server") === undefined) return { clients: {}, stop: async () => {} };
+  const program = findRedis();
+  if (program === undefined) return { clients: {}, stop: async () => {} };
+  console.log(`The Redis clients use ${program.title}`);
   const servers = await startRedisServers(1);
   const url = `redis://${servers.addresses[0]}`;
   const require = createRequire(import.meta.url);

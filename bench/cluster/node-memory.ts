@@ -3,7 +3,7 @@
 // all that a busy process takes beside it. A long call has mostly waited for a core, so on Linux the nodes
 // also say how long they stood still by themselves (`lib/pause-watch.ts`). The first calls stand apart, for
 // they meet code that is not compiled yet.
-// Baseline: redis-server, filled in the same way. Ideal: 124 bytes.
+// Baseline: Valkey or Redis, filled in the same way. Ideal: 124 bytes.
 //
 // Run with `npm run bench -- node-memory [ENTRIES]`.
 
@@ -13,12 +13,8 @@ import { join } from "node:path";
 import { Redis } from "ioredis6";
 import { Histogram } from "../../src/base/histogram.ts";
 import { keyOf } from "../../src/benchmarks/load/workload.ts";
-import {
-  type Servers,
-  startRedisServers,
-  startRingholdNodes,
-  versionOf,
-} from "../../src/benchmarks/peers/servers.ts";
+import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/redis-program.ts";
+import { type Servers, startRedisServers, startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
 import { connect } from "../../src/index.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
 import { IS_WAIT_KNOWN } from "../lib/core-wait.ts";
@@ -103,5 +99,6 @@ for (const [name, count] of Object.entries({ "a node alone": 1, "one of three no
   const nodes = await startRingholdNodes(count, ["--memory", "4gb", "--replicas", `${count}`]);
   await measure(name, nodes, (address) => connect(`ringhold://${address}`));
 }
-if (versionOf("redis-server") === undefined) console.log("left out: redis-server is not installed");
-else await measure("redis-server", await startRedisServers(1), openRedis);
+const redis = findRedis();
+if (redis === undefined) console.log(`left out: ${NO_REDIS}`);
+else await measure(redis.title, await startRedisServers(1), openRedis);

@@ -6,14 +6,15 @@
 // in the end: all are to be 0. And it times one caller alone on a quiet counter, beside a plain set: the same
 // round trip.
 //
-// Needs a built dist; redis-server and ioredis, or their rows are left out.
+// Needs a built dist; Valkey or Redis, and ioredis, or their rows are left out.
 // usage: npm run bench -- counter [ROUNDS]
 
 import { execFileSync } from "node:child_process";
 import { createRequire } from "node:module";
 import { cpus } from "node:os";
 import { hasClient } from "../../src/benchmarks/load/clients.ts";
-import { startRedisServers, startRingholdNodes, versionOf } from "../../src/benchmarks/peers/servers.ts";
+import { findRedis, requireRedis } from "../../src/benchmarks/peers/redis-program.ts";
+import { startRedisServers, startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
 import { connect } from "../../src/index.ts";
 import { median, timeLone } from "../lib/median.ts";
 
@@ -79,7 +80,7 @@ async function redis(): Promise<Subject> {
       close: () => client.quit(),
     };
   };
-  return { name: "ioredis, 1 redis-server", open, stop: () => servers.stop() };
+  return { name: `ioredis, 1 ${requireRedis().title}`, open, stop: () => servers.stop() };
 }
 
 /** Clients connect for the run: the first calls meet them as they learn the ring. */
@@ -114,8 +115,8 @@ console.log(
   `${cpus()[0]?.model}, ${cpus().length} cores, Node ${process.version}, commit ${commit}, ${rounds} rounds, medians`,
 );
 const subjects = [await ringhold()];
-if (versionOf("redis-server") !== undefined && hasClient("ioredis")) subjects.push(await redis());
-else console.log("left out: redis-server or the package for ioredis is not installed");
+if (findRedis() !== undefined && hasClient("ioredis")) subjects.push(await redis());
+else console.log("left out: the peer needs valkey-server or redis-server, and the package for ioredis");
 try {
   const runs = subjects.map((): Run[] => []);
   for (let round = 0; round < rounds; round++)

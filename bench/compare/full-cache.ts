@@ -13,7 +13,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Prng } from "../../src/base/prng.ts";
 import { parsePositive } from "../../src/benchmarks/arguments.ts";
-import { versionOf } from "../../src/benchmarks/peers/servers.ts";
+import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/redis-program.ts";
 import { zipf } from "../lib/zipf.ts";
 import { type Subject, startRedis, startRinghold } from "./full-cache/subjects.ts";
 
@@ -131,13 +131,11 @@ async function measure(subject: Subject): Promise<Record<string, number | string
   };
 }
 
-const redisVersion = versionOf("redis-server");
-if (redisVersion === undefined) console.log("redis-server is not installed: its column is left out");
+const redis = findRedis();
+if (redis === undefined) console.log(`The peer's column is left out: ${NO_REDIS}`);
 const subjects = [
   { name: "ringhold", title: "Ringhold", start: startRinghold },
-  ...(redisVersion === undefined
-    ? []
-    : [{ name: "redis", title: `Redis Cluster ${redisVersion}`, start: startRedis }]),
+  ...(redis === undefined ? [] : [{ name: "redis", title: `${redis.title} Cluster`, start: startRedis }]),
 ];
 const table: Record<string, Record<string, number | string>> = {};
 for (const { name, title, start } of subjects) {

@@ -3,7 +3,7 @@
 // beside Redlock on three Redis masters as its manual describes it, through ioredis, and three etcd members
 // through their HTTP gateway, which keep their log in memory here.
 //
-// Needs a built dist; redis-server and etcd, or their rows are left out.
+// Needs a built dist; Valkey or Redis, and etcd, or their rows are left out.
 // usage: npm run bench -- locks [ROUNDS]
 
 import { spawn } from "node:child_process";
@@ -14,6 +14,7 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { findRedis, requireRedis } from "../../src/benchmarks/peers/redis-program.ts";
 import { startRedisServers, startRingholdNodes, versionOf } from "../../src/benchmarks/peers/servers.ts";
 import { connect } from "../../src/index.ts";
 import { findFreePorts } from "../../src/local/free-port.ts";
@@ -68,7 +69,7 @@ async function redlock(): Promise<Subject> {
   const { Redis } = createRequire(import.meta.url)("ioredis6") as { Redis: new (url: string) => Ioredis };
   const clients = servers.addresses.map((address) => new Redis(`redis://${address}`));
   return {
-    name: "Redlock, 3 redis-servers",
+    name: `Redlock, 3 ${requireRedis().product} servers`,
     hasQueue: false,
     async use(name) {
       const token = randomUUID();
@@ -181,7 +182,7 @@ async function measure(subject: Subject, round: number): Promise<Measured> {
 }
 
 const subjects = [await ringhold()];
-if (versionOf("redis-server") !== undefined) subjects.push(await redlock());
+if (findRedis() !== undefined) subjects.push(await redlock());
 if (versionOf("etcd") !== undefined) subjects.push(await etcd());
 try {
   for (const subject of subjects) await rateOf(subject, CALLERS, (caller) => `warm:${caller}`, WARM_UP_MS);

@@ -1,9 +1,10 @@
-// How much does a Redis client pay for the door? redis-benchmark against a single node's Redis door and
-// against redis-server, in turn, so that what else the machine does hits both. Ideal: the same. Beside
-// requests per second (the load generator shares the cores) it prints what one request costs the server in
-// processor time, which other programs change little; the ratio is of requests per second of processor time.
+// How much does a Redis client pay for using Ringhold? redis-benchmark runs against a single node's Redis
+// (RESP) server and against Valkey, in turn, so that what else the machine does hits both. Ideal: the same.
+// Beside requests per second (the load generator shares the cores) it prints what one request costs the
+// server in processor time, which other programs change little; the ratio is of requests per second of
+// processor time.
 //
-// Needs redis-server and redis-benchmark (Debian's redis-server and redis-tools), Linux' /proc, and a built
+// Needs Valkey or else Redis, with its command-line client and benchmark tool, Linux' /proc, and a built
 // dist.
 // usage: npm run bench -- redis-server [ROUNDS]
 
@@ -11,10 +12,12 @@ import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { cpus } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
+import { requireRedis } from "../../src/benchmarks/peers/redis-program.ts";
 import { findFreePorts } from "../../src/local/free-port.ts";
 import { commandFile } from "../../src/local/node-process.ts";
 import { median } from "../lib/median.ts";
 
+const peer = requireRedis();
 const rounds = Number(process.argv[2] ?? 3);
 /** Requests of one run: some seconds on a slow machine. */
 const RUNS = [
@@ -32,7 +35,7 @@ interface Subject {
 
 function isUp(port: number): boolean {
   try {
-    return execFileSync("redis-cli", ["-p", String(port), "ping"], { stdio: "pipe" }).toString() === "PONG\n";
+    return execFileSync(peer.cli, ["-p", String(port), "ping"], { stdio: "pipe" }).toString() === "PONG\n";
   } catch {
     return false;
   }
@@ -41,14 +44,14 @@ function isUp(port: number): boolean {
 async function startSubjects(): Promise<readonly Subject[]> {
   const [redisPort = 0, doorPort = 0] = await findFreePorts(2);
   const redisFlags = ["--port", `${redisPort}`, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"];
-  const redis = spawn("redis-server", redisFlags, { stdio: "ignore" });
+  const redis = spawn(peer.server, redisFlags, { stdio: "ignore" });
   const nodeFlags = ["--listen", "127.0.0.1:0", "--redis", `127.0.0.1:${doorPort}`, "--log-level", "error"];
   const node = spawn(process.execPath, [commandFile(), "node", ...nodeFlags], {
     stdio: ["ignore", "ignore", "inherit"],
   });
   while (!isUp(redisPort) || !isUp(doorPort)) await sleep(100);
   return [
-    { name: "redis-server", port: redisPort, process: redis },
+    { name: peer.title, port: redisPort, process: redis },
     { name: "ringhold", port: doorPort, process: node },
   ];
 }
@@ -60,7 +63,7 @@ function measure(
 ): readonly [number, number] {
   const flags = ["-p", `${subject.port}`, "-t", test, "-c", "50", "-P", `${pipeline}`, "-n", `${requests}`];
   const before = cpuMicrosOf([subject.process.pid!]);
-  const report = execFileSync("redis-benchmark", [...flags, "-r", "100000", "--csv"], {
+  const report = execFileSync(peer.benchmark, [...flags, "-r", "100000", "--csv"], {
     stdio: "pipe",
   }).toString();
   const micros = cpuMicrosOf([subject.process.pid!]) - before;
@@ -83,7 +86,7 @@ try {
       }
     }
   }
-  console.log("run          redis-server           ringhold               per core");
+  console.log(`run          ${peer.title.padEnd(22)} ringhold               per core`);
   for (const { test, pipeline } of RUNS) {
     const cells = subjects.map(({ name }) => {
       const all = results.get(`${test} -P ${pipeline} ${name}`) ?? [];

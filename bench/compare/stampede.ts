@@ -22,7 +22,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { startRedisServers, versionOf } from "../../src/benchmarks/peers/servers.ts";
+import { findRedis } from "../../src/benchmarks/peers/redis-program.ts";
+import { startRedisServers } from "../../src/benchmarks/peers/servers.ts";
 import { type Cache, connect } from "../../src/index.ts";
 import { LocalCluster } from "../../src/local/local-cluster.ts";
 import { drawChart } from "../lib/chart.ts";
@@ -173,14 +174,13 @@ async function measureZipf(
     const staleMs = way === "get and set" ? 0 : 10_000;
     seen.set(way, await runCallers(addresses, 4, { ...plan, way, staleMs }));
   }
-  const hasBento =
-    existsSync("test/adapters/node_modules/bentocache") && versionOf("redis-server") !== undefined;
+  const hasBento = existsSync("test/adapters/node_modules/bentocache") && findRedis() !== undefined;
   if (hasBento)
     seen.set(
       "bentocache",
       await onRedis((address) => runCallers([address], 4, { ...plan, way: "bentocache", staleMs: 10_000 })),
     );
-  else say("bentocache: skipped, for it or redis-server is not installed");
+  else say("bentocache: skipped, for it or a Redis server is not installed");
   for (const [way, each] of seen)
     tell(`Zipf, 4,000 reads a second, ${way}`, each, `${rate(each.loadsAtMs.length, plan.ms)} loads/s`);
   if (chart === undefined) return;
@@ -198,7 +198,7 @@ async function measureZipf(
     drawChart(
       "Four processes read 1,000 keys from a source that takes 50 ms",
       groups,
-      `Node ${process.version}, redis-server ${versionOf("redis-server") ?? "missing"}`,
+      `Node ${process.version}, ${findRedis()?.title ?? "Valkey missing"}`,
     ),
   );
 }

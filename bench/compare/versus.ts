@@ -2,7 +2,7 @@
 //
 // Baselines: ioredis (with and without auto-pipelining) and node-redis on a Redis Cluster of 3 masters (for
 // sets with 3 replicas besides), and memjs on 3 memcached. Ideal: a client that does nothing (`null`).
-// Ringhold: 3 nodes, 3 copies of each key.
+// Ringhold: 3 nodes, 3 copies of each key. The Redis Cluster runs Valkey where that is installed.
 //
 // Every measurement runs in a client process of its own; the systems take turns, `--rounds` times, and
 // medians are compared within that. Without the peers' servers or packages their rows are skipped, and it
@@ -17,6 +17,7 @@ import type { ClientName, Operation, TargetSpec } from "../../src/benchmarks/loa
 import { runInChildProcess } from "../../src/benchmarks/load/client-process.ts";
 import { hasClient } from "../../src/benchmarks/load/clients.ts";
 import type { Measurement, Work } from "../../src/benchmarks/load/workload.ts";
+import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/redis-program.ts";
 import {
   type Servers,
   startMemcached,
@@ -188,9 +189,9 @@ function chosen({ only, clients }: Values): Comparison[] {
   const parts = clients?.split(",");
   const missing = new Set<string>();
   const able = (contender: Contender) => {
-    const program = contender.system === "memcached" ? "memcached" : "redis-server";
-    const isPeer = contender.system !== "ringhold" && contender.system !== "none";
-    if (isPeer && versionOf(program) === undefined) missing.add(`${program} is not installed`);
+    const { system } = contender;
+    if (system === "memcached" && versionOf(system) === undefined) missing.add("memcached is not installed");
+    else if (system.startsWith("redis") && findRedis() === undefined) missing.add(NO_REDIS);
     else if (!hasClient(contender.client))
       missing.add(`the package for ${contender.client} is not installed`);
     else return true;
@@ -348,9 +349,7 @@ function medianOf({ runs }: Row): Measurement {
 
 function describeMachine(): string {
   const [cpu] = cpus();
-  const peers = ["redis-server", "memcached"].map(
-    (program) => `${program} ${versionOf(program) ?? "missing"}`,
-  );
+  const peers = [findRedis()?.title ?? "Valkey missing", `memcached ${versionOf("memcached") ?? "missing"}`];
   return `${cpus().length} x ${cpu?.model ?? "unknown"}, Node ${process.version}, ${peers.join(", ")}`;
 }
 

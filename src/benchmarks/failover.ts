@@ -13,7 +13,8 @@ import { Histogram } from "../base/histogram.ts";
 import { parsePositive, runBenchmark } from "./arguments.ts";
 import type { Target, TargetSpec } from "./load/client-interface.ts";
 import { hasClient, openTarget } from "./load/clients.ts";
-import { type Servers, startRedisCluster, startRingholdNodes, versionOf } from "./peers/servers.ts";
+import { findRedis } from "./peers/redis-program.ts";
+import { type Servers, startRedisCluster, startRingholdNodes } from "./peers/servers.ts";
 import { FAILOVER_USAGE } from "./usage.ts";
 
 /** Errors and latency of the calls that ended after the kill. */
@@ -123,7 +124,7 @@ function report(result: FailoverResult): void {
     `disturbed for ${(result.disturbedMs / 1_000).toFixed(2)} s`,
     `p50 ${result.p50Ms.toFixed(1)} ms, p99.9 ${result.p999Ms.toFixed(0)} ms, longest ${result.maxMs.toFixed(0)} ms`,
   ];
-  process.stdout.write(`${result.name.padEnd(40)} ${facts.join("; ")}\n`);
+  process.stdout.write(`${result.name.padEnd(50)} ${facts.join("; ")}\n`);
 }
 
 interface Settings {
@@ -163,8 +164,9 @@ async function compare({ rate, quick, only }: Settings): Promise<void> {
     }
   }
   if (only === "ringhold") return;
-  if (versionOf("redis-server") === undefined || !hasClient("ioredis")) {
-    process.stdout.write("skipped: redis-server or the package for ioredis is not installed\n");
+  const program = findRedis();
+  if (program === undefined || !hasClient("ioredis")) {
+    process.stdout.write("skipped: needs valkey-server or redis-server, and the package for ioredis\n");
     return;
   }
   for (const nodeTimeoutMs of quick ? [2_000] : [2_000, 15_000]) {
@@ -172,7 +174,11 @@ async function compare({ rate, quick, only }: Settings): Promise<void> {
     try {
       const options = { client: "ioredis", victim: 0, rate, watchMs: nodeTimeoutMs + 10_000 } as const;
       report(
-        await measureFailover(`ioredis, 3 + 3, node timeout ${nodeTimeoutMs / 1_000} s`, redis, options),
+        await measureFailover(
+          `ioredis, ${program.title}, 3 + 3, node timeout ${nodeTimeoutMs / 1_000} s`,
+          redis,
+          options,
+        ),
       );
     } finally {
       await redis.stop();

@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "ioredis6";
+import { requireRedis } from "../../../src/benchmarks/peers/redis-program.ts";
 import { startRedisCluster } from "../../../src/benchmarks/peers/servers.ts";
 import { connect } from "../../../src/index.ts";
 import { LocalCluster } from "../../../src/local/local-cluster.ts";
@@ -75,8 +76,9 @@ export async function startRedis(totalBytes: number): Promise<Subject> {
   const ports = servers.addresses.map((address) => address.split(":")[1]!);
   const client = new Cluster(servers.addresses.slice(), { redisOptions: { commandTimeout: 1_000 } });
   client.on("error", () => {});
+  const { cli } = requireRedis();
   const ask = (node: number, ...command: string[]) =>
-    execFileSync("redis-cli", ["-p", ports[node]!, ...command], { encoding: "utf8" });
+    execFileSync(cli, ["-p", ports[node]!, ...command], { encoding: "utf8" });
   const isMaster = (node: number) => ask(node, "role").startsWith("master");
   const until = (what: string, isTrue: () => boolean) =>
     waitFor(isTrue, { what, timeoutMs: 60_000, intervalMs: 250 });

@@ -1,5 +1,6 @@
 // Starts the servers to compare: Ringhold, Redis Cluster, memcached. All use free loopback ports and
-// temporary directories, keep data in memory only, and are removed when the benchmark ends.
+// temporary directories, keep data in memory only, and are removed when the benchmark ends. The Redis servers
+// are Valkey where that is installed (`redis-program.ts`).
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -11,6 +12,7 @@ import { findFreePorts } from "../../local/free-port.ts";
 import { LocalCluster } from "../../local/local-cluster.ts";
 import { commandFile } from "../../local/node-process.ts";
 import { waitFor } from "../../local/wait.ts";
+import { requireRedis } from "./redis-program.ts";
 
 export interface Servers {
   readonly addresses: readonly string[];
@@ -54,7 +56,7 @@ export async function startRingholdNodes(
 /** Starts standalone Redis servers without persistence. */
 export async function startRedisServers(count: number, config: readonly string[] = []): Promise<Servers> {
   const flags = (port: string) => ["--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"];
-  return startEach(count, "redis-server", (port) => [...flags(port), ...config]);
+  return startEach(count, requireRedis().server, (port) => [...flags(port), ...config]);
 }
 
 /** Starts a Redis Cluster of 3 masters, each with `replicasEach` replicas, without persistence. */
@@ -62,6 +64,7 @@ export async function startRedisCluster(
   replicasEach: number,
   config: readonly string[] = [],
 ): Promise<RestartableServers> {
+  const { cli } = requireRedis();
   const count = 3 + 3 * replicasEach;
   const directory = mkdtempSync(join(tmpdir(), "redis-bench-"));
   const ports = await findFreePorts(2 * count);
@@ -87,8 +90,8 @@ export async function startRedisCluster(
   try {
     await Promise.all(clientPorts.map(untilListening));
     const flags = ["--cluster", "create", ...addresses, "--cluster-replicas", `${replicasEach}`];
-    execFileSync("redis-cli", [...flags, "--cluster-yes"], { stdio: "ignore", timeout: 60_000 });
-    await waitFor(() => clientPorts.every((port) => isRedisReady(port, replicasEach)), {
+    execFileSync(cli, [...flags, "--cluster-yes"], { stdio: "ignore", timeout: 60_000 });
+    await waitFor(() => clientPorts.every((port) => isRedisReady(cli, port, replicasEach)), {
       what: "the Redis Cluster to be ready",
       timeoutMs: 30_000,
       intervalMs: 200,
@@ -100,7 +103,7 @@ export async function startRedisCluster(
   return servers;
 }
 
-/** Starts one `redis-server` in cluster mode, without persistence. */
+/** Starts one Redis server in cluster mode, without persistence. */
 export function spawnRedisClusterNode(
   { port, busPort, directory }: { port: number; busPort: number; directory: string },
   config: readonly string[] = [],
@@ -110,12 +113,12 @@ export function spawnRedisClusterNode(
     ...["--cluster-enabled", "yes", "--cluster-port", `${busPort}`],
     ...["--cluster-config-file", `nodes-${port}.conf`, "--save", "", "--appendonly", "no"],
   ];
-  return spawn("redis-server", [...flags, ...config], { stdio: "ignore" });
+  return spawn(requireRedis().server, [...flags, ...config], { stdio: "ignore" });
 }
 
-function isRedisReady(port: number, replicasEach: number): boolean {
+function isRedisReady(cli: string, port: number, replicasEach: number): boolean {
   const ask = (...command: string[]) =>
-    execFileSync("redis-cli", ["-p", `${port}`, ...command], { encoding: "utf8" });
+    execFileSync(cli, ["-p", `${port}`, ...command], { encoding: "utf8" });
   if (!ask("cluster", "info").includes("cluster_state:ok")) return false;
   const replication = ask("info", "replication");
   return replication.includes("role:slave")

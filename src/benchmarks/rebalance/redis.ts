@@ -4,11 +4,12 @@
 import { type ChildProcess, execFile } from "node:child_process";
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { promisify } from "node:util";
 import { findFreePorts } from "../../local/free-port.ts";
 import { waitFor } from "../../local/wait.ts";
 import { connectIoredis, hasClient, type Ioredis } from "../load/clients.ts";
+import { findRedis, NO_REDIS, requireRedis } from "../peers/redis-program.ts";
 import { killAll, spawnRedisClusterNode, versionOf } from "../peers/servers.ts";
 import type { LoadTarget } from "../traffic/load-generator.ts";
 import type { Moved, Step, Subject, SubjectOptions } from "./system-under-test.ts";
@@ -21,10 +22,9 @@ const TOOL_TIMEOUT_MS = 180_000;
 /** Returns the reason why Redis Cluster cannot be benchmarked here, or `undefined` if it can. */
 export function whyRedisUnavailable({ nodes }: { readonly nodes: number }): string | undefined {
   if (nodes < MASTERS_MIN) return `a Redis Cluster has at least ${MASTERS_MIN} masters, --nodes is ${nodes}`;
-  for (const program of ["redis-server", "redis-cli"]) {
-    if (versionOf(program) === undefined)
-      return `${program} is not installed (Debian: redis-server, redis-tools)`;
-  }
+  const program = findRedis();
+  if (program === undefined) return NO_REDIS;
+  if (versionOf(program.cli) === undefined) return `${program.cli} is not installed`;
   if (hasClient("ioredis")) return undefined;
   return "the client ioredis is not installed (it is a development dependency: npm ci)";
 }
@@ -44,12 +44,15 @@ export async function startRedis(options: SubjectOptions): Promise<Subject> {
 interface Master {
   readonly port: number;
   readonly process: ChildProcess;
+  /** The command-line client that goes with the server. */
+  readonly cli: string;
 }
 
 class RedisSubject implements Subject {
-  readonly name = "Redis Cluster";
+  readonly #program = requireRedis();
+  readonly name = `${this.#program.product} Cluster`;
   readonly description =
-    `Redis ${versionOf("redis-server") ?? "unknown"}, masters without replicas (1 copy), redis-cli --cluster rebalance, ioredis`;
+    `${this.#program.title}, masters without replicas (1 copy), ${basename(this.#program.cli)} --cluster rebalance, ioredis`;
   readonly copies = 1;
   readonly target = this.#makeTarget();
   readonly #directory = mkdtempSync(join(tmpdir(), "redis-rebalance-"));
@@ -133,17 +136,17 @@ class RedisSubject implements Subject {
   async #startMaster(): Promise<Master> {
     const [port, busPort] = await findFreePorts(2);
     const child = spawnRedisClusterNode({ port: port!, busPort: busPort!, directory: this.#directory });
-    const master = { port: port!, process: child };
+    const master = { port: port!, process: child, cli: this.#program.cli };
     this.#masters.push(master);
     await waitFor(() => command(master, "ping").then(isPong, () => false), {
-      what: `redis-server on port ${port}`,
+      what: `${this.#program.product} on port ${port}`,
       intervalMs: 20,
     });
     return master;
   }
 
   #tool(verb: string, ...args: readonly string[]): Promise<unknown> {
-    return run("redis-cli", ["--cluster", verb, ...args], {
+    return run(this.#program.cli, ["--cluster", verb, ...args], {
       timeout: TOOL_TIMEOUT_MS,
       maxBuffer: 64 * 1024 ** 2,
     });
@@ -184,8 +187,8 @@ function addressOf({ port }: { readonly port: number }): string {
   return `127.0.0.1:${port}`;
 }
 
-async function command({ port }: Master, ...words: readonly string[]): Promise<string> {
-  return (await run("redis-cli", ["-p", `${port}`, ...words], { timeout: 10_000 })).stdout;
+async function command({ port, cli }: Master, ...words: readonly string[]): Promise<string> {
+  return (await run(cli, ["-p", `${port}`, ...words], { timeout: 10_000 })).stdout;
 }
 
 function isPong(answer: string): boolean {

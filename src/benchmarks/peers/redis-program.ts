@@ -1,0 +1,52 @@
+// Chooses the Redis-compatible server that benchmarks compare with: Valkey if it is installed, else Redis.
+
+import { execFileSync } from "node:child_process";
+
+export interface RedisProgram {
+  readonly product: "Valkey" | "Redis";
+  /** The product and its version, as results should name it: "Valkey 9.1.0". */
+  readonly title: string;
+  /** The commands of the server, and of the tools that are installed with it. */
+  readonly server: string;
+  readonly cli: string;
+  readonly benchmark: string;
+}
+
+export const NO_REDIS = "neither valkey-server nor redis-server is installed";
+
+/**
+ * Returns the server that the variable `VALKEY_SERVER` names, or else `valkey-server` or `redis-server` from
+ * the `PATH`; `undefined` if there is none.
+ *
+ * @throws {Error} when the variable names a program that does not run
+ */
+export function findRedis(environment: NodeJS.ProcessEnv = process.env): RedisProgram | undefined {
+  const named = environment.VALKEY_SERVER;
+  if (!named) return probe("valkey-server", environment) ?? probe("redis-server", environment);
+  const program = probe(named, environment);
+  if (program !== undefined) return program;
+  throw new Error(`VALKEY_SERVER must be the path of valkey-server or redis-server, received ${named}`);
+}
+
+/** As {@link findRedis}. @throws {Error} when there is none */
+export function requireRedis(): RedisProgram {
+  const program = findRedis();
+  if (program === undefined) throw new Error(`Cannot start the server to compare with: ${NO_REDIS}`);
+  return program;
+}
+
+function probe(server: string, env: NodeJS.ProcessEnv): RedisProgram | undefined {
+  let text: string;
+  try {
+    text = execFileSync(server, ["--version"], { encoding: "utf8", env, stdio: "pipe" });
+  } catch {
+    return undefined;
+  }
+  // Some packages install Valkey under the name redis-server, and Valkey 7 calls itself only "Server".
+  const version = /\bv=(\d+\.\d+\.\d+)/.exec(text)?.[1];
+  if (version === undefined) return undefined;
+  const product = text.startsWith("Redis") ? "Redis" : "Valkey";
+  const tool = (name: string): string =>
+    server.endsWith("-server") ? server.replace(/server$/, name) : `redis-${name}`;
+  return { product, title: `${product} ${version}`, server, cli: tool("cli"), benchmark: tool("benchmark") };
+}
