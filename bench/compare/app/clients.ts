@@ -1,0 +1,62 @@
+// The clients of the `app` benchmark, each used as an application would: Ringhold stores objects, and the
+// Redis clients store their JSON.
+
+import { createRequire } from "node:module";
+import type { connect } from "../../../src/index.ts";
+import { connectSockets } from "./bare-sockets.ts";
+import { type Operation, VALUES, type Workload } from "./workloads.ts";
+
+const require = createRequire(import.meta.url);
+const TTL_SECONDS = 600;
+
+export type ClientName = "ringhold" | "ringhold+records" | "ioredis" | "node-redis" | "sockets";
+export type Calls = Readonly<Record<Operation, (key: string) => Promise<unknown>>>;
+
+interface RedisClient {
+  get(key: string): Promise<string>;
+  set(key: string, value: string, ...options: readonly unknown[]): Promise<unknown>;
+  incr(key: string): Promise<number>;
+}
+
+/** Connects a client. The connection lasts until the process exits. */
+export async function openClient(
+  name: ClientName,
+  addresses: readonly string[],
+  workload: Workload,
+): Promise<Calls> {
+  const value = VALUES[workload.value];
+  const url = `redis://${addresses[0]}`;
+  switch (name) {
+    case "ringhold":
+    case "ringhold+records":
+      return openRinghold(addresses, value, name === "ringhold+records");
+    case "ioredis": {
+      const { Redis }: { Redis: new (url: string, options: object) => RedisClient } = require("ioredis6");
+      const client = new Redis(url, { enableAutoPipelining: workload.callers > 1 });
+      return redisCalls(client, (key) => client.set(key, JSON.stringify(value), "EX", TTL_SECONDS));
+    }
+    case "node-redis": {
+      const redis: { createClient(options: object): { connect(): Promise<RedisClient> } } = require("redis6");
+      const client = await redis.createClient({ url }).connect();
+      return redisCalls(client, (key) => client.set(key, JSON.stringify(value), { EX: TTL_SECONDS }));
+    }
+    case "sockets":
+      return connectSockets(addresses);
+  }
+}
+
+async function openRinghold(addresses: readonly string[], value: unknown, records: boolean): Promise<Calls> {
+  // The built package, because that is the code that applications run.
+  const library: { connect: typeof connect } = require("ringhold");
+  const cache = await library.connect({ seeds: addresses, timeout: 5_000, records });
+  return {
+    get: (key) => cache.get(key),
+    set: (key) => cache.set(key, value, 1_000 * TTL_SECONDS),
+    increment: (key) => cache.increment(key, 1, "1m"),
+  };
+}
+
+/** `INCR` sets no TTL, unlike Ringhold's increment. A rate limiter would need a further command for that. */
+function redisCalls(client: RedisClient, set: Calls["set"]): Calls {
+  return { get: async (key) => JSON.parse(await client.get(key)), set, increment: (key) => client.incr(key) };
+}

@@ -1,0 +1,61 @@
+// The rows of the `app` benchmark, and the values that they store.
+
+export type Operation = "get" | "set" | "increment";
+
+export interface Workload {
+  readonly operation: Operation;
+  readonly value: keyof typeof VALUES;
+  readonly callers: number;
+}
+
+export interface Row {
+  /** The name for `--only`. */
+  readonly name: string;
+  readonly title: string;
+  readonly workload: Workload;
+  /** Whether Ringhold's client has the option `records`. */
+  readonly useRecords?: true;
+}
+
+function product(id: number): object {
+  return {
+    id,
+    sku: `SKU-${id}-0042`,
+    title: `A product with the number ${id}`,
+    price: 19.99 + id,
+    inStock: id % 2 === 0,
+    tags: ["new", "sale"],
+    seller: { id: 7, name: "Shop", rating: 4.5 },
+  };
+}
+
+export const VALUES = {
+  session: {
+    cookie: { originalMaxAge: 86_400_000, expires: "2027-01-01T00:00:00.000Z", httpOnly: true, path: "/" },
+    user: product(1),
+  },
+  rows: Array.from({ length: 300 }, (_, id) => product(id)),
+} as const;
+
+function workload(operation: Operation, value: Workload["value"], callers = 8): Workload {
+  return { operation, value, callers };
+}
+
+export const ROWS: readonly Row[] = [
+  { name: "get-1", title: "get, 272 B object, one caller", workload: workload("get", "session", 1) },
+  { name: "get-8", title: "get, 272 B object, 8 callers", workload: workload("get", "session") },
+  { name: "set-8", title: "set, 272 B object, 8 callers", workload: workload("set", "session") },
+  {
+    name: "increment-8",
+    title: "increment, 5,000 keys, 8 callers",
+    workload: workload("increment", "session"),
+  },
+  { name: "get-rows", title: "get, 300 rows (50 kB), 8 callers", workload: workload("get", "rows") },
+  {
+    name: "get-records",
+    title: "get, 300 rows, `records`",
+    workload: workload("get", "rows"),
+    useRecords: true,
+  },
+  { name: "set-rows", title: "set, 300 rows, 8 callers", workload: workload("set", "rows") },
+];
