@@ -87,7 +87,9 @@ export class UnmatchedValues {
   /** Records that a source has sent the whole slot, and which local versions the source lacks. */
   sourceCopied(slot: Slot, source: SourceState, lacked: readonly KeyVersion[]): void {
     const sources = this.#sources.get(slot) ?? [];
-    sources.push({ ...source, lacked: lacked.map((each) => this.#idOf(each)) });
+    // No object spread: this runs for every slot, and a spread led the CPU profile of a joining node.
+    const { member, floor, askedMs } = source;
+    sources.push({ member, floor, askedMs, lacked: lacked.map((each) => this.#idOf(each)) });
     this.#sources.set(slot, sources);
   }
 

@@ -9,6 +9,9 @@
 // rests, and so does the copying node if it serves clients too. Clients keep most of the time, even before
 // any delay is measured. A reply with little data took little work, and is followed by a shorter pause.
 //
+// Comparing slots is work too, but a reply without entries is followed by a short pause at most. Until a slot
+// is compared, each read of it asks other replicas. On a busy node that soon costs more than the comparison.
+//
 // A reply may stop in the middle of a slot. The next pull resumes after the last key received.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
@@ -47,6 +50,17 @@ export const SLOT_NO_AUTHORITY = 2;
 const SLOT_QUEUED = 3;
 /** The source is not in sync for the slot yet, or has sent entries that cannot be stored here yet. */
 export const SLOT_LATER = 4;
+
+/** The facts about a reply that pacing depends on. */
+interface Answer {
+  readonly slotsDone: number;
+  /** Whether to pause longer, because the source is serving clients that do not need these slots. */
+  readonly rests: boolean;
+  /** The size of the reply's entries. */
+  readonly bytes?: number;
+  /** The work of comparing the reply's slots in anti-entropy, expressed in bytes. */
+  readonly comparedBytes?: number;
+}
 
 export interface Asked {
   readonly id: number;
@@ -159,14 +173,10 @@ export class CopySource {
     return slots;
   }
 
-  /**
-   * Updates the pacing after a reply that completed `slotsDone` slots: the size of the next pull, and the
-   * pause before it. `rests`: pause longer, because the source is serving clients that do not need these
-   * slots. `bytes`: the size of the reply's entries.
-   */
+  /** Updates the pacing after a reply: the size of the next pull, and the pause before it. */
   answered(
     { slots, sentMs }: Asked,
-    { slotsDone, rests, bytes = FULL_REPLY_BYTES }: { slotsDone: number; rests: boolean; bytes?: number },
+    { slotsDone, rests, bytes = FULL_REPLY_BYTES, comparedBytes = 0 }: Answer,
     nowMs: number,
   ): void {
     const tookMs = nowMs - sentMs;
@@ -177,14 +187,15 @@ export class CopySource {
     this.#quickestMs = Math.min(this.#quickestMs, tookMs);
     const delayMs = tookMs - this.#quickestMs;
     this.#slotsMax = Math.min(SLOTS_MAX, this.#slotsMax << 1);
-    const scale = Math.min(1, Math.max(PAUSE_SCALE_MIN, bytes / FULL_REPLY_BYTES));
+    const scale = pauseScale(bytes + comparedBytes);
+    const pauseMsMax = pauseScale(bytes) * PAUSE_MS_MAX;
     const pauseMs = delayMs <= DELAY_MS_QUIET || this.#promoted > 0 ? 0 : scale * delayMs;
     this.#restShare =
       delayMs > DELAY_MS_BUSY
         ? Math.min(REST_SHARE_MAX, 1.5 * this.#restShare)
         : Math.max(REST_SHARE_MIN, REST_SHARE_STEP * this.#restShare);
-    this.restMs = scale * Math.min(PAUSE_MS_MAX, this.#restShare * tookMs);
-    this.nextMs = nowMs + Math.max(Math.min(PAUSE_MS_MAX, pauseMs), rests ? this.restMs : 0);
+    this.restMs = Math.min(pauseMsMax, scale * this.#restShare * tookMs);
+    this.nextMs = nowMs + Math.max(Math.min(pauseMsMax, pauseMs), rests ? this.restMs : 0);
   }
 
   #forgetPartial(): void {
@@ -192,4 +203,8 @@ export class CopySource {
     this.partialStart = undefined;
     if (this.partialKeys.size > 0) this.partialKeys = new Set();
   }
+}
+
+function pauseScale(bytes: number): number {
+  return Math.min(1, Math.max(PAUSE_SCALE_MIN, bytes / FULL_REPLY_BYTES));
 }

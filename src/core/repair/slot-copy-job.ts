@@ -344,9 +344,9 @@ export class Copy {
     source.asked = undefined;
     this.#isUrgent = this.#job.isUrgent(asked.slots[0]!);
     const rests = reply.isBusy && !this.#isUrgent;
-    const bytes =
-      costOf(reply.entries) + (this.#job.isComparison ? COMPARISON_COST_BYTES * reply.slotsDone : 0);
-    source.answered(asked, { slotsDone: reply.slotsDone, rests, bytes }, now.monoMs);
+    const { slotsDone } = reply;
+    const comparedBytes = this.#job.isComparison ? COMPARISON_COST_BYTES * slotsDone : 0;
+    source.answered(asked, { slotsDone, rests, bytes: costOf(reply.entries), comparedBytes }, now.monoMs);
     this.#restUntilMs = now.monoMs + source.restMs;
     this.#refreshSources();
     this.#merge(source, reply.entries, asked.sentMs, now);
@@ -484,7 +484,8 @@ export class Copy {
         this.#blank[slot]! += 1;
       if (isEntitled) {
         if (this.#job.isRequired(slot, source.member)) this.#copied[slot]! += 1;
-        this.#adoptSlotState(source, slot, { reply, index, keys, ...(index === 0 ? first : whole) }, now);
+        const { askedMs, newest } = index === 0 ? first : whole;
+        this.#adoptSlotState(source, slot, { reply, index, keys, askedMs, newest }, now);
       }
       if (this.#inFlight[slot] === 0) this.#assign(slot, now);
     }

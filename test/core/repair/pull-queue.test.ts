@@ -137,3 +137,15 @@ test("the rest after a reply without data is a tenth of the rest after a full on
 
   expect(restAfter(0)).toBeCloseTo(restAfter(2 ** 20) / 10);
 });
+
+test.each([
+  ["in proportion to a quick one", 2, 12 * 0.9 * 2],
+  ["only briefly after a slow one", 80, 25],
+])("a comparison that found no difference rests %s", (_, tookMs, restMs) => {
+  const source = makeSource(256);
+  const answer = { slotsDone: 64, rests: true, bytes: 0, comparedBytes: 64 * 1024 };
+
+  source.answered({ id: 1, slots: source.next(), sentMs: 0 }, answer, tookMs);
+
+  expect(source.nextMs - tookMs).toBeCloseTo(restMs);
+});
