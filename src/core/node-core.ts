@@ -543,6 +543,9 @@ export class NodeCore implements Machine<Input, Effect> {
         this.#clients.stalled();
         this.#peers.stalled(input.ms, now, realNow);
         break;
+      case "throttled":
+        this.#clients.throttled(now);
+        break;
       case "gossip":
         this.#peers.gossip(input.from, input.fromAddress, input.message, realNow);
         break;

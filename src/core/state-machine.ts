@@ -33,6 +33,8 @@ export interface Now {
 export type Input =
   | { readonly kind: "tick" }
   | { readonly kind: "stall"; readonly ms: number }
+  /** The CPU quota of this process has just paused it. */
+  | { readonly kind: "throttled" }
   | { readonly kind: "peer"; readonly from: MemberId; readonly message: PeerMessage }
   | {
       readonly kind: "gossip";

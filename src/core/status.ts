@@ -69,6 +69,26 @@ export interface NodeStatus {
   readonly secrets?: SecretsStatus;
   /** Added by the server, only if the node has a data folder. Missing in older builds. */
   readonly snapshots?: SnapshotsStatus;
+  /** Added by the server, only if the node runs under a CPU quota. Added after 0.2.0. */
+  readonly cpu?: CpuStatus;
+}
+
+/** The CPU quota of the node's cgroup (container), and the kernel's counters of its enforcement. */
+export interface CpuStatus {
+  readonly quotaCores: number;
+  /** Quota periods, normally of 100 ms, in which the cgroup ran. */
+  readonly periodsTotal: number;
+  /** Periods in which the cgroup used up its quota and was paused. */
+  readonly throttledPeriodsTotal: number;
+}
+
+/** Throttling in a larger share of the periods is reported: from about here on, it sets the p99 latency. */
+export const THROTTLED_SHARE_MAX = 0.1;
+
+/** The share of the periods between two samples in which the node was throttled, from 0 to 1. */
+export function throttledShare(before: CpuStatus, after: CpuStatus): number {
+  const periods = after.periodsTotal - before.periodsTotal;
+  return periods > 0 ? (after.throttledPeriodsTotal - before.throttledPeriodsTotal) / periods : 0;
 }
 
 /** Counts of snapshots written and failed since the node started. */

@@ -28,6 +28,8 @@ import { metricsPage } from "./observability/metrics.ts";
 import type { MetricsOptions } from "./observability/prometheus.ts";
 import { RequestMetrics } from "./observability/request-metrics.ts";
 import { type ListeningRedisServer, newRedisServer } from "./redis-wiring.ts";
+import { cpuQuota, readCpuStatus } from "./resources/cpu-quota.ts";
+import { ThrottleMonitor } from "./resources/throttle-monitor.ts";
 import { Denials } from "./security/acl-denial-log.ts";
 import { CredentialRotation } from "./security/credential-rotation.ts";
 import { SlotWatchers } from "./slot-change-notifications.ts";
@@ -71,6 +73,8 @@ export class NodeComponents {
   readonly #redis: RedisServerHandle | undefined;
   readonly #snapshots: Snapshots | undefined;
   readonly #dashboard: DashboardApi;
+  /** `undefined` without a CPU quota. */
+  readonly #throttling: ThrottleMonitor | undefined;
   #messagesDropped = 0;
   #loopLateMsMax = 0;
 
@@ -81,6 +85,8 @@ export class NodeComponents {
     const generation = Math.max(1, Math.floor(now.wallMs));
     this.#snapshots = snapshots;
     this.#events = new EventRecorder(logger, options.onEvent);
+    const quota = cpuQuota();
+    this.#throttling = quota && new ThrottleMonitor(() => readCpuStatus(quota), logger);
     const watchers = new SlotWatchers({
       send: (member, message) => this.#peerRouter.tell(member, message),
       random: () => Math.floor(Math.random() * 2 ** 32),
@@ -152,7 +158,8 @@ export class NodeComponents {
     const core = this.#core.status(readNow());
     const members = this.#peerRouter.withBuilds(core.members);
     const disk = this.#snapshots === undefined ? {} : { snapshots: this.#snapshots.status };
-    const status = { ...core, members, traffic: this.#dashboard.own.traffic, ...disk };
+    const cpu = this.#throttling === undefined ? {} : { cpu: this.#throttling.status };
+    const status = { ...core, members, traffic: this.#dashboard.own.traffic, ...disk, ...cpu };
     const secrets = this.#rotation.status(members);
     return secrets === undefined ? status : { ...status, secrets };
   }
@@ -348,6 +355,7 @@ export class NodeComponents {
       onBeat: (lateMs) => {
         this.#loopLateMsMax = Math.max(this.#loopLateMsMax, lateMs);
         this.#dashboard.own.beat(lateMs);
+        this.#checkThrottling();
         listener.onChange();
       },
       onFatal: (error, inputKind) => {
@@ -355,6 +363,12 @@ export class NodeComponents {
         listener.onFatal(error);
       },
     });
+  }
+
+  #checkThrottling(): void {
+    if (this.#throttling === undefined) return;
+    if (this.#throttling.sample()) this.#driver.feed({ kind: "throttled" });
+    if (this.isReady) this.#throttling.review(monotonicMs());
   }
 
   #newRedisServer(setup: ShellSetup): RedisServerHandle | undefined {

@@ -103,6 +103,18 @@ describe("NodeCore", () => {
     expect(frame(40, 4)).toEqual(["got", "pong"]);
   });
 
+  test("answers frames that the pauses of its CPU quota have delayed", () => {
+    const cluster = started(["n1"], { replicas: 1 });
+    const request = { kind: "get", id: 1, key: "k", read: "one", want: "value", notAfter: 0 } as const;
+
+    for (let ms = 0; ms <= 2 * COLD_STANDING_MS; ms += 100, cluster.run(100)) {
+      cluster.input("n1", { kind: "throttled" });
+      cluster.input("n1", { kind: "client", client: 1, request, waitedMs: 75 });
+    }
+
+    expect(new Set(cluster.replies.map(({ kind }) => kind))).toEqual(new Set(["got"]));
+  });
+
   test("any node takes a write and any node reads it", () => {
     const cluster = started();
 

@@ -70,6 +70,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
     "core STANDING_MS",
     "core COLD_STANDING_MS",
     "core COLD_CALLS",
+    "core THROTTLED_TARGET_MS",
   ],
   "message size": [links.frameBytesMax.client, "wire FRAME_ITEMS_MAX", "wire FRAME_DEPTH_MAX"],
   "WebSocket fragments per message": ["io maxFragments"],

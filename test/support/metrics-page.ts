@@ -19,7 +19,8 @@ export function fullMetricsPage(options: MetricsOptions = {}): string {
     redis: { connections: 1, commandsTotal: 1 },
   };
   const snapshots = { writtenTotal: 1, failuresTotal: 0 };
-  const status = { ...aStatus(), secrets: { behind: [] } as never, snapshots };
+  const cpu = { quotaCores: 0.25, periodsTotal: 10, throttledPeriodsTotal: 1 };
+  const status = { ...aStatus(), secrets: { behind: [] } as never, snapshots, cpu };
   const requests = new RequestMetrics();
   for (let read = 0; read < 100; read++) requests.hotKeys.read("a");
   return metricsPage({ events, requests, ...options }, status, shell);

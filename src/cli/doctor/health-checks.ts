@@ -3,7 +3,12 @@
 
 import { formatDuration } from "../../base/units.ts";
 import { isInRing } from "../../core/messages/members.ts";
-import type { MemberStatus, NodeStatus } from "../../core/status.ts";
+import {
+  type MemberStatus,
+  type NodeStatus,
+  THROTTLED_SHARE_MAX,
+  throttledShare,
+} from "../../core/status.ts";
 import { hasLeftRing } from "../output/members-table.ts";
 import type { Finding } from "./finding.ts";
 import { checkOutage } from "./outage-check.ts";
@@ -44,6 +49,7 @@ export function diagnose(before: Sample, now: Sample): readonly Finding[] {
     ...checkSettings(statuses),
     ...statuses.flatMap(checkSnapshots),
     ...statuses.flatMap((status) => checkClockAndLag(status, now.lagMs.get(status.id) ?? 0)),
+    ...statuses.flatMap((status) => checkThrottling(before.answers.get(status.id), status)),
     ...statuses.flatMap((status) =>
       checkMemory(before.answers.get(status.id), status, now.atMs - before.atMs),
     ),
@@ -142,6 +148,15 @@ function checkClockAndLag({ id, clockSkewMs }: NodeStatus, lagMs: number): reado
     findings.push({ degree: "risk", what, cure: "give it a core of its own, and memory that does not swap" });
   }
   return findings;
+}
+
+function checkThrottling(before: NodeStatus | undefined, { id, cpu }: NodeStatus): readonly Finding[] {
+  if (before?.cpu === undefined || cpu === undefined) return [];
+  const share = throttledShare(before.cpu, cpu);
+  if (share <= THROTTLED_SHARE_MAX) return [];
+  const quota = `its CPU quota of ${Number(cpu.quotaCores.toFixed(2))} cores`;
+  const what = `${id} is throttled by ${quota} in ${Math.round(100 * share)} % of the periods: calls wait`;
+  return [{ degree: "risk", what, cure: "raise or remove its CPU limit, or add nodes" }];
 }
 
 function checkSnapshots({ id, snapshots: status }: NodeStatus): readonly Finding[] {

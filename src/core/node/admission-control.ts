@@ -11,6 +11,9 @@
 // A new process runs cold code, and its first thousands of calls take tens of times longer. It tolerates a
 // longer burst, since rejecting and retrying would take longer still.
 //
+// A CPU quota pauses a process for most of each 100 ms, which delays frames even if the node keeps up. A
+// rejected call would come back, and use the quota twice. So a throttled node has a higher target.
+//
 // Only clients are rejected. Peer requests belong to calls that were already admitted, and hinted handoff and
 // slot transfers back off by themselves while this node is busy.
 // Rejected: a limit on calls in flight, which has to be guessed for each machine and mix of calls.
@@ -21,6 +24,11 @@
  * collection; double would delay rejections beyond the 50 ms that callers are promised.
  */
 export const TARGET_MS = 20;
+/**
+ * Replaces {@link TARGET_MS} for {@link CALM_MS} after the CPU quota has paused the process. The measured
+ * delay spans two turns of the event loop, and each may include a pause. A fifth of the default timeout.
+ */
+export const THROTTLED_TARGET_MS = 200;
 /** Load shedding starts after this long above the target delay. Longer than a burst, below a timeout. */
 export const STANDING_MS = 100;
 /** Replaces {@link STANDING_MS} during JIT warm-up, until {@link COLD_CALLS} calls have been admitted. */
@@ -40,6 +48,7 @@ export class Admission {
   #cold: number;
   #standingSinceMs = Number.POSITIVE_INFINITY;
   #lastAboveMs = Number.NEGATIVE_INFINITY;
+  #throttledMs = Number.NEGATIVE_INFINITY;
   #isRefusing = false;
 
   /** @param coldCalls The number of calls that count as JIT warm-up. */
@@ -52,14 +61,14 @@ export class Admission {
     return this.#isRefusing;
   }
 
-  /** Whether frames were delayed recently, so that hinted handoff and slot transfers should yield. */
+  /** Whether frames were delayed or the process was throttled recently, so that background work yields. */
   isBusy(nowMs: number): boolean {
-    return this.#isRefusing || nowMs - this.#lastAboveMs < BUSY_MS;
+    return this.#isRefusing || nowMs - Math.max(this.#lastAboveMs, this.#throttledMs) < BUSY_MS;
   }
 
   /** Returns 0 to admit a frame of `calls` calls, or else the ms after which its client may retry. */
   consider(waitedMs: number, nowMs: number, calls = 1): number {
-    if (waitedMs < TARGET_MS) {
+    if (waitedMs < (nowMs - this.#throttledMs < CALM_MS ? THROTTLED_TARGET_MS : TARGET_MS)) {
       this.#standingSinceMs = Number.POSITIVE_INFINITY;
       this.review(nowMs);
     } else {
@@ -81,6 +90,11 @@ export class Admission {
   /** Ignores the queueing delay caused by a pause of this process, which says nothing about load. */
   stalled(): void {
     this.#standingSinceMs = Number.POSITIVE_INFINITY;
+  }
+
+  /** Notes that the CPU quota has paused this process. */
+  throttled(nowMs: number): void {
+    this.#throttledMs = nowMs;
   }
 }
 

@@ -98,6 +98,11 @@ export class ClientDispatcher {
     this.#admission.stalled();
   }
 
+  /** Tells admission control that the CPU quota has paused this process. */
+  throttled(now: Now): void {
+    this.#admission.throttled(now.monoMs);
+  }
+
   opened(client: ClientHandle): void {
     this.#published ??= this.#topology();
     this.#parts.outbox.reply(client, this.#published);

@@ -1,7 +1,7 @@
 // Renders /metrics: event and request counters, the core's status as gauges, and process statistics.
 
 import type { Liveness } from "../../core/messages/members.ts";
-import type { NodeStatus, SnapshotsStatus } from "../../core/status.ts";
+import type { CpuStatus, NodeStatus, SnapshotsStatus } from "../../core/status.ts";
 import type { EventRecorder } from "./events.ts";
 import { type MetricsOptions, MetricWriter } from "./prometheus.ts";
 import type { RequestMetrics } from "./request-metrics.ts";
@@ -32,6 +32,7 @@ export function metricsPage(
   const writer = new MetricWriter();
   writeStatus(writer, status);
   if (status.snapshots !== undefined) writeSnapshots(writer, status.snapshots);
+  if (status.cpu !== undefined) writeCpu(writer, status.cpu);
   writeShell(writer, shell);
   writeProcess(writer);
   parts.requests.write(writer);
@@ -100,6 +101,13 @@ function writeSnapshots(writer: MetricWriter, snapshots: SnapshotsStatus): void 
   writer.counter("ringhold_snapshot_failures_total", "Snapshots that failed", failuresTotal);
   const help = "1 when the last snapshot failed, or another node has taken the data folder";
   writer.gauge("ringhold_snapshot_failing", help, Number(problem !== undefined));
+}
+
+function writeCpu(writer: MetricWriter, cpu: CpuStatus): void {
+  writer.gauge("ringhold_cpu_quota_cores", "CPU quota of this node's cgroup", cpu.quotaCores);
+  writer.counter("ringhold_cpu_periods_total", "Quota periods in which the cgroup ran", cpu.periodsTotal);
+  const help = "Quota periods in which the cgroup used up its quota and was paused";
+  writer.counter("ringhold_cpu_throttled_periods_total", help, cpu.throttledPeriodsTotal);
 }
 
 function writeShell(writer: MetricWriter, shell: ShellCounts): void {

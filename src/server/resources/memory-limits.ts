@@ -100,8 +100,8 @@ function limitIn(text = ""): number | undefined {
   return bytes < BYTES_MAX ? bytes : undefined;
 }
 
-/** Reads a named field in bytes, from a cgroup file (`anon 4096`) or a /proc file (`VmData:   4 kB`). */
-function numberOf(text: string, name: string): number {
+/** Reads a named field from a cgroup file (`anon 4096`), or in bytes from a /proc file (`VmData:  4 kB`). */
+export function numberOf(text: string, name: string): number {
   const [, number = 0, unit] = new RegExp(`^${name}:?\\s+(\\d+)( kB)?$`, "m").exec(text) ?? [];
   return Number(number) * (unit === undefined ? 1 : 1024);
 }

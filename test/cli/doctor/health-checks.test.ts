@@ -33,6 +33,21 @@ describe("diagnose", () => {
     expect(diagnose(look(0), look(5_000))).toEqual([]);
   });
 
+  test("reports CPU throttling between the samples, and not that of the start", () => {
+    const cpu = (periodsTotal: number, throttledPeriodsTotal: number) => ({
+      n2: { cpu: { quotaCores: 0.25, periodsTotal, throttledPeriodsTotal } },
+    });
+    const before = look(0, cpu(100, 90));
+
+    expect(diagnose(before, look(5_000, cpu(150, 95)))).toEqual([]);
+    expect(diagnose(before, look(5_000, cpu(150, 110)))).toMatchObject([
+      {
+        degree: "risk",
+        what: expect.stringMatching(/n2 is throttled by its CPU quota of 0.25 cores in 40 %/),
+      },
+    ]);
+  });
+
   test.each<[string, Sample, RegExp]>([
     ["a clock that is off", look(5_000, { n2: { clockSkewMs: -2_000 } }), /clock of n2 is 2.0 s behind/],
     [

@@ -6,6 +6,7 @@ import {
   COLD_STANDING_MS,
   STANDING_MS,
   TARGET_MS,
+  THROTTLED_TARGET_MS,
 } from "../../../src/core/node/admission-control.ts";
 
 /** Frames as [at, waited]; what became of each. */
@@ -70,6 +71,30 @@ describe("Admission", () => {
     admission.stalled();
 
     expect(admission.consider(90, STANDING_MS)).toBe(0);
+  });
+
+  test.each([
+    ["takes frames that its pauses delayed", THROTTLED_TARGET_MS - 1, false],
+    ["still sheds a queue that pauses do not explain", THROTTLED_TARGET_MS, true],
+  ])("under a CPU quota %s", (_name, waitedMs, isShed) => {
+    const admission = new Admission(0);
+
+    const results = steady(0, 3 * CALM_MS, waitedMs).map(([atMs]) => {
+      if (atMs % 100 === 0) admission.throttled(atMs);
+      return admission.consider(waitedMs, atMs);
+    });
+
+    expect(results.some((retryAfterMs) => retryAfterMs > 0)).toBe(isShed);
+  });
+
+  test("returns to the usual target when throttling has ended", () => {
+    const admission = new Admission(0);
+    admission.throttled(0);
+    expect([admission.isBusy(0), admission.isBusy(CALM_MS)]).toEqual([true, false]);
+
+    admission.consider(TARGET_MS, CALM_MS);
+
+    expect(admission.consider(TARGET_MS, CALM_MS + STANDING_MS)).toBeGreaterThan(0);
   });
 
   test("says that background work should give way as soon as a frame waited, and for a while after", () => {

@@ -1,0 +1,50 @@
+// Watches whether the CPU quota pauses (throttles) this process, and logs a warning if it does so often.
+
+import { type CpuStatus, THROTTLED_SHARE_MAX, throttledShare } from "../../core/status.ts";
+import type { NodeLogger } from "../observability/logger.ts";
+
+/** Throttling is judged over this long. A shorter window would report every garbage collection. */
+const WINDOW_MS = 10_000;
+/** The shortest time between two warnings. */
+const WARNING_SPACING_MS = 60_000;
+
+/** Samples the kernel's throttling counters. Reads no clock itself: callers pass monotonic milliseconds. */
+export class ThrottleMonitor {
+  readonly #read: () => CpuStatus;
+  readonly #logger: NodeLogger;
+  #status: CpuStatus;
+  /** The start of the current window; `undefined` until the first {@link review}. */
+  #window: { readonly sinceMs: number; readonly status: CpuStatus } | undefined;
+  #warnedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(read: () => CpuStatus, logger: NodeLogger) {
+    this.#read = read;
+    this.#logger = logger;
+    this.#status = read();
+  }
+
+  /** The latest sample. */
+  get status(): CpuStatus {
+    return this.#status;
+  }
+
+  /** Takes a sample. Returns whether the process was throttled since the previous one. */
+  sample(): boolean {
+    const before = this.#status;
+    this.#status = this.#read();
+    return this.#status.throttledPeriodsTotal > before.throttledPeriodsTotal;
+  }
+
+  /** Warns of frequent throttling. Call it only once the node is ready, because every start is throttled. */
+  review(nowMs: number): void {
+    const status = this.#status;
+    this.#window ??= { sinceMs: nowMs, status };
+    if (nowMs - this.#window.sinceMs < WINDOW_MS) return;
+    const share = throttledShare(this.#window.status, status);
+    this.#window = { sinceMs: nowMs, status };
+    if (share <= THROTTLED_SHARE_MAX || nowMs - this.#warnedMs < WARNING_SPACING_MS) return;
+    this.#warnedMs = nowMs;
+    const facts = { quotaCores: status.quotaCores, throttledPercent: Math.round(100 * share) };
+    this.#logger.warn(facts, "the CPU quota throttles this node, which delays calls: raise its CPU limit");
+  }
+}
