@@ -10,8 +10,10 @@ import { readNow } from "../../io/clock.ts";
 import { identifyProcess, processState } from "../../io/os-process.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import { openServer, type RunningServer } from "../../server/node.ts";
+import { cpuQuota } from "../../server/resources/cpu-quota.ts";
 import { type NodeFlags, nodeOptions, toUsageError } from "../node-options.ts";
 import { printJson, printLine, printMessage } from "../output/output.ts";
+import { hasSmallQuota, prepareForSmallQuota } from "./small-quota.ts";
 import { onSupervisorExit, reportToSupervisor } from "./supervisor-channel.ts";
 
 /** Interval at which a node checks that the process named by `--owner-pid` is still alive. */
@@ -25,6 +27,7 @@ const UNREAD_MS_MAX = 1_000;
  * @throws {UsageError} for invalid flags; the node's own error if it cannot start or crashes
  */
 export async function runNode(flags: NodeFlags): Promise<void> {
+  if (hasSmallQuota(cpuQuota(), flags) && !(await prepareForSmallQuota(flags))) return;
   const onEvent = flags.supervised ? reportCluster : undefined;
   const server = await openServer({ ...nodeOptions(flags), onEvent }).catch((error: unknown) => {
     throw toUsageError(error, flags.secretFile);

@@ -1,0 +1,35 @@
+import { describe, expect, test } from "vitest";
+import type { NodeFlags } from "../../../src/cli/node-options.ts";
+import { jitFlags } from "../../../src/cli/process/jit-settings.ts";
+import { hasSmallQuota } from "../../../src/cli/process/small-quota.ts";
+import { warmUp } from "../../../src/cli/process/warm-up.ts";
+
+test.each<[string, number | undefined, Partial<NodeFlags>, boolean]>([
+  ["no quota", undefined, {}, false],
+  ["a whole core", 1, {}, false],
+  ["half a core", 0.5, {}, true],
+  ["a quota that a supervisor's nodes share", 0.5, { supervised: true }, false],
+  ["a quota that a local cluster shares", 0.5, { ownerPid: 1 }, false],
+])("hasSmallQuota judges %s", (_, cores, flags, isSmall) => {
+  const quota = cores === undefined ? undefined : { cores, folder: "" };
+
+  expect(hasSmallQuota(quota, { logLevel: "info", ...flags })).toBe(isSmall);
+});
+
+test.each([
+  ["v20.19.0", [], ["--no-turbo-inlining", "--interrupt-budget=400000"]],
+  ["v24.0.0", [], ["--no-turbo-inlining"]],
+  ["v20.19.0", ["--turbo_inlining", "--interrupt-budget=1"], []],
+])("jitFlags suits Node.js %s started with %j", (version, execArgv, flags) => {
+  expect(jitFlags({ version, execArgv })).toEqual(flags);
+});
+
+describe("warmUp", () => {
+  test("makes calls that its cluster answers", async () => {
+    expect(await warmUp(new AbortController().signal, 5)).toBeGreaterThan(0);
+  });
+
+  test("ends when its signal aborts", async () => {
+    await expect(warmUp(AbortSignal.abort(new Error("late")))).rejects.toThrow("late");
+  });
+});
