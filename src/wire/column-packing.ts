@@ -300,6 +300,20 @@ export class PackedReader {
     return this.#bytes.length - this.#position;
   }
 
+  /** Skips the next bytes if they equal `known`, and returns whether it did. */
+  maybeSkip(known: Uint8Array): boolean {
+    if (known.length > this.left) return false;
+    for (let index = 0; index < known.length; index++)
+      if (this.#bytes[this.#position + index] !== known[index]) return false;
+    this.#position += known.length;
+    return true;
+  }
+
+  /** A copy of the last `count` bytes that were read. */
+  copyLast(count: number): Uint8Array {
+    return new Uint8Array(this.#bytes.subarray(this.#position - count, this.#position));
+  }
+
   uint32(): number {
     return this.#view.getUint32(this.#take(4), true);
   }

@@ -3,6 +3,7 @@
 // array per column, which the next frame overwrites.
 
 import type { RingId } from "../base/ids.ts";
+import { interned } from "../base/string-interning.ts";
 import type { Entry, ValueFormat } from "../core/messages/values.ts";
 import type { NumberRange, PackedReader, PackedWriter, Scratch } from "./column-packing.ts";
 import { type Constant, check } from "./field-codecs.ts";
@@ -118,12 +119,26 @@ export function writeRingIds(run: readonly { readonly ringId: RingId }[], out: P
 
 const RING_ID_PATTERN = /^[0-9a-f]{16}$/;
 
+/** Caches the last column with a single ring ID: it is the same in every frame until the ring changes. */
+let lastRing: { readonly id: RingId; readonly column: Uint8Array } | undefined;
+
 export function readRingIds(bytes: PackedReader, count: number): readonly RingId[] {
+  if (lastRing !== undefined && bytes.maybeSkip(lastRing.column)) return repeated(lastRing.id, count);
+  const leftBefore = bytes.left;
   const mode = bytes.byte();
   check(mode <= 1, "a ring id column mode of 0 or 1");
   const texts = bytes.texts(mode === 1 ? 1 : count, scratchPool.take(count), RING_ID);
   for (const text of texts) check(RING_ID_PATTERN.test(text), "a ring id");
-  return (mode === 1 ? new Array<string>(count).fill(texts[0]!) : texts) as RingId[];
+  if (mode === 0) return texts as RingId[];
+  lastRing = { id: interned(texts[0] as RingId), column: bytes.copyLast(leftBefore - bytes.left) };
+  return repeated(lastRing.id, count);
+}
+
+/** A loop, because `Array.prototype.fill` calls into V8's runtime, which is slow for short arrays. */
+function repeated(id: RingId, count: number): readonly RingId[] {
+  const ids = new Array<RingId>(count);
+  for (let index = 0; index < count; index++) ids[index] = id;
+  return ids;
 }
 
 /** Caches the last encoded entries, which usually go to several replicas in consecutive frames. */

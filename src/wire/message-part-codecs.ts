@@ -151,7 +151,12 @@ const changeSet = struct<Omit<Extract<Change, { type: "set" }>, "type" | "wantsV
 const changeTouch = struct<{ ttlMs: number }>({ ttlMs: millis });
 const putFields = { value, format, expiresAt: millis, condition, ifVersion: count };
 const changePut = struct<Omit<Extract<Change, { type: "put" }>, "type">>(putFields);
-const changeIncrement = struct<{ by: number; ttlMs: number }>({ by: finite, ttlMs: millis });
+
+/** Decodes `[by, ttlMs]`. Not a `struct`, whose access to fields by name is slow for so frequent a write. */
+function parseIncrement(raw: unknown): Extract<Change, { type: "increment" }> {
+  check(Array.isArray(raw) && raw.length >= 2, "an array of at least 2 fields");
+  return { type: "increment", by: finite.parse(raw[0]), ttlMs: millis.parse(raw[1]) };
+}
 
 const changeTaggedIncrement = struct<{ by: number; ttlMs: number; isPinned: boolean; terms: Uint8Array }>({
   by: finite,
@@ -174,18 +179,18 @@ export const change: Field<Change> = {
     const { terms } = value;
     if (terms !== undefined)
       return [9, changeTaggedIncrement.pack({ ...value, isPinned: value.isPinned === true, terms })];
-    return [value.isPinned ? 8 : value.integersOnly ? 5 : 3, changeIncrement.pack(value)];
+    return [value.isPinned ? 8 : value.integersOnly ? 5 : 3, [value.by, value.ttlMs]];
   },
   parse(raw) {
     check(Array.isArray(raw), "an array");
     check(raw.length >= 2, "2 fields");
     if (raw[0] === 0) return { type: "set", ...changeSet.parse(raw[1]) };
     if (raw[0] === 2) return { type: "touch", ...changeTouch.parse(raw[1]) };
-    if (raw[0] === 3) return { type: "increment", ...changeIncrement.parse(raw[1]) };
+    if (raw[0] === 3) return parseIncrement(raw[1]);
     if (raw[0] === 4) return { type: "put", ...changePut.parse(raw[1]) };
-    if (raw[0] === 5) return { type: "increment", ...changeIncrement.parse(raw[1]), integersOnly: true };
+    if (raw[0] === 5) return { ...parseIncrement(raw[1]), integersOnly: true };
     if (raw[0] === 7) return { type: "set", ...changeSet.parse(raw[1]), wantsVersion: true };
-    if (raw[0] === 8) return { type: "increment", ...changeIncrement.parse(raw[1]), isPinned: true };
+    if (raw[0] === 8) return { ...parseIncrement(raw[1]), isPinned: true };
     if (raw[0] === 9) {
       const { isPinned, ...rest } = changeTaggedIncrement.parse(raw[1]);
       return { type: "increment", ...rest, ...(isPinned ? { isPinned } : {}) };

@@ -16,7 +16,7 @@ import type { GossipMessage } from "../core/messages/members.ts";
 import type { Message, Path, PeerMessage } from "../core/messages/message.ts";
 import type { Listeners } from "../core/messages/redis-server.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
-import type { ClientRequest } from "../core/messages/requests.ts";
+import type { ClientRequest, WriteRequest } from "../core/messages/requests.ts";
 import { PACKED_ITEMS_MAX, PACKED_KEY_BYTES, PACKED_VERSION_BYTES } from "../core/purge/packed-keys.ts";
 import {
   address,
@@ -449,11 +449,50 @@ export function kindOf(code: number): Message["kind"] | undefined {
 
 /** Converts a message to the array `[wire number, ...fields]`. */
 export function packMessage(message: Message): unknown[] {
+  if (message.kind === "write") return packWrite(message);
   const { code, fields } = BY_KIND[message.kind]!;
   const packed: unknown[] = [code];
   const values = message as unknown as Readonly<Record<string, unknown>>;
   for (const [name, field] of fields) packed.push(field.pack(values[name]));
   return packed;
+}
+
+/**
+ * Fast path for `write`, the most frequent kind that is not encoded in columns: increments, for example. The
+ * general loop, which accesses fields by name, is slower. The order is that of the kind's schema.
+ */
+function packWrite(message: WriteRequest): unknown[] {
+  return [
+    REQUESTS.write.code,
+    message.id,
+    key.pack(message.key),
+    change.pack(message.change),
+    writeMode.pack(message.write),
+    message.opClient,
+    message.opSeq,
+    message.attempt,
+    message.isDecidedHere,
+    message.notAfter,
+    message.begunAt,
+  ];
+}
+
+/** The inverse of {@link packWrite}. @throws {InvalidField} */
+function parseWrite(raw: readonly unknown[]): WriteRequest {
+  const kind = "write";
+  return {
+    kind,
+    id: parseField(kind, "id", id, raw[1]),
+    key: parseField(kind, "key", key, raw[2]),
+    change: parseField(kind, "change", change, raw[3]),
+    write: parseField(kind, "write", writeMode, raw[4]),
+    opClient: parseField(kind, "opClient", operation.opClient, raw[5]),
+    opSeq: parseField(kind, "opSeq", operation.opSeq, raw[6]),
+    attempt: parseField(kind, "attempt", operation.attempt, raw[7]),
+    isDecidedHere: parseField(kind, "isDecidedHere", bool, raw[8]),
+    notAfter: parseField(kind, "notAfter", notAfter, raw[9]),
+    begunAt: parseField(kind, "begunAt", millis, raw[10]),
+  };
 }
 
 /** Size bound of any message without its variable-size fields: a header and up to 17 eight-byte numbers. */
@@ -504,6 +543,7 @@ export function parseMessage(raw: unknown, allowed: ReadonlySet<string>): Messag
   if (!allowed.has(schema.kind)) throw new InvalidField(`${schema.kind} is not allowed on this link`);
   const { fields } = schema;
   check(raw.length > fields.length, "all fields");
+  if (schema.kind === "write") return parseWrite(raw);
   const message: Record<string, unknown> = { kind: schema.kind };
   for (let index = 0; index < fields.length; index++) {
     const [name, field] = fields[index]!;
@@ -516,7 +556,7 @@ export function parseMessage(raw: unknown, allowed: ReadonlySet<string>): Messag
 }
 
 /** Parses a field, and adds the message kind and field name to a validation error. */
-function parseField(kind: string, name: string, field: Field<unknown>, raw: unknown): unknown {
+function parseField<T>(kind: string, name: string, field: Field<T>, raw: unknown): T {
   try {
     return field.parse(raw);
   } catch (error) {
