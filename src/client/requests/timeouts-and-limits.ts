@@ -55,5 +55,5 @@ export const CLIENT_TIMING: ClientTiming = Object.freeze({
   pendingMax: 100_000,
   // Half of the send buffer limit at which a connection is closed as a slow reader (wire/limits.ts).
   linkBytesMax: 4 * 1024 * 1024,
-  directBytesMax: 16_384,
+  directBytesMax: 65_536,
 });

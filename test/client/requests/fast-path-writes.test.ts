@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import type { RingId } from "../../../src/base/ids.ts";
+import { CLIENT_TIMING } from "../../../src/client/requests/timeouts-and-limits.ts";
 import type { Replicate, ReplicateReply } from "../../../src/core/messages/replicas.ts";
 import type { WriteRequest } from "../../../src/core/messages/requests.ts";
 import { failure, Harness, type ScriptedNode } from "../core-harness.ts";
@@ -30,6 +31,18 @@ function keyWithFirst(harness: Harness, node: ScriptedNode): string {
 }
 
 describe("ClientCore with sets of its own", () => {
+  test.each([
+    [65_536, 0],
+    [65_537, 1],
+  ])("by default sends a value of %i bytes to %i coordinators", (bytes, coordinators) => {
+    const harness = connected({ timing: { directBytesMax: CLIENT_TIMING.directBytesMax } });
+
+    harness.set("k", 1_000, { value: new Uint8Array(bytes) });
+    harness.advance(50);
+
+    expect(writesIn(harness)).toHaveLength(coordinators);
+  });
+
   test("sends a set to all replicas at once, and is done when the first and one more have it", () => {
     const harness = connected();
     const [first, second, third] = harness.replicasOf("k") as [ScriptedNode, ScriptedNode, ScriptedNode];
