@@ -25,7 +25,7 @@ export const ABOUT = "about";
 /** The node notifies lock waiters (`locks/legacy-lock-waiters.ts`) and returns the version of a `set`. */
 export const TURNS = "turns";
 
-/** Fast path: clients send plain writes directly to all replicas (`write/fast-path-handler.ts`). */
+/** The node accepts unconditional writes sent by a client to each replica (`write/fast-path-handler.ts`). */
 export const DIRECT = "direct";
 
 /** The node accepts the list of members that left the ring long ago (`membership/departed-members.ts`). */

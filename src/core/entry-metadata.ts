@@ -25,7 +25,7 @@ const TYPE = 0x54;
 const LAYOUT = 1;
 const SINCE_AT = 21;
 const HASHES_AT = 29;
-/** The most tags per value. The limit keeps the metadata header smaller than a store segment. */
+/** The most tags per value. The limit keeps the metadata header within one memory segment of the store. */
 export const TAGS_MAX = 64;
 /** This many leading bytes of a value hold all its metadata except the tag texts. */
 export const METADATA_BYTES_MAX = HASHES_AT + 4 * TAGS_MAX;
@@ -144,7 +144,7 @@ export function isPinned({ format, value }: Pick<Entry, "format" | "value">): bo
   return hasMetadata(format, value) && (value[7]! & PINNED) !== 0;
 }
 
-/** Cheap test for the no-eviction flag in a value's raw bytes: false positives only, no false negatives. */
+/** Quickly tests a value's raw bytes for the no-eviction flag. May return a false positive. */
 export function mayBeEvictionExempt(view: DataView, valueAt: number, valueBytes: number): boolean {
   return (
     valueBytes >= HASHES_AT &&

@@ -70,7 +70,7 @@ export type NodeEvent =
   /** This node ignores the member for `ms` because it repeatedly sent invalid messages. */
   | { readonly type: "quarantined"; readonly member: MemberId; readonly ms: number }
   | { readonly type: "evicting"; readonly member: MemberId }
-  /** Writes to `slots` slots started failing for lack of replicas or, if `isAvailable`, work again. */
+  /** An outage began (`slots` slots have too few replicas to accept writes) or, if `isAvailable`, ended. */
   | { readonly type: "availability"; readonly isAvailable: boolean; readonly slots: number }
   /**
    * After losing the majority, this node founded a new cluster without the `missing` members. It kept the

@@ -76,10 +76,10 @@ const HOUSEKEEPING_MS = 50;
 const SWEEP_BUDGET = 500;
 /** The smaller budget of an expiry sweep while the node is serving client requests. */
 const SWEEP_BUDGET_SERVING = 100;
-/** Delay after an unfinished expiry sweep: limits expiry to 50,000 entries a second, in 0.5 ms steps. */
+/** The pause between expiry sweeps while expired entries remain. Limits expiry to 50,000 entries a second. */
 const SWEEP_AGAIN_MS = 10;
 
-/** A snapshot is assumed to contain all writes older than this. Covers replication delay and clock skew. */
+/** Writes up to this long before a snapshot may be missing from it, due to replication lag and clock skew. */
 const LATE_WRITES_MS = 5_000;
 
 export interface NodeCorePorts {
@@ -168,7 +168,7 @@ export class NodeCore implements Machine<Input, Effect> {
     const parts = {
       ...{ options, hashes, prng, heartbeats, slots },
       formerMembers: () => loaded.formerMembers,
-      // In a ring of two the survivor holds every write, so a plain eviction loses nothing.
+      // A two-node ring needs no recovery: the survivor has every write, so it can simply evict its peer.
       isAwaitingRecovery: () =>
         options.recover !== "never" &&
         this.#cluster.ringMemberIds().length > 2 &&
@@ -424,7 +424,7 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#coordinator.flush(now);
     this.#cluster.refresh(now);
     this.#bootstrap.review(now);
-    // Client and peer messages are frequent, so they run the ring lifecycle only if its inputs changed.
+    // After a client or peer message, check the ring lifecycle only if the state that it depends on changed.
     const isDue = isUpkeep(input) || this.#ringLifecycle.hasProgressed;
     if (isDue && !this.#recovery.isForgetPending) this.#ringLifecycle.advance(now);
     return this.#outbox.take();
@@ -490,8 +490,8 @@ export class NodeCore implements Machine<Input, Effect> {
   }
 
   /**
-   * Whether to discard slots that may be stale because the ring lost its majority. Not with `write: "all"`,
-   * where every copy has every write, nor if a member has loaded a snapshot to restore the slots from.
+   * Whether this node may discard slots that could be stale because the ring lost its majority. It keeps them
+   * if writes go to all replicas (`write: "all"`), or if a member can restore them from a snapshot.
    */
   #mayForget(): boolean {
     const { recover, defaultWrite } = this.#options;

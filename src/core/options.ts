@@ -8,9 +8,7 @@ import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "./messag
 
 export const RECOVER_MODES = ["replaced", "always", "never"] as const;
 
-/**
- * When the survivors of a lost majority go on without the missing members (`node/majority-loss-rules.ts`).
- */
+/** The policy for forming a new cluster after most members are lost (`node/majority-loss-rules.ts`). */
 export type RecoverMode = (typeof RECOVER_MODES)[number];
 
 /** Timing and limits of failure detection (see `membership/membership.ts` for the formulas). */
@@ -33,7 +31,7 @@ export interface MembershipOptions {
   readonly gossipNodes: number;
   /**
    * Each membership update is gossiped `retransmitMult` x ceil(log10(n + 1)) times among n members. Lower
-   * sends less, but with 4, one delivery in 3,000 fails in a ring of 90 members. @default 6
+   * saves traffic but loses updates: at 4, in a ring of 90, a member misses one update in 3,000. @default 6
    */
   readonly retransmitMult: number;
   /** Milliseconds between exchanges of the whole member table; longer above 32 members. @default 15000 */
@@ -84,7 +82,7 @@ export interface NodeCoreOptions {
 export interface ReplicationOptions {
   /** How long a write waits for a replica before it stores a hint for that replica. @default 150 ms */
   readonly replicaTimeoutMs: number;
-  /** The longest time that a node works on one request. Senders fail over much sooner. @default 2000 ms */
+  /** The longest time that a node works on one request. Clients retry elsewhere sooner. @default 2000 ms */
   readonly requestMsMax: number;
   /** The most requests in flight on this node; more are refused with ERR_OVERLOADED. @default 50000 */
   readonly pendingMax: number;
@@ -121,7 +119,7 @@ export const MEMBERSHIP_DEFAULTS: MembershipOptions = Object.freeze({
   evictionSpacingMs: 30_000,
 });
 
-/** A named constant so that the simulator can substitute a smaller limit. */
+/** The default of `operationsMax`. It is a named constant so that the simulator can lower it. */
 const OPERATIONS_MAX = 250_000;
 
 export const REPLICATION_DEFAULTS: ReplicationOptions = Object.freeze({

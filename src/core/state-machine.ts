@@ -82,7 +82,7 @@ export type Input =
   | { readonly kind: "called"; readonly by: NodeIdentity }
   /** The cluster ID of the first peer that sent its member list. Ignored once this node has a cluster. */
   | { readonly kind: "genesis"; readonly genesisId: string }
-  /** A handshake revealed a split brain: the node is in another offshoot of this cluster. */
+  /** Split brain: a handshake showed that `node` is in a rival cluster, which split off from the same one. */
   | { readonly kind: "rival"; readonly node: NodeIdentity }
   /** A dial to the member's address was refused: its machine answers, and no process listens there. */
   | { readonly kind: "refused"; readonly member: MemberId }
@@ -116,7 +116,7 @@ export interface DiscoveryResult {
   readonly met: readonly NodeIdentity[];
   /** Whether the address also resolves to this node. @default false */
   readonly hasSelf?: boolean;
-  /** Whether all nodes behind the address answered. */
+  /** Whether every node that the dialled address resolves to has answered. */
   readonly isWhole: boolean;
 }
 
@@ -149,11 +149,11 @@ export type Effect =
       readonly message: ClientReply;
       readonly isPart?: boolean;
     }
-  /** Sends every client the incremental update `news`, or the whole `topology` if it is an older client. */
+  /** Sends all clients the topology update `news`. Older clients get the whole `topology` instead. */
   | { readonly kind: "publish"; readonly topology: Topology; readonly news: Topology | TopologyNews }
   /** The connection to this member is silent: close it at once and dial again. */
   | { readonly kind: "redial"; readonly member: MemberId; readonly path: "peer" | "gossip" }
-  /** This node has abandoned its cluster: close all links to nodes, and with `hasClients` to clients too. */
+  /** This node abandoned its cluster: close all peer connections and, if `hasClients`, client ones too. */
   | { readonly kind: "unlink"; readonly hasClients?: boolean }
   | { readonly kind: "event"; readonly event: NodeEvent }
   /** This node has left the ring and handed over all its data, so the process may exit. */

@@ -82,7 +82,7 @@ export interface CpuStatus {
   readonly throttledPeriodsTotal: number;
 }
 
-/** Throttling in a larger share of the periods is reported: from about here on, it sets the p99 latency. */
+/** CPU throttling is reported when it hits more than this share of quota periods, where p99 latency rises. */
 export const THROTTLED_SHARE_MAX = 0.1;
 
 /** The share of the periods between two samples in which the node was throttled, from 0 to 1. */

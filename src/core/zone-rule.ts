@@ -1,7 +1,7 @@
 // Whether the replicas of a slot must be in different zones. The ring places replicas by this rule, and
 // membership uses it to count the replicas that were lost with a zone.
 
-/** How strictly replicas are spread over zones. With a single zone, both rules give plain ring order. */
+/** Whether a slot's replicas must be in different zones (`distinct`), or only where possible. */
 export type ZoneRule = "distinct" | "preferred";
 
 export interface Zoned {
@@ -9,7 +9,7 @@ export interface Zoned {
   readonly zone: string;
 }
 
-/** Chooses `distinct` (one zone per replica) if there are enough zones and none is under half the mean. */
+/** Chooses `distinct` if there is a zone for each replica and each has at least half the mean zone weight. */
 export function computeZoneRule(members: readonly Zoned[], copies: number): ZoneRule {
   const weightOfZone = new Map<string, number>();
   let total = 0;

@@ -44,8 +44,8 @@ export interface ClusterView {
 }
 
 /**
- * Converts an operation's start time to the member's monotonic clock. The special value 1 ("before this
- * process started") is passed on unchanged.
+ * Converts an operation's start time to the member's monotonic clock. The special values 0 (unknown) and 1
+ * (before this process started) are returned unchanged.
  */
 export function toPeerBegunAt(view: ClusterView, member: MemberId, begunAt: number): number {
   return begunAt <= 1 ? begunAt : view.toPeerMono(member, begunAt);

@@ -1,9 +1,9 @@
 // The hybrid logical clock that orders writes (Kulkarni et al. 2014), as one number.
 //
-// A stamp is milliseconds since the epoch below times 4,096, plus a counter. The next stamp is the last one
-// plus 1, or the wall clock if that is ahead; the counter overflows into the next millisecond. Stamps stay
-// safe integers until 2094. They respect causality: a node observes every stamp it accepts, so its later
-// writes are newer.
+// A stamp (a write's version) is 4,096 x the milliseconds since `EPOCH_MS`, plus a counter. The next stamp is
+// the last one plus 1, or the wall clock if that is ahead; the counter overflows into the next millisecond.
+// Stamps stay safe integers until 2094. They respect causality: a node observes every stamp it accepts, so
+// its later writes are newer.
 //
 // Clock skew: as in CockroachDB, a node refuses a stamp too far ahead of its wall clock, so that one bad
 // clock cannot drag the others forward. Such a stamp may still be stored, for example by a one-node cluster.
@@ -14,7 +14,7 @@ import type { Now } from "../state-machine.ts";
 const EPOCH_MS = 1_735_689_600_000; // 2025-01-01T00:00:00Z
 const STAMPS_PER_MS = 4_096;
 
-/** The first stamp of a wall-clock millisecond. */
+/** The lowest hybrid clock stamp (version number) within the given wall-clock millisecond. */
 export function stampOf(wallMs: number): number {
   return Math.max(0, Math.floor(wallMs) - EPOCH_MS) * STAMPS_PER_MS;
 }
@@ -25,15 +25,15 @@ export function wallMsOf(stamp: number): number {
 }
 
 /**
- * A stamp further ahead than this multiple of the allowed clock skew comes from a wrong clock. Three skews
- * can add up: the writer's, that of a node that accepted the writer's stamp, and this node's own.
+ * A timestamp that is ahead by more than this many times the allowed clock skew comes from a wrong clock. It
+ * is 3 because the skews of the writer, of a node that passed the timestamp on, and of this node can add up.
  */
 const PLAUSIBLE_SKEWS = 3;
 
 /** How long stamps may stay too far ahead before the clock resets. Correcting skew takes less time. */
 const IMPLAUSIBLE_MS_MAX = 1_000;
 
-/** Issues and observes stamps. One per node. */
+/** A node's hybrid logical clock, which generates the version numbers (stamps) of writes. */
 export class HybridClock {
   readonly #skewMsMax: number;
   #last = 0;
@@ -80,8 +80,8 @@ export class HybridClock {
 }
 
 /**
- * Whether `stamp` is more than `skewMsMax` ahead of both the wall clock and the stored version `held`. Any
- * write that replaces the stored version must exceed it, even if a wrong clock produced that version.
+ * Whether `stamp` is more than `skewMsMax` ahead of both the wall clock and `held`, the key's stored version.
+ * Comparing with `held` lets a write replace a version that came from a wrong clock.
  */
 export function isTooFarAhead(
   stamp: number,

@@ -1,5 +1,5 @@
-// A small set of members of one preference list, usually three. Every write keeps five such sets, and five
-// native `Set`s with their hash tables would cost more than the write itself.
+// A lightweight set for the few replicas of one key, usually three. Every write needs five such sets, and
+// allocating five native `Set`s would cost more than the rest of the write.
 
 import type { MemberId } from "../../base/ids.ts";
 

@@ -36,7 +36,7 @@ const FORMER = 3;
 /** How long after a ring change a retried write may need the slot's previous replicas: one call timeout. */
 export const RETRY_WINDOW_MS = 1_000;
 
-/** Anti-entropy state of a slot: flagged, or flagged and being compared since it was last flagged. */
+/** A slot's anti-entropy state. FLAGGED: it needs comparing with other replicas. COMPARED: that has begun. */
 const FLAGGED = 1;
 const COMPARED = 2;
 
@@ -45,7 +45,7 @@ export class SlotStates {
   readonly #repairStates = new Uint8Array(SLOT_COUNT);
   /** For an in-sync slot: since when it has been in sync, in monotonic time. */
   readonly #inSyncSinceMs = new Float64Array(SLOT_COUNT).fill(Number.NEGATIVE_INFINITY);
-  /** For each slot lost in the last ring change: since when it had been in sync. Otherwise Infinity. */
+  /** Per slot that the last ring change took from this node: when it had become in sync. Else Infinity. */
   readonly #heldSinceMs = new Float64Array(SLOT_COUNT).fill(Number.POSITIVE_INFINITY);
   /** Slots that this node gained in a ring change, as opposed to slots that it refills after a restart. */
   readonly #gained = new Uint8Array(SLOT_COUNT);
@@ -98,12 +98,12 @@ export class SlotStates {
     return this.isInSync(slot) && this.#inSyncSinceMs[slot]! <= sinceMs;
   }
 
-  /** Whether the slot is in sync and came to this node by a ring change, not by refill after a restart. */
+  /** Whether the slot is in sync and was gained in a ring change, rather than recopied after a restart. */
   isNewcomer(slot: Slot): boolean {
     return this.isInSync(slot) && this.#gained[slot] === 1;
   }
 
-  /** Whether this node is still copying the slot after a restart, and its ring predates `sinceMs`. */
+  /** Whether the slot is still being recopied after a restart, under a ring adopted before `sinceMs`. */
   isRefillingSince(slot: Slot, sinceMs: number): boolean {
     // A `sinceMs` of 1 means "before this process started".
     return this.isWarming(slot) && !this.isGained(slot) && Math.max(1, this.adoptedMs) < sinceMs;
@@ -213,7 +213,7 @@ export class SlotStates {
     }
   }
 
-  /** Resets the slot's in-sync time: this node can no longer tell whether an earlier write was applied. */
+  /** Treats the slot as in sync only from now on, because its record of earlier writes is incomplete. */
   resetInSyncTime(slot: Slot, nowMs: number): void {
     if (this.isInSync(slot)) this.#inSyncSinceMs[slot] = nowMs;
   }
@@ -224,8 +224,8 @@ export class SlotStates {
   }
 
   /**
-   * Flags every slot shared with the member for anti-entropy. The member is gone, and may have acknowledged
-   * writes that this node lacks.
+   * Schedules anti-entropy for every slot that this node shares with a lost member, because that member may
+   * have acknowledged writes that this node lacks.
    */
   flagShared(ring: Ring, member: MemberId): void {
     for (const slot of this.where((each) => ring.isReplica(each, member))) this.flagForRepair(slot);

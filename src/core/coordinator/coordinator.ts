@@ -80,7 +80,7 @@ export class Coordinator {
 
   /** Runs a get or write for this node itself, not for a client. `then` runs at the end of a step. */
   call(own: OwnRequest, then: (reply: OwnReply, now: Now) => void, now: Now): void {
-    // A get or a write has no other kinds of reply.
+    // The cast is safe: `OwnReply` covers every reply that a get or a write can receive.
     const replyTo: ReplyTo = { type: "own", id: 0, tell: (reply, at) => then(reply as OwnReply, at) };
     if (own.kind === "get") {
       this.reads.get({ ...own, id: 0, read: "quorum", want: "value", notAfter: 0 }, replyTo, now);

@@ -55,12 +55,12 @@ import { mayBeDone } from "../write/paxos-proposer.ts";
 import { QuorumWrite, type Recheck } from "../write/quorum-write.ts";
 import { failure, type WriteResult } from "../write/write-result.ts";
 
-/** The most keys tracked as possibly not written to a majority. Beyond it, all keys are treated so. */
+/** The most keys remembered as having a write of unknown outcome. Beyond it, every key is assumed to. */
 const UNCERTAIN_KEYS_MAX = 10_000;
 
 /**
- * Writes of a key are forwarded to the replica that coordinated its last write within this time. It is
- * shorter than a client's attempt timeout, so that a retry is not sent back to a paused replica.
+ * A replica that coordinated a write of a key also gets the key's next writes for this long. The time is
+ * shorter than a client's attempt timeout, so that a retry is not forwarded to a replica that has stalled.
  */
 const ACTIVE_WRITER_MS = 100;
 
@@ -208,9 +208,9 @@ export class WriteRouter {
   }
 
   /**
-   * Whether enough replicas are reachable. Checked before anything is stored, so that a write in a minority
-   * partition fails as certainly not applied. Peers that are still copying data count too, because they may
-   * have finished this slot.
+   * Whether enough replicas are reachable for the write. The check comes before anything is stored, so a
+   * failure means that the write was not applied. A peer that is still copying data counts as a replica,
+   * because it may already have this slot.
    */
   #hasQuorum(request: WriteRequest, slot: Slot): boolean {
     const { view, slots } = this.#context;
@@ -316,8 +316,8 @@ export class WriteRouter {
   }
 
   /**
-   * After a ring change, treats all in-flight writes as retries. A client may have completed its write
-   * through another node, and new replicas would not know that they must reject the older attempt.
+   * After a ring change, treats all in-flight writes as retries that may already have been applied. The
+   * client may have completed the write through another node, and a new replica would not notice that.
    */
   ringChanged(now: Now): void {
     this.#ringSinceMs = now.monoMs;
@@ -344,7 +344,7 @@ export class WriteRouter {
       this.#trackUncertain(request.key, result);
       done?.();
     };
-    // Created lazily: a blind write needs this read step only after a replica has rejected it.
+    // Created lazily: an unconditional write needs to read the key only if a replica rejects the write.
     let noPaxos: NoPaxosWrite | undefined;
     const recheck = (what: Recheck, at: Now) => {
       noPaxos ??= new NoPaxosWrite(this.#context, write);
@@ -365,8 +365,8 @@ export class WriteRouter {
     this.#sendResult(running.replyTo, result);
     const { repeats, slot } = running;
     if (repeats === undefined) return;
-    // If this attempt wrote nothing, its result may be wrong for a later retry that joined it: another node
-    // may have applied the write in between. So the latest retry is run again instead of sharing the result.
+    // Retries that arrived during this attempt share its result, unless the attempt wrote nothing. In that
+    // case the latest retry is run again, because another node may have applied the write in the meantime.
     const latest = repeats.reduce((a, b) => (b.request.attempt > a.request.attempt ? b : a));
     const isNothingDone =
       result.status === "ok" ? result.outcome === false : result.applied === "no" && !result.elsewhere;
@@ -401,7 +401,7 @@ export class WriteRouter {
     );
   }
 
-  /** Tracks keys whose last write may not have reached a majority, so that no write is based on it yet. */
+  /** Remembers keys whose last write may have missed a majority: their local copy cannot be trusted. */
   #trackUncertain(key: string, result: WriteResult): void {
     if (result.status === "ok") this.#uncertain.delete(key);
     else if (result.applied === "maybe" && this.#uncertain.size < UNCERTAIN_KEYS_MAX)
@@ -427,7 +427,7 @@ function pinnedFull(member: MemberId, { request }: OwnWrite): WriteResult {
   return { status: "failed", code: "ERR_FULL", message, applied, elsewhere: false };
 }
 
-/** A quorum stored the write, but this node's membership lease expired: it may have been evicted. */
+/** The error for a write that outlasted this node's membership lease, so the node may have been evicted. */
 const LEASE_OUTLIVED = Object.freeze(failure("ERR_TIMEOUT", OUT_OF_TOUCH, true));
 
 const LOCK_UNKNOWN = Object.freeze({

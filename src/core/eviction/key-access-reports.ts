@@ -42,7 +42,7 @@ export class AccessReports {
     this.#add("used", slot, hash);
   }
 
-  /** Queues a report that the key's use count fell to 0. Skipped while the slot is being copied. */
+  /** Queues a notice to other replicas that the key is close to eviction. Only for in-sync slots. */
   idle(slot: Slot, hash: number): void {
     if (this.#parts.slots.isInSync(slot)) this.#add("idle", slot, hash);
   }

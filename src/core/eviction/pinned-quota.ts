@@ -14,13 +14,13 @@ import type { Now } from "../state-machine.ts";
 import { PINNED_SHARE_MAX, type Store } from "../store/store.ts";
 
 /**
- * The fraction of the free quota that all coordinators together keep in flight. A coordinator learns of the
- * others' writes a round trip or two late, so admitting all of it would overcommit.
+ * In-flight pinned writes of all coordinators together may use this fraction of the free quota. The rest is a
+ * safety margin, because each coordinator learns of the others' writes a round trip or two late.
  */
 const IN_FLIGHT_SHARE = 1 / 4;
-/** The free quota is reported again when it has changed by this fraction. */
+/** A node reports its free pinned-entry quota to its peers when the amount has changed by this fraction. */
 const CHANGE_SHARE = 1 / 16;
-/** While less than this fraction of the quota is free, the report is repeated periodically. */
+/** A node with less than this fraction of its pinned-entry quota free tells its peers so every second. */
 const SHORT_SHARE = 1 / 4;
 const REPEAT_MS = 1_000;
 /** A peer's quota report is ignored after this time: the peer has free quota again, or is gone. */

@@ -24,7 +24,7 @@ export function isPinning(change: Change): boolean {
  * @param peek Returns this node's current entry for the key.
  */
 export function pinnedGrowth(key: string, change: Change, peek: () => Entry | undefined): number {
-  // A compare-and-set edit keeps the entry's metadata, and with it the pin.
+  // A compare-and-set `put` keeps the entry's metadata, so a pinned entry stays pinned.
   const isEdit = change.type === "put" && change.condition === "version" && !isPrepared(change);
   if (change.type === "commit" || !(isEdit || isPinning(change))) return 0;
   const held = peek();

@@ -37,7 +37,7 @@ export class BulkRemovals {
       return;
     }
     if (request.kind === "invalidateUpTo" && !this.#isPlausible(request.version, now)) {
-      // On this error the client sends `invalidateAll` instead, where the node chooses the version.
+      // After this error the client falls back to `invalidateAll`, which lets the node choose the version.
       const message = "The version of the invalidation is ahead of this node's clock";
       this.#requestContext.replies.fail(replyTo, "ERR_UNSUPPORTED", message, { elsewhere: false });
       return;

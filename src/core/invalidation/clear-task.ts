@@ -43,11 +43,11 @@ export class ClearTask implements Task {
   #acknowledged = new Map<Slot, Set<MemberId>>();
   #byMember = new Map<MemberId, Slot[]>();
   readonly #waiting = new Set<MemberId>();
-  /** The peers that acknowledged the clear, in sync or not, and the slots that they cleared. */
+  /** The peers that have acknowledged the clear, whether or not they are in sync. */
   readonly #cleared = new Set<MemberId>();
   readonly #clearedSlots = new Set<Slot>();
   #sentMs = 0;
-  /** Whether a client retry has superseded this attempt. If so, it stores no hints for its version. */
+  /** Whether the client's retry has replaced this attempt, which then must not leave hints for replicas. */
   #isFenced = false;
   #isAnswered = false;
   #isOver = false;
@@ -121,7 +121,7 @@ export class ClearTask implements Task {
     return { kind: "clearReplica", id, ringId, slots, version, opClient, opSeq, attempt, begunAt };
   }
 
-  /** Reads the newest local version of the slots or, in phase 2, clears those that a peer has cleared. */
+  /** Runs the current phase on this node: reads the slots' newest version, or clears the slots. */
   #clearOwn(slots: readonly Slot[], now: Now): void {
     const { view, replica } = this.#context;
     const own = this.#version === 0 ? slots : slots.filter((slot) => this.#mayClearOwn(slot));
@@ -167,7 +167,7 @@ export class ClearTask implements Task {
     if (this.#isOver) return;
     if (!this.#isAnswered && this.#hasQuorum() && !this.#waitsForAll(now)) {
       if (this.#version === 0) {
-        // Past its deadline the client has retried elsewhere. A clear now would remove later writes.
+        // After the deadline the client has retried elsewhere, so clearing now could erase newer writes.
         if (this.#earlierVersion === 0 && isTooLate(this.#request.notAfter, now)) {
           this.#giveUp(now);
           return;
@@ -192,13 +192,13 @@ export class ClearTask implements Task {
     else this.#context.wake(this, Math.min(now.monoMs + ASK_AGAIN_MS, this.#deadlineMs));
   }
 
-  /** A retry waits briefly for all replicas: the slowest may be the one that knows the earlier version. */
+  /** Whether a retried clear still waits for slow replicas, which may know the first attempt's version. */
   #waitsForAll(now: Now): boolean {
     const isRepeat = this.#version === 0 && this.#request.attempt > 1;
     return isRepeat && this.#waiting.size > 0 && now.monoMs < this.#sentMs + LAST_REPLICA_WAIT_MS;
   }
 
-  /** As with writes, waits briefly for each slot's first replica, because it may answer reads alone. */
+  /** Whether to keep waiting for a slot's first replica, which could otherwise serve cleared entries. */
   #waitsForFirst(now: Now): boolean {
     if (this.#waiting.size === 0 || now.monoMs >= this.#sentMs + FIRST_REPLICA_MS) return false;
     const { ring } = this.#context.view;
@@ -250,8 +250,8 @@ export class ClearTask implements Task {
   }
 
   /**
-   * Stores a hint for every peer that has not cleared. Local copies need none: any that are left are cleared
-   * as soon as a hint is delivered (`repair/hinted-handoff.ts`).
+   * Stores a hint (hinted handoff) for every peer that has not acknowledged the clear. This node needs no
+   * hint: delivering a hint also clears the local copy (`repair/hinted-handoff.ts`).
    */
   #keepHints(): void {
     const { view, hints } = this.#context;

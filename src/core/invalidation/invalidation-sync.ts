@@ -10,7 +10,7 @@ import type { Store } from "../store/store.ts";
 
 /** Maximum number of invalidation rules in one message. */
 const BATCH_MAX = 1_000;
-/** Bound on unconfirmed messages. Past it the oldest is forgotten, and its rules are sent again. */
+/** The most invalidation messages awaiting an ack. Beyond it the oldest counts as lost and is resent. */
 const UNCONFIRMED_MAX = 10_000;
 
 export interface InvalidationSyncParts {
@@ -41,7 +41,7 @@ export class InvalidationSync {
       id = nextId();
       outbox.peer(member, { kind: "invalidate", id, ...rules });
     }
-    // Messages arrive in order, so confirming the last one confirms them all.
+    // Only the last message is tracked: messages arrive in order, so its ack covers the earlier ones.
     this.#unconfirmed.set(id, { member, seq });
     if (this.#unconfirmed.size > UNCONFIRMED_MAX)
       this.#unconfirmed.delete(this.#unconfirmed.keys().next().value!);

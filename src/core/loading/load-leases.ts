@@ -97,7 +97,7 @@ export class LoadLeases {
     const entry = found?.entry;
     const load = this.#loads.get(request.key);
     const isFresh = entry !== undefined && isFreshAt(entry, now.wallMs);
-    // If the value being refreshed is gone, the holder's compare-and-set will fail, so the lease is free.
+    // The lease is also free if the value being refreshed was removed: the holder could not store its result.
     const isFree = load === undefined || !this.#isHeld(load, now) || (load.isRefresh && entry === undefined);
     const isTakeover = request.isEarly && request.waitMs > 0 && entry === undefined && load?.version !== 0;
     const isBackingOff = entry !== undefined && load !== undefined && now.monoMs < load.backoffUntilMs;
@@ -143,7 +143,7 @@ export class LoadLeases {
     this.#parts.writePlaceholder(key, now, (version, at) => {
       const isHeld = load.holder === holder;
       if (isHeld && version !== undefined) load.version = version;
-      // If the placeholder could not be written, the reply is "taken" and the client claims again.
+      // If the placeholder write failed, reply "taken" so that the client asks for the load lease again.
       this.#answer(client, request, version === undefined ? "taken" : "yours", undefined, version);
       if (isHeld && version === undefined) this.#end(key, load, at);
     });
@@ -241,7 +241,7 @@ export class LoadLeases {
   tick(now: Now): void {
     if (this.#loads.size === 0) return;
     for (const [key, load] of this.#loads) {
-      // A silent holder keeps its lease while no other client wants it.
+      // An unresponsive client loses its load lease only if another client is waiting for the key.
       const isDue =
         load.waiters.length > 0 || (load.holder === undefined && load.backoffUntilMs <= now.monoMs);
       if (isDue && !this.#isHeld(load, now)) this.#end(key, load, now);

@@ -14,7 +14,7 @@ import type { Store } from "../store/store.ts";
 /** Bound on lock waiters. Past it a new waiter is answered at once, and falls back to polling. */
 const WAITERS_MAX = 50_000;
 const WAIT_MS_MAX = 10_000;
-/** After its reply, a lock waiter keeps its queue position for this long, to take the lock or ask again. */
+/** How long a notified lock waiter keeps its place in the queue, so it can take the lock or ask again. */
 const GRACE_MS = 1_000;
 
 interface Waiter {
@@ -23,7 +23,7 @@ interface Waiter {
   readonly arrivedAt: number;
   /** The request to answer; `undefined` once it is answered. */
   requestId: number | undefined;
-  /** The end of the request's wait, or of the grace period after it. */
+  /** When the waiter's request times out or, once it is answered, when the waiter leaves the queue. */
   untilMs: number;
   /** Whether the waiter was told that the lock is free. */
   isOffered: boolean;
@@ -59,7 +59,7 @@ export class LockQueues {
   /** Called when a version of the key is stored here. Costs nothing while no lock has waiters. */
   stored(key: string, now: Now): void {
     if (this.#count === 0 || !this.#queues.has(key)) return;
-    // A waiter that lost the race for the lock asks again, and gets its place back.
+    // Drop waiters that were told that the lock is free. One that failed to get it will queue again.
     this.#remove(key, ({ isOffered }) => isOffered);
     this.#maybeOffer(key, now);
   }

@@ -53,12 +53,12 @@ export class FounderElection {
     this.#isSingleName = seeds.length === 1 && mayResolveToMany(seeds[0]!);
   }
 
-  /** Handles an incoming dial. One from a higher-ranked node or a cluster member restarts the election. */
+  /** Restarts the election if the node that dialled this one ranks higher or already has a cluster. */
   called(by: NodeIdentity): void {
     if (by.genesisId !== "" || (by.founds && isBefore(by, this.#self))) this.#isVoid = true;
   }
 
-  /** Evaluates a finished discovery round, given the other nodes that it found at each address. */
+  /** Decides whether to found a cluster, given the nodes that a discovery round found at each address. */
   looked(sights: readonly DiscoveryResult[], nowMs: number): Verdict {
     const isVoid = this.#isVoid;
     this.#isVoid = false;

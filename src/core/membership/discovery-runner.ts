@@ -15,7 +15,7 @@ export interface DiscoveryRunnerParts {
 /** Emits the discovery rounds and healing attempts that are due. */
 export class DiscoveryRunner {
   readonly #parts: DiscoveryRunnerParts;
-  /** Cached seeds that match no live member; `undefined` when they must be recomputed. */
+  /** A cache of the seed addresses that belong to no live member; `undefined` if it must be recomputed. */
   #missing: { readonly version: number; readonly at: readonly string[] } | undefined;
 
   constructor(parts: DiscoveryRunnerParts) {
@@ -65,7 +65,7 @@ export class DiscoveryRunner {
     return this.#missing.at;
   }
 
-  /** `who`: an id or an address. */
+  /** Whether `who`, a member id or an address, belongs to this node or to a live peer. */
   #isLive(who: string): boolean {
     const { table } = this.#parts;
     const isMeant = ({ id, address }: MemberRecord) => id === who || address === who;

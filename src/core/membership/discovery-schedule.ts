@@ -23,7 +23,7 @@ const ALONE_MS_MAX = 15_000;
 const MISSING_MS_MAX = 60_000;
 /** The pause between discovery rounds, as a fraction of the time spent without success. */
 const PAUSE_SHARE = 1 / 8;
-/** How long to remember a node that dialled this node. A node without a cluster redials sooner. */
+/** How long to remember a node that dialled this node. Longer than the interval between its redials. */
 const CALLER_MS = 30_000;
 /** The most dialling nodes remembered. The oldest are dropped, which is safe because they dial again. */
 const CALLERS_MAX = 64;

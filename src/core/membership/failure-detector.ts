@@ -11,7 +11,7 @@ import type { MemberTable } from "./member-table.ts";
 import type { ProbeAction, ProbeScheduler, ProbeView } from "./probe-scheduler.ts";
 import { isOut } from "./record-merge.ts";
 
-/** A timer later than this (and than half a probe timeout) extends timeouts once, as acks may be unread. */
+/** A timer that is later than this gives due probes extra time, because their acks may be waiting unread. */
 const LATE_MS_MIN = 50;
 const LATE_GRACE_MS = 20;
 /** A timer that fires later than this is treated as an event-loop stall, even if none was reported. */
@@ -89,7 +89,7 @@ export class FailureDetector {
     });
   }
 
-  /** Extends timeouts if the timer fired late. Returns the delay if it amounts to a stall, or else 0. */
+  /** Extends probe timeouts if the timer fired late. Returns the lateness if it counts as a stall, else 0. */
   excuseLateness(nowMs: number): number {
     const { options, prober, table } = this.#parts;
     const lateMs = nowMs - this.deadlineMs();

@@ -151,8 +151,8 @@ export class GossipSender {
   }
 
   /**
-   * Answers a full sync. A sender that omits its own record has just started, so it also receives the
-   * tombstones of departed members.
+   * Replies to a full sync with this node's member table. A sender that has just started (it omits its own
+   * record) also receives the list of members that left long ago.
    */
   answerSync(to: Correspondent, { wantsReply, records }: Sync, step: Step): void {
     if (!wantsReply) return;

@@ -96,7 +96,7 @@ export class View {
     for (const record of records) {
       this.#learn({ record, accuser: sender.id, from: sender.id, isSync: true }, step);
     }
-    // If the sender wants a reply, that reply carries the corrections.
+    // Send newer records separately only if the sender will not get this node's whole table as a reply.
     if (!sync.wantsReply) this.#correct(sender, records, step);
   }
 
@@ -123,7 +123,7 @@ export class View {
     const member = table.put(record, nowMs);
     if (before === undefined || !isSameLiveness(before, record)) this.#takeLiveness(member, accuser, nowMs);
     if (isOut(record.ringState)) this.#takeOut(member, nowMs);
-    // An eviction that this node first learns of counts as recent, since its real time is unknown.
+    // Gossip does not say when a member was evicted, so the rate limit counts the eviction as happening now.
     const isNewEviction = before === undefined || isInRing(before.ringState);
     if (record.ringState === "evicted" && isNewEviction) guard.note(record, nowMs, table.isGone(member));
     if (before?.ringState === "joining" && isInRing(record.ringState)) guard.noteNewcomer(nowMs);
@@ -210,7 +210,7 @@ export class View {
     return false;
   }
 
-  /** Counts an accusation against the member's current incarnation, whether or not it changed the view. */
+  /** Records who reported the member as suspect or dead, even if this node already knew that status. */
   #countAccusation(received: ReceivedRecord, step: Step): void {
     const { record: said, accuser, from } = received;
     const member = this.#parts.table.get(said.id);
@@ -221,7 +221,7 @@ export class View {
       addWitness(member, from);
       addWitness(member, accuser);
     }
-    // A full sync repeats suspicions without their accusers, so it adds no confirmation.
+    // A full sync does not say who suspected the member, so it cannot count as a further accuser.
     if (received.isSync && said.liveness === "suspect") return;
     if (!member.suspicion?.confirm(accuser, step.now.monoMs)) return;
     this.#parts.messenger.spread({ record: member.record, accuser });
@@ -272,7 +272,7 @@ export class View {
     }
   }
 
-  /** Raises this node's boot number above that of its previous process, whose clock was ahead. */
+  /** Raises this node's boot number above its previous process's, which is higher if that clock was fast. */
   #outrank(received: MemberRecord, step: Step): void {
     this.change({ ...this.#parts.table.self, generation: received.generation + 1 }, "", step);
     this.#learnOfEarlierSelf(received, step);
@@ -282,7 +282,7 @@ export class View {
     const { table, messenger } = this.#parts;
     const { self } = table;
     if (isOut(received.ringState)) this.#outGeneration = Math.max(this.#outGeneration, received.generation);
-    // A record that shows this node in the ring may have been delayed until after the node's eviction.
+    // Ignore delayed gossip about an earlier process of this node that has since left or been evicted.
     const isStale = received.generation <= this.#outGeneration;
     if (self.ringState !== "joining" || !isInRing(received.ringState) || isStale) {
       messenger.remind();

@@ -22,7 +22,7 @@ export class LaggingMembers {
   readonly #prng: Prng;
   /** The lagging members, cached by table version and ring. */
   #found: { readonly version: number; readonly ringId: RingId | ""; readonly members: readonly Member[] };
-  /** The last ring for which the grace period was started. */
+  /** The ring ID seen last. When it changes, members get a grace period before they count as lagging. */
   #knownRingId: RingId | "" = "";
   #askAtMs: number;
 

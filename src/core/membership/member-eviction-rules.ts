@@ -44,7 +44,7 @@ const TAKEOVER_MS = 10_000;
 const BATCH_WAIT_MS = 5_000;
 /** The window of the rate limit: at most a third of the ring's weight is evicted within it. */
 const RATE_WINDOW_MS = 600_000;
-/** Bound on each list of remembered evictions, arrivals and newcomers; past it the oldest are dropped. */
+/** The most entries in each history of evictions and joins. Beyond it the oldest are dropped. */
 const CHANGES_MAX = 4_096;
 
 export interface Candidate {
@@ -53,7 +53,7 @@ export interface Candidate {
   readonly zone: string;
   readonly liveness: "alive" | "suspect" | "dead";
   readonly isActive: boolean;
-  /** @default false */
+  /** Whether the member is handing over its slots in order to leave the ring. @default false */
   readonly isLeaving?: boolean;
   /** Whether the member has copied all slots that the current ring assigns to it. */
   readonly isSettled: boolean;
@@ -91,13 +91,13 @@ export class EvictionGuard {
   /** N - W: how many replicas of a slot can be lost without losing an acknowledged write. */
   readonly #spareCopies: number;
   readonly #replicas: number;
-  /** When a member that was gone was last evicted, by any node. */
+  /** When any node last evicted a member whose process was known to have ended. */
   #goneEvictedMs = Number.NEGATIVE_INFINITY;
   /** Evictions by any node that count towards the rate limit, oldest first. */
   #evictions: Eviction[] = [];
-  /** Weight that was added to the ring, oldest first. */
+  /** A history of the weight that joins and weight changes added to the ring, oldest entry first. */
   #arrivals: WeightChange[] = [];
-  /** When new members entered the ring, oldest first, for those that have not replaced a dead member. */
+  /** The join times of new members that have not yet been matched with an evicted member, oldest first. */
   #newcomersMs: number[] = [];
   /** Since when the conditions for an eviction (grace period, witnesses, majority) have held continuously. */
   #eligibleSinceMs: number | undefined;
@@ -110,8 +110,8 @@ export class EvictionGuard {
   }
 
   /**
-   * Counts an eviction by any node towards the rate limit, unless a new member replaced the evicted one. The
-   * new member must have joined in the same ring change, or earlier if the old process has certainly ended.
+   * Counts an eviction by any node towards the rate limit, unless a new member replaced the evicted one. A
+   * replacement is a member that joined in the same ring change or, if `isGone`, at any earlier time.
    */
   note({ weight, zone }: Pick<Candidate, "weight" | "zone">, nowMs: number, isGone = false): void {
     this.#eligibleSinceMs = undefined;
@@ -153,7 +153,7 @@ export class EvictionGuard {
     const missing = (candidate: Candidate) => this.#missingWitnesses(candidate, alive);
     const eligible = dead.filter((candidate) => missing(candidate).length === 0);
     const ask = [...new Set(dead.flatMap(missing))];
-    // No node can join while a dead member is in the ring, so a replacement evicts all of the dead or none.
+    // Replacing dead members is all or nothing, because no node can join while a dead one is in the ring.
     const isEligible = replaceable.length > 0 ? eligible.length === replaceable.length : eligible.length > 0;
     if (!isEligible) return this.#pause({ evict: [], ask });
     this.#eligibleSinceMs ??= nowMs;
@@ -178,7 +178,7 @@ export class EvictionGuard {
     );
     const uncertain = dead.filter(({ isGone }) => !isGone);
     const isLong = ({ deadForMs }: Candidate) => deadForMs >= this.#options.leaseMs;
-    // If all dead members have shut down, do not wait for others to finish copying: they may wait forever.
+    // If every dead member's process has ended, do not wait for slot copies, which might never finish.
     const areAllGone = uncertain.length === 0 && dead.every(isLong);
     const mayGo =
       (areOthersInSync || areAllGone) &&
@@ -188,7 +188,7 @@ export class EvictionGuard {
     return (mayGo || isPastGrace) && dead.length <= joining ? dead : [];
   }
 
-  /** The most replicas of one slot that these members hold. With enough zones, a zone holds one. */
+  /** The most replicas of any one slot that these members can hold: one per zone if zones are distinct. */
   #copiesOn(members: readonly Candidate[], ring: readonly Candidate[]): number {
     const isSpread = computeZoneRule(ring, this.#replicas) === "distinct";
     return isSpread ? new Set(members.map(({ zone }) => zone)).size : members.length;
@@ -215,7 +215,7 @@ export class EvictionGuard {
     return decision;
   }
 
-  /** Live members that have not confirmed the death, or none if enough have. This node is a witness. */
+  /** The live members that have yet to confirm the candidate's death; empty if enough have confirmed it. */
   #missingWitnesses(candidate: Candidate, alive: readonly Candidate[]): readonly MemberId[] {
     if (candidate.isGone) return [];
     const silent = alive.filter(({ id }) => id !== this.#self && !candidate.witnesses.has(id));

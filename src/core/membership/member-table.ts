@@ -25,7 +25,7 @@ const WITNESSES_MAX = 16;
 /** One member as this node sees it. Times are monotonic milliseconds, `-Infinity` for never. */
 export interface Member {
   record: MemberRecord;
-  /** When the member's generation, incarnation or liveness last changed, plus this node's stalls since. */
+  /** When the member's generation, incarnation or liveness last changed. Moved later if this node stalls. */
   livenessSinceMs: number;
   /** When this node learned that the member left or was evicted. */
   outSinceMs: number;
@@ -36,7 +36,7 @@ export interface Member {
   suspicion: Suspicion | undefined;
   /** The members that reported this member dead in its current incarnation. At most 16. */
   readonly witnesses: Set<MemberId>;
-  /** These four times rate-limit full syncs, redials, accusations and urgent probes to the member. */
+  /** When the member last got a full sync, redial, accusation or urgent probe. Used for rate limits. */
   syncedMs: number;
   redialledMs: number;
   toldMs: number;
@@ -49,8 +49,8 @@ export function addWitness(member: Member, witness: MemberId): void {
 }
 
 /**
- * Whether a member that died before entering the ring will soon be dropped from the table. Its record is then
- * no longer sent to peers, or two nodes would keep restoring it to each other.
+ * Whether the member died while joining, long enough ago that its record is no longer gossiped. Otherwise two
+ * nodes would keep adding the record back to each other's tables.
  */
 export function isFading({ record, livenessSinceMs }: Member, nowMs: number): boolean {
   return diedWhileJoining(record) && nowMs - livenessSinceMs >= OUT_MS / 2;
@@ -73,7 +73,7 @@ export class MemberTable {
   #outCount = 0;
   /** Sorted by id on insertion, never re-sorted: the members of a large cluster all arrive at once. */
   readonly #all: Member[] = [];
-  /** Caches. A change of the member set or of liveness resets `#lists`; any change resets `#records`. */
+  /** Cached member lists (live, suspect, dead). Reset when a member is added, removed or changes status. */
   #lists: Lists | undefined;
   #records: readonly MemberRecord[] | undefined;
 

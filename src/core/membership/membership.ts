@@ -288,7 +288,7 @@ export class Membership {
       if (liveness !== "alive") this.#messenger.askSync(member, step);
       return;
     }
-    // The data and gossip connections break together, and each failed dial reports again: probe only once.
+    // One failure causes several link-down events, so limit urgent probes to one per probe interval.
     if (liveness === "dead" || now.monoMs - member.urgentMs < this.#options.probeIntervalMs) return;
     member.urgentMs = now.monoMs;
     this.#probing.probeUrgently(id, step);

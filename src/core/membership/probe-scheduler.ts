@@ -24,7 +24,7 @@ export const RELAYS_MAX = 1_024;
 /** The fraction of the probe timeout after which an indirect prober sends its nack, to arrive in time. */
 const NACK_SHARE = 0.8;
 
-/** How many probe timeouts a probe after a broken link lasts: enough for indirect probers to answer. */
+/** The time limit of the probe sent when a link breaks, as a multiple of the normal probe timeout. */
 const URGENT_TIMEOUTS = 1.25;
 
 /** A message to send, or the outcome of a probe, that the prober returns to its caller. */
@@ -84,7 +84,7 @@ export class ProbeScheduler {
   /** The members still to probe in this round-robin pass. The next target is the last element. */
   #round: MemberId[] = [];
   #nextMs: number;
-  /** Starts at a random number, so that a restarted process does not mistake an old ack for its own. */
+  /** The probe sequence number. It starts at random, so acks meant for a previous process do not match. */
   #seq: number;
   readonly #probes = new Map<number, RunningProbe>();
   readonly #relays = new Map<number, Relay>();
@@ -214,7 +214,7 @@ export class ProbeScheduler {
     }
   }
 
-  /** Moves an overdue probe to now, so that a period without targets is not mistaken for a stall. */
+  /** Reschedules an overdue probe to now. Otherwise time with no member to probe would look like a stall. */
   #wake(nowMs: number): void {
     this.#nextMs = Math.max(this.#nextMs, nowMs);
   }

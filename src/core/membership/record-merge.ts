@@ -105,7 +105,7 @@ function phaseOf(state: RingState): number {
   return isOut(state) ? 2 : Number(isInRing(state));
 }
 
-/** Compares zone and weight assignments by `seq`, with `undefined` first. Other fields only break ties. */
+/** Orders two (zone, weight) assignments by their sequence number `seq`. `undefined` sorts first. */
 function comparePlace(a: Place | undefined, b: Place | undefined): number {
   if (a === undefined || b === undefined) return Number(a !== undefined) - Number(b !== undefined);
   return a.seq - b.seq || compareIds(a.zone, b.zone) || a.weight - b.weight;

@@ -66,7 +66,7 @@ export class Suspicion {
   confirm(accuser: MemberId, nowMs: number): boolean {
     if (this.#accusers.has(accuser) || this.#accusers.size > this.#times.confirmationsMax) return false;
     this.#accusers.add(accuser);
-    // The shortened timeout may already have passed. End it now, since a past deadline looks like a stall.
+    // A new accuser shortens the timeout. Keep the deadline out of the past, which would look like a stall.
     this.#notBeforeMs = Math.max(this.#notBeforeMs, nowMs);
     return true;
   }

@@ -7,7 +7,7 @@ import type { MemberId } from "../../base/ids.ts";
 /** The sender has evicted these versions, or dropped their tombstones. */
 export interface Purged {
   readonly kind: "purged";
-  /** 0 if a quorum read found the value stale: the receiver removes it even if pinned, and does not ack. */
+  /** The message ID. 0 means that the version is stale: remove it even if it is pinned, and send no ack. */
   readonly id: number;
   /** The evicted versions, encoded by `purge/packed-keys.ts`. */
   readonly versions: Uint8Array;
@@ -31,7 +31,7 @@ export interface AbsenceQuery {
   readonly isUnevictable: boolean;
   /** In-sync replicas that hold the version. */
   readonly holders: readonly MemberId[];
-  /** When the `holders` were read, in the receiver's monotonic clock; 0 if unknown. */
+  /** When `holders` were known to have the version, in the receiver's monotonic clock; 0 if unknown. */
   readonly askedAt: number;
 }
 

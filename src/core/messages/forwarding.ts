@@ -1,5 +1,5 @@
-// Request forwarding between nodes, on the path `peer`: a client's request and its reply, each in an
-// envelope. `id` is unique per sender among those in flight.
+// Messages that forward a client's request to another node and carry the reply back, over the `peer`
+// connection. Each has an `id` that is unique among the sender's requests in flight.
 
 import type { CountReply, Failure, GetReply, ScanReply, WriteReply } from "./replies.ts";
 import type { CountRequest, GetRequest, ScanRequest, WriteRequest } from "./requests.ts";

@@ -1,4 +1,4 @@
-// Membership (SWIM) messages between nodes, on the path `gossip`.
+// Membership (SWIM) messages that nodes exchange over their `gossip` connections.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 
@@ -27,7 +27,7 @@ export interface MemberRecord {
   readonly zone: string;
   /** The member's relative share of the slots: an integer from 1 to 64. */
   readonly weight: number;
-  /** The `seq` of the request that set the current zone and weight; 0 for the values at startup. */
+  /** The sequence number of the last change to the member's zone or weight; 0 if it has not changed. */
   readonly placeSeq: number;
   /** The zone and weight that the member last requested, if any. Only the member itself writes it. */
   readonly wanted: Place | undefined;
@@ -98,7 +98,7 @@ export interface DepartedBoot extends Pick<MemberRecord, "id" | "address" | "gen
   readonly outForMs: number;
 }
 
-/** The members that left or were evicted long ago, sent to a starting node. Capability `departed`. */
+/** Tells a starting node which members left or were evicted long ago. Needs the capability `departed`. */
 export interface Departed {
   readonly kind: "departed";
   readonly boots: readonly DepartedBoot[];

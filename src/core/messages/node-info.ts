@@ -56,9 +56,7 @@ export interface Stopping {
   readonly isReply: boolean;
 }
 
-/**
- * Tells a member to remove all entries up to `version`, or confirms that (`node/majority-loss-recovery.ts`).
- */
+/** Asks a member to drop all entries up to `version` after a lost majority. Also used as the reply. */
 export interface Forget {
   readonly kind: "forget";
   readonly version: number;

@@ -20,8 +20,8 @@ export interface Listeners {
   readonly kind: "listeners";
   readonly id: number;
   /**
-   * `names`: subscriber counts of `names`. `channels`: subscribed channels that match the pattern `names[0]`.
-   * `patterns`: subscribed patterns.
+   * What to report: the subscriber count of each channel in `names` ("names"), the subscribed channels that
+   * match the pattern `names[0]` ("channels"), or all subscribed patterns ("patterns").
    */
   readonly of: "names" | "channels" | "patterns";
   /** At most 10,000 channel names, or one pattern, depending on `of`. */
@@ -45,8 +45,8 @@ export interface ListenedTo {
 }
 
 /**
- * Subscribes to changes in these slots, for Redis client-side caching. Requests with the same `round` add
- * slots, a higher `round` starts over, and 0 unsubscribes. Without slots it only checks the subscription.
+ * Subscribes to key changes in the given slots, for Redis client-side caching. `round` identifies the
+ * subscription: the same value adds slots, a higher one replaces it, and 0 cancels it.
  */
 export interface Watch {
   readonly kind: "watch";
@@ -64,7 +64,7 @@ export interface Watching {
   readonly kind: "watching";
   readonly id: number;
   readonly round: number;
-  /** The `seq` of the last {@link Changed} sent. Its start is random, so a lost subscription shows. */
+  /** The sequence number of the last {@link Changed} message. Each subscription starts at a random number. */
   readonly seq: number;
 }
 

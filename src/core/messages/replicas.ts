@@ -10,10 +10,10 @@ import type { Entry, Outcome } from "./values.ts";
 export interface ReadReplica {
   readonly kind: "read";
   readonly id: number;
-  /** The sender's ring, or the previous ring when asking that ring's replicas about a retried write. */
+  /** The sender's ring ID, or the previous ring's ID when asking former replicas about a retried write. */
   readonly ringId: RingId;
   readonly key: string;
-  /** If above 0: asks whether this operation was applied, and blocks its attempts before `attempt`. */
+  /** With `opSeq`, a retried write to look up; 0 for none. The replica then rejects its earlier attempts. */
   readonly opClient: number;
   readonly opSeq: number;
   readonly attempt: number;
@@ -29,28 +29,28 @@ export interface ReadReplicaReply {
   readonly id: number;
   readonly status: "ok" | "ring" | "notReplica";
   /**
-   * Whether this answer counts towards a quorum: false while the replica is still copying the slot. With
-   * status `notReplica`: whether it was in sync from the start of the operation until it lost the slot.
+   * Whether this reply counts towards a quorum: false while the replica is still copying the slot. A node
+   * that has lost the slot (`notReplica`) says true if it was in sync from the operation's start until then.
    */
   readonly counts: boolean;
   /**
-   * Helps to decide whether a retried write was already applied. With `counts` true: this replica gained the
-   * slot after the write began, so the previous replicas must be asked too. With `counts` false: it has been
-   * copying the slot since before the write began, so it was in none of the write's quorums.
+   * Whether this replica was too new to have seen the first attempt of a retried write. If `counts` is true,
+   * it gained the slot after the write began, so the previous replicas must be asked too. If `counts` is
+   * false, it has been copying the slot all along, so it was in none of the write's quorums.
    */
   readonly isNewcomer: boolean;
   /** The replica's entry, which may be a tombstone or expired; `undefined` if it has none. */
   readonly entry: Entry | undefined;
   /** The version up to which `clear` has removed the slot's entries; 0 for none. */
   readonly clearedVersion: number;
-  /** The version and outcome of the operation that the request named, if this replica applied it. */
+  /** The version and outcome of the retried write that the request asked about, if it was applied here. */
   readonly known: { readonly version: number; readonly outcome: Outcome } | undefined;
 }
 
 /**
- * Stores one version of a key on a replica. `purpose`: `client` is a foreground write, which needs matching
- * rings; `repair` and `hint` are stored if newer; `rehearsal` is an unanswered copy for a replica of the next
- * ring. Clients also send this message, on the fast path (`write/fast-path-handler.ts`).
+ * Stores one version of a key on a replica. Sent by nodes, and by clients on the fast path. The `purpose` is
+ * a client's write (`client`), a read repair (`repair`), hinted handoff (`hint`), or an advance copy for a
+ * node that is about to become a replica (`rehearsal`). Only `client` needs both sides to have the same ring.
  */
 export interface Replicate {
   readonly kind: "replicate";
@@ -58,7 +58,7 @@ export interface Replicate {
   readonly ringId: RingId;
   readonly purpose: "client" | "repair" | "hint" | "rehearsal";
   readonly entry: Entry;
-  /** The replica refuses the write if its stored version is above this. At most `entry.version`. */
+  /** The highest stored version that this write may overwrite. At most `entry.version`. */
   readonly over: number;
   /** The deadline in the receiver's monotonic clock, after which the write is refused; 0 for none. */
   readonly notAfter: number;
@@ -97,7 +97,7 @@ export interface PromiseRequest extends Omit<ReadReplica, "kind"> {
   /** The ballot: the version that the write will be stored as. */
   readonly version: number;
   readonly origin: number;
-  /** Other retried operations in the same batch, which the replica looks up. None began before `begunAt`. */
+  /** Other retried writes in the same batch. The replica reports whether it has already applied each. */
   readonly others: readonly RepeatedOperation[];
 }
 
@@ -117,21 +117,21 @@ export interface RememberedOperation {
 /** Paxos promise: the reply to a prepare. The inherited fields are as in {@link ReadReplicaReply}. */
 export interface PromiseReply extends Omit<ReadReplicaReply, "kind"> {
   readonly kind: "promised";
-  /** The version, held or promised, that made the replica refuse the ballot; 0 when it promised. */
+  /** If the replica refused the ballot: the higher version that it has stored or promised. Otherwise 0. */
   readonly refusedBy: number;
   /** If the replica has no entry: the highest version that it may have evicted from the key's slot. */
   readonly floor: number;
   /** The operations that were batched into the replica's entry, if there were several. */
   readonly operations: readonly DecidedOperation[];
-  /** The deduplication records for the request's `others`. Empty if the replica may have missed them. */
+  /** What the replica recorded for each retried write in the request. Empty if it may have missed some. */
   readonly others: readonly RememberedOperation[];
   /** Whether the replica's entry came from an unconditional write. */
   readonly isPlain: boolean;
-  /** Whether the retried write (`known`) was the key's newest version when this in-sync replica stored it. */
+  /** Whether the retried write was newer than the stored entry when this in-sync replica received it. */
   readonly wasAboveHeld: boolean;
 }
 
-/** One of the client operations batched into a version, with the outcome to return to its retries. */
+/** A client operation that was applied as part of a batch, with the result to return if it is retried. */
 export interface DecidedOperation extends RepeatedOperation {
   readonly number: number;
 }
@@ -151,11 +151,11 @@ export interface Decide {
   readonly ringId: RingId;
   readonly entry: Entry;
   readonly basis: "held" | "promised" | "again";
-  /** The version that the write was computed from, 0 for none. `hadValue`: that version was a live value. */
+  /** The version of the entry that the conditional write was computed from; 0 if there was no entry. */
   readonly baseVersion: number;
   readonly baseOrigin: number;
   readonly hadValue: boolean;
-  /** The operations batched into this version. If unbatched: the operation that it overwrote, if any. */
+  /** For deduplicating retries: the operations batched into this write, or else the one it overwrites. */
   readonly operations: readonly DecidedOperation[];
   readonly notAfter: number;
 }
@@ -170,8 +170,8 @@ export interface Settle {
 }
 
 /**
- * Clears whole slots up to a version on one replica. Version 0 clears nothing: it asks for the slots' newest
- * version and whether this operation already ran, and makes the replica reject its earlier attempts.
+ * Tells one replica to clear whole slots up to `version`. Version 0 is only a query: the replica reports the
+ * slots' newest version and whether this clear already ran, and then rejects the clear's earlier attempts.
  */
 export interface ClearReplica {
   readonly kind: "clearReplica";
@@ -189,13 +189,13 @@ export interface ClearReplica {
 export interface ClearReplicaReply {
   readonly kind: "clearReplicaReply";
   readonly id: number;
-  /** `fenced`: a later attempt of the same operation took over. */
+  /** `ring`: the replica uses another ring. `fenced`: a newer retry of this clear has replaced this one. */
   readonly status: "ok" | "ring" | "fenced";
-  /** For each requested slot: whether this replica is in sync and would have seen an earlier attempt. */
+  /** Per requested slot: whether this reply counts towards the quorum, which needs an in-sync replica. */
   readonly counts: readonly boolean[];
   /** An upper bound on the versions that the slots held before this request. */
   readonly newest: number;
-  /** The version at which an earlier attempt of the operation cleared slots here; 0 for none. */
+  /** If an earlier attempt of this clear already ran on this replica: the version that it used. Else 0. */
   readonly known: number;
 }
 
@@ -205,7 +205,7 @@ export interface Pull {
   readonly id: number;
   /** The ring for which the slots are wanted: the sender's current ring, or the one it would like to join. */
   readonly ringId: RingId;
-  /** Whether this is a pre-copy before a ring change. The source then answers regardless of its ring. */
+  /** Whether the slots are copied ahead of a ring change. If so, the two nodes' rings need not match. */
   readonly isRehearsal: boolean;
   /** The slots to copy: at most 1,024, strictly ascending. */
   readonly slots: readonly Slot[];
@@ -223,7 +223,7 @@ export interface PullLoaded extends Omit<Pull, "kind" | "isRehearsal"> {
   readonly kind: "pullLoaded";
 }
 
-/** Requests only the entries newer than the sender's snapshot, so the full copy after it moves little. */
+/** Requests only the entries written since the sender's snapshot, to shorten the full copy that follows. */
 export interface PullNewer extends Omit<Pull, "kind" | "isRehearsal"> {
   readonly kind: "pullNewer";
   /** The source sends only entries above this version. */
@@ -244,13 +244,13 @@ export interface PullReply {
   readonly entries: readonly Entry[];
   /** How many of the requested slots, from the first, are now completely sent. */
   readonly slotsDone: number;
-  /** Per finished slot: the highest version evicted, the version cleared, and whether the copy is valid. */
+  /** Per fully sent slot: the highest version that the source has evicted from it. */
   readonly floors: readonly number[];
   readonly cleared: readonly number[];
   readonly entitled: readonly boolean[];
   /**
-   * For each finished slot: whether the digests were equal, so that no entry was sent. Where `entitled` is
-   * false it means instead that the source is a new replica, which can be copied once it has copied the slot.
+   * Per fully sent slot: whether both copies had the same digest, so that no entry was sent. If `entitled` is
+   * false for the slot, true means instead that the source is still copying it: ask again later.
    */
   readonly isSame: readonly boolean[];
   /** The last key sent of the first unfinished slot; "" if none was sent. */
@@ -286,7 +286,7 @@ export interface CatchUpReply {
   readonly id: number;
   /** Whether the replying node has no hints left for the asking node. */
   readonly isDrained: boolean;
-  /** Slots whose hints overflowed, which the asking node must copy instead. At most 16,384, ascending. */
+  /** Slots that the asking node must copy, because hints for them were dropped. At most 16,384, ascending. */
   readonly slots: readonly Slot[];
 }
 

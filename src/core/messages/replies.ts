@@ -41,9 +41,9 @@ export interface ClearReply {
 }
 
 /**
- * Answer to {@link ClaimRequest}. `fresh`: the value is included. `yours`: the client has the load lease, and
- * should `put` the value in place of `version`. `taken`: another client has the lease. The last two may
- * include a stale value.
+ * The reply to a request for a value or its load lease ({@link ClaimRequest}). `fresh`: the value is
+ * included. `yours`: the client has the lease and should load the value. `taken`: another client has the
+ * lease. With `yours` and `taken`, a stale value may be included.
  */
 export interface ClaimReply {
   readonly kind: "claimed";
@@ -56,7 +56,7 @@ export interface ClaimReply {
   /** The cached value; empty unless `found`. */
   readonly value: Uint8Array;
   readonly expiresAt: number;
-  /** With status `yours`: the version that the loaded value must replace (compare-and-set). Otherwise 0. */
+  /** If the client got the load lease: the version to replace by compare-and-set. Otherwise 0. */
   readonly version: number;
 }
 

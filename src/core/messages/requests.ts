@@ -23,7 +23,7 @@ export interface WriteRequest {
   readonly key: string;
   readonly change: Change;
   readonly write: WriteMode;
-  /** With `opSeq`, the operation id that makes retries idempotent. A safe integer above 0. */
+  /** The client's ID, above 0. Together with `opSeq` it identifies an operation, to deduplicate retries. */
   readonly opClient: number;
   readonly opSeq: number;
   /** The attempt number of the operation: 1 at first, and one more for each retry on any node. */
@@ -32,8 +32,8 @@ export interface WriteRequest {
   readonly isDecidedHere: boolean;
   readonly notAfter: number;
   /**
-   * When the call began at the earliest, in the receiver's monotonic clock; 0 if unknown, 1 if before the
-   * receiver's process started.
+   * A lower bound on when the client's call began, in the receiver's monotonic clock. 0 means unknown, and 1
+   * means before the receiver's process started.
    */
   readonly begunAt: number;
 }
@@ -48,7 +48,7 @@ export interface ScanRequest {
   readonly prefix: string;
   /** The most keys to return, from 1 to 1,000. */
   readonly limit: number;
-  /** Whether the node answers without a quorum, and only for slots where it has all acknowledged writes. */
+  /** Whether the node scans only its own copy, without a quorum. That copy must be up to date. */
   readonly isAlone: boolean;
 }
 
@@ -95,8 +95,8 @@ export interface SnapshotRequest {
 }
 
 /**
- * An operator's order to go on without a lost majority (`node/majority-loss-recovery.ts`). Answered before
- * the recovery begins, or with ERR_CONFLICT if the node cannot recover. Needs the capability `recovery`.
+ * An operator's command to form a new cluster from the survivors after most members were lost. The node
+ * replies before it begins, with ERR_CONFLICT if it cannot recover. Needs the capability `recovery`.
  */
 export interface RecoverRequest {
   readonly kind: "recover";
@@ -134,9 +134,9 @@ export interface ReleaseRequest {
   readonly key: string;
   readonly version: number;
   /**
-   * Backoff in ms before the key is loaded again, if a stale value can be served. It also encodes how the
-   * load ended. 0: the client tried to store the value. {@link ABANDONED_REST_MS}: all callers gave up, but
-   * the load still runs. More: the load failed or had nothing to store.
+   * How long to serve the stale value before loading the key again, after a load that failed or found
+   * nothing. Two values are special: 0 means that the client tried to store a value, and
+   * {@link ABANDONED_REST_MS} means that the load is still running but all its callers have given up.
    */
   readonly restMs: number;
 }
@@ -165,8 +165,8 @@ export interface InvalidateUpToRequest extends Omit<InvalidateRequest, "kind"> {
 }
 
 /**
- * Polls the change log of the keys whose first replica is this node, for the near cache. `term` and `next`
- * come from the previous answer, 0 at first. Needs the capability `follow`.
+ * Asks a node which keys have changed, so that the client can invalidate its near cache. `term` and `next`
+ * are the log position from the previous reply, 0 at first. Needs the capability `follow`.
  */
 export interface FollowRequest {
   readonly kind: "follow";
@@ -178,8 +178,8 @@ export interface FollowRequest {
 }
 
 /**
- * Long poll of a lock waiter: answered as soon as this node's entry for the key has the tag, or is absent.
- * Needs the capability `turns`.
+ * A long poll by a client that waits for a lock. The node replies once the lock's entry names this waiter (by
+ * `tag`) as the next holder, or is deleted. Needs the capability `turns`.
  */
 export interface AwaitRequest {
   readonly kind: "await";
@@ -187,7 +187,7 @@ export interface AwaitRequest {
   readonly key: string;
   /** The hash of the tag that identifies the waiter in the lock entry's metadata. */
   readonly tag: number;
-  /** The node answers after this long at the latest. */
+  /** The longest time that the node holds this long poll before it replies. */
   readonly waitMs: number;
   readonly notAfter: number;
 }
@@ -201,14 +201,14 @@ export interface QueueRequest {
   readonly tag: number;
   /** When the caller asked for the lock, in the cluster's wall time: its place in the queue. */
   readonly arrivedAt: number;
-  /** The node answers after this long at the latest. 0 removes the waiter from the queue. */
+  /** The longest time that the node holds this long poll. 0 removes the waiter from the lock's queue. */
   readonly waitMs: number;
   readonly notAfter: number;
 }
 
 /**
- * Confirms that the writes that this client sent directly to the replicas, up to `upTo`, reached them all.
- * The node must repair the exceptions, listed in `lacking`. Needs the capability `direct`.
+ * A client's confirmation that its fast-path writes, up to sequence number `upTo`, reached every replica. The
+ * node repairs those that did not, which are listed in `lacking`. Needs the capability `direct`.
  */
 export interface ConfirmRequest {
   readonly kind: "confirm";
@@ -216,7 +216,7 @@ export interface ConfirmRequest {
   /** The highest operation sequence number (`opSeq`) that this request confirms. */
   readonly upTo: number;
   readonly lacking: readonly number[];
-  /** How many incompletely replicated writes (`lacking`) the client reported earlier on this connection. */
+  /** How many writes the client's earlier confirmations listed as `lacking`. Reveals a lost confirmation. */
   readonly namedBefore: number;
 }
 

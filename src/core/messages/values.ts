@@ -16,7 +16,7 @@ export const READ_MODES = ["one", "quorum"] as const;
 
 export type ReadMode = (typeof READ_MODES)[number];
 
-/** A request's read mode. `any` is like `one`, but any replica may answer, not just the first. */
+/** A request's read mode: `quorum`, `one` (the key's first replica answers) or `any` (any one replica). */
 export type ReadScope = ReadMode | "any";
 
 /**
@@ -36,7 +36,7 @@ export interface Entry {
   /** With `opSeq`, identifies the client operation that wrote the entry; 0 if unknown. */
   readonly opClient: number;
   readonly opSeq: number;
-  /** Which attempt of the operation wrote this version. A completed later attempt voids earlier ones. */
+  /** The number of the client's attempt (1, then one more per retry) that wrote this version. */
   readonly opAttempt: number;
 }
 
@@ -53,7 +53,7 @@ export type Change =
       readonly ttlMs: number;
       readonly condition: Condition;
       readonly ifVersion: number;
-      /** Asks for the stored version as the outcome, where it is known, instead of `true`. */
+      /** Makes a successful write return the new entry's version, if known, instead of `true`. */
       readonly wantsVersion?: true;
     }
   | { readonly type: "delete" }

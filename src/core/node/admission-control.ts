@@ -6,7 +6,7 @@
 // delayed. The node is overloaded when every frame for {@link STANDING_MS} waited longer than
 // {@link TARGET_MS} (CoDel's standing queue). CoDel's gradual drops would not be enough, because a rejection
 // costs a tenth of an answer. So every frame above the target is rejected until none has been above it for
-// {@link CALM_MS}. Clients retry after a pause (`retryAfterMs`), with a smaller window.
+// {@link CALM_MS}. Clients retry after a pause (`retryAfterMs`), with fewer calls in flight.
 //
 // A new process runs cold code, and its first thousands of calls take tens of times longer. It tolerates a
 // longer burst, since rejecting and retrying would take longer still.
@@ -20,21 +20,21 @@
 // Source: Nichols and Jacobson, "Controlling queue delay", 2012; Maurer, "Fail at scale", 2015.
 
 /**
- * The acceptable queueing delay of a frame (CoDel's target). Half would shed load after a minor garbage
- * collection; double would delay rejections beyond the 50 ms that callers are promised.
+ * The acceptable queueing delay of a client's network frame (the target of the CoDel algorithm). Half would
+ * shed load after a minor garbage collection; double would make callers wait over 50 ms for a rejection.
  */
 export const TARGET_MS = 20;
 /**
- * Replaces {@link TARGET_MS} for {@link CALM_MS} after the CPU quota has paused the process. The measured
- * delay spans two turns of the event loop, and each may include a pause. A fifth of the default timeout.
+ * The acceptable queueing delay while a CPU quota is throttling the process. It is higher than
+ * {@link TARGET_MS} because a request can wait through two throttling pauses even without overload.
  */
 export const THROTTLED_TARGET_MS = 200;
-/** Load shedding starts after this long above the target delay. Longer than a burst, below a timeout. */
+/** Load shedding starts when the queueing delay has exceeded its target for this long, so bursts pass. */
 export const STANDING_MS = 100;
 /** Replaces {@link STANDING_MS} during JIT warm-up, until {@link COLD_CALLS} calls have been admitted. */
 export const COLD_STANDING_MS = 500;
 export const COLD_CALLS = 10_000;
-/** Overload ends after this long without a delay above the target. A shorter time would oscillate. */
+/** Load shedding ends when the queueing delay has met its target for this long. Less would oscillate. */
 export const CALM_MS = 1_000;
 /** Background work yields for this long after a delay above the target. */
 const BUSY_MS = 250;

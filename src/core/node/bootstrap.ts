@@ -20,7 +20,7 @@ import type { SnapshotData } from "./snapshot-data.ts";
  */
 const FORMER_MS_MAX = 10_000;
 
-/** A node abandons a dead cluster at most this often, because older releases keep gossiping about it. */
+/** The shortest time between two resets to leave a dead cluster, which older nodes may keep gossiping. */
 const OVER_SPACING_MS = 1_000;
 
 export interface BootstrapParts {
@@ -36,7 +36,7 @@ export interface BootstrapParts {
 interface FormerCluster {
   readonly id: string;
   readonly ringSize: number;
-  /** Until this time the node prefers its previous cluster to founding one or joining a lower-ranked one. */
+  /** When the node stops waiting for its previous cluster, and may found one or join a lower-ranked one. */
   readonly awaitedUntilMs: number;
 }
 
@@ -85,8 +85,8 @@ export class Bootstrap {
   }
 
   /**
-   * Call when records may have changed. If the last member of the cluster that this node is joining has died,
-   * the node forgets that cluster and restarts discovery, also dialling members that may only be partitioned.
+   * Restarts seed discovery if all members of the cluster that this node is joining have died. Discovery also
+   * dials members that may only be partitioned. Call it whenever member records may have changed.
    */
   review(now: Now): void {
     if (now.monoMs >= this.#restoreUntilMs) this.#giveUpFormerMembers(now);
@@ -140,9 +140,9 @@ export class Bootstrap {
   }
 
   /**
-   * Returns a test for whether an address that did not answer may be ignored when founding a cluster. If the
-   * previous cluster was only partitioned away, the two can merge later. Configured seeds are ignored only if
-   * the nodes that answer would be a majority of the previous ring.
+   * Returns a predicate: may this node found a cluster although the given address did not answer? A
+   * configured seed may be ignored only if `recover` is "always" or the nodes that did answer are a majority
+   * of the previous ring.
    */
   #ignorableSilence(results: readonly DiscoveryResult[], now: Now): (result: DiscoveryResult) => boolean {
     const { recover, seeds } = this.#parts.options;
@@ -161,7 +161,7 @@ export class Bootstrap {
     cluster.begin(now, { isFounder: true, seeds: options.seeds });
   }
 
-  /** The ID mixes random bits with this process's identity, and with the time: a process may found twice. */
+  /** A new cluster ID. The time is mixed in because one process may found a cluster more than once. */
   #randomId(now: Now): string {
     const { hashes, options, prng } = this.#parts;
     const random = prng.fork(`genesis ${now.monoMs}`);

@@ -20,8 +20,8 @@ import type { ClusterTime } from "./skew-corrected-clock.ts";
 const SKEW_DEAD_BAND_MS = 50;
 
 /**
- * How many 50 ms housekeeping rounds a new node with a ring waits for a clock skew measurement. Counting
- * rounds instead of time lets answers that arrived during a stall be processed first.
+ * How many 50 ms checks a starting node waits for its first clock skew measurement. It counts checks, not
+ * elapsed time, so that a stall cannot use up the wait while the peers' replies are still unread.
  */
 const COMPARISON_ROUNDS = 20;
 /** The longer wait (10 s) for a skew measurement when this node's clock is ahead of every peer's. */
@@ -118,7 +118,7 @@ export class ClockSkewMonitor {
     return skewsMs.find((skewMs) => isNear(skewMs, 0) || isNear(skewMs, time.addedMs));
   }
 
-  /** After a forward clock jump in a ring of two: whether the peer may still show which time is right. */
+  /** Whether this node, after its clock jumped forward, still waits to compare it with its only peer's. */
   #awaitsPeerClock(): boolean {
     const { time, heartbeats } = this.#parts;
     this.#unresolvedRounds = time.isLeapUnresolved ? this.#unresolvedRounds + 1 : 0;
@@ -126,8 +126,8 @@ export class ClockSkewMonitor {
   }
 
   /**
-   * Whether the median skew can be trusted: it is close to the current correction, or most clocks agree with
-   * it. If several clocks are wrong, the median may be too, and a time far ahead would expire every entry.
+   * Whether the median clock skew can be trusted: it is close to the correction in use, or most nodes' clocks
+   * are near it. A wrong median could move the time far ahead and so expire every entry.
    */
   #isAgreed(middleMs: number): boolean {
     const { time, heartbeats, clockSkewMsMax } = this.#parts;
@@ -139,7 +139,7 @@ export class ClockSkewMonitor {
     return agreeing.length >= majorityOf(clocks.length);
   }
 
-  /** The reason why this node's clock is unfit to decide expiry for reads; `undefined` if it is fit. */
+  /** Why this node cannot serve reads (checking TTLs needs a verified clock); `undefined` if it can. */
   readObstacle(now: Now): string | undefined {
     return this.isTimeKnown(now) ? undefined : "This node has not yet measured its clock skew";
   }
@@ -149,7 +149,7 @@ export class ClockSkewMonitor {
     if (this.#isOff) return "This node's clock skew is too large to accept writes: check NTP";
     const obstacle = this.readObstacle(now);
     if (obstacle !== undefined) return obstacle;
-    // The other replicas would reject this node's versions, so the writes would be stored only here.
+    // If this node's versions are ahead of the wall clock, the other replicas would reject its writes.
     return this.#ringSize() !== 1 && this.#parts.clock.isImplausible(now.wallMs)
       ? "This node's clock was set back, so other replicas would reject its writes"
       : undefined;

@@ -56,7 +56,7 @@ export interface ClusterListener {
 export interface MemberChange {
   readonly isGone: boolean;
   readonly isRestarted: boolean;
-  /** The ring before this change, because the member may already be missing from the current ring. */
+  /** The ring before the member died or restarted. The current ring may no longer include the member. */
   readonly ringBefore: Ring | undefined;
 }
 
@@ -75,7 +75,7 @@ export class Cluster implements ClusterView {
   #membership: Membership;
   #ring: Ring | undefined;
   #previousRing: Ring | undefined;
-  /** Whether members removed by the last ring change may still be asked if they stored a retried write. */
+  /** Whether to stay connected to members that just left the ring, to ask them about retried writes. */
   #needsFormers = false;
 
   #plan: RingPlan | undefined;
@@ -87,9 +87,7 @@ export class Cluster implements ClusterView {
   #seen = new Map<MemberId, MemberRecord>();
   /** Each member's capabilities, from its latest handshake; `"all"` if it has all of this node's. */
   readonly #capabilities = new Map<MemberId, readonly string[] | "all">();
-  /**
-   * Cached results of {@link lacking} and {@link allSupport}, cleared when a ring or a connection changes.
-   */
+  /** Per capability: the members that lack it. A cache, cleared when the ring or a connection changes. */
   readonly #lacking = new Map<string, readonly MemberId[]>();
   readonly #canAll = new Map<string, boolean>();
 
@@ -255,7 +253,7 @@ export class Cluster implements ClusterView {
     return records.flatMap(({ id, ringState }) => (ringState === "joining" && this.isUsable(id) ? [id] : []));
   }
 
-  /** Whether at most half of the ring is alive and holds its slots. */
+  /** Whether half or more of the ring's members are dead or have not finished their initial data copy. */
   get lacksActiveMajority(): boolean {
     const ring = this.ringMemberIds();
     const active = ring.filter((id) => this.mayBeInSync(id) && this.#membership.get(id)?.liveness !== "dead");
@@ -346,7 +344,7 @@ export class Cluster implements ClusterView {
     const { generation, seeds, place, outGeneration = 0 } = boot;
     const { weight } = place;
     const formerMembers = this.#isFounder ? this.#parts.formerMembers() : [];
-    // Only a new cluster puts each machine in its own zone by default: an existing one would move data.
+    // Only a new cluster defaults to one zone per machine. In an existing one, that would move data.
     const isNewCluster = this.#isFounder && outGeneration === 0;
     const hasMachineZones = isNewCluster && formerMembers.every(({ zone }) => isMachineZone(zone));
     const zone = place.zone === "" && hasMachineZones ? options.machineZone : place.zone;
@@ -423,7 +421,7 @@ export class Cluster implements ClusterView {
     this.#seen = seen;
   }
 
-  /** The members to send heartbeats to: all live members, except those that left and are not needed. */
+  /** The members to send heartbeats to: the live ones, except those that left and hold no needed data. */
   #idsToReach(records: readonly MemberRecord[]): readonly MemberId[] {
     const needsLeavers = this.#parts.slots.warmingCount > 0 || this.#needsFormers;
     const hasLeft = ({ id, ringState }: MemberRecord) =>

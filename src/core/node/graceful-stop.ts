@@ -22,9 +22,7 @@ import type { RingLifecycle } from "./ring-lifecycle.ts";
 const RESEND_MS = 200;
 /** A stopping node waits this long before it hands off its slots, in case all nodes are being stopped. */
 const HANDOVER_DELAY_MS = 300;
-/**
- * The longest wait for what usually takes milliseconds: replies, hinted handoff, the end of a ring change.
- */
+/** How long a stopping node waits for peers' replies, hint delivery or a ring change to finish. */
 const SETTLE_MS_MAX = 3_000;
 
 /** The fewest replicas per key at which a node can stop without blocking writes to its keys. */
@@ -97,7 +95,7 @@ export class GracefulStop {
     if (cluster.hasMajority()) this.#majorityMs = now.monoMs;
     const isOverdue = waitedMs >= SETTLE_MS_MAX;
     const staying = others.filter((id) => !this.#stopping.has(id) && !cluster.isMissing(id));
-    // A node that is still copying slots has no complete snapshot to write.
+    // All nodes are stopping. Finish copying slots first, so that this node's snapshot is complete.
     if (staying.length === 0) return slots.warmingCount === 0 || isOverdue ? "exit" : "wait";
     if (now.monoMs - this.#majorityMs >= SETTLE_MS_MAX) return "exit";
     const members = others.filter((id) => cluster.isMember(id));

@@ -27,17 +27,17 @@ import type { Now } from "../state-machine.ts";
 export const HEARTBEAT_MS = 250;
 /** The fewest clocks that can measure skew: two clocks that disagree do not show which one is wrong. */
 export const CLOCKS_MIN = 3;
-/** The fewest members pinged round-robin per heartbeat interval. Fewer would lengthen a full round. */
+/** The fewest members pinged per heartbeat interval, in round-robin order. */
 const TURNS_MIN = 16;
-/** A member heard this recently counts as answering now. Longer than the interval between eviction checks. */
+/** A member counts as responsive if its last message is at most this old. Spans two eviction checks. */
 const FRESH_MS = 1_500;
 /** If this process was paused for at least this long, it pings all members at once to refresh its view. */
 const LONG_STALL_MS = 1_000;
-/** How long a clock offset sample is valid. Clock rates differ by up to 200 ppm, 6 ms in this time. */
+/** How long a measurement of a peer's clock offset is used. Clocks drift apart by up to 6 ms in this time. */
 const SAMPLE_LIFE_MS = 30_000;
-/** The most that clock drift can move an offset during a sample's life, plus a margin. */
+/** The most that two clocks can drift apart while one offset measurement is in use, plus a margin. */
 const DRIFT_MS_MAX = 20;
-/** A pong with a longer round trip only bounds the clock skew, instead of measuring it. */
+/** The longest ping round trip that measures clock skew. A slower pong gives only a range for the skew. */
 const TRIP_MS_MAX = 50;
 /** Shortest time between two redials of an unreachable member. */
 const REDIAL_SPACING_MS = 500;
@@ -63,7 +63,7 @@ interface Peer {
   answeredMs: number;
   lastPingMs: number;
   lastRedialMs: number;
-  /** The peer's monotonic clock offset: the largest sample in the current and in the previous 15 s window. */
+  /** The peer's monotonic clock minus this node's: the largest sample in the last two 15 s windows. */
   offset: { current: number; older: number; sinceMs: number };
   wallSkewMs: number | undefined;
 }
@@ -144,7 +144,7 @@ export class Heartbeats {
     return true;
   }
 
-  /** Answers a ping with a ping if one is due soon, so that it shares a frame with the pong. */
+  /** Handles a ping. If this node would soon ping that member too, it does so now, along with the pong. */
   pinged(member: MemberId, now: Now): void {
     const peer = this.#peers.get(member);
     if (peer === undefined || now.monoMs - peer.lastPingMs < this.#round.roundMs / 2) return;
@@ -158,14 +158,14 @@ export class Heartbeats {
     peer.answeredMs = Math.max(peer.answeredMs, Math.min(pong.sentMs, now.monoMs));
     const sample = pong.monoMs - now.monoMs;
     const tripMs = Math.max(0, now.monoMs - pong.sentMs);
-    // A stored clock offset above the sample plus one round trip is impossible: the peer has restarted.
+    // If the peer's clock is further behind than network delay can explain, the peer has restarted.
     if (largestOf(peer.offset) > sample + tripMs + DRIFT_MS_MAX) peer.offset = noOffset();
     if (now.monoMs - peer.offset.sinceMs > SAMPLE_LIFE_MS / 2) {
       peer.offset = { current: sample, older: peer.offset.current, sinceMs: now.monoMs };
     } else {
       peer.offset.current = Math.max(peer.offset.current, sample);
     }
-    // The peer's clock is ahead of the local clock by at least this, and at most one round trip more.
+    // A lower bound on how far the peer's wall clock is ahead. The true skew is at most one round trip more.
     const leastMs = pong.wallMs - now.wallMs;
     const known = peer.wallSkewMs;
     if (tripMs <= TRIP_MS_MAX || known === undefined) peer.wallSkewMs = leastMs + tripMs / 2;
@@ -263,7 +263,7 @@ export class Heartbeats {
     const unanswering = this.#unansweringReceivers();
     const due: [MemberId, Peer][] = [];
     for (const [member, peer] of this.#peers) {
-      // Skip a member that was just pinged along with a pong.
+      // Skip a member that was pinged within the last half interval.
       const isTurn = turns > 0 && now.monoMs - peer.lastPingMs >= HEARTBEAT_MS / 2;
       if (isTurn) turns--;
       const isOwing = now.monoMs - peer.owesSinceMs >= HEARTBEAT_MS / 2;

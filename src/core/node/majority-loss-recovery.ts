@@ -72,7 +72,7 @@ export class Recovery {
     return this.#forget !== undefined;
   }
 
-  /** Whether at least half of the ring is missing, and all members are able to recover. */
+  /** Whether at least half of the ring is missing, and every member's build supports recovery from that. */
   get isMajorityLost(): boolean {
     const { bootstrap, cluster } = this.#parts;
     return !bootstrap.isRestoring && isMajorityLost(this.#census()) && cluster.allSupport(RECOVERY);
@@ -100,7 +100,7 @@ export class Recovery {
     outbox.event({ type: "clusterSuperseded", genesisId, hasDiverged });
     this.#leaveCluster(now);
     for (let index = 0; index < SLOT_COUNT; index++) {
-      // `clear` notifies near caches; `drop` also forgets which versions the slot has purged or cleared.
+      // Both calls are needed: `clear` notifies near caches, and `drop` resets the slot's removal history.
       store.clear(index as Slot, store.newest(index as Slot));
       store.drop(index as Slot);
     }

@@ -1,7 +1,7 @@
-// When the survivors of a lost majority give up on the missing members and found a new cluster.
+// The rules for when the survivors of a lost majority stop waiting and form a new cluster.
 //
-// A missing member has either died or is behind a partition, and the survivors cannot see which. The mode
-// says what they accept as evidence that it has died:
+// A missing member has either died or is behind a partition, and the survivors cannot see which. The
+// `recover` option says what they accept as evidence that it has died:
 // - `replaced`: a new node has come for each missing member. After `deadGraceMs` it is enough that survivors
 //   and new nodes together are a majority. In a ring of two, a refused connection is evidence too: the other
 //   machine answers, and the process is gone.
@@ -10,9 +10,9 @@
 
 import type { MembershipOptions, RecoverMode } from "../options.ts";
 
-/** How long a majority must be missing before recovery, in multiples of `leaseMs`: all leases end first. */
+/** The wait before recovering from a lost majority, times `leaseMs`. Above 1, so all leases expire first. */
 const WAIT_LEASES = 1.6;
-/** The wait, in multiples of `leaseMs`, if the only peer refuses connections. Longer than a quick restart. */
+/** The shorter recovery wait, times `leaseMs`, in a two-node ring whose other node refuses connections. */
 const REFUSED_WAIT_LEASES = 0.6;
 
 /** Counts of members, as one survivor sees them. */

@@ -1,4 +1,4 @@
-// A lease on this node's view of the ring, which fences a partitioned node. The node coordinates quorum
+// A lease that stops a partitioned node from serving with an outdated ring. The node coordinates quorum
 // operations only while at least half of its ring, itself included, has answered a heartbeat sent within the
 // lease. Operations without a quorum (`async` writes, reads of mode `one`) need no lease.
 //
@@ -18,8 +18,8 @@
 // failure detector says. The others cannot evict it earlier: they find it dead after T, and then wait
 // `leaseMs`. Half of the ring is enough, because the rest is then no strict majority.
 //
-// A leaving member that is dead is no exception. One that leaves while partitioned, and is not yet found
-// dead, is waited for (`repair/replica-warm-up.ts`).
+// The same bound holds for a member that dies while leaving. If a member leaves while partitioned and is not
+// yet found dead, new replicas wait for it (`repair/replica-warm-up.ts`).
 //
 // In a healthy cluster of any size, every member is pinged within one lease (heartbeats.ts), so half of the
 // ring has answered within half a lease.

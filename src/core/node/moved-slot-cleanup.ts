@@ -1,6 +1,6 @@
-// Cleanup after rebalancing. Slots that moved away are kept until all members are in sync under the new ring,
-// because this node may be their last source. They are also kept while this node joins, since it may have
-// been in the ring before. Then they are dropped in batches.
+// Cleanup after rebalancing: drops, in batches, the slots that moved to other members. It waits until all
+// members are in sync, because this node may hold the last copy. It also waits while this node is joining,
+// because a rejoining node may still hold data that the others need.
 
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";

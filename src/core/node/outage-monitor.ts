@@ -43,7 +43,7 @@ export class OutageMonitor {
     if (2 * missing.length > ring.members.length) return SLOT_COUNT;
     const key = `${cluster.viewVersion} ${missing.join()}`;
     if (key !== this.#cached.key) {
-      // A replica that is still copying the slot is not counted: it cannot finish while another is missing.
+      // A replica that is still copying data cannot help: its copy cannot finish while another is missing.
       const count = countSlots(ring, (list) => {
         const able = list.filter((id) => !missing.includes(id) && cluster.mayBeInSync(id));
         return able.length < majorityOf(list.length) && list.some((id) => missing.includes(id));

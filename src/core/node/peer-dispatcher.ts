@@ -99,7 +99,7 @@ export class PeerDispatcher {
     const { catchUp, cluster, heartbeats, invalidationSync, outbox } = this.#parts;
     if (path === "peer" && isUp) cluster.introduced(member, capabilities);
     if (path === "peer" && !isUp) cluster.parted(member);
-    // The peer reconnected, so it may have lost its connection and completed writes without this node.
+    // A new connection suggests that the old one broke, so fetch any writes that this node missed meanwhile.
     if (path === "peer" && isUp && heartbeats.isReachable(member)) {
       catchUp.begin([member], now);
       this.#parts.store.reportNextReads();
@@ -160,7 +160,7 @@ export class PeerDispatcher {
     const { acceptor, catchUp, clients, cluster, coordinator, fill, hints, outbox, replica } = this.#parts;
     switch (message.kind) {
       case "ping": {
-        // No pong for a member declared dead: it would renew its quorum lease before learning its status.
+        // Do not answer a member declared dead: a pong would let it keep serving with an outdated ring.
         if (cluster.membership.get(from)?.liveness === "dead") return;
         const { monoMs, wallMs } = realNow;
         outbox.heartbeat(from, { kind: "pong", sentMs: message.sentMs, monoMs, wallMs });
@@ -172,7 +172,7 @@ export class PeerDispatcher {
         return;
       case "read": {
         const reply = replica.read(message);
-        // A sender that reads under the previous ring may not know that the ring has changed.
+        // A refused read suggests that the sender has an outdated ring, so exchange member tables with it.
         if (reply.status !== "ok") this.#sync(from, realNow);
         outbox.peer(from, reply);
         return;
@@ -307,7 +307,7 @@ export class PeerDispatcher {
     const { cluster, outbox, replica } = this.#parts;
     const reply = replica.replicate(message, from, now);
     outbox.peer(from, reply);
-    // A sender with the same ring knows the slot's replicas, so a misdirected write is a protocol violation.
+    // A sender with the same ring must know that this node is no replica of the key: count it as an offence.
     const isOfRing = message.purpose === "client" && message.ringId === cluster.ring?.id;
     if (isOfRing && reply.status === "notReplica") this.#offend(from, "owner", now);
   }

@@ -22,7 +22,7 @@ export type Offence = "version" | "record" | "members" | "owner";
 /** Offences within {@link OFFENCE_MS} that quarantine a member: a single one could be a flipped bit. */
 export const OFFENCES_MAX = 3;
 const OFFENCE_MS = 60_000;
-/** How long a quarantine lasts; the next offence after it starts another. */
+/** How long a quarantined member's messages are ignored. */
 export const QUARANTINE_MS = 60_000;
 /** The shortest time between two `forged` events about one member. */
 const TELL_SPACING_MS = 1_000;
@@ -75,7 +75,7 @@ export class Quarantine {
 
   #forgetOld(nowMs: number): void {
     for (const [member, { sinceMs, heldUntilMs }] of this.#records) {
-      // The count outlives a quarantine, so the first offence afterwards starts another.
+      // Offences are remembered beyond the end of a quarantine, so that one more offence starts a new one.
       if (nowMs - Math.max(sinceMs, heldUntilMs) > OFFENCE_MS) this.#records.delete(member);
     }
   }

@@ -52,7 +52,7 @@ export class RingLifecycle {
   /** The state that the last {@link advance} saw, kept to detect whether it must run again. */
   #lastInputs = { viewVersion: -1, preparedRingId: "", isFilled: false };
 
-  /** These two callbacks are allocated once, because every {@link advance} needs them. */
+  /** This callback and the next are fields so that {@link advance} need not allocate them on each call. */
   readonly #isReachable = (member: MemberId) => this.#parts.cluster.isResponsive(member);
   readonly #isGone = (member: MemberId) => this.#parts.cluster.membership.isGone(member);
 
@@ -65,7 +65,7 @@ export class RingLifecycle {
     return this.#isReleased;
   }
 
-  /** Whether the inputs changed since the last {@link advance}. Cheap, since it runs after every input. */
+  /** Whether membership or slot copying has progressed since {@link advance} last ran. Cheap to call. */
   get hasProgressed(): boolean {
     const { cluster, fill } = this.#parts;
     return (
@@ -119,7 +119,7 @@ export class RingLifecycle {
     this.#maybeRelease(now);
   }
 
-  /** If the cluster has one zone per machine, requests this machine's zone: on joining, or after a move. */
+  /** In a cluster where each machine is a zone, asks to put this node in the zone of its current machine. */
   #maybeTakeMachineZone(now: Now): void {
     const { cluster, machineZone, outbox } = this.#parts;
     if (machineZone === "" || this.#hasChosenZone || cluster.ring === undefined) return;
@@ -136,13 +136,13 @@ export class RingLifecycle {
     return this.#parts.slots.warmingCount === 0 && !this.#parts.slots.isShrinking;
   }
 
-  /** Gossips two ring IDs that peers wait for: the ring this node is in sync with, and the one pre-copied. */
+  /** Gossips how far this node has copied its slots, for both the current ring and the planned next ring. */
   #gossipProgress(now: Now): void {
     const { cluster, fill, outbox } = this.#parts;
     const { own, ringId } = cluster;
     const { preparedRingId } = fill;
     const isSettled = ringId !== "" && this.#isFilled() && isInRing(own.ringState);
-    // If the ring reverts to one that this node reported as in sync, withdraw that report until it is true.
+    // If an earlier ring returns, this node's old claim to be in sync with it may be false: withdraw it.
     const isTakenBack = own.settledRingId === ringId;
     const settledRingId = isSettled ? ringId : isTakenBack ? "" : own.settledRingId;
     if (settledRingId === own.settledRingId && preparedRingId === own.preparedRingId) return;

@@ -12,9 +12,9 @@ import type { Now } from "../state-machine.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 
-/** A member that has not answered by then counts as missing. Below the usual 1 s health check timeout. */
+/** How long /safez waits for members to answer. Below the usual 1 s timeout of a health check. */
 const SAFETY_TIMEOUT_MS = 750;
-/** Requests within this time share one round of queries, because /safez is unauthenticated. */
+/** /safez requests within this time share one round of queries, so a flood cannot load the cluster. */
 const ROUND_SPACING_MS = 20;
 
 export interface SafetyCheckParts {
@@ -52,7 +52,7 @@ export class SafetyCheck {
     this.#isDue = false;
     this.#sentMs = now.monoMs;
     for (const member of this.#replies.keys()) if (!cluster.isMember(member)) this.#replies.delete(member);
-    // A member of an earlier release gets a ping, which at least shows that it is alive.
+    // A member whose build lacks the safety query gets a ping instead, which shows only that it is alive.
     for (const member of this.#others())
       outbox.peer(member, { kind: cluster.can(member, SAFETY) ? "safetyQuery" : "ping", sentMs: now.monoMs });
   }

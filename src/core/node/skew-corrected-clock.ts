@@ -1,6 +1,6 @@
-// Cluster time: this node's wall clock, corrected by the skew measured against its peers (heartbeats.ts).
-// Versions, expiry and tombstones follow it, so a clock jump must not be trusted before it is compared: a
-// clock an hour ahead would expire every entry with a TTL within a tenth of a second.
+// This node's wall clock, corrected by the skew measured against its peers (heartbeats.ts). Versions and
+// expiry use this time, so a clock jump is not trusted until it has been checked against the peers. A clock
+// that jumped an hour ahead would otherwise expire an hour's worth of entries at once.
 //
 // So a jump of the wall clock against the monotonic clock is ignored for a second. By then the peers' clocks
 // have been measured again, and if all jumped alike, the new time is adopted. Earlier measurements are
@@ -23,7 +23,7 @@ import type { Now } from "../state-machine.ts";
 const JUMP_MS_MIN = 100;
 /** A wall clock jump is ignored for this long, which gives heartbeats time to measure the skew again. */
 const HOLD_MS = 1_000;
-/** A smaller forward jump counts as clock error, not as a suspended machine. TTLs may be off this much. */
+/** The smallest forward clock jump that may mean that the machine was suspended. */
 const LEAP_MS_MIN = 1_000;
 
 export interface TimeListener {
@@ -40,7 +40,7 @@ export class ClusterTime {
   /** The wall clock minus the monotonic clock, at the last reading. */
   #offsetMs: number;
   #skewMs = 0;
-  /** The corrected time minus the monotonic clock, as it was before a wall clock jump that is ignored. */
+  /** While a wall clock jump is being ignored: corrected time minus monotonic time, from before the jump. */
   #heldOffsetMs: number | undefined;
   #heldUntilMs = 0;
   /** Whether the clock skew has been measured since the last wall clock jump; true if there was no jump. */
@@ -90,7 +90,7 @@ export class ClusterTime {
     return this.#isLeapUnresolved;
   }
 
-  /** The ms added to the wall clock: the measured skew or, while a jump is ignored, what cancels the jump. */
+  /** The correction added to the wall clock, in ms: the measured skew, or the inverse of an ignored jump. */
   get addedMs(): number {
     return this.#heldOffsetMs === undefined ? this.#skewMs : this.#heldOffsetMs - this.#offsetMs;
   }

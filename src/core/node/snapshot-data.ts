@@ -23,9 +23,9 @@ export class SnapshotData {
   #warm: WarmStart | undefined;
   /** Loaded or copied keys that belong to an unfinished transaction. Kept until this node is in sync. */
   readonly preparedKeys: Set<string>;
-  /** True until the ring has assigned slots to this node, or the data turns out to be another cluster's. */
+  /** Whether snapshot data is in the store and still waits for the ring to assign slots to this node. */
   #isKept: boolean;
-  /** True from loading a snapshot until all members are in sync. Peers may need any loaded slot till then. */
+  /** True from loading a snapshot until all members are in sync. Peers may copy the loaded data meanwhile. */
   #isRestoring: boolean;
 
   /** @param warm The snapshot's state; `undefined` for a node without snapshots. */
@@ -56,7 +56,7 @@ export class SnapshotData {
     return this.#warm?.members ?? NO_MEMBERS;
   }
 
-  /** Derives a restarted cluster's ID from the new random `id`, keeping the prefix of the snapshot's ID. */
+  /** A new cluster's ID. After a restart from a snapshot, it keeps the prefix of the old cluster's ID. */
   successorIdOf(id: string): string {
     return this.#isKept ? restartedId(this.genesisId, id) : id;
   }

@@ -19,14 +19,14 @@ export interface PurgeHistoryParts {
   readonly peers: SlotPeers;
 }
 
-/** Asks why a replica lacks a version: an {@link AbsenceQuery} with `askedAt` in this node's clock. */
+/** A query to a replica about why it lacks a version of a key. `askedAt` is in this node's clock. */
 export type AbsenceQuestion = Omit<AbsenceQuery, "kind" | "id">;
 
 export class PurgeHistory {
   readonly #parts: PurgeHistoryParts;
-  /** Per slot: the highest version evicted or dropped before this node held it. The purge log lacks those. */
+  /** Per slot: the highest version evicted before this process got the slot, and so missing from its log. */
   readonly #inheritedMax = new Float64Array(SLOT_COUNT);
-  /** Per slot: the newest `async` write coordinated here, which may be acknowledged without a majority. */
+  /** Per slot: the highest version of an `async` write (one that needs no quorum) coordinated here. */
   readonly #asyncMax = new Float64Array(SLOT_COUNT);
 
   /** @param isLoaded Whether the store was loaded from a snapshot. */
@@ -68,7 +68,7 @@ export class PurgeHistory {
     if (!slots.isCopySource(slot) || (held !== undefined && compareVersions(held, question) > 0))
       return "retry";
     if (held !== undefined || version > store.floor(slot)) return "aboveFloor";
-    // Only the slot's other replicas are told of evictions, so ignore any other holder of the value.
+    // Consider only holders that are replicas of the slot, because only those receive eviction notices.
     const others = peers.of(slot);
     const holders =
       version <= this.inheritedFloor(slot) ? [] : question.holders.filter((id) => others.includes(id));
@@ -82,8 +82,8 @@ export class PurgeHistory {
     const mayBeAsync = version < this.#asyncMax[slot]!;
     const purged = log.newestOf(slot, store.hashOf(key));
     const order = purged === undefined ? -1 : compareVersions(purged, question);
-    // This node purged exactly this version, so the key is gone. A pinned entry or lock is an exception: it
-    // can only have expired here, and this node's clock may be wrong.
+    // This node evicted exactly this version, so the key is gone. That does not hold for a pinned entry or
+    // lock: those are never evicted, only expired, and a wrong clock here may have expired one early.
     if (order === 0 && !isUnevictable) return "gone";
     if (order >= 0) return order > 0 && mayBeAsync ? "gone" : "superseded";
     const hasConfirmed = (holder: MemberId) => log.unconfirmedFloor(holder, slot) < version;

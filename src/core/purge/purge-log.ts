@@ -15,14 +15,14 @@ import { compareVersions, type EntryVersion } from "../store/entry.ts";
 import type { HashedVersion } from "../store/store.ts";
 
 /**
- * Capacity of the log of evicted versions: 3 MB, or six seconds at 10,000 evictions a second. Past it the
- * oldest is dropped, and peers that have not confirmed that eviction must run anti-entropy on its slot.
+ * The capacity of the eviction log (3 MB): six seconds' worth at 10,000 evictions a second. A full log drops
+ * its oldest entry, and peers that have not confirmed that entry must run anti-entropy on its slot.
  */
 const PURGES_MAX = 65_536;
 
 /** A circular buffer of purged versions, with sequence numbers from 1 in purge order. */
 export class PurgeLog {
-  // The OS commits the pages of these arrays only when they are first written.
+  // Allocating these arrays at full size is cheap: the OS provides memory only when a page is first written.
   readonly #slots = new Uint16Array(PURGES_MAX);
   readonly #hashes = new Int32Array(PURGES_MAX);
   readonly #versions = new Float64Array(PURGES_MAX);
@@ -76,7 +76,7 @@ export class PurgeLog {
     }
   }
 
-  /** Sequence numbers of up to `countMax` purges that the peer has not confirmed, starting at `from`. */
+  /** The sequence numbers, from `from` on, of up to `countMax` evictions that the peer has not confirmed. */
   unconfirmed(
     peer: MemberId,
     { from, countMax }: { readonly from: number; readonly countMax: number },
@@ -120,7 +120,7 @@ export class PurgeLog {
     return newest;
   }
 
-  /** Per peer: the slots with purges that were dropped from the log unconfirmed since the last call. */
+  /** Returns and resets, per peer, the slots whose evictions left the full log before the peer confirmed. */
   takeOverflowed(): ReadonlyMap<MemberId, ReadonlySet<Slot>> {
     const overflowed = this.#overflowed;
     this.#overflowed = new Map();
@@ -133,8 +133,8 @@ export class PurgeLog {
   }
 
   /**
-   * Whether the log still has every purge that was confirmed since `sinceMs`. If not, a value that a peer
-   * held at that time may be stale, although the peer has confirmed all purges by now.
+   * Whether the log still lists every eviction that a peer confirmed after `sinceMs`. If not, the log cannot
+   * show whether a value that a peer held at that time has since been evicted.
    */
   covers(sinceMs: number): boolean {
     return sinceMs > this.#droppedConfirmedMs;

@@ -37,7 +37,7 @@ interface Channel {
   /** The purge log sequence number at which the next batch starts. */
   next: number;
   inFlight: { readonly id: number; readonly numbers: readonly number[]; readonly sentMs: number } | undefined;
-  /** The first purge notice that the peer disputed (it holds an older value) since the last resend. */
+  /** The first eviction notice to resend, because the peer still held an older value of its key. */
   disputed: { readonly number: number; readonly atMs: number } | undefined;
 }
 
@@ -108,7 +108,7 @@ export class PurgeNotices {
     const disputed: number[] = [];
     for (const [index, purged] of unpackVersions(versions).entries()) {
       const result = store.applyPurge(purged, id === 0);
-      // This node confirms that it holds nothing older, so it must reject older versions still in flight.
+      // The key is absent here. Reject older versions from now on, so a delayed write cannot bring it back.
       if (result.status === "absent" && !slots.isForeign(purged.slot))
         store.raiseFloor(purged.slot, purged.version);
       if (result.status !== "disputed") continue;

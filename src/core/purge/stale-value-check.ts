@@ -1,4 +1,4 @@
-// Anti-entropy's decision on values that this node holds and a copy source lacks: missed write, or stale?
+// Anti-entropy: decides if a value that another replica (a source) lacks was missed there, or is stale here.
 //
 // A source's floor (the highest version that it purged in the slot) proves nothing about a single key, so
 // nothing is decided before all sources of the slot are copied. A value above every source's floor stays. For
@@ -9,8 +9,8 @@
 //    stays. If not, a node that is still copying the slot discards it, and an in-sync replica leaves the
 //    decision to a quorum read (`quorum/purge-aware-read.ts`).
 //
-// Copies loaded from snapshots, and members without the capability, have no purge log to ask: there a value
-// is discarded when any source lacks it below its floor.
+// Snapshot copies and older builds keep no log of evictions, so they cannot be asked. A value is then
+// discarded if a source lacks it and has evicted a version at least as high.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { PURGES } from "../capabilities.ts";
@@ -24,7 +24,7 @@ import { entryHash } from "../store/digest.ts";
 import { isKept, isSameVersion, isUnevictable } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 
-/** The most queries ("why do you lack this key?") in flight. Beyond it the slot copy pauses. */
+/** The most queries in flight that ask a replica why it lacks a key. At the limit, slot copying pauses. */
 const QUERIES_IN_FLIGHT_MAX = 256;
 const QUERY_TIMEOUT_MS = 1_000;
 
@@ -44,7 +44,7 @@ export interface UnmatchedValuesParts {
 export interface SourceState {
   readonly member: MemberId;
   readonly floor: number;
-  /** When the source was first asked for the slot. */
+  /** When this node first asked the source replica for its copy of the slot. */
   readonly askedMs: number;
 }
 
@@ -55,13 +55,13 @@ interface CopiedSource extends SourceState {
   readonly lacked: number[];
 }
 
-/** Called once per slot when its stale values are dealt with. `isSettled` false: copy the slot again. */
+/** Called when a slot's check for stale values ends. If `isSettled` is false, it must be copied again. */
 export type OnResolved = (slot: Slot, isSettled: boolean, now: Now) => void;
 
 interface Query {
   readonly slot: Slot;
   readonly to: MemberId;
-  /** The query's fields, with `askedAt` in this node's clock. */
+  /** The query to send, which asks why the replica lacks the key. `askedAt` is in this node's clock. */
   readonly question: Omit<AbsenceQuery, "kind" | "id">;
 }
 
@@ -87,7 +87,7 @@ export class UnmatchedValues {
   /** Records that a source has sent the whole slot, and which local versions the source lacks. */
   sourceCopied(slot: Slot, source: SourceState, lacked: readonly KeyVersion[]): void {
     const sources = this.#sources.get(slot) ?? [];
-    // No object spread: this runs for every slot, and a spread led the CPU profile of a joining node.
+    // Avoids object spread, which was the top CPU cost of a joining node: this code runs for every slot.
     const { member, floor, askedMs } = source;
     sources.push({ member, floor, askedMs, lacked: lacked.map((each) => this.#idOf(each)) });
     this.#sources.set(slot, sources);
@@ -151,7 +151,7 @@ export class UnmatchedValues {
     return replicasLacking >= Math.max(2, sourcesNeeded(list.length)) && !hasHint(key);
   }
 
-  /** Who held the value, and when: this node if it is in sync, otherwise the sources that sent the value. */
+  /** Which replicas had the value, and when: this node if it is in sync, else those that it copied from. */
   #evidence(
     slot: Slot,
     holders: readonly SourceState[],
