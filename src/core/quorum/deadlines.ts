@@ -3,10 +3,10 @@
 
 import type { Now } from "../state-machine.ts";
 
-/** How long ago a write is assumed to have begun when its client does not know this node's clock yet. */
+/** The assumed age of a write whose client could not state its start time in this node's clock. */
 const BEGUN_MS_MAX = 2_000;
 
-/** How far two clocks may drift apart between two measurements. */
+/** How far in the future a request's start time may lie because of ordinary clock drift. */
 const AHEAD_MS_MAX = 20;
 
 /** When the client's call began, in this node's clock. If the client could not tell, assumes 2 s ago. */
@@ -20,8 +20,8 @@ export function isTooLate(notAfter: number, now: Now): boolean {
 }
 
 /**
- * Whether the call's start time is in the future. Then this node was paused together with its clock: the
- * request may have waited for any length of time, and its caller may have completed it elsewhere.
+ * Whether a request's start time lies in the future, which shows that this node and its clock were paused.
+ * Such a request may be arbitrarily old, and the client may have completed it on another node.
  */
 export function isFromAhead(begunAt: number, now: Now): boolean {
   return begunAt > now.monoMs + AHEAD_MS_MAX;

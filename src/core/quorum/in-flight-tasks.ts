@@ -29,7 +29,7 @@ import type { Store } from "../store/store.ts";
 
 /** A state machine that waits for other nodes. Each method may end the task. */
 export interface Task {
-  /** Kept by {@link Tasks}; `undefined` while the task is not registered. */
+  /** The task's message ID and timer, managed by {@link Tasks}; `undefined` while it is not registered. */
   registration: Registration | undefined;
   timer(now: Now): void;
   memberLost(member: MemberId, now: Now): void;
@@ -60,7 +60,7 @@ export interface TaskContext {
   readonly origin: number;
 
   originOf(member: MemberId): number;
-  /** Returns a new operation ID for a version that stands for a batch of operations. */
+  /** Returns a new operation ID, to identify a batch of client writes that is stored as one entry. */
   nextOperation(): { readonly opClient: number; readonly opSeq: number };
   /** Whether this node may have missed writes. */
   isBehind(): boolean;

@@ -61,11 +61,11 @@ export interface PreparePlan {
   readonly slot: Slot;
   readonly deadlineMs: number;
   readonly asked: RetriedOperations | undefined;
-  /** Whether other writes are queued. If so, fail rather than wait for replicas that could recall a retry. */
+  /** Whether other writes of the key are queued. If so, a retry with an unknown outcome fails early. */
   readonly hasWaiters?: () => boolean;
-  /** Versions left by abandoned attempts. They are ignored, and the entry they hide is written above them. */
+  /** Versions left by abandoned attempts. The round ignores them and rewrites the valid entry over them. */
   readonly dead?: DeadVersions;
-  /** For read repair: if a replica rejects the value's version as too old, store it under a new version. */
+  /** Whether this is a background read repair, which may give a value rejected as too old a new version. */
   readonly isRepair?: boolean;
 }
 
@@ -76,11 +76,11 @@ export type PrepareResult =
       readonly entry: Entry | undefined;
       /** The operations that produced the entry, if it came from a batch. */
       readonly operations: readonly DecidedOperation[];
-      /** The ballot that a majority promised, still unused; 0 if the write-back used it. */
+      /** The ballot that a majority promised, for the caller's write; 0 if repairing the entry used it up. */
       readonly version: number;
       /** When the promises for the ballot expire. */
       readonly untilMs: number;
-      /** For each retried operation in the plan, whether it was applied before. */
+      /** For each retried write that the caller asked about, whether it was already applied. */
       readonly retryOutcomes: readonly RetryOutcome[];
     }
   | { readonly status: "noQuorum" };
@@ -106,15 +106,15 @@ export class PrepareRound implements Task, WriteRoundOwner {
   #version = 0;
   /** When the promises for the ballot `#version` expire. */
   #untilMs = 0;
-  /** The entry being written back, and the result to report afterwards. */
+  /** The entry being written back to the replicas, and the result to report when a majority has it. */
   #again:
     | (Pick<PrepareSuccess, "operations" | "retryOutcomes"> & Record<"entry" | "newest", Entry>)
     | undefined;
 
   #writeBack: WriteRound | undefined;
-  /** Versions to ignore: those of the plan, and those whose write-back a replica rejected as superseded. */
+  /** Versions written by abandoned attempts, which this round ignores. Replicas may report more of them. */
   readonly #dead: Map<number, Entry>;
-  /** A replica rejects the newest value's version because it has purged a higher one in the same slot. */
+  /** Whether the value needs a new version, because a replica rejects it as older than an evicted entry. */
   #needsNewVersion = false;
   #isOver = false;
 
@@ -227,8 +227,8 @@ export class PrepareRound implements Task, WriteRoundOwner {
   }
 
   /**
-   * Stores the current entry again under the promised ballot, so that it supersedes any unfinished proposal
-   * that the majority did not report.
+   * Writes the key's current entry back to the replicas, with the promised ballot as its version. The entry
+   * then outranks any unfinished Paxos proposal that only a minority has stored.
    */
   #storeAgain(
     newest: Entry,
@@ -262,7 +262,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
     this.#tryAgain(now);
   }
 
-  /** A replica reports that a retry completed the entry's write under another version: ignore this one. */
+  /** Called when a replica reports that the entry came from an abandoned attempt. Retries, ignoring it. */
   fenced(now: Now): void {
     const { entry, newest } = this.#again!; // set before the write-back began
     for (const dead of [newest, entry]) this.#dead.set(dead.version, dead);
@@ -305,7 +305,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
     else this.#finish({ status: "noQuorum" }, now);
   }
 
-  // Nothing to do: this round gets these events only during backoff, when it waits for no member.
+  // No-ops: the prepare round receives these events only while it backs off, with no request in flight.
   memberLost(): void {}
   ringChanged(): void {}
 
@@ -328,8 +328,8 @@ export function baseOf(
 }
 
 /**
- * Whether a replica lacks the key and may have evicted a newer version of it. Used only while some member
- * runs an older release that keeps no log of evictions.
+ * Whether some replica lacks the key and may have evicted a version newer than `entry`. Used only while a
+ * member runs an older release that keeps no log of evictions.
  */
 function mayBeForgotten(entry: Entry, answers: readonly Answer[]): boolean {
   return answers.some(

@@ -1,7 +1,8 @@
 // A quorum read that does not mistake a stale value for a missed write, or the other way round.
 //
 // When one replica holds the newest value and another holds nothing, either the second missed the write or it
-// purged a later version. The replica that lacks the key is asked which (`missing-key-causes.ts`):
+// purged (evicted or dropped) a later version. The replica that lacks the key is asked which
+// (`missing-key-causes.ts`):
 //
 // 1. It missed the write: the value stands.
 // 2. It purged this very version: the key was evicted. The holders are told to remove it.
@@ -47,7 +48,7 @@ export interface CheckedReadPlan {
  */
 export type CheckedReadListener = (result: ReadRoundResult, needsNewVersion: boolean, now: Now) => void;
 
-/** A value that some replicas hold and others lack, and the causes that the latter have reported. */
+/** A value that some replicas hold and others lack, with the reasons they gave for lacking it. */
 interface Dispute {
   readonly result: ReadRoundSuccess;
   readonly entry: Entry;
@@ -134,7 +135,7 @@ export class PurgeAwareRead implements Task {
     const isMajority = holders.length >= this.#majority();
     if (causes.has("retry")) this.#again(now);
     else if (!isContested) this.#done(result, !isMajority && causes.has("missed"), now);
-    // Only replicas that are still copying the slot hold the value, so decide without their answers.
+    // No in-sync replica holds the value, so evaluate the read again without the replicas that reported it.
     else if (holders.length === 0) this.#check(without(result, entry), now);
     else if (causes.has("gone")) this.#remove(dispute, now);
     else if (isMajority) this.#done(result, true, now);
@@ -142,7 +143,7 @@ export class PurgeAwareRead implements Task {
     else this.#remove(dispute, now);
   }
 
-  /** Whether the value may still turn out to be on a majority, once more replicas have answered. */
+  /** Whether a majority may turn out to hold the value, once the remaining replicas have answered. */
   #mayBeMajority({ result, entry, holders, causes }: Dispute): boolean {
     const { view } = this.#context;
     const waitsForAll = isUnevictable(entry) && !causes.has("superseded");
@@ -166,7 +167,7 @@ export class PurgeAwareRead implements Task {
     this.#again(now);
   }
 
-  /** Restarts the read: at once the first time, then with backoff. */
+  /** Restarts the read: immediately on the first retry, with exponential backoff on later ones. */
   #again(now: Now): void {
     this.#dispute = undefined;
     this.#context.register(this);
@@ -210,12 +211,12 @@ function holds({ reply }: Answer, entry: Entry): boolean {
   return reply.entry !== undefined && isSameVersion(reply.entry, entry);
 }
 
-/** Whether the replica has no entry and may have evicted this one. Only Paxos replies can rule that out. */
+/** Whether the replica lacks the key and may have evicted `entry`. Only a Paxos reply can rule that out. */
 function mayHavePurged({ reply }: Answer, entry: Entry): boolean {
   return reply.entry === undefined && (reply.kind !== "promised" || reply.floor >= entry.version);
 }
 
-/** The result without the answers of the replicas that hold the entry. */
+/** The read result, minus the answers of the replicas that hold `entry`. */
 function without(result: ReadRoundSuccess, entry: Entry): ReadRoundSuccess {
   const answers = result.answers.filter((answer) => !holds(answer, entry));
   return { ...result, answers, newest: newestOf(answers), isComplete: false };

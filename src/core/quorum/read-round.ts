@@ -11,8 +11,8 @@
 // - `degraded`, for reads of mode `one` with replicas missing: the same, but one in-sync answer is enough
 //   once the replica timeout has passed or no replica is left to wait for, including any on a different ring.
 //
-// No read repair follows a `degraded` read. So if one replica of the majority holds an entry and another
-// holds none, the round waits briefly for the rest: the empty one may have evicted a newer version.
+// If one replica holds an entry and another holds none, a `degraded` read waits briefly for the rest. The
+// empty replica may have evicted a newer version, and no read repair follows to correct the answer.
 //
 // With `promise` the replicas are also asked for a Paxos promise (`write/paxos-proposer.ts`). The first
 // replica that has promised or holds a newer version ends the round.
@@ -38,12 +38,12 @@ export const ASK_AGAIN_MS = 25;
 const ASK_AGAIN_DOUBLINGS_MAX = 3;
 
 /**
- * Longest wait for the last replica when a majority is not enough. Well within the time that a caller gives
- * one attempt.
+ * How long a read waits for the remaining replicas when a majority has answered but is inconclusive. Much
+ * shorter than a client's timeout for one attempt.
  */
 export const LAST_REPLICA_WAIT_MS = 20;
 
-/** The backoff before the next round, after `rounds` rounds. */
+/** Exponential backoff: the pause before asking replicas again, after `rounds` earlier repeats. */
 export function askAgainMs(rounds: number): number {
   return ASK_AGAIN_MS * 2 ** Math.min(rounds, ASK_AGAIN_DOUBLINGS_MAX);
 }
@@ -56,7 +56,7 @@ export interface ReadRoundRequest {
   readonly opClient: number;
   readonly opSeq: number;
   readonly attempt: number;
-  /** When the operation began, in this node's monotonic clock; 0 without one. */
+  /** When the client began the retried write, in this node's monotonic clock; 0 if there is no such write. */
   readonly begunAt: number;
   readonly deadlineMs: number;
   /** Members whose answers are used but do not count towards the quorum, even if they are in sync. */
@@ -66,8 +66,8 @@ export interface ReadRoundRequest {
   /** Milliseconds for which the other replicas are waited for. @default the replica timeout */
   readonly othersWaitMs?: number;
   /**
-   * If it returns true, the read fails as soon as a majority has answered but too few replicas can tell
-   * whether the retried write was applied. Otherwise the read waits for more replicas until its deadline.
+   * Whether to fail early when a majority has answered but cannot tell if the retried write was applied.
+   * Otherwise the read waits for more replicas until its deadline.
    */
   readonly givesWay?: (() => boolean) | undefined;
   /** The Paxos ballot that the replicas are asked to promise. @default none */
@@ -86,8 +86,8 @@ export type ReadRoundResult =
       /** The newest entry on any replica, possibly a tombstone or expired; `undefined` when there is none. */
       readonly newest: Entry | undefined;
       /**
-       * The answers of replicas that lost the slot with the current ring. They are asked only if the slot has
-       * new replicas.
+       * The answers of members that replicated the slot before the last ring change and no longer do. They
+       * are asked only if the slot has new replicas.
        */
       readonly formers: readonly Answer[];
       /** Whether every replica of the key answered, in sync or not. */
@@ -118,7 +118,7 @@ export class ReadRound implements Task {
   #askedMs = Number.NEGATIVE_INFINITY;
   /** How often the requests were repeated; drives the exponential backoff. */
   #rounds = 0;
-  /** Whether the local replica answered while it was catching up on missed writes. If so, it is reread. */
+  /** Whether the local replica answered while catching up on missed writes, and so must be read again. */
   #isOwnOutdated = false;
   #isOver = false;
 
@@ -174,7 +174,7 @@ export class ReadRound implements Task {
       return;
     }
     if (now.monoMs >= this.#silentAtMs()) {
-      // After this long without an answer, the request may have been lost.
+      // The unanswered requests have timed out and may be lost, so they are sent again.
       this.#waiting.clear();
       this.#askedMs = now.monoMs;
     }
@@ -221,7 +221,7 @@ export class ReadRound implements Task {
     const begunAt = isOwn ? this.#request.begunAt : toPeerBegunAt(view, member, this.#request.begunAt);
     const id = this.#id;
     const message = { kind: "read", id, ringId, key, opClient, opSeq, attempt, begunAt } as const;
-    // A member that lost the slot in the ring change accepts no writes for it, so it makes no promise.
+    // Ask a former replica only to read, not for a Paxos promise: it no longer accepts writes for the slot.
     const promising =
       promise === undefined || isFormer
         ? undefined
@@ -235,7 +235,10 @@ export class ReadRound implements Task {
     }
   }
 
-  /** Counts quorum answers. Those of new replicas count only after a majority of the old ones answered. */
+  /**
+   * Counts the answers that contribute to the quorum. A replica that just gained the slot counts only after a
+   * majority of the slot's previous replicas has answered.
+   */
   #countOf(counting: readonly Answer[]): number {
     const established = counting.filter(({ reply }) => !reply.isNewcomer);
     if (established.length === counting.length) return counting.length;
@@ -304,7 +307,7 @@ export class ReadRound implements Task {
     );
   }
 
-  /** The moment until which the last replicas are waited for although a majority has answered. */
+  /** The time until which the read waits for the remaining replicas after a majority has answered. */
   #waitForOthersUntilMs(answers: readonly Answer[]): number {
     if (this.#request.wantsAll === true) return this.#settleMs;
     const isAnyWithout = answers.some(({ reply }) => reply.entry === undefined);
@@ -329,9 +332,9 @@ export class ReadRound implements Task {
   }
 
   /**
-   * Whether the only in-sync answer is this node's own, although this node may have missed writes. The read
-   * then waits, because the other replicas return or are given up within seconds. If the slot is only flagged
-   * for anti-entropy, the read waits just for requests in flight.
+   * Whether only this node has answered although it may have missed writes. The read then keeps waiting:
+   * within seconds, the other replicas either answer or are declared dead. If the slot merely needs
+   * anti-entropy, the read waits only for the requests already in flight.
    */
   #isOnlyOwnAndOutdated(): boolean {
     const { view, slots } = this.#context;

@@ -57,7 +57,7 @@ export class Replies {
     this.send(replyTo, { kind: "failed", id: replyTo.id, code, message, applied, elsewhere });
   }
 
-  /** Load shedding: rejects a request because too many are in flight. */
+  /** Load shedding: rejects a request because too many requests are in flight. */
   refuse(replyTo: ReplyTo, pending: number): void {
     if (replyTo.type === "client") {
       const { client, id } = replyTo;

@@ -16,8 +16,8 @@ export interface Permissions {
   /** Why this node must not answer reads now; `undefined` when it may. */
   readObstacle(now: Now): string | undefined;
   /**
-   * Whether this node holds its view lease: it is in contact with enough of the ring to start and acknowledge
-   * quorum operations (`node/membership-lease.ts`).
+   * Whether this node holds its membership lease: it is in contact with enough of the ring to start and
+   * acknowledge quorum operations (`node/membership-lease.ts`).
    */
   hasLease(now: Now): boolean;
   /** The longest time for which any member has answered no heartbeat. */

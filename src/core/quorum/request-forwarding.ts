@@ -50,9 +50,9 @@ export class Forwards {
   }
 
   /**
-   * The request with its instants converted to the member's clock. `undefined` for a write with a deadline
-   * while that clock is unknown: it might be applied long after its caller has given up. A late read is
-   * harmless.
+   * Converts the request's timestamps to the receiving member's clock. If that clock is not known yet,
+   * returns `undefined` for a write with a deadline, which might otherwise be applied after its caller gave
+   * up.
    */
   #inTimeOf(request: ForwardedRequest, member: MemberId): ForwardedRequest | undefined {
     if (!("notAfter" in request)) return request;

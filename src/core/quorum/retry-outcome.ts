@@ -3,9 +3,9 @@
 // 1. The operation produced the newest version: it is applied once a majority holds that.
 // 2. W replicas of the current or the previous ring know it under one version: it was applied and
 //    overwritten.
-// 3. N - W + 1 replicas do not know it, and would if they had stored it: it was never applied, and no longer
-//    can be. A replica that has been refilling since before the operation began is one of them, because it
-//    was in no majority.
+// 3. N - W + 1 replicas can rule out that they stored it: it was never applied, and no longer can be. That
+//    includes a replica that has been copying the slot since before the operation began, because such a
+//    replica was in no majority.
 // 4. The operation and the newest version are both unconditional writes, and the newest took effect after the
 //    call began. The operation can be linearized just before it, applied or not ({@link isReplaced}).
 // 5. Otherwise the outcome is unknown. All replicas are asked; if that does not help, the caller gets
@@ -33,11 +33,11 @@ export interface RetryContext {
   readonly replicas: number;
   /** The key's preference list under the previous ring. */
   readonly previousList: readonly MemberId[];
-  /** Whether the write began after the last ring change was complete, so no earlier ring can have it. */
+  /** Whether the write began after the last ring change finished, so only current replicas can hold it. */
   readonly isOfThisRing: boolean;
 }
 
-/** Decides whether a retried write was already applied. `index` is its position in the prepare request. */
+/** Decides whether a retried write was already applied. `index` is its position in the batch of retries. */
 export function retryOutcomeOf(
   asked: RepeatedOperation,
   index: number,
@@ -69,12 +69,12 @@ export function retryOutcomeOf(
 }
 
 /**
- * Whether a retried unconditional write can count as applied and then overwritten by `newest`, which is
- * unconditional too. That requires that `newest` took effect after the call began. The proof is that two
- * in-sync replicas still lacked it then: one that stored the retried write, and that write's coordinator.
- * With up to four replicas, the rest are no majority.
+ * Whether a retried unconditional write can count as applied and then overwritten by `newest`, another
+ * unconditional write. That holds if `newest` took effect after the retried call began. It did if two in-sync
+ * replicas still lacked it then: the retried write's coordinator, and a replica that stored that write. With
+ * up to four replicas, the others cannot have formed a majority.
  *
- * The caller must still store `newest` on a majority again, with the retried write's ID. Otherwise another
+ * The caller must then store `newest` on a majority again, with the retried write's ID. Otherwise another
  * attempt could hear from other replicas that the write was never applied, and apply it.
  */
 export function isReplaced(newest: Entry, answers: readonly Answer[], replicas: number): boolean {
@@ -87,8 +87,8 @@ export function isReplaced(newest: Entry, answers: readonly Answer[], replicas: 
 }
 
 /**
- * Extracts the replicas' answers about one of the later operations in a batch. Replicas of the previous ring
- * are left out, because they are only asked about the first operation.
+ * For a batch of retried writes, extracts the replicas' answers about one write other than the first.
+ * Replicas of the previous ring are left out, because they are only asked about the first write.
  */
 function aboutOther(result: ReadRoundSuccess, index: number): ReadRoundSuccess {
   const answers = result.answers.map(({ member, reply }) => {

@@ -1,5 +1,5 @@
-// Dead versions: a replica still holds them, but they are ignored. Each was left by an attempt whose
-// operation later completed under another version.
+// Helpers for ignoring "dead" versions. A version is dead if an abandoned attempt of a write left it on a
+// replica, and a retry of that write then completed under another version.
 
 import type { Entry } from "../messages/values.ts";
 import { type Answer, newestOf } from "./read-round.ts";
@@ -17,9 +17,8 @@ export function newestAlive(answers: readonly Answer[], dead: DeadVersions): Ent
 }
 
 /**
- * The attempt number to use when an entry is rewritten above versions left by abandoned attempts. It must
- * exceed the attempt numbers of such versions of the same write, or replicas that hold one would reject the
- * rewrite.
+ * The attempt number for rewriting an entry over versions that abandoned attempts left behind. It exceeds the
+ * numbers of the same write's abandoned attempts, or replicas that hold one would reject the rewrite.
  */
 export function attemptAbove({ opClient, opSeq, opAttempt }: Entry, dead: DeadVersions = NO_DEAD): number {
   let above = opAttempt;

@@ -28,21 +28,21 @@ export const FIRST_REPLICA_MS = 50;
 
 /** The write that runs the replication rounds. Each callback may start a new round or end this one. */
 export interface WriteRoundOwner {
-  /** Enough in-sync replicas stored the version. Called once. */
+  /** Called once, when enough in-sync replicas have stored the write. */
   acknowledged(now: Now): void;
-  /** A replica holds this version, which is newer than what was sent. */
+  /** Called when a replica reports `heldVersion`, which is newer than the version sent. */
   overtaken(heldVersion: number, now: Now): void;
-  /** Too many replicas hold a newer version for this one to reach a quorum. */
+  /** Called when so many replicas hold a newer version that the write cannot reach a quorum. */
   outdated(now: Now): void;
-  /** A later attempt of the same operation took over. */
+  /** Called when a client's retry of the same write has superseded this attempt. */
   fenced(now: Now): void;
-  /** The deadline came before enough acknowledgements. */
+  /** Called when the deadline passes before enough replicas have acknowledged the write. */
   late(now: Now): void;
 }
 
 /**
- * The condition under which a replica accepts a write. A number means that the replica must hold no version
- * above it. A Paxos write instead names the entry that it was computed from.
+ * The condition under which a replica accepts a write. A number: the replica's version of the key must not
+ * exceed it. An object, for a Paxos write: it identifies the entry that the write was computed from.
  */
 export type WriteBasis = number | Omit<Decide, "kind" | "id" | "ringId" | "entry" | "notAfter">;
 
@@ -76,9 +76,9 @@ export class WriteRound implements Task {
   /** Members that may hold any version of this write: they stored it, or were sent it and did not refuse. */
   readonly #mayHold = new MemberSet();
   #wasSent = false;
-  /** This node is a replica and has not stored the current version yet. */
+  /** Whether this node is a replica of the key and has yet to store the write locally. */
   #isOwnDue = false;
-  /** A replica holds a newer version than the current one. */
+  /** Whether a replica has rejected the current round because it holds a newer version. */
   #isRefused = false;
   #isAcknowledged = false;
   #isOver = false;
@@ -102,10 +102,7 @@ export class WriteRound implements Task {
     return this.#mayHold;
   }
 
-  /**
-   * Whether any replica was sent or has stored a version. If so, the write may take effect even if it fails
-   * here.
-   */
+  /** Whether the write was sent to or stored on any replica. If so, it may take effect even if it fails. */
   get wasSent(): boolean {
     return this.#wasSent;
   }
@@ -168,9 +165,9 @@ export class WriteRound implements Task {
   }
 
   /**
-   * Checks whether the local replica would accept the version, without storing it. It is stored here only
-   * after another in-sync replica has accepted it, so that an abandoned attempt leaves no version on this
-   * node alone. Returns false if the write was restarted or ended.
+   * Checks whether the local replica would accept the write, without storing it. The local copy is stored
+   * only after another replica has accepted, so that a failed write never exists on this node alone. Returns
+   * false if the check made the write restart or end.
    */
   #admitSelf(now: Now): boolean {
     const { acceptor, replica, view } = this.#context;
@@ -212,8 +209,8 @@ export class WriteRound implements Task {
     }
     const message = this.#messageTo(member);
     if (message.kind === "decide" && message.notAfter === 0) {
-      // The member's clock is unknown, so there is no deadline: it might store the version long after the
-      // promises have expired.
+      // Send later: without the member's clock offset the message has no deadline, and the member might store
+      // it after the Paxos promises have expired.
       this.#again.add(member);
       return;
     }
@@ -230,7 +227,7 @@ export class WriteRound implements Task {
     const [id, entry, writeBasis] = [this.#id, this.#entry!, this.#basis];
     if (typeof writeBasis === "number")
       return { kind: "replicate", id, ringId, purpose: "client", entry, over: writeBasis, notAfter };
-    // No spread: this message is built four times for each conditional write, and copying objects is slow.
+    // The fields are listed by hand because object spread is slow, and this is a hot path.
     const { basis, baseVersion, baseOrigin, hadValue, operations } = writeBasis;
     return {
       kind: "decide",
@@ -263,9 +260,9 @@ export class WriteRound implements Task {
       case "newer":
         this.#isRefused = true;
         this.#owner.overtaken(reply.heldVersion, now);
-        // The replica never held this version, or it would reply `stored`. It may hold an earlier round's.
+        // The replica rejected this version, so it lacks the write unless an earlier one was sent too.
         if (this.#count === 1) this.#mayHold.delete(from);
-        // The caller has its answer, but the replica holds a version that the others may lack.
+        // The client already has its reply, but this replica holds a newer version: spread it by read repair.
         if (this.#isAcknowledged) this.#repair(now);
         break;
       case "ring":
@@ -273,7 +270,7 @@ export class WriteRound implements Task {
         this.#again.add(from);
         break;
       case "fenced":
-        // A read repair resolves any version that this attempt left behind.
+        // A retry has superseded this attempt. Run read repair, in case some replica stored this attempt.
         this.#repair(now);
         if (this.#isAcknowledged) this.end(now);
         else this.#owner.fenced(now);
@@ -290,7 +287,7 @@ export class WriteRound implements Task {
     if (this.#entry !== undefined) this.#context.repair(this.#entry.key, now);
   }
 
-  /** Tells the owner when enough replicas have the version; ends when no reply is outstanding. */
+  /** Notifies the write's owner once a quorum has acknowledged, and ends the round after the last reply. */
   #progress(now: Now): void {
     if (!this.#isAcknowledged && this.#isEnough()) {
       if (this.#waitsForFirst(now)) {
@@ -306,10 +303,10 @@ export class WriteRound implements Task {
       this.end(now);
       return;
     }
-    // Retry with a higher version only if this one can no longer reach a quorum. One replica's refusal is not
-    // enough: if a quorum accepts, no newer write was acknowledged before this one.
+    // Retry with a higher version only if the current version can no longer reach a quorum. If a quorum still
+    // accepts it, then the newer write that one replica reported was not acknowledged earlier.
     const own = this.#isOwnDue ? 1 : 0;
-    // A Paxos write does not wait for replicas that are still copying the slot: starting over is faster.
+    // Replicas that may still acknowledge after a resend. A Paxos write ignores them: restarting is faster.
     const stragglers = this.#isPaxos() ? 0 : this.#storedWarming.size + this.#again.size;
     const reachable = own + this.#storedInSync.size + this.#waiting.size + stragglers;
     if (!this.#isAcknowledged && this.#isRefused && reachable < this.#needed()) {
@@ -317,7 +314,7 @@ export class WriteRound implements Task {
       return;
     }
     const { replicaTimeoutMs } = this.#context.options;
-    // Resending helps only when the outstanding replies cannot complete the quorum.
+    // Resend early only if the replies still outstanding cannot complete the quorum.
     const hasStragglers = this.#again.size > 0 || this.#storedWarming.size > 0;
     const needsSoon =
       !this.#isAcknowledged &&
@@ -330,8 +327,8 @@ export class WriteRound implements Task {
   }
 
   /**
-   * Whether to delay the acknowledgement briefly for the first replica, when another node coordinates. The
-   * first replica answers reads of mode `one` alone, so it should hold every acknowledged write.
+   * Whether to delay the client's acknowledgement briefly until the key's first replica has the write. That
+   * replica answers reads of mode `one` alone, so it should hold every acknowledged write.
    */
   #waitsForFirst(now: Now): boolean {
     const first = this.#list[0];
@@ -351,7 +348,7 @@ export class WriteRound implements Task {
       case "quorum":
         return majorityOf(this.#list.length);
       case "all":
-        // Without a ring the list is empty, and nothing is acknowledged.
+        // At least 1: before the node has a ring, the replica list is empty and the write must not succeed.
         return Math.max(1, this.#list.length);
     }
   }
@@ -399,8 +396,8 @@ export class WriteRound implements Task {
   }
 
   /**
-   * Discards an acknowledgement from before the member's restart. The member may have refilled from replicas
-   * that had not stored the write yet, and be in sync without it.
+   * Sends the write again to a member that acknowledged it and then restarted. The member lost its memory,
+   * and may have copied the slot from replicas that did not have the write yet.
    */
   memberRestarted(member: MemberId, now: Now): void {
     if (this.#isAcknowledged || !(this.#storedInSync.has(member) || this.#storedWarming.has(member))) return;
@@ -422,9 +419,9 @@ export class WriteRound implements Task {
   }
 
   /**
-   * During rebalancing, also sends the write to the members that are about to gain the slot. Anti-entropy
-   * repairs any that they miss. Only acknowledged writes are sent: otherwise a version that all replicas
-   * refused could become the newest on a new replica.
+   * During rebalancing, also sends the write to the members that are about to gain the slot. This happens
+   * only after the write is acknowledged, or a rejected write could become the newest version on a new
+   * replica. Anti-entropy repairs any such message that is lost.
    */
   #tellNewcomers(): void {
     const { view, outbox } = this.#context;

@@ -7,14 +7,13 @@
 //
 // A write-back can fail in four ways:
 // - `newer`: a write overtook the read. The coordinator reads again.
-// - A replica cannot store the version. If it is full, the others must form the majority. If its floor
-//   rejects a value that is not stale (`quorum/purge-aware-read.ts`), the value is stored again under a new
-//   version. Members without a purge log cannot tell, so with them a value below the floors is dropped.
+// - A replica cannot store the version. If it is full, the others must form the majority. If it rejects a
+//   valid value as older than its last eviction (`quorum/purge-aware-read.ts`), the value gets a new version.
+//   Older releases cannot tell whether such a value is valid, so with them it is dropped.
 // - `ring`, repeatedly: replicas have promised a higher ballot. The coordinator runs a Paxos prepare phase
 //   (`quorum/prepare-round.ts`).
-// - `fenced`: the newest version is dead. An abandoned attempt wrote it, and the operation completed under
-//   another version. The entry that the dead version hides is written again above it, so that the dead one
-//   loses everywhere.
+// - `fenced`: the newest version came from an abandoned attempt, whose retry completed under another version.
+//   The newest valid entry is rewritten under a higher version, so that it wins on every replica.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { EXACT, PURGES } from "../capabilities.ts";
@@ -57,7 +56,7 @@ export class ReadTask implements Task {
   readonly #dead = new Map<number, Entry>();
   /** Replicas that reported no entry, yet rejected the write-back as too old. */
   readonly #refusedEmpty = new Set<MemberId>();
-  /** Replicas that cannot store the newest version, because they are full or purged a newer one. */
+  /** Replicas that cannot store the read repair: they are full, or have evicted a newer entry of the slot. */
   readonly #refusing = new Set<MemberId>();
   #isBelowFloor = false;
   #rounds = 0;
@@ -102,13 +101,13 @@ export class ReadTask implements Task {
     } else if (hidden === undefined) {
       this.#settle(undefined, now);
     } else if (this.#context.view.allSupport(EXACT)) {
-      // Use Paxos: its prepare phase finds and keeps any newer write that a majority accepted meanwhile.
+      // Rewrite the valid entry by Paxos, which preserves any newer write that a majority accepted meanwhile.
       this.#prepare(now);
     } else {
       const { origin, clock } = this.#context;
       const version = clock.next(now.wallMs, Math.max(...this.#dead.keys()));
       const opAttempt = attemptAbove(hidden, this.#dead);
-      // Rewrite the entry only over its own old version, so that a later write is not undone.
+      // Replicas accept the rewrite only if they hold nothing newer than `hidden`, so no later write is lost.
       this.#settle({ ...hidden, version, origin, opAttempt }, now, hidden.version);
     }
   }
@@ -121,7 +120,7 @@ export class ReadTask implements Task {
   /**
    * Read repair: sends the newest entry to the replicas that lack it, unless a majority has it.
    *
-   * @param over The version to replace, if this read assigned a new one. Otherwise the entry is sent as is.
+   * @param over The entry's previous version, if this read gave it a new one; otherwise `undefined`.
    */
   #writeBack(newest: Entry | undefined, over: number | undefined, now: Now): void {
     const { view, outbox, replica, options } = this.#context;
@@ -172,8 +171,8 @@ export class ReadTask implements Task {
       if (this.#holders >= majorityOf(list.length)) this.#finish({ status: "ok", entry: this.#newest }, now);
       return;
     }
-    // "fenced" means that the version is from an abandoned attempt, so ignore it from now on. The exception
-    // is a version that this read rewrote: replicas also refuse that while a client is retrying the write.
+    // "fenced" means that the version came from an abandoned write attempt, so ignore it from now on. If this
+    // read assigned the version itself, "fenced" may only mean that a client is still retrying the write.
     if (status === "fenced" && this.#newest !== undefined && !this.#isRewritten) {
       this.#dead.set(this.#newest.version, this.#newest);
       clock.observe(this.#newest.version, now.wallMs);
@@ -185,8 +184,8 @@ export class ReadTask implements Task {
   }
 
   /**
-   * Finishes the read with a Paxos prepare phase. That is needed when replicas reject the write-back because
-   * they promised a higher ballot, or when the entry is from a batch and must travel with its operation list.
+   * Finishes the read by Paxos instead of a plain read repair. Needed when replicas reject the repair because
+   * they promised a higher ballot, or when the entry came from a batch, whose operation IDs must go with it.
    */
   #prepare(now: Now): void {
     const { key, slot, deadlineMs, othersWaitMs } = this.#request;
@@ -201,8 +200,8 @@ export class ReadTask implements Task {
   }
 
   /**
-   * Handles a replica that rejected the read repair as too old. If it had reported no entry, it has either
-   * purged a newer version in the slot or stored a write since. The next read round shows which.
+   * Handles a replica that rejected the read repair as too old. If the replica had reported no entry, it has
+   * either evicted a newer entry of the slot or just stored a write. Reading again shows which.
    */
   #newer(from: MemberId, heldVersion: number, now: Now): void {
     this.#context.clock.observe(heldVersion, now.wallMs);
@@ -259,14 +258,14 @@ export class ReadTask implements Task {
 }
 
 /**
- * Whether a read found no entry, or only the tombstone of a clear. A replica that was not asked may still
- * hold a newer entry.
+ * Whether a read found no entry, or only a tombstone that came from clearing the whole slot. A replica that
+ * was not asked may still hold a newer entry.
  */
 export function isNothing(entry: Entry | undefined): boolean {
   return entry === undefined || (entry.value === undefined && entry.opClient === 0);
 }
 
-/** The tombstone, without an operation ID, that stands for the newest clear among the replies, if any. */
+/** Represents the newest slot clear that any replica reported as a tombstone for the key, if there is one. */
 function clearedAs(key: string, answers: readonly Answer[]): Entry | undefined {
   const version = answers.reduce((most, { reply }) => Math.max(most, reply.clearedVersion), 0);
   if (version === 0) return undefined;

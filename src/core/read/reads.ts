@@ -1,9 +1,9 @@
 // Entry point for clients' reads, scans and counts, and for background read repair.
 //
 // A read of mode `one` is answered from the local copy only if that keeps the mode's guarantee: this node is
-// first in the key's preference list, is in sync for the slot, is not catching up, and the slot does not need
-// anti-entropy. A read of scope `any` is answered locally by any in-sync replica that is not catching up. All
-// other reads ask the replicas (`quorum-read.ts`).
+// first in the key's preference list, is in sync for the slot, is not catching up on missed writes, and the
+// slot does not need anti-entropy. A read of scope `any` is answered locally by any in-sync replica that is
+// not catching up. All other reads ask the replicas (`quorum-read.ts`).
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
@@ -71,7 +71,7 @@ export class Reads {
     if (this.#requestContext.isOverloaded(replyTo)) return;
     this.#requestContext.pending++;
     const mode = request.read === "quorum" ? "quorum" : "degraded";
-    // The client stops waiting at `notAfter`.
+    // `notAfter` is the client's deadline; 0 means none.
     const notAfter = request.notAfter || Number.POSITIVE_INFINITY;
     const deadlineMs = Math.min(now.monoMs + options.requestMsMax, notAfter);
     new ReadTask(this.#context, { key: request.key, slot, mode, deadlineMs }, (result, at) => {
@@ -157,15 +157,15 @@ export class Reads {
   }
 
   /**
-   * Reports how stale this node's data may be, for clients' near caches. Other replicas may acknowledge a
-   * write while this node is unreachable, and it learns of that by their next heartbeat reply at the latest.
-   * So the bound is the longest time for which any member has not answered a heartbeat.
+   * Tells clients' near caches how stale this node's data may be. Another replica may have acknowledged a
+   * write that this node missed, but would say so in its next heartbeat reply. So the staleness is at most
+   * the longest time for which any member has not answered a heartbeat.
    */
   freshness(now: Now): PollState {
     const { view, slots, transactions } = this.#context;
     const isWhole = slots.repairCount === 0 && slots.warmingCount === 0 && this.suspects.size === 0;
     const { state } = this.#requestContext;
-    // Without its membership lease this node may have been evicted, and have missed any number of writes.
+    // Without its membership lease (recent contact with the ring), this node may have missed any write.
     const isFit = this.#unavailableReason(now) === undefined && !state.isBehind() && state.hasLease(now);
     return {
       ringId: view.ring?.id ?? "",
@@ -193,8 +193,8 @@ export class Reads {
   }
 
   /**
-   * Whether the slot's highest purged version is in the future, because some clock ran fast. This node then
-   * rejects new writes of keys that it lacks, so a key that is missing here may exist on other replicas.
+   * Whether the slot has evicted an entry dated in the future, which a fast clock wrote. This node then
+   * rejects new keys in the slot as too old, so a key that is missing here may exist on other replicas.
    */
   #isFloorAhead(slot: Slot, { wallMs }: Now): boolean {
     const { store, options } = this.#context;
@@ -216,8 +216,9 @@ export class Reads {
   }
 
   /**
-   * Whether a scan may use the local copy alone: as for a read of mode `one`, and every replica that could
-   * have acknowledged a write without this node is responding.
+   * Whether a key scan may use the local copy of the slot alone. The conditions of a local read must hold,
+   * and all replicas must be responsive: an unresponsive one may have acknowledged writes that this node
+   * lacks.
    */
   #mayListAlone(slot: Slot, now: Now): boolean {
     const { view } = this.#context;
@@ -260,7 +261,7 @@ export class Reads {
   #readAll(key: string, now: Now, then: (result: ReadResult, now: Now) => void): void {
     const slot = slotOfKey(key);
     const deadlineMs = now.monoMs + this.#context.options.requestMsMax;
-    // A majority may already agree, while the stale copy is on the slowest replica.
+    // Wait for all replicas, not just a majority: the slowest one may be the one that needs repair.
     const request = { key, slot, mode: "quorum", deadlineMs, othersWaitMs: REPAIR_WAIT_MS } as const;
     new ReadTask(this.#context, request, then).start(now);
   }
@@ -285,12 +286,12 @@ function liveOf(entry: Entry | undefined, { wallMs }: Now): Entry | undefined {
   return entry !== undefined && isLive(entry, wallMs) ? entry : undefined;
 }
 
-/** The entry as `getOrSet` sees it: a stale value counts, the placeholder of a load in flight does not. */
+/** The entry as `getOrSet` sees it: stale values are returned, placeholders of loads in flight are not. */
 function keptOf(entry: Entry | undefined, { wallMs }: Now): Entry | undefined {
   return entry !== undefined && isKept(entry, wallMs) && !isLoadPlaceholder(entry) ? entry : undefined;
 }
 
 const NO_BYTES = new Uint8Array(0);
 
-/** Returned by {@link Reads.getAlone} when other replicas must be asked; `undefined` there is a miss. */
+/** Returned by {@link Reads.getAlone} when the local copy is not enough and other replicas must be asked. */
 export const NOT_ALONE = Symbol("not alone");

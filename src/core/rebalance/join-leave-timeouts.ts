@@ -58,7 +58,7 @@ export class LeaveTimeout {
   #aloneSinceMs: number | undefined;
 
   /**
-   * Whether to exit without handing over the slots.
+   * Whether this leaving node should stop waiting and exit without handing over its slots.
    *
    * @param canProceed Whether a majority of the ring answers, or this node is not leaving.
    */

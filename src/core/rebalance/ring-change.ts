@@ -23,8 +23,9 @@
 // A change waits for:
 // - Dead members that stay, until they know the current ring or are removed. A member that missed a ring
 //   would consider itself in sync for slots that it lost there, if the next ring gave them back.
-// - Members that are filling their slots, except before evictions: they may be waiting for the very members
-//   that are to be evicted. (The next ring does not change their sources: `repair/former-replicas.ts`.)
+// - Members that are still copying their slots, except before evictions: they may be waiting for the very
+//   members that are to be evicted. (The next ring does not change their sources:
+//   `repair/former-replicas.ts`.)
 //
 // Ring states of a member:
 //   joining --enacted--> warming --all slots in sync--> active
@@ -110,7 +111,7 @@ export function planOf(
     const place = moving.find(({ id }) => id === record.id)?.place;
     return place === undefined ? record : placed(record, place);
   });
-  // A ring needs a live member, so when all live members leave, the lowest ID stays until it is alone.
+  // Keep some leaving members for now (lowest IDs first) if the ring would get too small or have none alive.
   const sizeMin = isGradual ? smallestSafeSize(staying, leaving.length, replicas) : 0;
   const isAnyLive = members.some(({ liveness }) => liveness !== "dead");
   const kept = aliveById(leaving).slice(0, Math.max(isAnyLive ? 0 : 1, sizeMin - members.length));
@@ -139,13 +140,13 @@ export function ownNextState({ self, records, ringId, isFilled }: RingChangeView
 export function changesToEnact(view: RingChangeView): readonly RingStateChange[] {
   const { self, records, ringId, plan, plannedRingId } = view;
   if (plan === undefined || ringId === "" || arbiterOf(records) !== self.id) return [];
-  // Dead members that stay in the ring must have confirmed the current ring too. Otherwise one could return
-  // unaware that it had lost slots, and serve stale data.
+  // Dead members that stay in the ring must also have confirmed the current ring. Otherwise such a member
+  // could come back unaware that it had lost slots, and serve stale data.
   const concerned = records.filter(
     (record) => isInRing(record.ringState) && (record.liveness !== "dead" || isStaying(record)),
   );
-  // A member that is copying its slots may be waiting for the very members that are to be evicted, so an
-  // eviction does not wait for that member.
+  // An eviction does not wait for members that are still copying slots: they may themselves be waiting for
+  // the dead members that it removes.
   const isEviction = plan.changes.every(({ ringState }) => ringState === "evicted");
   const isSettled = concerned.every(
     ({ settledRingId, ringState, liveness }) =>
@@ -170,9 +171,9 @@ export function arbiterOf(records: readonly MemberRecord[]): MemberId | undefine
 }
 
 /**
- * How far the ring may shrink in one change. Of N replicas, N - W + 1 must remain, because fewer might all
- * lack an acknowledged write. Dead members that stay must remain a minority of the ring and of each key's
- * replicas.
+ * The smallest size to which one change may shrink the ring. With N replicas and a write quorum W, N - W + 1
+ * members must remain, or all might lack an acknowledged write. Dead members that stay must also remain a
+ * minority, both of the ring and of each key's replicas.
  */
 function smallestSafeSize(staying: readonly MemberRecord[], leaving: number, replicas: number): number {
   const dead = staying.filter(({ liveness }) => liveness === "dead").length;
@@ -190,8 +191,8 @@ function moveOf(record: MemberRecord): readonly RingStateChange[] {
 
 /**
  * Whether the member stays in the planned ring. A member marked for eviction stays if it turns out to be
- * alive. A leaving member that is dead stays until it returns or is marked for eviction, because it may only
- * be partitioned and still serving quorums (`node/membership-lease.ts`).
+ * alive. A member that asked to leave but now seems dead also stays, until it returns or is marked for
+ * eviction: it may only be partitioned and still be serving requests (`node/membership-lease.ts`).
  */
 function isStaying({ ringState, liveness }: MemberRecord): boolean {
   if (ringState === "condemned") return liveness !== "dead";

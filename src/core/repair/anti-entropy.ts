@@ -1,7 +1,7 @@
 // Anti-entropy: compares flagged slots with the other replicas by digest and copies the differences. A slot
 // is flagged when this node may have missed writes, for example because a member that shared it vanished. It
-// is compared with every reachable replica, and with at least N - W that are or were in sync: one of these
-// has each missed write.
+// is compared with every reachable replica, and with at least N - W (replicas minus write quorum) that are or
+// were in sync: one of these has each missed write.
 //
 // A replica that is still copying the slot cannot be compared yet, and may hold a write that reached no other
 // replica. So slots compared during a ring change are compared again once all members are in sync.
@@ -42,7 +42,7 @@ export class AntiEntropy {
     }
     const isDue = (this.copy?.isStuck ?? true) && slots.repairCount > 0;
     const wanted = isDue ? slots.where((slot) => slots.needsRepair(slot) && slots.isInSync(slot)) : [];
-    // Newly flagged slots do not wait for a job that is stuck on unavailable sources.
+    // If the running job is stuck on unavailable members, replace it so that newly flagged slots can proceed.
     const isNew = this.copy === undefined || wanted.some((slot) => !slots.isCompared(slot));
     if (ring !== undefined && isNew && wanted.length > 0) {
       for (const slot of wanted) slots.compare(slot);
@@ -54,9 +54,9 @@ export class AntiEntropy {
         isComparison: true,
         slots: wanted,
         candidates: (slot) => this.#holders.of(slot, ring, earlier),
-        // All reachable replicas: any of them may be the one with the missed write.
+        // Compare with all reachable replicas: any of them may hold a write that this node missed.
         needed: (slot) => ring.preferenceList(slot).length,
-        // With this node, enough replicas to overlap every write quorum. At least 1, for `async` writes.
+        // These sources plus this node overlap every write quorum. At least 1, to find `async` writes.
         enough: (slot) => {
           const replicas = Math.max(ring.preferenceList(slot).length, earlier.preferenceList(slot).length);
           return Math.max(1, sourcesNeeded(replicas) - 1);

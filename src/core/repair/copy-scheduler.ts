@@ -17,9 +17,8 @@ import { Warming, type WarmingParts } from "./replica-warm-up.ts";
 import type { Copy, FillProgress } from "./slot-copy-job.ts";
 
 /**
- * Interval for checking unfinished copies for timeouts and retries. A check scans all their slots, so the
- * interval backs off while there is no progress, as on the minority side of a long partition. A member that
- * returns is asked at once.
+ * How often unfinished copy jobs are checked for timeouts and retries. A check scans all their slots, so the
+ * interval grows while there is no progress, as during a long partition.
  */
 const ADVANCE_MS = 100;
 const ADVANCE_MS_MAX = 1_600;
@@ -64,7 +63,7 @@ export class CopyScheduler {
     return this.#preCopy.includes(slot);
   }
 
-  /** Whether this node keeps its data of a slot that it gains when `ring` takes effect. */
+  /** Whether this node keeps its pre-copied data of a slot when `ring` takes effect. */
   keepsFor(ring: Ring, slot: Slot): boolean {
     return this.#preCopy.keepsFor(ring, slot);
   }
@@ -77,7 +76,7 @@ export class CopyScheduler {
       this.#holders.started();
     } else {
       const filling = slots.where((slot) => slots.isWarming(slot));
-      // At this point `isSettled` still says whether all members were in sync under the previous ring.
+      // `isSettled` is not updated yet: it tells whether all members were in sync under the old ring.
       this.#holders.ringChanged(previous, filling, view.isSettled);
       this.#warming.ringChanged(now);
     }
@@ -93,7 +92,7 @@ export class CopyScheduler {
     if (this.#preCopy.begin(target, now)) this.advance(now);
   }
 
-  /** Tells the warm-up that a request needs a slot that is not in sync yet. */
+  /** Prioritises copying a slot that is not in sync yet, because a client request needs it. */
   demand(slot: Slot): void {
     this.#warming.copy?.demand(slot);
   }
@@ -155,7 +154,7 @@ export class CopyScheduler {
 
   deadline(): number {
     let atMs = this.#advanceAtMs;
-    // Called after every step, so it avoids allocating the list of copies.
+    // This method runs after every input, so it loops over the jobs instead of allocating a list.
     for (const { copy } of this.#jobs) if (copy !== undefined) atMs = Math.min(atMs, copy.deadline());
     return atMs;
   }

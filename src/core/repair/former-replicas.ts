@@ -12,9 +12,9 @@ import type { Ring } from "../ring/ring.ts";
 /** The most unfinished ring changes that are remembered. Replicas of older rings are not copied from. */
 const OLDER_RINGS_MAX = 8;
 
-/** The members that kept a slot under earlier rings, the latest first, without repeats. */
+/** A slot's replicas under earlier rings, most recent first, without duplicates. */
 interface EarlierLists {
-  /** The slot's replicas in the ring before this node gained it, and in later rings. */
+  /** The members that replicated the slot just before this node gained it, or at any time since. */
   readonly required: readonly MemberId[];
   /** The members in `required`, plus the slot's replicas in still older rings. */
   readonly all: readonly MemberId[];
@@ -28,7 +28,7 @@ export class FormerReplicas {
   #olderRings: readonly Ring[] = [];
   /** The earlier replicas of each slot that this node is still copying. */
   readonly #earlier = new Map<Slot, EarlierLists>();
-  /** Merges two replica lists, without this node. Memoized, so it is replaced with each ring. */
+  /** Merges a slot's current and earlier replicas, omitting this node. Memoized per ring. */
   #others: (list: readonly MemberId[], earlier: readonly MemberId[]) => readonly MemberId[];
 
   constructor(self: MemberId) {
@@ -87,7 +87,7 @@ export class FormerReplicas {
     return this.#others(ring.preferenceList(slot), earlier.all);
   }
 
-  /** Whether the member may be the only one with an acknowledged write of a slot that is being filled. */
+  /** Whether the member is a required source for copying the slot: it may hold writes that others lack. */
   isRequired(slot: Slot, member: MemberId, ring: Ring): boolean {
     const required = this.#earlier.get(slot)?.required;
     return required === undefined || required.includes(member) || ring.preferenceList(slot).includes(member);

@@ -45,7 +45,7 @@ const REPLAY_TIMEOUT_MS = 1_000;
 const CLEAR_SLOTS_MAX = 1_024;
 /** Hints in flight to one target while client requests are queueing. Replay continues at negligible load. */
 const BUSY_IN_FLIGHT_MAX = 4;
-/** Minimum interval for telling a target to pull slots: after new missed writes, and as a reminder. */
+/** How soon a replica may be told again to pull slots, if it missed new writes. Otherwise TELL_AGAIN_MS. */
 const TELL_NEW_WRITES_MS = 1_000;
 const TELL_AGAIN_MS = 10_000;
 
@@ -57,7 +57,7 @@ interface Hint {
   sentMs: number;
 }
 
-/** A missed clear and its operation ID, which is 0 when a replica relays a clear that it has applied. */
+/** A clear request that a replica missed. The operation ID is 0 if another replica is only relaying it. */
 export type ClearHint = Pick<ClearReplica, "version" | "opClient" | "opSeq" | "attempt">;
 
 interface Target {
@@ -117,7 +117,7 @@ export class Hints {
   add(member: MemberId, hint: { readonly key: string; readonly slot: Slot }, now: Now): void {
     const target = this.#target(member);
     if (target.slotsToSync.has(hint.slot)) {
-      // The target must be told again: its last notice for the slot does not cover this write.
+      // The replica was told to pull this slot before it missed this write, so it needs a new notice.
       target.overflowMs = now.monoMs;
       return;
     }
@@ -161,8 +161,8 @@ export class Hints {
   }
 
   /**
-   * Relays a clear from the coordinator `from` to the other replicas, for the slots of which `from` is not a
-   * replica. The coordinator may have missed a replica, and may fail before it retries.
+   * Stores hints to relay a clear request to the other replicas, in case its coordinator `from` missed one
+   * and then crashes. Slots that `from` replicates are skipped: anti-entropy covers those if it crashes.
    */
   keepClears(from: MemberId, slots: readonly Slot[], version: number): void {
     const { ring, self } = this.#parts.view;
@@ -274,7 +274,7 @@ export class Hints {
     const byVersion = new Map<number, { readonly clear: ClearHint; readonly slots: Slot[] }>();
     for (const [slot, clear] of target.cleared) {
       const group = byVersion.get(clear.version) ?? { clear, slots: [] };
-      // A clear with the same version from another attempt is sent in the next round.
+      // A message carries one attempt of one clear request. Slots that do not fit go into a later message.
       if (group.slots.length < CLEAR_SLOTS_MAX && isSameClear(group.clear, clear)) group.slots.push(slot);
       byVersion.set(clear.version, group);
     }
@@ -308,8 +308,8 @@ export class Hints {
   }
 
   /**
-   * The target rejected this clear because a retry superseded it. Its hint may have replaced the hint for an
-   * earlier clear that this node did apply, so that earlier hint is stored again.
+   * Called when the target rejects a hinted clear request because a retry superseded it. That hint may have
+   * overwritten the hint for an earlier, valid clear of the slot, so the earlier hint is restored.
    */
   #rehintOwnClear(member: MemberId, { slots, version }: ClearReplica): void {
     for (const slot of slots) {
@@ -318,7 +318,7 @@ export class Hints {
     }
   }
 
-  /** Applies the clear locally, now that another replica has accepted it. A coordinator clears last. */
+  /** Clears this node's own copies of the slots. A coordinator waits with that until another replica has. */
   #followClear(message: ClearReplica, now: Now): void {
     const { ring, self } = this.#parts.view;
     const slots = message.slots.filter(
@@ -345,7 +345,7 @@ export class Hints {
         this.#remove(target, sent.key);
         target.replayed++;
       } else {
-        // The key was written again or the target refused it for now, so the hint is kept and resent.
+        // Keep the hint and resend it: the key has a newer version now, or the target asked for a retry.
         hint.sentMs = isDone ? Number.NEGATIVE_INFINITY : now.monoMs;
       }
     }
@@ -354,7 +354,7 @@ export class Hints {
   }
 
   #expire(member: MemberId, target: Target, now: Now): void {
-    // The notice to pull slots may have been lost if the target's link went down.
+    // Keep reminding an unreachable target to pull its slots: the last notice may have been lost.
     const isTold = !hasUntoldWrites(target) && this.#parts.view.isUsable(member);
     if (isTold && now.monoMs - target.overflowMs > this.#parts.options.hintWindowMs)
       target.slotsToSync.clear();

@@ -24,7 +24,7 @@ const REQUESTS_MAX = 64;
 /** A member that has not yet confirmed that its hints are drained. */
 interface Pending {
   readonly sinceMs: number;
-  /** IDs of the latest requests since `sinceMs`. */
+  /** The IDs of the most recent catch-up requests to this member. Replies to other IDs are ignored. */
   readonly requestIds: number[];
   askedMs: number;
 }

@@ -18,7 +18,7 @@ export class PreCopy {
   /** The copy job in progress, if any. */
   copy: Copy | undefined;
   #ring: Ring | undefined;
-  /** The planned ring last pre-copied under the current ring, even if that pre-copy was abandoned. */
+  /** The ID of the planned ring for which this node last began a pre-copy, even if it was abandoned. */
   #latestRingId: RingId | "" = "";
   #slots = 0;
   #sinceMs = 0;
@@ -47,8 +47,8 @@ export class PreCopy {
   }
 
   /**
-   * Whether this node keeps its pre-copied data of the slot when `ring` takes effect. It does even if it has
-   * abandoned the pre-copy, because the member that applies ring changes may not have heard of that in time.
+   * Whether this node keeps its pre-copied data of the slot when `ring` takes effect. The data is kept even
+   * after an abandoned pre-copy, because the member that applied the ring change may still count on it.
    */
   keepsFor(ring: Ring, slot: Slot): boolean {
     return ring.id === this.#latestRingId || this.includes(slot);
@@ -81,8 +81,8 @@ export class PreCopy {
   }
 
   /**
-   * Handles a ring change. Returns the new ring's id if its pre-copy was complete, "" if it was partial, and
-   * `undefined` if that ring was not being pre-copied.
+   * Ends the pre-copy if its planned ring has now taken effect. Returns that ring's ID if the pre-copy was
+   * complete, "" if it was partial, and `undefined` if a different ring took effect.
    */
   ringChanged(now: Now): RingId | "" | undefined {
     const isThis = this.#ring !== undefined && this.#ring.id === this.#parts.view.ring?.id;

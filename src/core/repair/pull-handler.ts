@@ -7,7 +7,7 @@ import type { Entry } from "../messages/values.ts";
 import type { Store } from "../store/store.ts";
 import type { CopyParts } from "./slot-copy-job.ts";
 
-/** A pull reply ends with the entry that reaches either limit, to keep steps short and frames small. */
+/** A pull reply ends once it has this many bytes or entries, so that building it does not delay clients. */
 const ANSWER_BYTES_MAX = 128 * 1024;
 const ANSWER_ENTRIES_MAX = 128;
 
@@ -30,7 +30,7 @@ export function answerPull(
   let bytes = 0;
   let after = "";
   for (const [index, slot] of pull.slots.entries()) {
-    // After a restart with different members, this node may have snapshot data for a slot it does not own.
+    // After a restart with different members, this node may hold snapshot data of others' slots.
     const isLoaded = slots.isWarming(slot) || (parts.isRestoring === true && store.digest(slot).count > 0);
     if (!slots.isCopySource(slot) && !(isOfLoaded && isLoaded)) {
       done.push({ slot, isEntitled: false, isSame: slots.isFilling(slot) });
@@ -64,7 +64,7 @@ export function answerPull(
     status: "ok",
     entries,
     slotsDone: done.length,
-    // The highest purged version of each slot. For snapshot data, purges since the load are left out.
+    // Per slot, the highest evicted version. For snapshot data, only evictions before the snapshot count.
     floors: done.map(({ slot }) =>
       slots.isCopySource(slot) ? store.floor(slot) : purges.inheritedFloor(slot),
     ),

@@ -9,36 +9,35 @@
 // rests, and so does the copying node if it serves clients too. Clients keep most of the time, even before
 // any delay is measured. A reply with little data took little work, and is followed by a shorter pause.
 //
-// Comparing slots is work too, but a reply without entries is followed by a short pause at most. Until a slot
-// is compared, each read of it asks other replicas. On a busy node that soon costs more than the comparison.
+// A reply without entries is followed by a short pause at most. Delaying anti-entropy would cost more than it
+// saves, because every read of a slot must ask other replicas until that slot has been compared.
 //
 // A reply may stop in the middle of a slot. The next pull resumes after the last key received.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 
 /**
- * Slots in one pull. The first pulls are small, because the source's speed is unknown. Larger pulls would
- * cause a long step at both ends when digests agree, which delays clients.
+ * Slots per pull request: initially few, because the source's speed is unknown. Above the maximum, comparing
+ * the slots' digests would block both nodes long enough to delay clients.
  */
 const SLOTS_START = 64;
 const SLOTS_MAX = 256;
-/** Minimum slots per pull: one reply may hold only part of a slot, and the next reply several slots. */
+/** A pull asks for at least this many slots, even if the last reply had room for only part of one slot. */
 const SLOTS_USEFUL_MIN = 4;
 /** A reply delay up to this is noise: timers and garbage collection cause as much. */
 const DELAY_MS_QUIET = 4;
-/** A reply delay above this lengthens the pause between pulls. */
+/** A reply that is this much slower than the fastest one lengthens the pause between pulls. */
 const DELAY_MS_BUSY = 12;
 const PAUSE_MS_MAX = 250;
 /**
- * While clients are being served, the pause after each reply is this many times the reply's duration. The
- * factor starts at the maximum, because code is slow before JIT warm-up. Fast replies lower it, and slow ones
- * raise it. At the minimum, copying takes a sixth of the time. With less, clients notice the transfer (`npm
- * run bench:rebalance`).
+ * Throttles copying while clients are served: each pull is followed by a pause of this many times its
+ * duration. The factor starts at the maximum; fast replies lower it and slow ones raise it. At the minimum,
+ * copying takes a sixth of the time. Shorter pauses raise client latency (`npm run bench:rebalance`).
  */
 const REST_SHARE_MIN = 5;
 const REST_SHARE_MAX = 12;
 const REST_SHARE_STEP = 0.9;
-/** Pauses after a smaller reply are shortened in proportion, down to {@link PAUSE_SCALE_MIN}. */
+/** A pull reply of this size is followed by a full pause. Smaller replies get proportionally shorter ones. */
 const FULL_REPLY_BYTES = 64 * 1024;
 const PAUSE_SCALE_MIN = 0.1;
 
@@ -48,13 +47,13 @@ export const SLOT_COPIED = 1;
 export const SLOT_NO_AUTHORITY = 2;
 /** The slot is queued for a pull from the source, or is being pulled. */
 const SLOT_QUEUED = 3;
-/** The source is not in sync for the slot yet, or has sent entries that cannot be stored here yet. */
+/** Slot status: pull again later. The source is still copying the slot, or an entry could not be stored. */
 export const SLOT_LATER = 4;
 
-/** The facts about a reply that pacing depends on. */
+/** The properties of a pull reply that determine the size and timing of the next pull. */
 interface Answer {
   readonly slotsDone: number;
-  /** Whether to pause longer, because the source is serving clients that do not need these slots. */
+  /** Whether to pause longer before the next pull: the source is busy with clients and the pull can wait. */
   readonly rests: boolean;
   /** The size of the reply's entries. */
   readonly bytes?: number;
@@ -72,20 +71,20 @@ export interface Asked {
 export class CopySource {
   readonly member: MemberId;
   readonly status = new Uint8Array(SLOT_COUNT);
-  /** Whether the source member is reachable, and whether it is worth waiting for. Set by the copy job. */
+  /** Whether the source is reachable. `isMember`: whether it may come back if not. The copy job sets both. */
   isUsable = false;
   isMember = false;
   asked: Asked | undefined;
-  /** Cursor within the first queued slot: the last key received ("" for none), and all keys so far. */
+  /** For a partly received slot: the last key received ("" for none), and all keys received so far. */
   after = "";
   partialKeys = new Set<string>();
-  /** For a slot that spans replies: the time of its first pull, and the newest local version back then. */
+  /** For a partly received slot: when it was first requested, and its newest local version then. */
   partialStart: { readonly askedMs: number; readonly newest: number } | undefined;
   /** Slots with a received entry that could not be stored yet. */
   readonly refused = new Set<Slot>();
   /** The next pull may be sent from this instant on (monotonic ms). */
   nextMs = Number.NEGATIVE_INFINITY;
-  /** The pause after the last reply that applies while clients are being served. */
+  /** The pause between the last reply and the next pull, if clients are being served. */
   restMs = 0;
   readonly #isUrgent: (slot: Slot) => boolean;
   #restShare = REST_SHARE_MAX;
@@ -94,7 +93,7 @@ export class CopySource {
   /** How many slots were moved to the front since the last pull was sent. */
   #promoted = 0;
   #slotsMax = SLOTS_START;
-  /** An estimate of how many slots fit into one reply. Requesting more would waste digest computations. */
+  /** An estimate of how many slots fit into one reply. The digests of further slots would be wasted work. */
   #slotsUseful = SLOTS_MAX;
   #quickestMs = Number.POSITIVE_INFINITY;
 

@@ -1,6 +1,6 @@
 // Replica warm-up: copies the slots that the ring assigns to this node and that it does not hold, after a
-// join, an eviction or a restart. A slot is in sync once N - W + 1 members that were in sync for it have been
-// copied, or no remaining member can add anything.
+// join, an eviction or a restart. With N replicas and a write quorum W, a slot is in sync once it was copied
+// from N - W + 1 in-sync members, or no remaining member can add anything.
 //
 // An unreachable member that left may not know that it left, and may have acknowledged writes together with
 // another one that left. So it is awaited as long as a dead member is.
@@ -11,7 +11,7 @@
 // changed since the start, the copies may be on any member.
 //
 // Without snapshots, such a slot is emptied if the ring lost its majority: the remaining copy may hold values
-// that were overwritten or deleted. After a smaller loss that copy is used (`filledFromFew`).
+// that were overwritten or deleted. If the ring kept its majority, that copy is used.
 
 import type { RingId, Slot } from "../../base/ids.ts";
 import { SNAPSHOTS } from "../capabilities.ts";
@@ -32,8 +32,8 @@ export interface WarmingParts extends CopyParts {
   /** When this process started, in its monotonic clock. */
   readonly startedMs: number;
   /**
-   * The version up to which the loaded snapshot has every write that this node received. 0 if nothing was
-   * loaded; `undefined` if snapshots are off.
+   * The loaded snapshot contains all of this node's writes up to this version. 0 if no snapshot was loaded;
+   * `undefined` if snapshots are disabled.
    */
   readonly loadedVersion: number | undefined;
   /** Whether slots with too few surviving copies may be emptied, because the ring has lost its majority. */
@@ -48,7 +48,7 @@ export class Warming {
   copy: Copy | undefined;
   /** Whether the current job only brings the loaded snapshot up to date. */
   #isRefreshing = false;
-  /** Slots without enough in-sync sources. They are restored by merging their replicas' snapshots. */
+  /** Slots that too few in-sync replicas could supply. They are restored from the replicas' snapshots. */
   #unsourcedSlots: Slot[] = [];
   /**
    * When copying may start. A restarted ring member waits until its earlier Paxos promises have expired
@@ -105,7 +105,7 @@ export class Warming {
     if (this.copy === undefined) return;
     this.copy.advance(now);
     if (this.copy.isDone && this.#isRefreshing) this.#copyAll(view.ring!, now); // a job has a ring
-    // Also merge snapshots if the copy is stuck after a ring change: its source may be waiting for that.
+    // Also merge snapshots if the copy is stuck after a ring change: its source may be waiting for this node.
     const isMergeDue = this.copy.isDone || (this.copy.isStuck && this.#holders.previous !== undefined);
     if (isMergeDue && this.#unsourcedSlots.length > 0) this.#mergeLoaded(view.ring!, now); // a job has a ring
     if (this.copy.isDone) this.#finish(this.copy, now);
@@ -123,8 +123,8 @@ export class Warming {
   }
 
   /**
-   * Brings the loaded snapshot up to date by pulling only newer entries. This makes no slot in sync, but the
-   * full copy that follows finds that most digests match.
+   * First pass after loading a snapshot: pulls only the entries written since the snapshot. A full copy still
+   * follows, but it is fast, because most slots then have the same digest as on the other replicas.
    */
   #refresh(ring: Ring, now: Now): void {
     const { slots, loadedVersion = 0 } = this.#parts;
@@ -160,13 +160,13 @@ export class Warming {
       isRequired: (slot, member) => holders.isRequired(slot, member, ring),
       needed,
       enough: needed,
-      // After a restart, wait for sources that are still copying the slot. If this node gained the slot in a
-      // ring change, it copies from the same members as they do, so waiting would add nothing.
+      // After a restart, wait for sources that are still copying the slot. After a ring change, do not: those
+      // sources copy from the same members as this node, so they have nothing to add.
       waitsForFilling: (slot) => !slots.isGained(slot),
       waitsForLeft: () => this.#isLeftAwaited,
       isUrgent,
       done: (slot, sources, at, copied) => {
-        // Sources that are still empty do not complete the slot if its data may exist in snapshots.
+        // If too few sources had data for the slot, restore it from the replicas' snapshots instead.
         const mayBeLoaded = copied < owed(slot) && (copied === 0 || (this.#parts.loadedVersion ?? 0) > 0);
         if (this.#hasSnapshots() && (sources < owed(slot) || mayBeLoaded)) {
           this.#unsourcedSlots.push(slot);
@@ -189,7 +189,7 @@ export class Warming {
       if (member !== view.self) mayBeStale(member, slot, now);
   }
 
-  /** Whether replicas can merge their snapshots. Older builds cannot, and would be awaited for ever. */
+  /** Whether snapshots are enabled and every member runs a release that can serve snapshot data to peers. */
   #hasSnapshots(): boolean {
     return this.#parts.loadedVersion !== undefined && this.#parts.view.allSupport(SNAPSHOTS);
   }
@@ -208,8 +208,8 @@ export class Warming {
       slots: unsourced,
       candidates: (slot) => (isOtherRing ? others : holders.ofFilling(slot, ring)),
       needed: () => ring.members.length,
-      // With this node's own snapshot, these overlap every write quorum. So together they have each write
-      // that was acknowledged before the snapshots were taken.
+      // These sources and this node together overlap every write quorum. So their snapshots contain every
+      // write that was acknowledged before the snapshots were taken.
       enough: () => Math.max(isOtherRing ? 1 : 0, sourcesNeeded(ring.copies) - 1),
       done: (slot, _sources, at) => {
         holders.filled(slot);
@@ -229,9 +229,9 @@ export class Warming {
   }
 
   /**
-   * Returns a test for the slots to copy first. After a complete pre-copy these are the newly gained slots,
-   * which finish quickly. Otherwise they are the slots that the ring change left without a majority of
-   * in-sync replicas, which are unavailable until copied.
+   * Returns a predicate that selects the slots to copy first. If this node finished pre-copying before the
+   * ring change, it selects the newly gained slots, which have little left to copy. Otherwise it selects the
+   * slots without a majority of in-sync replicas, which are unavailable until copied.
    */
   #urgency(ring: Ring): (slot: Slot) => boolean {
     const previous = this.#holders.previous;

@@ -41,7 +41,7 @@ const SOURCE_REST_MS = 100;
 const ASK_AGAIN_MS = 1_000;
 /** The work of copying an entry apart from its key and value, expressed in bytes. */
 const ENTRY_COST_BYTES = 64;
-/** The same for comparing one slot in anti-entropy, which takes work even if no entry differs. */
+/** The work of comparing one slot in anti-entropy, even if no entry differs, expressed in bytes copied. */
 const COMPARISON_COST_BYTES = 256;
 
 export interface CopyParts extends UnmatchedValuesParts {
@@ -51,7 +51,7 @@ export interface CopyParts extends UnmatchedValuesParts {
   isServing(now: Now): boolean;
   /** Called when a member turns out to lack the key's version that this node holds. */
   lags(member: MemberId, key: string, slot: Slot, now: Now): void;
-  /** Called when a member turns out to hold values of the slot that may be stale. */
+  /** Called when a member may hold stale values of the slot. The member is asked to run anti-entropy. */
   mayBeStale(member: MemberId, slot: Slot, now: Now): void;
   /** Whether the entry is left from an abandoned attempt, whose retry completed under another version. */
   isDead(entry: Entry): boolean;
@@ -93,7 +93,7 @@ export interface CopyJob {
   readonly ringId: RingId;
   /** Whether this is a pre-copy for a planned ring. */
   readonly isPreCopy?: boolean;
-  /** Whether to pull copies loaded from snapshots, from members that need not be in sync. */
+  /** Whether to pull the data that members loaded from their snapshots, even if they are not in sync. */
   readonly isOfLoaded?: boolean;
   /** Pulls only entries above this version, and ignores the source's evictions and clears. @default 0 */
   readonly since?: number;
@@ -107,17 +107,20 @@ export interface CopyJob {
   /** How many sources must be copied to complete the slot; at least 1. */
   needed(slot: Slot): number;
   /**
-   * After this many sources are copied, unavailable ones are no longer awaited. With 0, any one reply
-   * suffices.
+   * How many sources must be copied before the job stops waiting for unavailable ones. With 0, the job still
+   * waits for one reply.
    */
   enough(slot: Slot): number;
-  /** Whether to wait for new replicas that are still copying the slot. They must not wait for this node. */
+  /** Whether to wait for sources that are still copying the slot. Deadlocks if they wait for this node. */
   waitsForFilling?(slot: Slot): boolean;
   /** Whether to wait for unreachable members that have left the ring, as if they were still members. */
   waitsForLeft?(): boolean;
   /** Whether client requests are waiting for the slot. Such a slot is copied without throttling. */
   isUrgent?(slot: Slot): boolean;
-  /** Called per finished slot. `copied` counts the sources copied; `sources` adds those still empty. */
+  /**
+   * Called for each finished slot. `copied` is the number of members it was copied from. `sources` also
+   * counts the members that had nothing to send because they are still copying the slot themselves.
+   */
   done?(slot: Slot, sources: number, now: Now, copied: number): void;
 }
 
@@ -133,7 +136,7 @@ const JOB_DEFAULTS = Object.freeze({
   done: () => {},
 });
 
-/** What a source has sent of one slot. */
+/** The data and metadata that a source member has sent for one slot. */
 interface SlotAnswer {
   readonly reply: PullReply;
   /** The slot's index in the reply's per-slot arrays. */
@@ -141,7 +144,7 @@ interface SlotAnswer {
   /** The keys received from the source, which may include keys of other slots. */
   readonly keys: ReadonlySet<string>;
   readonly askedMs: number;
-  /** Keys with a higher version may have been written mid-transfer, so the source may have skipped them. */
+  /** The slot's newest local version when the transfer began. The source may have skipped newer keys. */
   readonly newest: number;
 }
 
@@ -160,7 +163,7 @@ export class Copy {
   readonly #blank = new Uint8Array(SLOT_COUNT);
   /** Slots for which a client request is known to be waiting. */
   readonly #demanded = new Set<Slot>();
-  /** Slots not yet assigned to any source: all of the job's slots, until the first {@link advance}. */
+  /** Slots not yet assigned to a member to pull from. The first {@link advance} assigns them. */
   #unassigned: readonly Slot[];
   /** Unfinished slots that are not queued at any source, for example because none is reachable. */
   readonly #idle = new Set<Slot>();
@@ -288,7 +291,7 @@ export class Copy {
       this.#idle.delete(slot);
       return;
     }
-    // Wait for at least one reply even if no source is required, or a partitioned node would finish at once.
+    // Wait for at least one reply. Otherwise a partitioned node would finish without having copied anything.
     const isAnsweredOrGone = heard > 0 || candidates.every((source) => !source.isMember);
     const isExhausted = !isAnyAwaited && (enough > 0 || isAnsweredOrGone);
     if (this.#copied[slot]! >= needed || isExhausted) this.#finish(slot, now);
@@ -376,11 +379,11 @@ export class Copy {
       const slot = slotOfKey(entry.key);
       const before = store.digest(slot).sum;
       bytes += entry.key.length + (entry.value?.length ?? 0);
-      // Accepted however far it is ahead of this node's clock. Other replicas accepted it, and without it
-      // this replica would become in sync with an entry missing.
+      // Accept the version even if it is far ahead of this node's clock. Other replicas hold the entry, so
+      // this replica would be incomplete without it.
       clock.observe(entry.version, now.wallMs);
-      // The copied version is from an abandoned attempt, and would hide a local entry that may be
-      // acknowledged. Leave a hint: the resulting repair rewrites the local entry under a higher version.
+      // The copied version came from an abandoned write attempt, and must not replace the local entry. Store
+      // a hint for the source instead, which leads to a repair that gives the local entry a higher version.
       if (isDead(entry) && store.head(slot, entry.key) !== undefined) {
         this.#hintSource(source, entry.key, slot, now);
         continue;
@@ -390,7 +393,7 @@ export class Copy {
       const isKept = () => transactions.blocks(store.head(slot, entry.key), entry, now);
       const isBlocked = !promises.mayStore(slot, entry.key, entry) || isKept();
       const status = isBlocked ? "retry" : this.#store(source, entry, { slot, askedMs }, now);
-      // A replica that lacks a lock or a pinned entry must not take part in quorums.
+      // Pull the slot again later, also if a lock or pinned entry did not fit: quorums depend on those.
       if (status === "retry" || (status === "full" && !slots.isInSync(slot) && isUnevictable(entry))) {
         slots.flagForRepair(slot);
         source.refused.add(slot);
@@ -400,7 +403,7 @@ export class Copy {
       if (status === "newer" && store.head(slot, entry.key) !== undefined) {
         this.#hintUncopied(entry.key, slot, now);
       } else if (status === "stored" && store.digest(slot).sum !== before) {
-        // The sources that were copied earlier lack this version, so they get hints.
+        // This version is new here, so the members copied from earlier lack it too: store hints for them.
         this.#unmatched.added(slot, entry);
         for (const other of this.#sources.values()) {
           if (other !== source && other.status[slot] === SLOT_COPIED)
@@ -415,8 +418,8 @@ export class Copy {
   }
 
   /**
-   * Stores a copied entry. If the store rejects it as older than a version purged from the slot, it is stored
-   * only if this node missed the write rather than evicted it. Returns `retry` if that is not known yet.
+   * Stores a copied entry. The store rejects a new key that is older than the slot's last evicted entry. Such
+   * a key is stored anyway if this node missed its write. Returns `retry` while that is still unknown.
    */
   #store(
     { member }: CopySource,
@@ -443,8 +446,8 @@ export class Copy {
   }
 
   /**
-   * Stores hints for the replicas not compared yet, after one source turned out to hold an older version of
-   * the key. They may be behind too, and this node may lose the slot before it compares them.
+   * Called when a source holds an older version of a key than this node. The replicas not compared yet may be
+   * outdated too, so they get hints now: this node may lose the slot before it can compare them.
    */
   #hintUncopied(key: string, slot: Slot, now: Now): void {
     const { view, lags } = this.#parts;
@@ -469,12 +472,12 @@ export class Copy {
     for (let index = 0; index < reply.slotsDone; index++) {
       const slot = slots[index]!;
       const isEntitled = reply.entitled[index] === true;
-      // Without an in-sync copy, a source sets `isSame` to say that it is still copying the slot itself.
+      // If the source is not in sync for the slot, `isSame` instead means that it is still copying the slot.
       const isBlank = !isEntitled && reply.isSame[index] === true;
       if (isEntitled) source.status[slot] = SLOT_COPIED;
       else source.status[slot] = isBlank && this.#job.waitsForFilling(slot) ? SLOT_LATER : SLOT_NO_AUTHORITY;
       this.#inFlight[slot]! -= 1;
-      // The refused entry may be acknowledged, so this node must have it before it is in sync.
+      // An entry from this source could not be stored yet. Pull the slot again before calling it in sync.
       if (source.refused.delete(slot) && isEntitled && !this.#parts.slots.isInSync(slot)) {
         source.status[slot] = SLOT_LATER;
         if (this.#inFlight[slot] === 0) this.#assign(slot, now);
@@ -491,7 +494,10 @@ export class Copy {
     }
   }
 
-  /** Takes over the source's highest purged and cleared versions, and notes the entries that it lacks. */
+  /**
+   * After a slot is copied, adopts the versions up to which the source has evicted or cleared the slot's
+   * entries, and notes the local entries that the source lacks.
+   */
   #adoptSlotState(
     source: CopySource,
     slot: Slot,
@@ -499,14 +505,14 @@ export class Copy {
     now: Now,
   ): void {
     const { store, slots, purges } = this.#parts;
-    // An entry that the source did not send may just be older than `since`.
+    // In an incremental pull (`since` > 0) the source omits old entries, so their absence means nothing.
     if (this.#job.since > 0) return;
     const floor = reply.floors[index] ?? 0;
     const unsent =
       reply.isSame[index] === true ? [] : [...store.heads(slot)].filter(({ key }) => !keys.has(key));
     const lacked = unsent.filter(({ version }) => version <= newest);
     this.#unmatched.sourceCopied(slot, { member: source.member, floor, askedMs }, lacked);
-    // The source gets a hint for each entry that it lacks and that is too new for it to have purged.
+    // Store a hint for each entry that the source lacks, unless the source may have evicted it.
     if (this.#job.isComparison)
       for (const { key, version } of unsent) if (version > floor) this.#hintSource(source, key, slot, now);
     if (slots.isInSync(slot)) store.raiseFloor(slot, floor);
@@ -541,7 +547,7 @@ export class Copy {
 
   #mayComeBack(member: MemberId): boolean {
     const { view } = this.#parts;
-    // A pre-copy does not wait for a member that is about to be evicted. If it returns, the plan changes.
+    // A pre-copy does not wait for a dead member marked for eviction. If it returns, a new ring is planned.
     if (this.#job.isPreCopy && view.isCondemned(member)) return false;
     return view.isMember(member) || (this.#job.waitsForLeft() && view.hasLeft(member));
   }

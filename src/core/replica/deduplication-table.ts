@@ -22,7 +22,7 @@ import { mix32 } from "../../base/hash.ts";
 export interface KnownOperation {
   /** The lowest attempt number that this replica still accepts for the write. */
   readonly fence: number;
-  /** The version stored here, 0 when only the fence is known; and the latest attempt that wrote it. */
+  /** The version under which this replica stored the write, or 0. `attempt` says which try stored it. */
   readonly version: number;
   readonly attempt: number;
   /** The write's result, kept to answer retries: for example a counter's new value. */
@@ -43,7 +43,7 @@ const NOTHING: KnownOperation = Object.freeze({
 // write was overwritten by another (`quorum/retry-outcome.ts`).
 /** An unconditional client write, not a copy or repair of one. */
 export const PLAIN = 1;
-/** Flag: a coordinator chose a version above all that it held. Not set if the client chose the version. */
+/** Flag: the write's coordinator chose a version above any that it had stored. Unset on the fast path. */
 export const ABOVE_HELD = 2;
 
 /** The operation fields of a message that belongs to no client operation. */
@@ -126,11 +126,11 @@ export class OperationTable {
     this.#raise(record * WORDS + ATTEMPT, stored.attempt);
     this.#doubles[record * DOUBLES + VERSION] = stored.wasInSync ? stored.version : -stored.version;
     this.#marks[record]! |= marks;
-    // An increment whose entry has expired in the meantime arrives without its result, so keep the old one.
+    // A result of 0 may only mean that the counter has expired since, so it never overwrites a recorded one.
     if (stored.number !== 0) this.#doubles[record * DOUBLES + NUMBER] = stored.number;
   }
 
-  /** Forgets that the write was stored, since no majority accepted it. Earlier attempts stay rejected. */
+  /** Erases the record that the write was stored, as no majority accepted it. Old attempts stay rejected. */
   retract(client: number, seq: number, version: number): void {
     const record = this.#find(client, seq);
     if (record !== NONE && this.#isStoredAs(record, version)) this.#clearVersion(record);

@@ -1,8 +1,8 @@
-// Forgetting (emptying) a slot whose surviving copies may be stale, after a majority of the ring was lost.
+// Empties a slot whose surviving copies may be stale, after a majority of the ring was lost.
 //
-// A slot is forgotten by a clear whose version has a reserved counter value. Like any clear it spreads with
-// slot copies and is stored in snapshots, so every later replica knows when the slot was forgotten. A lock
-// in it may still have a holder, so it is not granted again until a whole lease has passed.
+// The slot is cleared with a specially marked version. That version spreads with slot copies and snapshots,
+// so every later replica knows when the slot was emptied. A distributed lock in the slot may still have a
+// holder, so the lock is not granted again until a whole lease has passed.
 
 import type { Slot } from "../../base/ids.ts";
 import { stampOf, wallMsOf } from "../cluster/hybrid-clock.ts";

@@ -4,9 +4,9 @@
 // A decided version arrives in one of two ways:
 // 1. After a prepare phase, in which a majority promised it. It is stored unless a newer version was promised
 //    or stored since.
-// 2. On the fast path: the coordinator skipped the prepare phase and decided on its own copy. Only an in-sync
-//    replica that holds the same base version stores it; one that is still copying the slot cannot check
-//    that. `write/paxos-proposer.ts` explains why this is safe with up to three replicas.
+// 2. Without a prepare phase: the coordinator computed the write from its own copy. Only an in-sync replica
+//    that holds the same base version stores it; one that is still copying the slot cannot check that.
+//    `write/paxos-proposer.ts` explains why this is safe with up to three replicas.
 //
 // One version may stand for a batch of operations. The batch's list is kept beside the entry for as long as a
 // client may retry one of them, and travels with the version when it is proposed again: without the list a
@@ -84,12 +84,12 @@ export class Acceptor {
     const held = read.entry?.version ?? floor;
     const promised = promises.mayStore(slot, key, { version, origin }) ? 0 : promises.of(slot, key);
     const limit = Math.max(held, read.clearedVersion, promised);
-    // The version comes from a wrong clock: promising it would block all other proposers until that time.
+    // Refuse a ballot dated far in the future: promising it would block all other proposers until that time.
     if (isTooFarAhead(version, { wallMs: now.wallMs, skewMsMax, held: limit }))
       return { ...reply, status: "ring", entry: undefined, counts: false };
     clock.observe(version, now.wallMs);
     if (version <= limit) return { ...reply, refusedBy: limit };
-    // A replica that is not in sync promises nothing: no quorum relies on it, and it must accept copies.
+    // A replica still copying the slot makes no Paxos promise: it is in no quorum, and must accept any copy.
     if (reply.counts) promises.make(slot, key, { version, origin }, now.monoMs);
     return { ...reply, operations: this.operationsOf(read.entry) };
   }
@@ -105,7 +105,10 @@ export class Acceptor {
     return { isPlain: (ofHeld & PLAIN) !== 0, wasAboveHeld: (ofAsked & ABOVE_HELD) !== 0 };
   }
 
-  /** Looks up whether the batch's other writes were stored here, and rejects their earlier attempts. */
+  /**
+   * For each write of a retried batch after the first, returns the version and result stored here, if any.
+   * From now on, this replica rejects earlier attempts of those writes.
+   */
   #rememberedOf({ others, begunAt }: PromiseRequest, slot: Slot): readonly RememberedOperation[] {
     if (others.length === 0) return NONE;
     const { operations, slots } = this.#parts;
@@ -147,8 +150,8 @@ export class Acceptor {
     const held = message.basis === "held" ? undefined : store.head(slot, entry.key);
     const merged = store.merge(slot, entry, now.wallMs);
     if (merged.status === "full") return { ...reply, status: "full" };
-    // The entry is older than a version purged from its slot. Anti-entropy can tell if it is really stale.
-    // A hinted tombstone needs none: it changes nothing, and each comparison would cause the hint again.
+    // If the store rejected the entry as older than an evicted one, anti-entropy checks whether it is needed.
+    // Skip that for a hinted tombstone: anti-entropy would produce the same hint again, in an endless loop.
     const isMissing = merged.status === "newer" && store.head(slot, entry.key) === undefined;
     const isHintedTombstone = entry.value === undefined && isHint(message, from === this.#parts.view.self);
     if (isMissing && !isHintedTombstone) slots.flagForRepair(slot);
@@ -162,9 +165,9 @@ export class Acceptor {
   }
 
   /**
-   * Removes the deduplication records of a local version that Paxos has skipped: it is newer than the entry
-   * that the new write builds on, so no majority stored it. Does nothing if the write builds on no entry,
-   * because the majority may have stored the version and evicted it since.
+   * Erases the deduplication records of the local entry if Paxos has discarded it. That is the case when the
+   * new write builds on an older entry, which shows that no majority stored the local one. A write that
+   * builds on no entry shows nothing, because the majority may have evicted the key.
    */
   #retract(held: EntryHead, { entry, baseVersion }: Decide): void {
     if (baseVersion === 0 || held.version <= baseVersion || held.version >= entry.version) return;
@@ -209,13 +212,13 @@ export class Acceptor {
     const isCleared = message.hadValue && message.baseVersion <= cleared && !isBaseStillHeld(message, held);
     const isFitting = !isCleared && (basis !== "held" || this.#isBase(message, held, now));
     const isAbove = isNewer && entry.version > cleared;
-    // A proposer that stores an existing entry again may not have seen a transaction's pending write on this
-    // replica. Unless it builds on that write, it must not overwrite it.
+    // A proposer that rewrites an existing entry may not know of an undecided transaction's write on this
+    // replica. Protect that write, unless the proposal was computed from it.
     const isBlind = basis === "again" && held !== undefined && message.baseVersion !== held.version;
     const isKept = isBlind && transactions.blocks(held, entry, now);
     const mayStore = !isKept && promises.mayStore(slot, entry.key, entry);
     if (isAbove && isFitting && mayStore) return reply("stored");
-    // A Paxos round blocks this hint. "ring" makes the sender retry, and by then the round is over.
+    // A Paxos round in flight blocks this hinted write. The status "ring" makes the sender retry later.
     if (isAbove && isFitting && purpose === "hint") return reply("ring");
     if (isKept) return reply("newer", held.version);
     const heldVersion = Math.max(held?.version ?? 0, cleared, promises.of(slot, entry.key));
@@ -223,10 +226,10 @@ export class Acceptor {
   }
 
   /**
-   * Checks a message that marks a retried write as applied and overwritten (`quorum/retry-outcome.ts`). It
-   * must be refused if this replica has since promised, stored or purged a newer version, because that
-   * version's proposer may have been told that the write is unknown. Returns the newer version; 0 if there is
-   * none, and for all other messages.
+   * Checks an accept message that records a retried write as "applied, then overwritten". Returns a newer
+   * version that this replica has promised, stored or purged. The message must then be refused, because the
+   * newer version's proposer may have been told that the write was never applied. Returns 0 if there is no
+   * newer version, and for all other accept messages.
    */
   #supersededBy({ entry, operations }: Decide, slot: Slot, held: EntryHead | undefined): number {
     if (operations.length === 0 || isBatched(entry)) return 0;
@@ -252,15 +255,15 @@ export class Acceptor {
     return value === undefined || !isKept(value, now.wallMs);
   }
 
-  /** Whether this replica stored the entry earlier, so that the message is a retry after a lost reply. */
+  /** Whether this replica has stored the entry before, in which case the message is a resend. */
   #wasStored(entry: Entry, countsNow: boolean): boolean {
     const known = this.#parts.operations.find(entry.opClient, entry.opSeq);
     return entry.opClient > 0 && wasStored(entry, known, countsNow);
   }
 
   /**
-   * Whether a client has retried one of the proposal's writes since, so that this attempt must be rejected.
-   * Storing an existing entry again is always allowed, because its writes may have taken effect long ago.
+   * Whether the proposal is obsolete because a client has since retried one of its writes. A proposal that
+   * only rewrites an existing entry is never obsolete, because its writes may have taken effect long ago.
    */
   #isFenced({ entry, operations, basis }: Decide): boolean {
     if (basis === "again") return false;
@@ -270,8 +273,9 @@ export class Acceptor {
   }
 
   /**
-   * Whether the message would overwrite a later write with the leftover of an abandoned attempt, one whose
-   * retry completed under another version. Without a later write the leftover is harmless.
+   * Whether the proposal would revive an abandoned attempt of a write (one whose retry succeeded under
+   * another version), and so overwrite a later write. Without a later write, reviving the attempt is
+   * harmless.
    */
   #isAbandoned({ entry, basis, baseVersion: version }: Decide, held: EntryHead | undefined): boolean {
     if (basis !== "again" || held === undefined) return false;
@@ -301,8 +305,8 @@ export class Acceptor {
 }
 
 /**
- * Whether this replica still holds the value that the write replaces, so that an invalidated tag concerns
- * only the new value. False for a value from a `getOrSet` loader, which is as old as the entry it replaces.
+ * Whether this replica still holds the value that the write replaces, which shows that no invalidation has
+ * removed that value. Always false for a `getOrSet` result, whose load may predate the invalidation.
  */
 function isBaseStillHeld({ entry, baseVersion, baseOrigin }: Decide, held: EntryHead | undefined): boolean {
   const base = { version: baseVersion, origin: baseOrigin };
@@ -317,7 +321,7 @@ function isHint({ basis, notAfter }: Decide, isOwn: boolean): boolean {
   return basis === "again" && notAfter === 0 && !isOwn;
 }
 
-/** The result recorded for retries of the entry's operation; for a batch, the attempt number. */
+/** The number that a replica records to answer retries: the write's result, or a batch's attempt number. */
 export function rememberedOfAny(entry: Entry): number {
   return isBatched(entry) ? entry.opAttempt : rememberedOf(entry);
 }

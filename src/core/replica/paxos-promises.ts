@@ -11,14 +11,15 @@
 // 3. Promises are not durable. So after a start a replica copies nothing and joins no quorum until all its
 //    earlier promises have expired. A ring change needs no such pause: a version promised under one ring is
 //    not stored under another, and new replicas copy from members that have the new ring.
-// 4. Past the bound, the oldest promise is widened to its whole slot. That only costs a higher version.
+// 4. When the table is full, the oldest promise is widened to its whole slot, which only forces other writes
+//    of that slot to use higher versions.
 
 import type { Slot } from "../../base/ids.ts";
 import { type EntryVersion, isSameVersion } from "../store/entry.ts";
 
 /**
- * Milliseconds for which a promise may be used. The prepare and accept phases take two round trips. A
- * restarted node waits this long before it copies.
+ * How long a Paxos promise is valid: ample for the two round trips of prepare and accept. A restarted node
+ * has forgotten its promises, so it waits this long before it starts copying slots.
  */
 export const PROMISE_MS = 1_000;
 
@@ -36,7 +37,7 @@ export class Promises {
   readonly #byKey = new Map<string, Promised>();
   readonly #bySlot = new Map<Slot, { readonly version: number; readonly untilMs: number }>();
 
-  /** The newest version promised for the key or its slot; 0 for none. See {@link mayStore} for its effect. */
+  /** The highest version (Paxos ballot) that this replica promised for the key or its slot; 0 for none. */
   of(slot: Slot, key: string): number {
     return Math.max(this.#bySlot.get(slot)?.version ?? 0, this.#byKey.get(key)?.version ?? 0);
   }

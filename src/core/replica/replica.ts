@@ -11,10 +11,10 @@
 //    c. A replica that has ever stored the operation does not store it under another version: read repair may
 //       have brought the first version to a majority and returned it to a reader.
 //    d. Read repair may rewrite the held entry above a dead version that it names. That is not an attempt.
-// 4. "This operation is unknown" is evidence only if the slot has been in sync here since before the
-//    operation began, because a copy brings entries but not the writes that they replaced. A new replica says
-//    that it is new. A replica that lost the slot with the current ring can still answer for the previous
-//    ring, because it stores nothing under that ring any more.
+// 4. A replica can rule out that it stored an operation only if it has been in sync for the slot since before
+//    the operation began, because a slot copy omits overwritten writes. A new replica says that it is new. A
+//    replica that lost the slot with the current ring can still answer for the previous ring, because it
+//    stores nothing under that ring any more.
 // 5. A new write is refused if its deadline has passed, or if its version comes from a clock too far ahead
 //    and does not follow the held version. A version that other replicas already hold is accepted however far
 //    ahead it is: otherwise the replicas could never converge.
@@ -102,7 +102,7 @@ export class Replica {
     const known = operations.find(request.opClient, request.opSeq);
     if (request.opClient > 0) operations.fence(request.opClient, request.opSeq, request.attempt);
     const entry = store.peek(slot, request.key);
-    // Count the read for eviction. Every replica sees a quorum read, so the others need not be told.
+    // Count the read as a use, which delays eviction. The other replicas count this quorum read themselves.
     if (entry?.value !== undefined) store.countUse(slot, store.hashOf(request.key));
     const knowledge = known.version > 0 ? { version: known.version, outcome: known.number } : undefined;
     if (isFormer) {
@@ -157,7 +157,7 @@ export class Replica {
     const { operations, slots } = this.#parts;
     const { version, opClient, opSeq, opAttempt: attempt } = entry;
     if (!mayBeRepeated(version, now) || opClient === 0 || !slots.isInSync(slot)) return;
-    // The entry does not say which writes its batch held, so stop claiming that any earlier write is unknown.
+    // A batched entry does not list its writes, so this replica can no longer rule out any earlier write.
     if (isBatched(entry)) slots.resetInSyncTime(slot, now.monoMs);
     else if (operations.find(opClient, opSeq).version === 0)
       operations.record(opClient, opSeq, { version, attempt, number: rememberedOf(entry), wasInSync: false });
@@ -189,7 +189,7 @@ export class Replica {
       // Anti-entropy can tell whether this node needs it.
       if (store.head(slot, entry.key) === undefined && version > store.clearedVersion(slot))
         slots.flagForRepair(slot);
-      // Answer "stored" to a repeated client write that was overwritten since. A read repair is told "newer".
+      // A resent client write that was stored here earlier gets "stored", even if it was overwritten since.
       const known = operations.find(opClient, opSeq);
       const isKept = request.purpose === "client" && wasStored(entry, known, slots.isInSync(slot));
       if (!isKept) return { ...reply, status: "newer", heldVersion: merged.heldVersion };
@@ -218,8 +218,7 @@ export class Replica {
   ): ReplicateReply {
     const { store, slots, view, operations, promises, transactions } = this.#parts;
     const { entry, purpose, id } = request;
-    // A repair is stored whichever ring its sender uses, but counts towards a quorum only if both nodes use
-    // the same ring.
+    // The reply counts towards a quorum only if this replica is in sync and has the same ring as the sender.
     const counts = slots.isInSync(slot) && request.ringId === view.ring?.id;
     const reply = { kind: "replicated", id, status: "stored", counts, heldVersion: entry.version } as const;
     const known = operations.find(entry.opClient, entry.opSeq);
@@ -232,7 +231,7 @@ export class Replica {
     const otherVersion = purpose === "client" && !isAgain ? otherVersionOf(request, held, known) : 0;
     if (otherVersion > 0)
       return { ...reply, status: "newer", heldVersion: Math.max(otherVersion, held?.version ?? 0) };
-    // A write that expects the key to be absent (`over` is 0) does not conflict with a clear.
+    // If the key is absent, a clear counts as its last write, unless the writer expected no entry (`over` 0).
     const heldVersion = held?.version ?? (request.over > 0 ? store.clearedVersion(slot) : 0);
     const isSame = held !== undefined && (isSameWrite(held, entry) || isEarlierRound(held, entry));
     const isKept = wasStored(entry, known, slots.isInSync(slot)) && !isHidden(entry, held);
@@ -244,7 +243,7 @@ export class Replica {
       if (invalidated >= entry.version) return { ...reply, status: "newer", heldVersion: invalidated };
     }
     if (!isKept && (!this.#mayStore(slot, entry, held) || transactions.blocks(held, entry, now))) {
-      // A Paxos promise or a transaction blocks the key. "ring" makes the sender of a hint or repair retry
+      // A Paxos promise or a transaction blocks the key. Hints and repairs get "ring", which means retry
       // later.
       if (purpose !== "client") return { ...reply, status: "ring" };
       const promised = promises.of(slot, entry.key);
@@ -253,16 +252,16 @@ export class Replica {
     return reply;
   }
 
-  /** Whether no promise forbids storing the entry. Always true for the version that is already held. */
+  /** Whether this replica's Paxos promises allow storing the entry. Always true if it is already stored. */
   #mayStore(slot: Slot, entry: Entry, held: EntryHead | undefined): boolean {
     if (held !== undefined && compareVersions(held, entry) === 0) return true;
     return this.#parts.promises.mayStore(slot, entry.key, entry);
   }
 
   /**
-   * Whether a tombstone that the store rejected as too old can be reported as stored, because the slot's
-   * highest purged version has the same effect. An equal version always does. A higher one does too, except
-   * for a client's delete, which must be newer than all writes acknowledged before it.
+   * Whether a tombstone that the store rejected as too old may still be reported as stored. It may if the
+   * slot already rejects new keys up to that version, which keeps the key deleted too. A client's delete
+   * needs an exact match of versions, because it must be newer than all writes acknowledged before it.
    */
   #isHeldAsFloor({ entry, purpose }: Replicate, heldVersion: number): boolean {
     if (entry.value !== undefined) return false;
@@ -278,13 +277,13 @@ export class Replica {
   ): ReplicateStatus | undefined {
     const { view, outbox, isTimeKnown } = this.#parts;
     const { entry, purpose } = request;
-    // Ask for a retry ("ring") until this node has a ring and has checked its clock, which may run fast.
+    // Until this node has a ring and has checked its clock against its peers, make the sender retry.
     if (view.ring === undefined || !isTimeKnown(now)) return "ring";
     if (purpose === "client" && request.ringId !== view.ring.id) return "ring";
     if (!view.ring.isReplica(slot, view.self)) return "notReplica";
     if (request.notAfter > 0 && now.monoMs > request.notAfter) return "late";
-    // This node's own writes are exempt from the skew check. Their versions follow those that other nodes
-    // accepted, so if they look too far ahead, this node's wall clock is slow.
+    // Reject versions dated too far in the future, except in this node's own writes. Those build on versions
+    // that other nodes accepted, so if they seem to be in the future, the local clock is slow.
     if (from !== view.self && purpose === "client" && this.#isTooFarAhead(slot, entry, now)) {
       const aheadMs = Math.round((entry.version - stampOf(now.wallMs)) / 4096);
       outbox.event({ type: "versionRefused", member: from, aheadMs });
@@ -328,8 +327,9 @@ export class Replica {
   }
 
   /**
-   * For each slot, whether this replica's answer to a clear counts towards the quorum. It must be in sync. If
-   * it may have missed another attempt of the clear, it must have been in sync since the call began.
+   * For each slot, whether this replica's reply to a clear request counts towards the quorum. The replica
+   * must be in sync for the slot. If it may have missed another attempt of the same request, it must have
+   * been in sync ever since the client's call began.
    */
   #countsForClear({ slots, version, attempt, begunAt }: ClearReplica, known: number): boolean[] {
     const { slots: states } = this.#parts;
@@ -352,11 +352,11 @@ function marksOf({ purpose, entry, over, notAfter }: Replicate, from: MemberId):
   return (entry.value === undefined ? 0 : PLAIN) | (from === NO_MEMBER ? 0 : ABOVE_HELD);
 }
 
-// In the functions below, `known` is the deduplication record of the entry's operation; all zeros if none.
+// In the functions below, `known` is this replica's deduplication record for the write (all zeros if none).
 
 /**
- * Whether the message is a read repair that stores the held write again under a higher version, to supersede
- * an abandoned attempt. That is safe: every retry that asked this replica was told that the write is stored.
+ * Whether the message is a read repair that only gives the stored write a higher version. This does not apply
+ * the write twice: this replica has told every retry of the write that it is already stored.
  */
 function isWrittenAgain(
   { entry, over }: Replicate,
@@ -375,12 +375,11 @@ export function isDead(
 }
 
 /**
- * The version under which this replica has already stored the same client write, if the new version must be
- * refused for that reason; otherwise 0.
+ * Detects a client write that this replica has already stored under a different version. Returns that
+ * version, or 0 if the incoming entry may be stored.
  *
- * Read repair may have returned the first version to a reader, so a second one could apply the write twice.
- * The exception is a resend within the same attempt, as long as no other write came in between, either here
- * or on the coordinator.
+ * A reader may have seen the first version, so storing a second could apply the write twice. A resend within
+ * the same attempt is allowed if no other write of the key came in between, here or on the coordinator.
  */
 function otherVersionOf(
   { entry, over }: Replicate,
@@ -393,17 +392,17 @@ function otherVersionOf(
 }
 
 /**
- * Whether this replica stored the version earlier, so that the message is a resend after a lost reply.
- * Answering "newer" would make the coordinator apply the write twice. A version stored while the replica was
- * still copying the slot does not count once it is in sync: it may be older than entries copied since.
+ * Whether this replica has stored this version before, so the message is a resend after a lost reply.
+ * Rejecting the resend would make the coordinator apply the write twice. Once in sync, the replica ignores
+ * what it stored while still copying the slot, because newer entries may have arrived since.
  */
 export function wasStored({ version }: Entry, known: KnownOperation, countsNow: boolean): boolean {
   return known.version === version && (known.wasInSync || !countsNow);
 }
 
 /**
- * Whether this replica holds a newer version of the same client write, as can happen after a slot copy. It
- * must not report the entry as stored then: acknowledging the entry makes that newer version obsolete.
+ * Whether this replica holds a newer version of the same client write than `entry`, as can happen after a
+ * slot copy. The replica must not acknowledge `entry` then: that would mark the newer version as abandoned.
  */
 function isHidden(entry: Entry, held: EntryHead | undefined): boolean {
   return held !== undefined && isWrittenBy(held, entry) && held.version > entry.version;

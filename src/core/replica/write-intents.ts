@@ -19,10 +19,10 @@ import {
 } from "../messages/values.ts";
 import { type EntryVersion, PREPARED_UNTIL, RECORD_PREFIX } from "../store/entry.ts";
 
-/** How a transaction ended. `lost`: the outcome can never be known, and its values count as evicted. */
+/** How a transaction ended. `lost` means that its commit record expired, so its keys count as evicted. */
 export type TransactionOutcome = "lost" | "aborted" | "committed";
 
-/** Added to an entry's version tie-breaker when its transaction ends, so a known outcome beats `lost`. */
+/** Added to an entry's `origin` (version tie-breaker) when its transaction ends. The highest one wins. */
 const ORIGIN_STEPS: Readonly<Record<TransactionOutcome, number>> = { lost: 1, aborted: 2, committed: 3 };
 /** The highest origin (version tie-breaker) that a node may use, leaving room for `ORIGIN_STEPS`. */
 export const ORIGIN_MAX = 0xffff_ffff - ORIGIN_STEPS.committed;
@@ -83,7 +83,7 @@ export function preparedOver(
 }
 
 function pack({ record, preparedMs, before, after }: Prepared, isRead: boolean): Uint8Array {
-  // A key that was only read stores its value once.
+  // If the transaction only read the key, the old and new values are equal, so only the old one is stored.
   const valueAfter = isRead ? undefined : after.value;
   const [beforeBytes, afterBytes] = [before.value?.length ?? 0, valueAfter?.length ?? 0];
   const bytes = new Uint8Array(HEAD_BYTES + record.length + beforeBytes + afterBytes);
@@ -153,7 +153,7 @@ export function settledEntry(entry: Entry, outcome: TransactionOutcome): Entry {
   return { ...entry, value, format, expiresAt, origin };
 }
 
-/** Whether the version is that of the entry which replaced `prepared` when its transaction ended. */
+/** Whether the version belongs to the committed or rolled-back form of the write intent `prepared`. */
 export function isSettledFrom({ version, origin }: EntryVersion, prepared: EntryVersion): boolean {
   const steps = origin - prepared.origin;
   return version === prepared.version && steps > 0 && steps <= ORIGIN_STEPS.committed;

@@ -22,7 +22,7 @@ export type Decision =
   | {
       readonly type: "write";
       readonly outcome: Outcome;
-      /** `undefined` for a tombstone. */
+      /** The stored value; `undefined` for a tombstone (the record of a delete). */
       readonly value: Uint8Array | undefined;
       readonly format: ValueFormat;
       readonly expiresAt: number;
@@ -79,7 +79,7 @@ export function decide(change: Change, current: Current | undefined, wallMs: num
       return DELETE;
     case "touch": {
       if (current === undefined) return KEEP;
-      // The entry keeps its stale-while-revalidate period.
+      // A `touch` changes the TTL but keeps the length of the stale-while-revalidate period.
       const staleMs = current.expiresAt - freshUntil(current);
       const expiresAt = instantAfter(change.ttlMs === 0 ? 0 : change.ttlMs + staleMs, wallMs);
       return { type: "write", outcome: true, value: current.value, format: current.format, expiresAt };
@@ -100,7 +100,7 @@ export function decide(change: Change, current: Current | undefined, wallMs: num
       return { type: "write", outcome: true, ...edited, expiresAt: keptUntil };
     }
     case "commit":
-      // A transaction is not decided on the value of one key (`transactions/commit-coordinator.ts`).
+      // Multi-key transactions are handled elsewhere, in `transactions/commit-coordinator.ts`.
       return KEEP;
     default:
       return assertNever(change);
@@ -167,15 +167,18 @@ export function numberIn(entry: Pick<Entry, "value" | "format">): number | undef
   return format === VALUE_FORMAT.number || String(number) === text ? number : undefined;
 }
 
-/** The `format` of a tombstone whose delete found nothing, so that retries get the same answer. */
+/** Marks a tombstone (in its `format` field) whose delete found no value, so a retry also returns false. */
 export const FOUND_NOTHING: ValueFormat = 1;
 
-/** The result recorded to answer a write's retries: a counter's value, {@link FOUND_NOTHING}, or 0. */
+/**
+ * The number that a replica records to answer retries of the write: the counter's value for an increment,
+ * {@link FOUND_NOTHING} for a delete that found no value, and usually 0 otherwise.
+ */
 export function rememberedOf(entry: Entry): number {
   return entry.value === undefined ? entry.format : (numberIn(entry) ?? 0);
 }
 
-/** A retried write's outcome, from the results that replicas recorded (0 where the value has expired). */
+/** Rebuilds the reply to a retried write from the results that replicas recorded. A 0 means no result. */
 export function outcomeOf(change: Change, remembered: readonly number[]): Outcome {
   const number = remembered.find((each) => each !== 0) ?? 0;
   if (change.type === "increment") return number;

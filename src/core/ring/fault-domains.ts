@@ -33,7 +33,7 @@ export function toleranceOf(ring: Ring, addressOf: (member: MemberId) => string)
   return survives((member) => hosts.get(member)) ? "machine" : "process";
 }
 
-/** How many members of the list are in the fault domain of `one`. */
+/** How many members of `list` share a fault domain (zone or machine) with the member `one`. */
 function sharing(
   list: readonly MemberId[],
   one: MemberId,

@@ -22,7 +22,7 @@ const BLOCK_COUNT = SLOT_COUNT / BLOCK_SIZE;
 
 /** 2^32 / golden ratio, as a step: successive multiples are far apart in all bits. */
 const GOLDEN = 0x9e3779b1;
-/** A member of weight w hashes with w seeds, this far apart. Odd, and unlike GOLDEN to avoid correlation. */
+/** A member of weight w hashes with w seeds, this far apart. It differs from GOLDEN to avoid correlation. */
 const COPY_STEP = 0x61c88647;
 
 const SLOT_SEEDS = seeds(0, SLOT_COUNT);

@@ -24,7 +24,7 @@ export function computeShares(weights: readonly number[], copies: number): Share
     copiesLeft -= 1;
     weightLeft -= weights[index]!;
   }
-  // Each capped member gets 1/copies; the other members divide copiesLeft/copies by weight.
+  // A member at the cap gets a share of 1 / copies. The other members split the remainder by weight.
   return {
     numerators: weights.map((weight, index) => (limited.has(index) ? weightLeft : weight * copiesLeft)),
     denominator: weightLeft * copies,

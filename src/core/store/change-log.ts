@@ -3,8 +3,8 @@
 // clients, and a slow client does not delay the others.
 //
 // A change is logged as the hash of its key, and only for slots whose first replica is this node. An event
-// that the log cannot express starts a new *term*: a ring change, a cleared slot, or an overflow between two
-// polls. A client cannot trust values that it read in an earlier term.
+// that the log cannot express starts a new *term* (epoch): a ring change, a cleared slot, or an overflow
+// between two polls. A client cannot trust values that it read in an earlier term.
 
 import type { Hashes } from "../../base/hash.ts";
 import type { RingId, Slot } from "../../base/ids.ts";

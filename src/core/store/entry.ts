@@ -29,10 +29,7 @@ export function isUnevictable(entry: Pick<Entry, "key" | "format" | "value" | "e
   return isEvictionExempt(entry) || isPrepared(entry) || isRecordKey(entry.key);
 }
 
-/**
- * Operation sequence numbers from this value on identify batched writes. Nodes assign these numbers; clients
- * count from 1.
- */
+/** Sequence numbers from this value on are assigned by nodes, to batches of writes. Clients count from 1. */
 export const BATCH_SEQ_MIN = 2 ** 52;
 
 /** Whether the entry is the result of several client operations that were batched into one write. */
@@ -67,7 +64,7 @@ export function isExpired(entry: Pick<Entry, "expiresAt">, wallMs: number): bool
   return entry.expiresAt !== 0 && wallMs >= entry.expiresAt;
 }
 
-/** Whether the entry holds an unexpired value, including stale values and those hidden from readers. */
+/** Whether the entry has an unexpired value, even a stale value, a cached miss or a load placeholder. */
 export function isKept(entry: Pick<Entry, "value" | "expiresAt">, wallMs: number): boolean {
   return entry.value !== undefined && !isExpired(entry, wallMs);
 }

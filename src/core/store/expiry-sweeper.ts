@@ -20,9 +20,9 @@ const REST_MS_PER_RECORD = 0.0015;
 const VISITS_PER_UNIT = 32;
 
 export interface SweeperHandlers {
-  /** Handles an expired record. It may move or remove that record, and others only a segment at a time. */
+  /** Handles an expired record. May move or remove it, but other records only by emptying whole segments. */
   onDue(ref: number): void;
-  /** Expires the value if it was invalidated. Has the same restrictions as `onDue`. */
+  /** Expires the value if a tag or prefix invalidation covers it. May change the store as `onDue` may. */
   checkInvalidated(ref: number): void;
 }
 
@@ -147,7 +147,7 @@ export class Sweeper {
     this.#offset = FIRST_OFFSET;
     this.#walkedDueMs = firstMs;
     this.#leftDueMs = Number.POSITIVE_INFINITY;
-    // Records written to the segment during the scan lower its expiry time again.
+    // Reset the segment's earliest expiry time. The scan recomputes it, and concurrent writes may lower it.
     dueMs[first] = Number.POSITIVE_INFINITY;
     return true;
   }

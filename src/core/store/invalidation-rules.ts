@@ -119,7 +119,7 @@ export class Invalidations {
     this.#tagged = { version, seq: ++this.#seq };
   }
 
-  /** Replaces the two oldest prefixes with their common prefix. */
+  /** Merges the two oldest prefix invalidation rules into one rule for their common prefix. */
   #widenPrefix(): void {
     const [oldest, secondOldest] = this.#prefixes;
     const [[one, rule], [other, otherRule]] = [oldest!, secondOldest!]; // the table is over its limit

@@ -104,7 +104,7 @@ export class KeyBuffer {
     return true;
   }
 
-  /** Writes the key at word `at`; there must be room. */
+  /** Copies the buffered key into `words`, starting at index `at`. The caller ensures that it fits. */
   copyTo(words: Int32Array, at: number): void {
     const own = this.#words;
     const count = (this.#length + 3) >> 2;

@@ -41,7 +41,7 @@ const WIDE = 1 << 9;
 const SLOT_SHIFT = 10;
 const GENERATION_SHIFT = 24;
 export const GENERATIONS = 64;
-/** Position of 2 header bits: the period in which a read was last reported to other replicas, or 0. */
+/** Bit offset of a 2-bit header field: the period in which other replicas last heard of a read (0: never). */
 const REPORTED_SHIFT = 30;
 export const REPORT_EPOCHS = 3;
 const REPORTED_MASK = REPORT_EPOCHS << REPORTED_SHIFT;
@@ -111,8 +111,8 @@ function align(size: number): number {
 }
 
 /**
- * Writes the header of an entry at word `at`, except for a large value's chunk references. Those have no
- * checksum, because each chunk identifies its owner. Returns the word where the key goes.
+ * Writes an entry's header into `words` at index `at`, and returns the index where the key goes. For a large
+ * value, the caller writes the addresses of its chunks, which no checksum covers.
  */
 export function writeHeader(words: Int32Array, at: number, entry: Stamp, place: Placement): number {
   const { slot, generation, hash, keyBytes, uses, dueMs, inlineBytes, valueBytes, chunkCount } = place;

@@ -177,7 +177,7 @@ export class RecordTable {
   #prefixOfChunks(words: Int32Array, at: number): Uint8Array {
     const first = chunkReferencesAt(words, at);
     let value = this.#bytesOfChunk(words[first]!);
-    // The first chunks may be short, because they fill the rest of a segment.
+    // Join chunks until the metadata is covered: a value's first chunks may be very short.
     for (let number = 1; value.length < METADATA_BYTES_MAX && number < chunkCountAt(words, at); number++) {
       const next = this.#bytesOfChunk(words[first + number]!);
       const both = new Uint8Array(value.length + next.length);
@@ -195,8 +195,8 @@ export class RecordTable {
   }
 
   /**
-   * Points `entry` at the record, valid until the next change. Returns false for chunked values and for
-   * transaction entries, which a {@link PackedEntry} cannot fully describe.
+   * Makes `entry` a zero-copy view of the record, valid until the store next changes. Returns false for
+   * chunked values and for transaction entries, which a {@link PackedEntry} cannot fully describe.
    */
   showPacked(ref: number, entry: PackedEntry): boolean {
     const words = this.log.wordsOf(ref);
@@ -348,7 +348,7 @@ export class RecordTable {
     const refs: number[] = [];
     const generation = this.ledger.generation(slot);
     for (let offset = 0; offset < value.length; ) {
-      // The first chunk fills the rest of the open segment, if that is large enough to justify a header.
+      // The first chunk fills the free space of the current segment, unless that space is too small.
       const room = this.log.roomIn(queue) - CHUNK_HEADER_BYTES;
       const isWorthIt = room > this.#inlineBytesMax || room >= value.length - offset + 8;
       const lengthMax = isWorthIt && refs.length === 0 ? room : this.#chunkBytesMax;
@@ -437,7 +437,7 @@ export class RecordTable {
     return moved;
   }
 
-  /** Drops a slot without visiting its records, which are freed later. False if it has no generation left. */
+  /** Drops a slot lazily: its records are freed later. Returns false if it is out of generation numbers. */
   maybeOrphanSlot(slot: number): boolean {
     if (!this.ledger.canOrphan(slot)) return false;
     this.ledger.orphan(slot);

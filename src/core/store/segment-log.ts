@@ -228,7 +228,7 @@ export class Log {
     if (this.#live[segment] === 0) this.#give(segment);
   }
 
-  /** How many records have been marked dead. Record addresses stay valid while this number is unchanged. */
+  /** How many records were ever marked dead. While this number is unchanged, record addresses stay valid. */
   get killed(): number {
     return this.#killed;
   }

@@ -45,7 +45,7 @@ export class SegmentPool {
   /** Arenas whose memory was released. */
   readonly #releasedArenas: number[] = [];
   readonly #segmentWords: number;
-  /** The number of low address bits that hold the offset within a segment, and (next field) an arena. */
+  /** How many low bits of an address hold the offset within its segment. `#arenaBits`: within its arena. */
   readonly #unitBits: number;
   readonly #arenaBits: number;
   readonly #arenaMask: number;
@@ -69,7 +69,7 @@ export class SegmentPool {
     this.#limit = countMax;
   }
 
-  /** Limits the segments in use, to at most {@link countMax}, while other data shares the memory budget. */
+  /** Sets how many segments may be in use, at most {@link countMax}. Lowered when other data needs memory. */
   setLimit(limit: number): void {
     this.#limit = Math.min(limit, this.countMax);
   }
@@ -89,7 +89,7 @@ export class SegmentPool {
     return this.#isRefused ? Math.min(this.#limit, this.#inUse + this.#idleCount) : this.#limit;
   }
 
-  /** Whether at least two more segments could be taken if the limit set by {@link setLimit} were ignored. */
+  /** Whether two more segments could be taken by exceeding the soft limit of {@link setLimit}. */
   get hasReserve(): boolean {
     return this.#isRefused ? this.#idleCount > 1 : this.#inUse < this.countMax - 1;
   }
@@ -145,7 +145,7 @@ export class SegmentPool {
   /** Allocates arenas until `count` segments are available, or an allocation fails. */
   preallocate(count: number): void {
     while (!this.#isRefused && this.#idleCount < count && this.#canAddArena()) {
-      // The first arena is mandatory: without any memory, eviction cannot make room.
+      // Failing to allocate the first arena throws: with no memory at all, eviction cannot make room.
       const buffer =
         this.#allocate(this.#arenaBytes()) ?? (this.words.length === 0 ? this.#allocateOrThrow() : undefined);
       if (buffer === undefined) this.#isRefused = true;

@@ -7,8 +7,8 @@
 //   ratio.
 // - Eviction by S3-FIFO (Yang et al., SOSP 2023): the victim is the oldest segment of the small queue while
 //   that holds over a tenth of both queues, otherwise of the main queue. Used values move to the main queue.
-//   The rest are evicted, and those of the small queue leave a ghost. The queues of pinned entries and of
-//   transactions are only ever compacted.
+//   The rest are evicted, and the ghost queue remembers those evicted from the small queue. The queues of
+//   pinned entries and of transactions are only ever compacted.
 //
 // Expired values are evicted like any others; the sweeper is what turns them into tombstones.
 
@@ -20,15 +20,15 @@ import type { SegmentPool } from "./segment-pool.ts";
 
 /** The share of evictable bytes in S3-FIFO's small (probationary) queue. */
 const SMALL_SHARE = 0.1;
-/** Compaction starts at this share of dead bytes, where it copies about four bytes per byte freed. */
+/** Compaction starts when this share of the log's bytes belongs to deleted or overwritten records. */
 const DEAD_SHARE_MIN = 0.1;
 /** The share of dead bytes that makes a segment worth compacting: more than its unused tail can waste. */
 const GAIN_MIN = 0.125;
 /** The fixed cost of moving a record (index and slot counters), expressed in bytes copied. */
 const RECORD_COST = 256;
 /**
- * Limits eviction work when all values are in use: each time this much work is done, values with a use count
- * one higher become evictable too. The amount takes about a millisecond.
+ * Bounds the search for a value to evict. At first only unused values are evicted. After each such amount of
+ * work (bytes moved, about a millisecond), the highest use count that may be evicted rises by one.
  */
 const COST_PER_USE = 2 ** 20;
 /** The most segments compacted in a step before evicting: compaction frees nothing if records pack badly. */
@@ -39,7 +39,7 @@ export interface ReclaimerHandlers {
   onEvicted(ref: number): void;
   /** Called when a value was reinserted into the main queue and its use count fell to 0. */
   onIdle(ref: number): void;
-  /** Drops a tombstone early. The slot then rejects writes of absent keys up to the tombstone's version. */
+  /** Drops a tombstone early. To keep the key deleted, the slot then rejects new keys up to that version. */
   dropTombstone(ref: number): void;
 }
 
@@ -133,7 +133,10 @@ export class Reclaimer {
     return true;
   }
 
-  /** Empties more of the current segment; returns the cost. Values used over `usesEvicted` times stay. */
+  /**
+   * Continues emptying the chosen segment, and returns the work done. Values with a use count above
+   * `usesEvicted` are moved instead of evicted.
+   */
   #empty(budget: number, usesEvicted: number): number {
     const { log } = this.#recordTable;
     const segment = this.#victim;

@@ -3,8 +3,8 @@
 // or work.
 //
 // The parts: `segment-pool.ts` allocates memory, `segment-log.ts` appends records to queues of segments,
-// `slot-index.ts` has a hash table per slot, `slot-counters.ts` has counts, digests and floors per slot,
-// `record-table.ts` keeps these four consistent, `segment-reclaimer.ts` compacts and evicts, and
+// `slot-index.ts` has a hash table per slot, `slot-counters.ts` has counts, digests and version bounds per
+// slot, `record-table.ts` keeps these four consistent, `segment-reclaimer.ts` compacts and evicts, and
 // `expiry-sweeper.ts` expires. This file implements the Store interface on top of them, by the rules in
 // store.ts.
 //
@@ -102,7 +102,7 @@ const FREE_SHARE = 1 / 64;
 /** Reclaiming work per write, in multiples of the write's size. It rises as free segments run out. */
 const PACE_MIN = 2;
 const PACE_MAX = 24;
-/** The largest share of memory kept free for large values. The reserve halves each minute without one. */
+/** The most memory kept free for large values, as a share. The reserve halves after a minute without them. */
 const LARGE_SHARE_MAX = 1 / 16;
 const LARGE_DECAY = 0.9995;
 /** One unit of `sweep` budget pays for compacting or evicting this many bytes: about one record. */
@@ -111,7 +111,7 @@ const RECLAIM_PER_UNIT = 512;
 const EAGER_DROP_MAX = 8;
 /** The share of the budget kept allocated while unused. The rest is freed, at most one arena per sweep. */
 const IDLE_SHARE = 1 / 16;
-/** Sweeps between retries of a failed allocation: one to a few seconds. */
+/** After a failed memory allocation, try again after this many sweeps (one to a few seconds). */
 const SWEEPS_PER_REFUSAL = 50;
 
 const STORED: MergeResult = Object.freeze({ status: "stored" });
@@ -575,7 +575,7 @@ export class SegmentStore implements Store {
     if (recordTable.bytesFor(entry, { keyBytes: key.length, valueBytes, dueMs }) > this.#entryBytesMax)
       return FULL;
     if (!this.#makeRoom(valueBytes) || !recordTable.index.hasRoom(slot, hash)) return FULL;
-    // Making room may have moved or evicted the key's current record.
+    // Freeing memory may have moved or evicted the key's current record. If so, look it up again.
     const replaced = this.#log.killed === killed ? held : recordTable.find(slot, hash, key);
     const { queue, uses } = unevictablePlaceOf(entry) ?? this.#placeOf(replaced, hash, isCold);
     recordTable.put({ slot, hash, key, entry, queue, uses, dueMs, replaced });
@@ -584,8 +584,8 @@ export class SegmentStore implements Store {
   }
 
   /**
-   * Chooses the S3-FIFO queue. An existing key stays in its queue. A new key from repair or transfer goes to
-   * the main queue: the other replicas know its age, and notify this node if they evict it first.
+   * Chooses the S3-FIFO queue for a value. An existing key stays in its queue. A new key copied from another
+   * replica skips the probationary queue, because that replica will tell this node if it evicts the key.
    */
   #placeOf(held: number, hash: number, isCold: boolean): Place {
     const heldQueue = held === 0 ? TOMBSTONES : this.#log.queueOf(held);
@@ -604,7 +604,7 @@ export class SegmentStore implements Store {
       bytes <= this.#tombstoneBytesMax && this.#makeRoom(0) && recordTable.index.hasRoom(slot, hash);
     const replaced = this.#log.killed === killed ? held : recordTable.find(slot, hash, key);
     if (!hasRoom) {
-      // No room for the tombstone: make the slot reject writes of absent keys up to this version instead.
+      // No room for the tombstone. To keep the key deleted, make the slot reject new keys up to this version.
       if (replaced !== 0) recordTable.remove(replaced);
       this.#notePurged({ slot, hash, version: entry.version, origin: entry.origin });
       return;
@@ -613,7 +613,7 @@ export class SegmentStore implements Store {
     this.#dropExcessTombstones();
   }
 
-  /** Drops a tombstone. Its slot then rejects writes of absent keys up to the tombstone's version. */
+  /** Drops a tombstone. To keep the key deleted, the slot then rejects new keys up to that version. */
   #dropTombstone(ref: number): void {
     this.#notePurged(this.#hashedVersionOf(ref));
     this.#recordTable.remove(ref);
@@ -668,7 +668,7 @@ export class SegmentStore implements Store {
         PACE_MIN + ((PACE_MAX - PACE_MIN) * Math.min(shortage, this.#freeWanted)) / this.#freeWanted;
       this.#reclaimer.work(Math.min(bytes, pool.segmentBytes) * pace);
     }
-    // Evicting for a large value is a long step, so keep that much free for the next one.
+    // Evicting enough for a large value is slow, so keep that many segments free for the next large value.
     if (needed > FREE_MIN) {
       this.#largeWanted = Math.min(Math.max(this.#largeWanted, needed), pool.countMax * LARGE_SHARE_MAX);
     }

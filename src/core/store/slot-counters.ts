@@ -1,6 +1,6 @@
-// Per-slot bookkeeping of the off-heap store: record counts, digest, floor, cleared version and generation. A
-// slot with many records is dropped lazily by incrementing its generation. That orphans its records, which
-// the sweeper or the reclaimer marks dead later.
+// Per-slot bookkeeping of the off-heap store: record counts, digest, highest evicted version (floor), highest
+// cleared version and generation. A slot with many records is dropped lazily by incrementing its generation.
+// That orphans its records, which the sweeper or the reclaimer marks dead later.
 //
 // Invariant: a generation is not reused before all of its orphans are reclaimed. Generations have 6 bits, so
 // a slot can be dropped lazily 63 times between two full scans; after that its records are removed one by
@@ -21,13 +21,13 @@ const FLOOR = 3;
 const CLEARED = 4;
 /** Field offset of an upper bound on the versions of the slot's records. */
 const NEWEST = 5;
-/** Field offset: how often the slot was dropped since a full scan last freed the records of dropped slots. */
+/** Field offset: how many times the slot was dropped since the records of dropped slots were last freed. */
 const RAISED = 6;
 
 /** Keeps the counters and version bounds of every slot. Constant cost per update. */
 export class SlotCounters {
   readonly #slots = new Float64Array(SLOT_COUNT * STRIDE);
-  /** Per slot: a counter that rises when the slot is dropped. Kept apart, so it stays in the CPU cache. */
+  /** Each slot's generation, incremented when the slot is dropped. Compact, to stay in the CPU cache. */
   readonly #generations = new Uint8Array(SLOT_COUNT);
   #valueTotal = 0;
   #total = 0;
@@ -112,7 +112,7 @@ export class SlotCounters {
     return this.#generations[slot]!;
   }
 
-  /** Whether the slot can be dropped by raising its generation: old records may still use all the others. */
+  /** Whether the slot has an unused generation number left, so that it can be dropped lazily. */
   canOrphan(slot: number): boolean {
     return this.#slots[slot * STRIDE + RAISED]! < GENERATIONS - 1;
   }

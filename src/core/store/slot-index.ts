@@ -69,7 +69,7 @@ export class SlotIndex {
   readonly #pages: Int32Array;
   #pageCount = 0;
 
-  /** The cursor of {@link next}: the bucket after the last match. */
+  /** These fields record where the last lookup stopped, so that {@link next} can continue from there. */
   #soughtTable = NONE;
   #soughtHash = 0;
   #soughtAt = 0;
@@ -228,7 +228,7 @@ export class SlotIndex {
     const cls = this.#classes[slot]!;
     if (cls === NO_TABLE) return [];
     if (cls < IN_DIRECTORY) return [slot];
-    // A table of a smaller depth fills several consecutive entries of the directory.
+    // Remove duplicates: in extendible hashing, several directory entries may point to the same table.
     return [...new Set(this.#directories[this.#addresses[slot]!]!.tables)];
   }
 
@@ -313,7 +313,7 @@ export class SlotIndex {
   #canSplit(table: number): boolean {
     const depth = this.#depths[table]!;
     if (depth >= DEPTH_MAX) return false;
-    // A split helps only if the hashes differ in a bit that a directory can use.
+    // Splitting a table helps only if its hashes differ in one of the high bits that select the sub-table.
     this.#open(table);
     const mask = (-1 << (32 - DEPTH_MAX)) & (depth === 0 ? -1 : (1 << (32 - depth)) - 1);
     let [common, seen] = [-1, 0];

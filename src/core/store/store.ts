@@ -48,14 +48,14 @@ export type PurgeResult =
   | { readonly status: "absent" }
   /** The version was removed, or the store has a newer version. */
   | { readonly status: "done" }
-  /** Nothing was removed: the store holds an older value under `key`, or this version is unevictable. */
+  /** Nothing was removed: the store holds an older value under `key`, or the entry may not be evicted. */
   | { readonly status: "disputed"; readonly key: string };
 
 /** Receives the eviction events that other replicas need. Must not call back into the store. */
 export interface StoreListener {
-  /** An entry was evicted, or a tombstone dropped. */
+  /** Called when a value was evicted or a tombstone was dropped. */
   purged(purged: HashedVersion): void;
-  /** A read raised an entry's use count, or was the first since {@link Store.reportNextRead}. */
+  /** Called when a read raises an entry's use count, or is the first after {@link Store.reportNextRead}. */
   used(slot: Slot, hash: number): void;
   /** An entry in the main S3-FIFO queue has a use count of 0, so it will be evicted unless it is read. */
   idle(slot: Slot, hash: number): void;
@@ -77,7 +77,7 @@ export interface StoreStats {
   /** Memory in use for keys, values and per-entry overhead. */
   readonly bytes: number;
   readonly bytesMax: number;
-  /** The part of `bytes` in pinned entries and locks. Nodes up to 0.2.0 do not report it. */
+  /** How many of the used bytes belong to pinned entries and locks. Nodes up to 0.2.0 do not report this. */
   readonly pinnedBytes?: number;
   readonly evictionsTotal: number;
   readonly expirationsTotal: number;
@@ -111,7 +111,7 @@ export interface StoreWatch {
   changed(slot: Slot, entry: Entry): void;
   /** The value under the key expired or was evicted. */
   gone(slot: Slot, key: string): void;
-  /** The slot's entries up to some version were removed or invalidated. */
+  /** Called when a clear or an invalidation has removed the slot's entries up to some version. */
   cleared(slot: Slot): void;
 }
 
@@ -146,7 +146,7 @@ export interface EntrySink {
   /** Whether the receiver accepts no more entries. */
   readonly isFull: boolean;
   packed(entry: PackedEntry): void;
-  /** Receives an entry that cannot be packed: a chunked value or a transaction entry. */
+  /** Receives an entry that has no zero-copy view: a value split into chunks, or a transaction's entry. */
   entry(entry: Entry): void;
 }
 
@@ -174,7 +174,7 @@ export interface Store {
   /** Counts a read of the value with that key hash, as {@link Store.get} does, to delay its eviction. */
   countRead(slot: Slot, hash: number): void;
 
-  /** Makes the next read of this key call {@link StoreListener.used}, even if it is read very often. */
+  /** Makes the key's next read notify {@link StoreListener.used}, even if its use count is at the maximum. */
   reportNextRead(slot: Slot, hash: number): void;
 
   /** Makes the next read of every key call {@link StoreListener.used}. Constant cost. */
@@ -184,22 +184,22 @@ export interface Store {
   usedHashes(slot: Slot): readonly number[];
 
   /**
-   * Applies another replica's eviction: removes exactly that version, but a pinned entry only if `isFinal`.
-   * An older value stays, because the hash may belong to another key, or the evicted version may never have
-   * been acknowledged.
+   * Applies an eviction that another replica reported: removes exactly that version of the key. A pinned
+   * entry is removed only if `isFinal`. An older value is kept, because it may belong to another key with the
+   * same hash, or the evicted version may never have been acknowledged.
    */
   applyPurge(purged: HashedVersion, isFinal: boolean): PurgeResult;
 
   /** Removes a stale entry and rejects its version from now on. Does not notify the listener. */
   discard(slot: Slot, key: string): void;
 
-  /** The slot's highest evicted, dropped or cleared version, or 0. Absent keys reject writes up to it. */
+  /** The highest version evicted, dropped or cleared from the slot, or 0. New keys must exceed it. */
   floor(slot: Slot): number;
   /** The version up to which `clear` has removed the slot's entries; 0 for none. */
   clearedVersion(slot: Slot): number;
   /** An upper bound on the versions in the slot; 0 if the slot never had an entry. Constant cost. */
   newest(slot: Slot): number;
-  /** Makes the slot reject writes of absent keys up to `version`. Never lowers that limit. */
+  /** Makes the slot reject new keys whose version is at most `version`. Never lowers that limit. */
   raiseFloor(slot: Slot, version: number): void;
   /** Removes the slot's entries up to `version` and refuses such versions later. Returns values removed. */
   clear(slot: Slot, version: number): number;
@@ -218,8 +218,8 @@ export interface Store {
    */
   mergePacked?(slot: Slot, entry: PackedEntry, wallMs: number): boolean;
   /**
-   * Like {@link Store.entries}, without values and as a reader sees them: `expiresAt` is the end of
-   * freshness, and a negative-cache entry has no size.
+   * Lists the slot's entries without their values, as a reader sees them: `expiresAt` is when the value
+   * becomes stale, and a negative-cache entry has no `size`.
    */
   heads(slot: Slot): Iterable<EntryHead>;
   /** The number of values in the slot. */

@@ -62,7 +62,7 @@ export class Transaction {
     if (this.#isDeciding) return;
     this.#left--;
     if (reply.kind === "failed") {
-      // Certainly not applied: only this node could commit the transaction, and it has not.
+      // The transaction was certainly not applied: only this node could have committed it.
       const { code, message, elsewhere } = reply;
       this.#decide(false, { status: "failed", code, message, applied: "no", elsewhere }, now);
     } else if (reply.kind === "got" || reply.outcome !== true) {

@@ -15,7 +15,7 @@
 // 4. No plain write, hint or slot copy is stored over the prepared value (`blocks`). So no key changes
 //    between the moment when all are prepared and the decision.
 //
-// Each replica settles its own copy, as `replica/write-intents.ts` describes.
+// Each replica commits or rolls back its own copy, as `replica/write-intents.ts` describes.
 //
 // Snapshots include prepared values and records, so a restart of all nodes only interrupts a transaction: its
 // record gives the outcome, and without a record it is aborted.
@@ -40,9 +40,9 @@ import { isPrepared, isRecordKey } from "../store/entry.ts";
 import type { EntryHead, Store } from "../store/store.ts";
 
 /**
- * A key's first replica aborts an undecided transaction after this time; the second replica waits twice as
- * long, and so on. With less time, a busy machine would abort every transaction. The shorter time below
- * applies when the transaction's likely coordinator is unreachable.
+ * How long a key's first replica waits before it aborts an undecided transaction. The second replica waits
+ * twice as long, and so on. A shorter wait would abort healthy transactions on a busy machine.
+ * `ABORT_UNREACHABLE_MS` applies instead when the transaction's likely coordinator is unreachable.
  */
 const ABORT_AFTER_MS = 1_000;
 const ABORT_UNREACHABLE_MS = 200;
@@ -78,11 +78,11 @@ export interface TransactionsParts {
   readonly store: Store;
   readonly view: ClusterView;
   readonly outbox: Outbox;
-  /** The timeout for one request. */
+  /** The timeout for one request to other nodes, in milliseconds. */
   readonly requestMsMax: number;
   /** Routes a request to its key's replicas. `then` is called once, never synchronously. */
   call(request: OwnRequest, then: (reply: OwnReply, now: Now) => void, now: Now): void;
-  /** When this process started, in wall time, if all nodes were down and start from snapshots. */
+  /** The wall time at which this process started, if the whole cluster restarted from snapshots. */
   restartedMs(): number | undefined;
   /** Called when a transaction has ended and a key's write intent was replaced by its old or new value. */
   onSettled(entry: Entry, now: Now): void;
@@ -305,8 +305,7 @@ export class Transactions implements PreparedValues {
       open.isAsked = false;
       if (outcome === "lost") this.#ended(record, outcome, [], at);
       else if (outcome !== undefined) this.end(record, outcome === "committed", [...open.keys], at);
-      // A read or write that met the write intent may have rewritten it on only some replicas: repair the
-      // keys.
+      // Run read repair on the keys: a concurrent read or write may have left their replicas inconsistent.
       if (outcome !== undefined) for (const key of open.keys) this.#parts.repair(key, at);
     };
     const untilMs = now.monoMs + this.#parts.requestMsMax;

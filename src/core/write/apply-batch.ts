@@ -12,13 +12,13 @@ export type ChangeOutcome =
   | { readonly status: "ok"; readonly outcome: Outcome }
   | { readonly status: "refused"; readonly code: ErrorCode; readonly message: string };
 
-/** The entry to store, without its version and operation ID. */
+/** The fields of the entry to store, except its version and operation ID. */
 export type Content = Pick<Entry, "key" | "expiresAt" | "format" | "value">;
 
 export interface AppliedBatch {
   /** The result of each request, in request order. */
   readonly outcomes: readonly ChangeOutcome[];
-  /** `undefined` when nothing is to be written. */
+  /** The entry to store; `undefined` if the batch writes nothing. */
   readonly content: Content | undefined;
   /**
    * The operation IDs of the requests that changed the value, which replicas record to deduplicate retries.

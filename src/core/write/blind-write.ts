@@ -19,9 +19,9 @@ export function maybeWriteBlind(context: TaskContext, write: QuorumWrite, now: N
 }
 
 /**
- * Whether this node's versions will be above all acknowledged writes without a read. True for an in-sync
- * replica: it holds those writes, or learns of them from rejections. A replica that is still copying the
- * slot must read first, because another such replica may not reject an old version.
+ * Whether this node can choose a version for the write without reading first. An in-sync replica can: it
+ * holds the acknowledged writes, or learns of them when its version is rejected. A replica that is still
+ * copying the slot cannot, because it and another such replica might both accept a version that is too old.
  */
 function isInformed({ slots }: TaskContext, { request, plan }: QuorumWrite): boolean {
   return request.write === "async" || slots.isInSync(plan.slot);

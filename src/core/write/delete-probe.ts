@@ -8,7 +8,7 @@ import { LAST_REPLICA_WAIT_MS, ReadRound, type ReadRoundResult } from "../quorum
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import type { Now } from "../state-machine.ts";
 
-/** What the replicas hold. `maybeValue`: one has a value, even an expired one, or did not reply. */
+/** What the replicas hold for a key. `maybeValue`: some replica has a value (even expired) or is silent. */
 export type Probed = "nothing" | "tombstones" | "maybeValue";
 
 /** Reads the key from all replicas, and calls `listener` once. */

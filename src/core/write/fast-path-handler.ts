@@ -1,12 +1,12 @@
-// Replica side of the fast path (direct writes). The client assigns the version of an unconditional `set`,
-// sends it to all replicas of the key at once, and counts their acknowledgements
+// Replica side of the fast path, on which writes bypass the coordinator. The client assigns the version of an
+// unconditional `set`, sends it to all replicas of the key at once, and counts their acknowledgements
 // (`client/requests/fast-path-writes.ts`). That takes one round trip instead of two.
 //
-// A replica handles a direct write like a coordinator's `Replicate`, and also makes the coordinator's checks:
-// it may accept writes, holds its lease, all members support direct writes, no planned ring change adds
-// replicas that would need the write, and no Paxos write of the key is in flight here. If a check fails, the
-// replica rejects the write and the client retries the same operation through a coordinator. The ordinary
-// retry logic then completes or cancels the first attempt.
+// A replica stores such a write as if a coordinator had sent it, after making the coordinator's checks: the
+// node may accept writes, it holds its membership lease, all members support the fast path, no planned ring
+// change adds replicas that would need the write, and no Paxos write of the key is in flight here. If a check
+// fails, the replica rejects the write and the client retries the same operation through a coordinator. The
+// ordinary retry logic then completes or cancels the first attempt.
 //
 // Invariants:
 // 1. The client's claims are verified: its version is close to this node's clock, the origin is its own, and
@@ -31,7 +31,7 @@ import type { ClientHandle, Now } from "../state-machine.ts";
 import { isBatched, isPrepared } from "../store/entry.ts";
 import { Unconfirmed } from "./unconfirmed-fast-path-writes.ts";
 
-/** If a client has not confirmed by then that all replicas have its fast-path write, hints are stored. */
+/** How long a replica waits for a client to confirm a fast-path write before it stores hints. */
 const CONFIRMED_MS_MAX = 1_000;
 /** The most unconfirmed fast-path writes per client. Past it, hints are stored for the oldest at once. */
 const UNCONFIRMED_MAX = 16_384;
@@ -48,7 +48,7 @@ export class DirectWrites {
   readonly #isChanging: (key: string) => boolean;
   readonly #unconfirmed = new Map<ClientHandle, Unconfirmed>();
 
-  /** @param isChanging Whether Paxos writes of the key are in flight here, which a client's would disrupt. */
+  /** @param isChanging Whether this node is running Paxos for the key, which rules out the fast path. */
   constructor(requestContext: RequestContext, isChanging: (key: string) => boolean) {
     this.#requestContext = requestContext;
     this.#isChanging = isChanging;
@@ -71,8 +71,8 @@ export class DirectWrites {
       reply = replica.replicate(request, NO_MEMBER, now, slot);
     } else {
       reply = { kind: "replicated", id, status: obstacle, counts: false, heldVersion: 0 };
-      // The client needs the first replica's acknowledgement, but may reach a quorum without any other
-      // replica. This one would then lack the write: flag the slot for anti-entropy.
+      // The write can succeed without this replica unless it is the key's first one. This replica would then
+      // lack the write, so flag the slot for anti-entropy.
       if (!isFirst) slots.flagForRepair(slot);
     }
     if (reply.status === "stored") this.#remember(client, entry, now);
@@ -81,8 +81,8 @@ export class DirectWrites {
   }
 
   /**
-   * Why a write sent straight from a client must go through a coordinator instead: `newer` for a conflict on
-   * this key, `ring` for any other reason. `undefined` if it can be stored.
+   * Why this replica must reject a fast-path write, which the client then sends through a coordinator:
+   * `newer` for a conflict on the key, `ring` for any other reason. `undefined` if the write can be stored.
    */
   #obstacle({ entry }: Replicate, slot: Slot, now: Now): "newer" | "ring" | undefined {
     const { context, state } = this.#requestContext;
@@ -138,7 +138,7 @@ export class DirectWrites {
     while (unconfirmed.size > 0) this.#storeHints(unconfirmed.takeFirst(), now);
   }
 
-  /** Stores a hint for each other replica. Handoff sends whichever version is newest here by then. */
+  /** Stores a hint for each other replica of the key, so that they later receive its newest version. */
   #storeHints(key: string, now: Now): void {
     const { view, hints } = this.#requestContext.context;
     const slot = slotOfKey(key);

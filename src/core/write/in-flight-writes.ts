@@ -7,7 +7,7 @@ import type { ReplyTo } from "../quorum/replies.ts";
 import type { Now } from "../state-machine.ts";
 import type { WriteResult } from "./write-result.ts";
 
-/** Another attempt of a write that is in flight. */
+/** A client's retry that arrived while an earlier attempt of the same write was still in flight. */
 export interface Repeat {
   readonly request: WriteRequest;
   readonly replyTo: ReplyTo;
@@ -19,11 +19,11 @@ export interface RunningWrite {
   readonly slot: Slot;
   readonly deadlineMs: number;
   readonly replyTo: ReplyTo;
-  /** Whether a replica may have stored this write already, by another write path or under another ring. */
+  /** Whether an earlier try by this node, such as one before a ring change, may have reached a replica. */
   wasSent: boolean;
 
   answer: (result: WriteResult, now: Now) => void;
-  /** Retries that joined this write, and the latest deadline among its attempts. */
+  /** Client retries waiting for this write's result. `notAfter` is the latest deadline of any of them. */
   repeats: Repeat[] | undefined;
   notAfter: number;
   /** Hash chain: another client's write with the same sequence number. */

@@ -20,7 +20,7 @@ type SoloWrite = (done: () => void, now: Now) => void;
 
 interface Queue {
   waiting: (QueuedChange | SoloWrite)[];
-  /** Batches that must be proposed again, for example after a split. They run before `waiting`, in turn. */
+  /** Batches to propose again, such as the halves of a rejected batch. They run before `waiting`. */
   readonly again: (readonly QueuedChange[])[];
   isBusy: boolean;
 }
@@ -34,7 +34,7 @@ export class KeyQueues {
   /** Keys whose next batch may be ready to start. */
   #due = new Set<string>();
 
-  /** @param isUsualProposer Whether this node may skip the prepare phase for the slot. */
+  /** @param isUsualProposer Whether this node normally runs Paxos for the slot, and so may skip "prepare". */
   constructor(context: TaskContext, isUsualProposer: (slot: Slot) => boolean) {
     this.#context = context;
     this.#isUsualProposer = isUsualProposer;
@@ -54,9 +54,8 @@ export class KeyQueues {
   }
 
   /**
-   * Pauses the key's queue while an unconditional write is in flight; the returned function resumes it. If a
-   * Paxos batch overtook that write, this node would reject it after a peer stored it, leaving its outcome
-   * unknown.
+   * Pauses the key's queue while an unconditional write is in flight; the returned function resumes it.
+   * Otherwise a Paxos batch could overtake the write on some replicas only, and leave its outcome unknown.
    */
   holdForBlindWrite(key: string): () => void {
     const counts = this.#blindWriteCounts;
@@ -112,9 +111,9 @@ export class KeyQueues {
   }
 
   /**
-   * Takes the next batch: changes of one write mode, either all retries or all first attempts. Retries and
-   * first attempts may pass each other. In strict order they would alternate, each with a prepare phase of
-   * its own, and the queue of a busy key would grow faster than it drains.
+   * Takes the next batch of writes from the queue. They share one write mode, and are all retries or all
+   * first attempts. Writes may be reordered to achieve that: in strict order the two kinds could alternate,
+   * and the resulting tiny batches would not keep up with a busy key.
    */
   #takeNext(queue: Queue): readonly QueuedChange[] | SoloWrite | undefined {
     const { waiting } = queue;

@@ -8,9 +8,8 @@
 //                                             --> stored by a majority --> answered
 //
 // Why no change is lost or applied twice, with N replicas and a majority W:
-// 1. Of two versions that a majority stored, the newer is based on the older or on a later one. A decision
-//    after a prepare phase accounts for every older version: the majority that promised either reported it or
-//    rejects it.
+// 1. Each version that a majority stored builds on all older such versions. After a prepare phase this holds
+//    because the majority that promised has either reported each older version or will reject it from now on.
 // 2. The same holds without a prepare phase for up to three replicas. The proposer promises the ballot to
 //    itself, and stores its own copy only after another replica has. A majority that stored an older version
 //    meanwhile included either this node, which rejects versions below its promise, or all the others, one of
@@ -19,7 +18,7 @@
 // 3. A replica accepts such a version only over the exact version that it is based on. So the base is on a
 //    majority too, whichever node wrote it.
 // 4. A rejected or unanswered proposal is never simply resent: a prepare phase finds out whether it took
-//    effect, and fences it if not.
+//    effect, and if not, makes replicas reject it.
 // 5. "Nothing to write" is answered only from an entry that a majority holds. If an earlier try may have left
 //    a version on some replica, it is answered only after a newer version is stored.
 
@@ -60,7 +59,7 @@ type Groups = readonly (readonly Change[])[];
 /** A client's write request, queued for a Paxos batch. */
 export interface Change {
   readonly request: WriteRequest;
-  /** Whether a replica may have stored this write already, by another write path or under another ring. */
+  /** Whether an earlier try by this node, such as one before a ring change, may have reached a replica. */
   readonly wasSent: boolean;
   /** The caller's deadline, after which the change gets no new version; 0 for none. */
   readonly notAfter: number;
@@ -74,8 +73,8 @@ export interface ProposerPlan {
   readonly write: WriteMode;
   readonly deadlineMs: number;
   /**
-   * Whether this node is the slot's usual proposer. Other nodes start with a prepare phase, or two proposers
-   * would keep rejecting each other's writes.
+   * Whether this node normally runs Paxos for the slot, and so may skip the prepare phase. If several nodes
+   * skipped it, they would keep rejecting each other's writes.
    */
   readonly isUsualProposer: boolean;
   /** Whether other writes of the key are queued behind this batch. */
@@ -88,32 +87,32 @@ export class Proposer implements WriteRoundOwner {
   readonly #plan: ProposerPlan;
   /** The changes that are not answered yet. */
   #changes: readonly Change[];
-  /** Called when the proposer ends. `again` holds unanswered batches that each need a new proposer. */
+  /** Called when the proposer ends. `again` lists the batches still unanswered, each for a new proposer. */
   readonly #done: (again: Groups, now: Now) => void;
   /** The latest replication round, until a quorum has acknowledged it. */
   #round: WriteRound | undefined;
   /** The result for each change, to be sent once a majority has stored the latest proposal. */
   #outcomes: Outcomes = new Map();
-  /** The results of each proposal sent for this batch, indexed by attempt number minus 1. */
+  /** For each Paxos proposal of this batch, in the order sent: the replies to give if it took effect. */
   readonly #sent: Outcomes[] = [];
-  /** The operation ID that this node gave to the batch, if it has several changes. */
+  /** The operation ID that identifies the batch as a whole. A batch of one write uses that write's own ID. */
   #batchOperation: { readonly opClient: number; readonly opSeq: number } | undefined;
-  /** The ring under which {@link #batchOperation} was first sent. */
+  /** The ID of the ring that was current when the batch was first proposed. */
   #ringId: RingId | undefined;
-  /** Some replica may hold a version with these changes. */
+  /** Whether some replica may already have stored this batch of writes. */
   #mayBeStored = false;
   /** The newest version that any replica was found to hold or to have promised. */
   #newest = 0;
   /** When the promises for the current ballot expire. */
   #untilMs = 0;
-  /** When the latest accept phase began, and how many accept phases were rejected. */
+  /** When the latest Paxos accept phase began. The next field counts the rejected accept phases. */
   #sentMs = 0;
   #rejections = 0;
   #alwaysWritesTombstone = false;
   /** Whether replicas rejected the batch because a client has retried one of its writes elsewhere. */
   #isFenced = false;
   #isOver = false;
-  /** Retries that each need a proposer of their own. */
+  /** Retried writes whose outcome could not be looked up in a batch. Each gets its own proposer later. */
   readonly #alone: (readonly Change[])[] = [];
 
   constructor(
@@ -138,7 +137,7 @@ export class Proposer implements WriteRoundOwner {
     else this.#prepare(now);
   }
 
-  /** Whether the changes may have been applied already. Retries are never batched with first attempts. */
+  /** Whether the batch's writes are retries that may already have been applied. */
   #isRepeat(): boolean {
     return this.#changes.some((change) => mayBeDone(this.#context, change));
   }
@@ -161,8 +160,8 @@ export class Proposer implements WriteRoundOwner {
   }
 
   /**
-   * Fails the changes whose deadline has passed, and applies the rest to `held`. Returns `undefined` when
-   * none is left, or a transaction has prepared the key.
+   * Computes the batch's effect on `held`, the key's current entry. Writes past their deadline fail first.
+   * Returns `undefined` if no write is left, or if an undecided transaction locks the key.
    */
   #decide(held: Entry | undefined, now: Now): AppliedBatch | undefined {
     if (!this.#failExpired(now)) return undefined;
@@ -239,7 +238,7 @@ export class Proposer implements WriteRoundOwner {
     const asked = this.#asked(now);
     const plan = { key, slot, deadlineMs, asked, hasWaiters };
     const round = new PrepareRound(this.#context, plan, this.#newest, (promised, at) => {
-      // A ring change during the prepare phase turned the changes into retries (`WriteRouter.ringChanged`).
+      // After a ring change the writes count as retries (`WriteRouter.ringChanged`): prepare again to check.
       if (promised.status === "ok" && asked === undefined && this.#isRepeat()) this.#prepareInTime(at);
       else this.#prepareDone(promised, at);
     });
@@ -247,7 +246,7 @@ export class Proposer implements WriteRoundOwner {
     else round.startAfterBackoff(contention, now);
   }
 
-  /** The operations that the prepare phase must ask about: the batch's own, or those of retried changes. */
+  /** The operation IDs to look up in the prepare phase: the batch's ID, or those of its retried writes. */
   #asked(now: Now): RetriedOperations | undefined {
     const begunAts = this.#changes.map(({ request }) => knownBegunAt(request.begunAt, now));
     const begunAt = Math.min(now.monoMs, ...begunAts);
@@ -272,14 +271,14 @@ export class Proposer implements WriteRoundOwner {
     if (this.#changes.length === 0) {
       this.#finish([], now);
     } else if (this.#batchOperation !== undefined && this.#ringId !== this.#context.view.ring?.id) {
-      // The batch did not take effect, but a client's retry of one of its writes may have. After a ring
-      // change the new replicas would not reject the duplicate, so ask about each write separately.
+      // The batch did not take effect, but a client may have retried one of its writes elsewhere. The ring
+      // has changed, and new replicas would not detect that duplicate, so look up each write separately.
       this.#batchOperation = undefined;
       this.#sent.length = 0;
       this.#isFenced = false;
       this.#prepareInTime(now);
     } else if (this.#isFenced && this.#changes.length > 1) {
-      // Another coordinator is retrying one of the changes, and the rejection does not say which: bisect.
+      // One of the writes is being retried elsewhere, but replicas do not say which: retry each half alone.
       const half = this.#changes.length >> 1;
       this.#finish([this.#changes.slice(0, half), this.#changes.slice(half)], now);
     } else if (this.#isFenced) {
@@ -289,7 +288,7 @@ export class Proposer implements WriteRoundOwner {
     }
   }
 
-  /** Answers the retries that had already taken effect, each with its remembered outcome. */
+  /** Replies to the retried writes that were already applied, using the results that replicas recorded. */
   #settleFound(retryOutcomes: readonly RetryOutcome[], now: Now): void {
     const asked = this.#changes;
     const left: Change[] = [];
@@ -297,8 +296,8 @@ export class Proposer implements WriteRoundOwner {
       const retryOutcome = retryOutcomes[index];
       if (retryOutcome === undefined) left.push(change);
       else if (retryOutcome !== "cannotTell") this.#answerDone(change, retryOutcome, now);
-      // Outcome unknown: retry this write alone. After a ring change only the old replicas may know it, and
-      // they answer for one write at a time.
+      // The write's outcome is unknown, so look it up again outside the batch. After a ring change, only the
+      // previous replicas may have a record of it, and they answer for one write per request.
       else if (asked.length > 1) this.#alone.push([change]);
       else change.answer(CANNOT_TELL, now);
     }
@@ -310,7 +309,7 @@ export class Proposer implements WriteRoundOwner {
     change.answer({ status: "ok", outcome: outcomeOf(change.request.change, remembered) }, now);
   }
 
-  /** Answers all changes if the prepare phase found that a version of the batch took effect. */
+  /** Replies to the batch's writes if the prepare phase found that an earlier proposal succeeded. */
   #settleSent(retryOutcome: RetryOutcome, now: Now): void {
     if (retryOutcome === undefined) return;
     const changes = this.#changes;
@@ -328,7 +327,7 @@ export class Proposer implements WriteRoundOwner {
     const { version, untilMs } = promised;
     const entry = this.#context.transactions.seen(promised.entry);
     if (version === 0) {
-      // The prepare phase used the ballot to store the current entry again: start over on top of that.
+      // The prepare phase used up the ballot to repair the current entry, so restart the proposal.
       this.start(now);
       return;
     }
@@ -342,14 +341,14 @@ export class Proposer implements WriteRoundOwner {
     else this.#answerAll(this.#outcomesOf(decided), now);
   }
 
-  /** Whether an earlier try may have left a version on a replica that has not replied. */
+  /** Whether an earlier attempt of these writes may be stored on a replica that has not replied. */
   #mayBeLeft(): boolean {
     return this.#mayBeStored || this.#changes.some(({ request }) => request.attempt > 1);
   }
 
   /**
-   * When the batch changes nothing, stores the current entry again under the new ballot. That supersedes any
-   * version that an earlier attempt left on some replica.
+   * For a batch that changes nothing: rewrites the current entry under the new ballot. Otherwise a version
+   * that an earlier attempt left on some replica could still take effect later.
    */
   #seal({ entry, operations, version }: PrepareSuccess, decided: AppliedBatch, now: Now): void {
     const { key } = this.#plan;
@@ -383,8 +382,8 @@ export class Proposer implements WriteRoundOwner {
   }
 
   /**
-   * The operation ID of the new version: that of the only change, or the batch's with its next attempt
-   * number.
+   * The operation ID to store with the new entry. A single write keeps its client's ID; a batch of several
+   * writes has an ID of its own, with a new attempt number for each proposal.
    */
   #writer(outcomes: Outcomes): Pick<Entry, "opClient" | "opSeq" | "opAttempt"> {
     const [change] = this.#changes;
@@ -404,7 +403,7 @@ export class Proposer implements WriteRoundOwner {
     return new Map(this.#changes.map((change, index) => [change, outcomes[index]!]));
   }
 
-  /** For a batch of one `set` that asked for its version, a result with that version; else `undefined`. */
+  /** If the batch is a single `set` that asked for its new version, the reply that carries that version. */
   #toldVersion(version: number): Outcomes | undefined {
     const [only] = this.#changes;
     if (only === undefined || this.#changes.length > 1) return undefined;
@@ -435,7 +434,7 @@ export class Proposer implements WriteRoundOwner {
     const { outbox, acceptor } = this.#context;
     outbox.event({ type: "writeReissued" });
     this.#round?.abandon();
-    // A first rejection usually means a stale local copy. A higher promise means that proposers are duelling.
+    // Back off if another proposer is competing. A first rejection usually only means a stale local copy.
     const isPreempted =
       acceptor.promisedOf(this.#plan.slot, this.#plan.key) > (this.#round?.entry?.version ?? 0);
     const isFirst = this.#rejections++ === 0 && !isPreempted;
@@ -448,7 +447,7 @@ export class Proposer implements WriteRoundOwner {
     this.outdated(now);
   }
 
-  /** The promises have expired, or the request's deadline has passed. */
+  /** Called when the accept phase times out. Runs a new prepare phase if the request still has time. */
   late(now: Now): void {
     this.#round?.abandon();
     this.#prepareInTime(now);

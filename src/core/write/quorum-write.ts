@@ -3,7 +3,7 @@
 // `blind-write.ts` and `no-paxos/no-paxos-write.ts` decide what to write.
 //
 // If replicas hold a newer version and reject the write, it is sent again with a higher version, unless it is
-// conditional or a replica may have stored it. It then goes back to the plan's `contested` or `recheck`.
+// conditional or a replica may have stored it. Such a write moves to Paxos, or reads the replicas first.
 //
 // An acknowledgement means that as many in-sync replicas as the mode requires stored the write, under one
 // ring.
@@ -24,8 +24,8 @@ import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
 const ROUNDS_MAX = 16;
 
 /**
- * What must be read before a rejected write is sent again: whether the replicas know the operation, or only
- * the current value.
+ * What the coordinator reads before it resends a rejected write. `operation`: whether any replica has already
+ * applied the write. `value`: only the key's current value.
  */
 export type Recheck = "operation" | "value";
 
@@ -33,20 +33,19 @@ export interface WritePlan {
   readonly slot: Slot;
   readonly deadlineMs: number;
   /**
-   * Hands the write over to Paxos. Called instead of the listener when a newer version intervened, whose
-   * writer may not have seen this write, or when a transaction has prepared the key. `undefined` while a
-   * 0.1.0 node is in the ring.
+   * Hands the write over to Paxos. Called when a concurrent newer write makes a plain resend unsafe, or when
+   * an undecided transaction locks the key. `undefined` while the ring has a 0.1.0 node, which lacks Paxos.
    */
   readonly contested: (() => void) | undefined;
-  /** Continues a rejected write that needs a read first and does not go to Paxos. */
+  /** Called when replicas rejected the write and the coordinator must read from them before it resends. */
   readonly recheck: (what: Recheck, now: Now) => void;
 }
 
 /** The entry that a write replaces on the replicas. */
 export interface Replaced {
-  /** `undefined` if the key has no entry, or the entry was not read. */
+  /** The key's current version; `undefined` if the key has no entry or was not read. */
   readonly heldVersion: number | undefined;
-  /** Whether replicas accept the write over any older version, and not only up to `heldVersion`. */
+  /** Whether the write may replace any older version. If false, only versions up to `heldVersion`. */
   readonly isBlind: boolean;
 }
 
@@ -63,7 +62,7 @@ export class QuorumWrite implements WriteRoundOwner {
   readonly #listener: WriteListener;
   readonly #round: WriteRound;
   #outcome: Outcome = true;
-  /** Some replica is known to have stored this write, by an earlier attempt. */
+  /** Whether some replica is known to have stored an earlier attempt of this write. */
   #isStoredSomewhere = false;
   /** Whether the write is resending an earlier attempt's version instead of a version of its own. */
   #isCompletion = false;
@@ -122,7 +121,7 @@ export class QuorumWrite implements WriteRoundOwner {
     this.#round.begin({ ...entry, opAttempt: this.request.attempt }, entry.version, now);
   }
 
-  /** Succeeds with a version that read repair has brought to a majority; the other replicas get hints. */
+  /** Reports success for a write that read repair has copied to a majority. The other replicas get hints. */
   completedByRead(entry: Entry, outcome: Outcome, now: Now): void {
     this.#outcome = outcome;
     this.#round.completed(entry, now);
@@ -167,8 +166,8 @@ export class QuorumWrite implements WriteRoundOwner {
       return;
     }
     this.#context.outbox.event({ type: "writeReissued" });
-    // A version from this or an earlier attempt may have been stored, read and overwritten since. Writing it
-    // again would undo the later writes.
+    // If a replica may have stored this write, it may have been read and overwritten since. Check that before
+    // resending, or the resend would undo the later writes.
     const mustAsk = this.#isCompletion || round.holders.size > 0 || this.request.attempt > 1;
     const isContested = (mustAsk && this.request.write !== "async") || this.#meetsPrepared();
     if (isContested && this.plan.contested !== undefined) {
@@ -189,7 +188,7 @@ export class QuorumWrite implements WriteRoundOwner {
     round.begin({ ...round.entry!, version, origin: this.#context.origin }, version - 1, now);
   }
 
-  /** Whether an undecided transaction holds the key here, so that a higher version would be rejected too. */
+  /** Whether an undecided transaction locks the key on this node, so that a resend would fail too. */
   #meetsPrepared(): boolean {
     const held = this.#context.store.head(this.plan.slot, this.request.key);
     return held !== undefined && isPrepared(held);
@@ -206,8 +205,8 @@ export class QuorumWrite implements WriteRoundOwner {
   }
 
   /**
-   * Fails a write whose deadline has passed. The caller has moved on and later writes must not be
-   * overwritten, so this one gets no new version. A version assigned earlier may still be completed.
+   * Fails a write whose deadline has passed. Giving it a new version now could overwrite the caller's later
+   * writes. A version that was already sent may still take effect.
    */
   #failTooLate(now: Now): void {
     this.fail("ERR_TIMEOUT", REASONS.callerGone, now);

@@ -6,7 +6,7 @@ import type { Entry } from "../messages/values.ts";
 
 /** A FIFO queue of unconfirmed writes. `firstSeq`, `firstMs` and `takeFirst` require that it is not empty. */
 export class Unconfirmed {
-  /** How many writes the client has reported as missed by some replica, as far as this node has heard. */
+  /** The total number of writes that the client has reported to this node as missed by some replica. */
   namedCount = 0;
   readonly #keys: string[] = [];
   readonly #seqs: number[] = [];
@@ -40,7 +40,7 @@ export class Unconfirmed {
   /** Removes the oldest write and returns its key. */
   takeFirst(): string {
     const key = this.#keys[this.#head++]!;
-    // Amortized compaction: it moves fewer elements than were taken since the last one.
+    // Remove the taken elements once they fill half of the arrays, which costs amortized constant time.
     if (2 * this.#head > this.#keys.length) {
       for (const column of [this.#keys, this.#seqs, this.#timesMs]) column.splice(0, this.#head);
       this.#head = 0;

@@ -1,13 +1,12 @@
-// Conditional writes and retries without Paxos, in mode `async` or while a 0.1.0 node is in the ring: read,
-// then decide, then replicate. An unconditional write also comes here if it must read after all: its
-// coordinator is still copying the slot, or it was rejected after a replica may have stored it and cannot
-// move to Paxos.
+// Conditional writes and retries without Paxos, used in mode `async` or while a 0.1.0 node is in the ring. An
+// unconditional write also comes here if it must read after all: its coordinator is still copying the slot,
+// or it was rejected after a replica may have stored it and cannot move to Paxos.
 //
 // - ask: a retry, or a write that waited through a ring change, first asks a majority whether they know the
 //   operation, which also makes them reject its earlier attempts; `retry-deduplication.ts` interprets the
 //   replies. A conditional write is based on a value that a majority holds, never on a version that might be
 //   lost.
-// - decide: `replica/write-rules.ts`.
+// - decide: compute the new entry from the current one (`replica/write-rules.ts`).
 // - replicate: `write/quorum-write.ts`. If replicas reject the version, the write is decided again.
 
 import type { RingId, Slot } from "../../../base/ids.ts";
@@ -38,7 +37,7 @@ import type { QuorumWrite, Recheck } from "../quorum-write.ts";
 import { REASONS } from "../write-result.ts";
 import { judgeEarlierAttempts, leftNewerBehind } from "./retry-deduplication.ts";
 
-/** A delete's decision when it found no value but another replica may hold one. */
+/** The tombstone that a delete writes when it found no value but another replica may still hold one. */
 const TOMBSTONE = Object.freeze({
   type: "write",
   outcome: false,
@@ -56,11 +55,11 @@ export class NoPaxosWrite {
   readonly #deadlineMs: number;
   /** The ID of the ring under which this write started, or last asked the replicas about earlier attempts. */
   #askedRingId: RingId | undefined;
-  /** A replica that may hold this write, from this attempt or an earlier one, has not answered. */
+  /** Whether this write may already be stored on a replica that has not answered. */
   #mayBeLeft = false;
-  /** The entry that the last decision was based on. */
+  /** The key's entry from which the write's new value was last computed. */
   #base: Entry | undefined;
-  /** For a delete: all replicas reported that they hold no value, not even an expired one. */
+  /** Whether all replicas reported, before a delete, that they hold no value (not even an expired one). */
   #isNoValueHeld = false;
 
   constructor(context: TaskContext, write: QuorumWrite) {
@@ -81,16 +80,16 @@ export class NoPaxosWrite {
     else this.#readCurrent(now);
   }
 
-  /** Continues after replicas rejected the write, which may have started as a blind write. */
+  /** After replicas rejected the write, reads what is needed to decide whether to send it again. */
   recheck(what: Recheck, now: Now): void {
     if (what === "operation") this.#ask(now);
     else this.#readCurrent(now);
   }
 
   /**
-   * Evaluates the write against the local copy, without a quorum read, when that is safe: this node wrote the
-   * local version, and the result is a write, which a majority will check. A version from another node may be
-   * the leftover of an abandoned attempt, and building on it could apply that write twice.
+   * Computes the write from the local copy, without a quorum read, if this node wrote that copy and the write
+   * changes it. Replicas reject the result if the copy was stale. A copy written by another node is not
+   * trusted: it may come from an abandoned attempt, which would then be applied twice.
    */
   #decideAlone(now: Now): void {
     const held = this.#context.store.peek(this.#slot, this.#request.key);
@@ -110,8 +109,8 @@ export class NoPaxosWrite {
   }
 
   /**
-   * Asks all replicas before a delete. A delete of an expired key needs no tombstone only if no replica still
-   * holds the value, which may be live by another node's clock.
+   * Before a delete, asks all replicas whether they hold the key. If none has an entry, no tombstone is
+   * needed. Even an expired value counts, because it may not have expired by another node's clock.
    */
   #probeBeforeDelete(now: Now): void {
     const heard = (probed: Probed, at: Now) => {
@@ -138,7 +137,7 @@ export class NoPaxosWrite {
     } else if (result.entry !== undefined && isWrittenBy(result.entry, this.#request)) {
       this.#haveReadOwn(result.entry, now);
     } else if (this.#askedRingId !== this.#context.view.ring?.id) {
-      // The ring changed, and its new replicas would not reject this attempt if a retry has run: ask again.
+      // The ring changed. A retry may have run meanwhile, unknown to the new replicas, so check again.
       this.#ask(now);
     } else {
       this.#decide(result.entry, now);
@@ -146,8 +145,8 @@ export class NoPaxosWrite {
   }
 
   /**
-   * Handles a read that returned this same write, from an earlier send. Read repair has stored that version
-   * on a majority, but not on the remaining replicas.
+   * Handles a quorum read that found this very write already stored. Read repair has copied it to a majority,
+   * so the write can succeed, but the remaining replicas may still need hints.
    */
   #haveReadOwn(stored: Entry, now: Now): void {
     if (leftNewerBehind(stored, this.#write.sent())) {
@@ -160,9 +159,9 @@ export class NoPaxosWrite {
   }
 
   /**
-   * Asks the replicas whether they know this operation. All get a short time to reply, because a majority
-   * formed by a ring change may know nothing of earlier writes. With `wantsAll`, a majority was inconclusive
-   * and the rest get longer.
+   * Asks the replicas whether they have already applied this write. The read briefly waits for more than a
+   * majority, because replicas added by a ring change know nothing of earlier writes. `wantsAll` makes it
+   * wait longer, after an inconclusive first read.
    */
   #ask(now: Now, wantsAll = false): void {
     const { key, opClient, opSeq, attempt, begunAt } = this.#request;
@@ -233,8 +232,8 @@ export class NoPaxosWrite {
   }
 
   /**
-   * Succeeds once the entry that replaced the write is on a majority, so that no reader can find the value
-   * from before the write.
+   * Reports success for a write that the entry `by` has already overwritten. First makes sure that a majority
+   * holds `by`, so that no later read can return the value from before the write.
    */
   #succeedReplaced({ by, outcome }: { readonly by: Entry; readonly outcome: Outcome }, now: Now): void {
     const { key } = this.#request;
@@ -290,9 +289,9 @@ export class NoPaxosWrite {
   }
 
   /**
-   * Whether another replica may hold a value that a delete did not find: a replica has an entry or is
-   * unreachable, or the expired value is still live by another clock. An `async` delete asks no other
-   * replica, and knows only whether this node has ever purged an entry of the slot.
+   * Whether a delete that found no value must still write a tombstone, because another replica may hold one.
+   * That replica may be unreachable, or have a slower clock by which the value has not expired. An `async`
+   * delete asks no other replica, so it assumes the worst if this node ever evicted an entry of the slot.
    */
   #mayBeElsewhere(held: Entry | undefined): boolean {
     if (this.#request.write === "async")
@@ -301,9 +300,9 @@ export class NoPaxosWrite {
   }
 
   /**
-   * Whether a write that now changes nothing may have been stored earlier on a replica that does not answer.
-   * Readers could then see a write that was reported as not applied. That is impossible if the current entry
-   * is well older than the call, because earlier attempts saw it too and sent nothing.
+   * Whether it is unsafe to report "not applied", because a replica that does not answer may have stored an
+   * earlier attempt, which readers could see later. It is safe if the current entry is clearly older than the
+   * call: earlier attempts then saw the same entry, and wrote nothing either.
    */
   #mayResurface(held: Entry | undefined, now: Now): boolean {
     const { attempt, begunAt, write } = this.#request;

@@ -2,9 +2,9 @@
 // replicas know of the write's earlier attempts.
 //
 // The replies of a quorum read that asked about the operation are tested in this order:
-// 1. The newest version belongs to this write: complete it under that version. Exception: other replicas hold
-//    a write that this one did not see. That write may be acknowledged, and completion would undo it, so this
-//    one is decided again on the newest of the other entries.
+// 1. The newest version belongs to this write: finish replicating that version. But if other replicas hold a
+//    write that this one did not see, finishing would undo it. This write is then recomputed from the newest
+//    of the other entries.
 // 2. A majority knows the write: it is done, and has been overwritten since.
 // 3. A minority stored it, and a newer version has replaced it there. It is also done if it cannot be older
 //    than a write acknowledged before its call (`wasReplaced`).
@@ -30,10 +30,10 @@ export type Verdict =
   | { readonly type: "done"; readonly outcome: Outcome }
   /** The write was applied and then overwritten. It succeeds once a majority holds the entry `by`. */
   | { readonly type: "replaced"; readonly by: Entry; readonly outcome: Outcome }
-  /** Some replica has stored the write: the coordinator must also hear the replicas that have not replied. */
+  /** Inconclusive: some replica has stored the write, so wait for the replicas that have not replied yet. */
   | { readonly type: "askAll" }
   | { readonly type: "cannotTell"; readonly message: string }
-  /** Some replica stored the write but missed another one. Evaluate the write again, against `held`. */
+  /** The write was computed from an outdated entry. Compute it again from `held`. */
   | { readonly type: "decideAnew"; readonly held: Entry | undefined }
   /** The write has not taken effect. `newest` is the newest entry among the replies. */
   | { readonly type: "unknown"; readonly newest: Entry | undefined };
@@ -48,11 +48,11 @@ export interface AttemptFacts {
   readonly askedAll: boolean;
   /** The entry that this attempt sent to the replicas last. */
   readonly sent: Entry | undefined;
-  /** Whether `sent` is an earlier attempt's version, which this attempt is copying to the other replicas. */
+  /** Whether an earlier attempt wrote `sent`, and the current attempt only finishes replicating it. */
   readonly isCompletion: boolean;
-  /** The replicas that may hold a version that this attempt sent. */
+  /** The replicas that may have stored the write during the current attempt. */
   readonly holders: MemberSet;
-  /** The entry that the last decision was based on, and whether some replica held a newer one. */
+  /** The entry that the write was computed from. `wasOvertaken`: whether a replica held a newer one. */
   readonly base: Entry | undefined;
   readonly wasOvertaken: boolean;
 }
@@ -83,9 +83,9 @@ export function judgeEarlierAttempts(result: ReadRoundSuccess, facts: AttemptFac
 }
 
 /**
- * Whether this attempt may have left a version on some replica that is newer than `stored`, an earlier
- * version of the same write. If so, only a later attempt may complete `stored`, because only that cancels the
- * newer version. Otherwise the newer version could resurface and undo later writes.
+ * Whether the current attempt sent a newer version of the write than `stored`, and some replica may hold it.
+ * If so, this attempt must not report `stored` as the result: the newer version could resurface and undo
+ * later writes. Only a further retry can cancel the newer version.
  */
 export function leftNewerBehind(
   stored: Entry,
@@ -104,13 +104,12 @@ function isReliableWitness({ reply }: Answer): boolean {
 }
 
 /**
- * Whether a write that only a minority stored can count as applied and then overwritten by `newest`. It can
- * if no newer write was acknowledged before its call began.
+ * Whether a write that only a minority stored can count as applied and then overwritten by `newest`. That is
+ * true unless a newer write was acknowledged before this write's call began.
  *
- * Suppose one was. Every replica that accepted this write must have lacked that newer one, and so must this
- * write's coordinator: at least two replicas. But with N replicas and a quorum of W, at most N - W lack an
- * acknowledged write, which is one for up to four replicas. A write that depends on the current value always
- * needs a majority.
+ * At least two replicas lacked any newer write at that time: this write's coordinator, and a replica that
+ * accepted it. With up to four replicas, at most one can lack an acknowledged write, so there was none. This
+ * does not apply to a write that depends on the current value, which always needs a majority.
  */
 function wasReplaced(
   inSyncKnownBy: readonly Answer[],
@@ -127,18 +126,18 @@ function cannotTell(message: string): Verdict {
 }
 
 /**
- * Whether the replies are conclusive: all replicas answered, this is the first attempt, and the ring is
- * unchanged. For a retry, a replica that restarted since the first attempt may have forgotten it. After a
- * ring change, a later attempt may have run on other replicas.
+ * Whether the replies settle if the write was applied. All replicas must have answered. It must be the first
+ * attempt, since a replica may have restarted and forgotten an earlier one. And the ring must be unchanged,
+ * since a retry may have run on other replicas.
  */
 function isCertain({ isComplete }: ReadRoundSuccess, { request, isSameRing }: AttemptFacts): boolean {
   return isComplete && request.attempt === 1 && isSameRing;
 }
 
 /**
- * Whether the write must be evaluated again: it has the newest version, but other replicas hold a write that
- * it did not see, and completing it would undo that one. The current attempt learns this from rejections. For
- * an earlier attempt, the change is applied to the other replicas' entry and the results are compared.
+ * Whether the write must be recomputed, because other replicas hold a write that it did not see and would
+ * undo. If the current attempt produced `newest`, a replica's rejection shows this. If an earlier attempt
+ * did, the write is applied to the other replicas' entry, and the result is compared with `newest`.
  */
 function mustDecideAnew(
   { answers }: ReadRoundSuccess,
@@ -158,15 +157,15 @@ function mustDecideAnew(
   return decision.type !== "write" || !isSameValue(decision.value, newest.value);
 }
 
-/** Decides the write again, on the newest version other than its own. */
+/** Recomputes the write from the newest entry that it did not itself produce. */
 function decideAnew({ answers, isComplete }: ReadRoundSuccess, facts: AttemptFacts, now: Now): Verdict {
   const { request, base, askedAll, replicas } = facts;
   const other = newestOf(ofOthers(answers, request));
   const isBaseNewest = base !== undefined && (other === undefined || compareVersions(base, other) > 0);
   const held = isBaseNewest ? base : other;
   if (!isBaseNewest && other !== undefined && holdersOf(other, answers).length < majorityOf(replicas)) {
-    // The entry may be the leftover of a write that is being retried on replicas that do not know it.
-    // Building on the entry would apply that write twice.
+    // The other entry is on a minority only, so its own write may be in the middle of a retry elsewhere.
+    // Computing a new value from that entry could apply its write twice.
     if (!isComplete && !askedAll) return { type: "askAll" };
     return cannotTell("The write is stored on some replicas, and others hold an unconfirmed version");
   }
@@ -175,7 +174,7 @@ function decideAnew({ answers, isComplete }: ReadRoundSuccess, facts: AttemptFac
   return cannotTell("The write is stored on some replicas, and others hold a value that rules it out");
 }
 
-/** The replies without this write's own entries. */
+/** Returns the replicas' replies with any entry that this write itself stored blanked out. */
 function ofOthers(answers: readonly Answer[], request: WriteRequest): readonly Answer[] {
   return answers.map((answer) =>
     isWrittenBy(answer.reply.entry, request)
