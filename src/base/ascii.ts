@@ -9,6 +9,6 @@ export function asciiBytes(text: string): Uint8Array {
 
 /** Decodes ASCII bytes. For at most a few thousand bytes, because each becomes a call argument. */
 export function asciiText(bytes: Uint8Array): string {
-  // `apply` accepts any array-like, although its type says otherwise.
+  // The cast is safe: `apply` accepts any array-like, although its type says otherwise.
   return String.fromCharCode.apply(undefined, bytes as unknown as number[]);
 }

@@ -11,7 +11,7 @@
 
 /** Smaller wall clock jumps are ignored: they come from a time daemon, or from reading two clocks in turn. */
 const JUMP_MS_MIN = 100;
-/** Tolerance for the boot clock, which has a resolution of 10 ms. */
+/** Differences of the boot clock (CLOCK_BOOTTIME) up to this are noise: its resolution is 10 ms. */
 const BOOT_CLOCK_TOLERANCE_MS = 20;
 
 /** Detects suspends and adds their duration to the monotonic clock. */

@@ -89,7 +89,7 @@ export class Alarms<T extends Alarmed> {
         } else {
           unlink(item, span);
           due ??= [];
-          // `set` accepts only items of type T.
+          // The cast is safe: only items of type T are ever added.
           due.push(item as T);
         }
         item = next;

@@ -288,7 +288,7 @@ export function readSlot({ slot, isLast }: FrameHeader, payload: Buffer): SlotPi
 /** Iterates over the entries of a slot frame, reusing one object. A generator would be slower. */
 class EntryReader implements IterableIterator<PackedEntry, undefined> {
   readonly #view: DataView;
-  /** Cached: reading `byteLength` costs as much as reading a number from the view. */
+  /** The view's length, cached because reading `byteLength` for every entry is slow. */
   readonly #end: number;
   #at = SLOT_HEADER_BYTES;
   readonly #result = { done: false as const, value: new PackedEntry() };

@@ -180,7 +180,7 @@ class FrameReader {
   /** The buffered part of the file, which starts at a frame boundary. */
   #chunk: Chunk;
   #offset = 0;
-  /** The read-ahead, which starts at the first frame that is incomplete in {@link #chunk}. */
+  /** The pending read of the file's next chunk. It starts at the first frame that `#chunk` cuts off. */
   #next: Promise<Chunk> | undefined;
 
   constructor(handle: FileHandle, position: number) {

@@ -14,7 +14,7 @@ export interface DamagedPiece {
   readonly isDamaged: true;
 }
 
-/** The wall times at which the snapshot was written and is being loaded. */
+/** The wall times at which the snapshot was written and at which it is loaded. */
 export type LoadTimes = Record<"writtenMs" | "loadedMs", number>;
 
 /** Loads slot frames into a store, and drops the whole slot if any of its frames is damaged. */

@@ -8,7 +8,7 @@ import type { Entry } from "../core/messages/values.ts";
 import type { EntrySink, Store } from "../core/store/store.ts";
 import type { FrameBuffer } from "./snapshot-format.ts";
 
-/** A slot's frame ends once it reaches this size, which takes less than a millisecond to encode. */
+/** A large slot is split into snapshot frames of about this size. Encoding one takes under a millisecond. */
 const PIECE_BYTES = 128 * 1024;
 
 /** An incremental scan of the store: each step encodes one slot or one piece of a slot. */
@@ -71,7 +71,7 @@ export class StoreEncoder {
     const store = this.#store;
     const count = store.pack?.(slot, this.#taker) ?? this.#writeEntries(slot);
     if (count === store.digest(slot).count) return true;
-    // `heads` lists the keys in the order just encoded, so skipping `count` leaves the unwritten ones.
+    // `heads` lists keys in the order they were encoded, so those after the first `count` are unwritten.
     this.#rest = Array.from(store.heads(slot), ({ key }) => key).slice(count);
     return false;
   }

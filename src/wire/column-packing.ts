@@ -71,7 +71,7 @@ export class PackedWriter {
     return frame;
   }
 
-  /** Pools the block of a frame that is no longer referenced, if the frame had a block of its own. */
+  /** Returns a large frame's buffer to the pool, once the frame is no longer referenced. */
   release(frame: Uint8Array): void {
     const { buffer } = frame;
     const isSpare = buffer.byteLength > BLOCK_BYTES && buffer.byteLength <= SPARE_BYTES_MAX;
@@ -192,7 +192,7 @@ export class PackedWriter {
     this.numbers(lengths, count);
     this.#ensure(total);
     if (total <= LOOP_CHARACTERS_MAX && this.#maybeCopyAscii(values)) return;
-    // Joining the texts for one native call takes a third of the time of a loop over their characters.
+    // Encoding the joined texts in one native call is three times faster than a loop over their characters.
     const room = this.#bytes.subarray(this.#end, this.#end + total);
     if (encoder.encodeInto(values.join(""), room).read === total) {
       this.#end += total;
@@ -245,7 +245,7 @@ export class PackedWriter {
 
   #ensure(count: number): void {
     if (this.#bytes.length - this.#end < count)
-      // Double the buffer, but give a large write little extra room: not much follows a column of values.
+      // Leave as much spare room as is already written, not counting this write, which may be huge.
       this.#replace(Math.max(BLOCK_BYTES, this.length + count + Math.max(this.length, ROOM_BYTES_MIN)));
   }
 
@@ -257,7 +257,7 @@ export class PackedWriter {
     const written = this.#bytes.subarray(this.#start, this.#end);
     const isOwnBlock = bytesMin > BLOCK_BYTES;
     if (isOwnBlock) this.#shared ??= { bytes: this.#bytes, end: this.#start };
-    // A pooled block must never be shared: releasing one of its frames would overwrite the others.
+    // Only a frame with a buffer of its own may use the pool: recycling a shared one would corrupt frames.
     this.#use((isOwnBlock ? this.#takeSpare(bytesMin) : undefined) ?? new Uint8Array(bytesMin));
     this.#bytes.set(written);
     this.#start = 0;

@@ -141,7 +141,7 @@ function repeated(id: RingId, count: number): readonly RingId[] {
   return ids;
 }
 
-/** Caches the last encoded entries, which usually go to several replicas in consecutive frames. */
+/** The last entries encoded, and their bytes. Reused when the same entries go to several replicas. */
 let last: { readonly entries: readonly Entry[]; readonly bytes: Uint8Array } = {
   entries: [],
   bytes: new Uint8Array(0),

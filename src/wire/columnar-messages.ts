@@ -144,7 +144,7 @@ const got: Columns<GetReply> = {
   },
 };
 
-/** The change of a write that is known to be a `set`. */
+/** Returns the `set` operation of a write request; throws for any other kind of write. */
 function setOf(message: WriteRequest) {
   const { change } = message;
   if (change.type !== "set") throw new TypeError("Only set requests can be encoded in columns");
@@ -289,7 +289,7 @@ const readReply: Columns<ReadReplicaReply> = {
     write(run, out, (message) => READ_STATUS.numbers[message.status]);
     write(run, out, (message) => (message.counts ? 1 : 0));
     write(run, out, (message) => message.clearedVersion);
-    // `takes` guarantees an entry.
+    // The entry exists: `takes` admits only replies that have one.
     const entries = run.map((message) => message.entry!);
     writeEntries(entries, out);
   },
@@ -440,7 +440,7 @@ const COLUMNS: Readonly<Record<string, Columns<Message>>> = {
   pulled,
 };
 
-/** The columns of a frequent kind; `undefined` for the others. */
+/** The columnar codec for a message kind; `undefined` if that kind is always encoded one by one. */
 export function columnsOf(kind: string): Columns<Message> | undefined {
   return Object.hasOwn(COLUMNS, kind) ? COLUMNS[kind] : undefined;
 }

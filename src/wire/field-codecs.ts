@@ -239,7 +239,7 @@ export const ringIdOrNone: Field<RingId | ""> = matching(
 );
 /** Zones, cluster names, cluster IDs: 0 to 64 characters. */
 export const shortName: Field<string> = matching(/^[A-Za-z0-9._-]{0,64}$/, "a short name");
-/** A release version and the source it was built from. */
+/** The name of a build: its release version and source revision. */
 export const buildName: Field<string> = matching(/^[A-Za-z0-9.+_-]{1,64}$/, "the name of a build");
 /** `host:port`, or "" where there is none. No spaces and no control characters: it ends up in logs. */
 export const address: Field<string> = matching(/^[\x21-\x7e]{0,300}$/, "an address");

@@ -314,7 +314,7 @@ export function decodeHandshake(frame: Uint8Array): HandshakeMessage | undefined
   const type = typeof number === "number" ? TYPES[number] : undefined;
   if (type === undefined || !Array.isArray(fields)) return undefined;
   const values = parsed<object>(MESSAGES[type], fields);
-  // A hello's `user` was appended to the original layout, and is omitted unless the dialer is a user.
+  // `user` is an optional last field of a hello, sent only by clients that authenticate as a user.
   const user = type === "hello" ? parsed(shortName, fields[HELLO_FIELDS] ?? "") : "";
   if (values === undefined || user === undefined) return undefined;
   return { type, ...values, ...(user === "" ? {} : { user }) } as HandshakeMessage;

@@ -18,7 +18,7 @@ export interface ScanLimits {
 // Scratch space for one scan: the number of items still expected at each nesting depth.
 const pending = new Float64Array(FRAME_DEPTH_MAX + 1);
 
-// An item's type is in the high bits of its first byte, or in these tables for 0xc0 to 0xdf.
+// The tables below classify msgpack type bytes 0xc0 to 0xdf. This value marks a type that is not allowed.
 const REFUSED = -1;
 // `SIZES` holds the payload size of a scalar, and the size of the length field for bytes and arrays.
 const KIND_SCALAR = 0;
