@@ -12,7 +12,7 @@ import { warn } from "./hosting/warn.ts";
 import { loadHashes } from "./io/hashes.ts";
 import { sleep } from "./io/timers.ts";
 
-/** The open caches are global, because a hot reload evaluates this module again, as does a second format. */
+/** The global key of the open caches. A hot reload, or both ESM and CommonJS, can load this module twice. */
 const CACHES = Symbol.for("ringhold.caches");
 const RETRY_MS = 50;
 
@@ -57,7 +57,7 @@ export async function createCache(options: CreateCacheOptions = {}): Promise<Cac
   return registration.cache;
 }
 
-/** Functions count by name, since a reload creates new ones. A logger has changing state and is left out. */
+/** Hashes the settings. Ignores the logger and function identity, which differ after a hot reload. */
 function keyOf(settings: Settings): string {
   const stable = "node" in settings ? { ...settings, node: { ...settings.node, logger: 0 } } : settings;
   const whole = { depth: 4, maxArrayLength: null, maxStringLength: null, customInspect: false };
@@ -86,11 +86,11 @@ async function openCache(
   return new Cache(driver, undefined, () => onClose(close));
 }
 
-/** The other backends are imported lazily, so that client-only programs do not load the server. */
+/** Opens a remote, local or embedded cache. Imports the last two lazily, as they load the server code. */
 async function openBackend(settings: Settings): Promise<Backend> {
   // Rejects invalid client options before a node is started.
   resolveClientOptions("url" in settings ? settings.url : "localhost", settings.client);
-  // The client may be returned before it has connected, which only a lazy one is prepared for.
+  // Force `lazy`: `createCache` may return before the client has connected, and only lazy clients allow that.
   const client = { ...settings.client, lazy: true };
   if (settings.kind === "remote")
     return { client: resolveClientOptions(settings.url, client), release: async () => {} };
@@ -101,7 +101,7 @@ async function openBackend(settings: Settings): Promise<Backend> {
   return open({ client, node: settings.node, waits: settings.client.lazy !== true });
 }
 
-/** Tries for `connectTimeout`, since the nodes may be starting too, unless they refuse the client. */
+/** Tries to connect until `connectTimeout`, as nodes may still be starting. Stops early if refused. */
 async function maybeConnect(driver: ClientDriver): Promise<boolean> {
   const deadlineMs = driver.nowMs() + driver.options.connectTimeoutMs;
   while (!(await driver.ready(Math.max(1, deadlineMs - driver.nowMs())))) {

@@ -63,7 +63,7 @@ export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode
   await warnIfWorkersSplit(options);
   const { cluster } = options;
   const hashes = await loadHashes();
-  // The node keeps the process alive, not its own client.
+  // The client is `unref`, because the running node already keeps the process alive.
   const openDriver = (given: NodeCacheOptions) =>
     new ClientDriver(ownClientOptions(server, { unref: true, ...given, cluster }), hashes);
   const driver = openDriver({});
@@ -73,7 +73,7 @@ export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode
   return node;
 }
 
-/** Workers with one fixed port fail to listen. With a free port and no seeds, nothing else would tell. */
+/** Warns if a `node:cluster` worker has a random port and no seeds: it would silently get its own cache. */
 async function warnIfWorkersSplit({ listen, join, bootstrap }: NodeOptions): Promise<void> {
   if (!listen?.endsWith(":0") || join?.length || bootstrap) return;
   if (!(await import("node:cluster")).default.isWorker) return;
@@ -83,7 +83,7 @@ async function warnIfWorkersSplit({ listen, join, bootstrap }: NodeOptions): Pro
   );
 }
 
-/** The node is already serving, so connecting normally takes milliseconds. */
+/** How long `startNode` waits for its client to connect to the node, which normally takes milliseconds. */
 const CACHE_READY_MS_MAX = 2_000;
 
 type OpenDriver = (options: NodeCacheOptions) => ClientDriver;

@@ -1,5 +1,5 @@
-// What the adapters import of the libraries that they serve. So nobody who works on the project has to
-// install them; `test/adapters` holds the adapters against the libraries themselves.
+// Minimal type declarations for the peer dependencies that the adapters import, so that contributors need not
+// install those libraries. `test/adapters` tests the adapters against the real libraries.
 
 declare module "express-session" {
   import type { EventEmitter } from "node:events";

@@ -122,7 +122,7 @@ export class KeyvRinghold extends EventEmitter {
 
   #fullKey(key: string): string {
     const prefix = this.#prefix();
-    // Keyv 5 has added the namespace, unless `useKeyPrefix` is off.
+    // Keyv 5 has already prefixed the key with the namespace, unless its `useKeyPrefix` is off.
     return !this.#isKeyv6 && key.startsWith(prefix) ? key : prefix + key;
   }
 }

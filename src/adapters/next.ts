@@ -97,7 +97,7 @@ export function componentCacheHandler(
       if (pending.get(key) === stored) pending.delete(key);
     },
     async refreshTags() {},
-    // Infinity makes Next.js pass the soft tags to `get`, which checks them.
+    // Infinity makes Next.js pass the route's implicit (soft) tags to `get`, which checks their expiry.
     getExpiration: async () => Number.POSITIVE_INFINITY,
     updateTags: (tags, durations) =>
       records.revalidate(tags, durations && (durations.expire ?? Number.POSITIVE_INFINITY)),

@@ -6,7 +6,7 @@
 import type { Cache } from "../index.ts";
 import { Counters, msLeft, type Window } from "./internal/fixed-window-counters.ts";
 
-/** The Express and Fastify limiters treat a 0 ms window as already over; `Counters` treats it as endless. */
+/** The shortest rate limit window. A window of 0 would never end here, but the libraries expect it to. */
 const WINDOW_MS_MIN = 1;
 
 export interface RateLimitStoreOptions {

@@ -26,7 +26,7 @@ import type { CallRequest, ClientEffect, ClientInput } from "./state-machine-typ
 export interface ClientCoreOptions {
   /** `host:port` of at least one node. */
   readonly seeds: readonly string[];
-  /** A random safe integer above 0. If two clients shared it, nodes would take their writes for retries. */
+  /** A random safe integer above 0. It must be unique, because nodes use it to deduplicate retried writes. */
   readonly clientId: number;
   readonly timing?: Partial<ClientTiming>;
 }
@@ -34,7 +34,7 @@ export interface ClientCoreOptions {
 export interface ClientCorePorts {
   readonly hashes: Hashes;
   readonly prng: Prng;
-  /** @default all nodes are equally far */
+  /** Rates how far a node is from this client. @default all nodes are equally far */
   readonly distanceOf?: DistanceOf;
 }
 
@@ -222,7 +222,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     this.#calls.tick(now, out);
   }
 
-  /** Updates the links to the members. Each client ranks them differently, to spread connections evenly. */
+  /** Updates the connections after a topology change. Each client prefers different nodes, to spread load. */
   #viewChanged(now: Now, out: ClientEffect[]): void {
     const scored = this.view.members
       .filter((member) => isInRing(member.ringState))

@@ -253,7 +253,7 @@ export class ClientDriver {
     this.#closeTasks.push(task);
   }
 
-  /** Turns true once `close()` has returned its promise, so the calls that it starts first are accepted. */
+  /** Whether `close()` has been called. Still false while `close()` sends the calls that were batched. */
   get isClosed(): boolean {
     return this.#closing !== undefined;
   }

@@ -37,11 +37,11 @@ export type ReadFrom = (typeof READ_FROM)[number];
 export interface GetOptions {
   readonly want: Want;
   readonly read?: ReadMode | undefined;
-  /** @default "first" */
+  /** Which replica the read tries first. @default "first" */
   readonly readFrom?: ReadFrom | undefined;
 }
 
-/** What a call asks for. An omitted read or write mode is the cluster's default. `target` fixes the node. */
+/** A call's request. Omitted read and write modes default to the cluster's. `target` is the node to ask. */
 export type CallRequest =
   | ({ readonly kind: "get"; readonly key: string } & GetOptions)
   | {
@@ -61,7 +61,7 @@ export type CallRequest =
       readonly isAlone: boolean;
     }
   | { readonly kind: "clear"; readonly slots: readonly Slot[] }
-  /** See `core/messages/requests.ts` for the kinds below. Only nodes that announce support accept them. */
+  /** Newer request kinds (`core/messages/requests.ts`), which only nodes that announce support accept. */
   | ({ readonly kind: "claim" } & Pick<ClaimRequest, "key" | "isEarly" | "waitMs">)
   | Omit<QueueRequest, "id" | "notAfter">
   | Omit<InvalidateUpToRequest, "id" | "notAfter">
@@ -137,13 +137,13 @@ export type ClientInput =
       readonly kind: "link";
       readonly address: string;
       readonly isUp: boolean;
-      /** The capabilities that both ends of a new connection share. @default all of this version */
+      /** The protocol features that both ends of the new connection support. @default "all" */
       readonly capabilities?: readonly string[] | "all";
       readonly reason?: string;
       readonly code?: ErrorCode;
     }
   | { readonly kind: "tick" }
-  /** Final: links are dropped, and calls in flight end with ERR_CLOSED. */
+  /** Closes the client permanently: links are dropped, and calls in flight end with ERR_CLOSED. */
   | { readonly kind: "close" };
 
 export type ClientEffect =

@@ -24,9 +24,9 @@ function applicationFolder(facts: ProcessFacts): string {
   }
 }
 
-/** Returns `undefined` if there is no entry script, or it is a tool's, such as `next` or `vitest`. */
+/** The entry script's folder; `undefined` without a script, or if a tool such as `next` is the script. */
 function entryFolder({ argv: [, script], env }: ProcessFacts): string | undefined {
-  // PM2 loads the application from a wrapper script. Its variable alone proves nothing: it may name a shell.
+  // Under PM2 the script is a wrapper, and `pm_exec_path` names the application's real entry script.
   const entry = basename(script ?? "").startsWith("ProcessContainer") ? env.pm_exec_path : script;
   if (entry === undefined) return undefined;
   // `node app` runs app.js, and `node .` runs a folder.

@@ -1,4 +1,4 @@
-// The interface between `createCache` and the three places where its cache can be.
+// The interface between `createCache` and its backends: a remote cluster, an embedded node, or a local cache.
 
 import {
   type CacheOptions,
@@ -13,15 +13,15 @@ import type { NodeOptions } from "../server/options.ts";
 export interface BackendPlan {
   readonly client: CacheOptions;
   readonly node: NodeOptions;
-  /** Whether the start waits for the node; false with the option `lazy`. */
+  /** Whether `createCache` waits until the node is ready; false with the option `lazy`. */
   readonly waits: boolean;
 }
 
-/** A cluster that a client can connect to, with whatever was started for it. */
+/** The cluster behind a `createCache` call: how to connect to it, and how to stop a node started for it. */
 export interface Backend {
   readonly client: ResolvedClientOptions;
   readonly dial?: Dial;
-  /** Stops what was started. Called after the client has closed. */
+  /** Stops the node that was started for this cache, if any. Called after the client has closed. */
   release(): Promise<void>;
 }
 

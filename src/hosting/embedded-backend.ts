@@ -1,4 +1,4 @@
-// The cache with RINGHOLD_JOIN: a node in this process that joins the cluster of its seeds.
+// The backend of `createCache` when RINGHOLD_JOIN is set: runs a node in this process that joins those seeds.
 
 import { CacheError } from "../base/errors.ts";
 import { monotonicMs } from "../io/clock.ts";
@@ -10,12 +10,12 @@ import { placeNode } from "./node-placement.ts";
 import { Siblings } from "./siblings.ts";
 import { stopOnSignals } from "./stop-on-signals.ts";
 
-/** Longer than a cluster behind a DNS name needs to form (5 s), and shorter than a startup probe waits. */
+/** The default wait for the node to join. It exceeds the 5 s that a cluster found by DNS needs to form. */
 const READY_TIMEOUT_MS_DEFAULT = 10_000;
 const POLL_MS = 50;
 
 /**
- * Starts the node, and resolves when it is in the ring or `readyTimeout` has passed. It keeps trying then.
+ * Starts the node, and resolves once it has joined or after `readyTimeout`. It keeps trying to join.
  *
  * @throws {CacheError} ERR_INVALID_OPTION; ERR_UNAUTHORIZED or ERR_PROTOCOL when every seed refuses the node
  */
@@ -51,7 +51,8 @@ async function joinCluster(plan: JoinPlan, deadlineMs: number): Promise<RunningS
     await sleep(POLL_MS, settled.signal);
     const errors = server.seedErrors();
     const refusal = refusalOf([...errors.values()]);
-    // A sibling that has ended would be a silent seed, which prevents a bootstrap forever.
+    // Restart the node if another worker's node, added as a seed, has exited: a new cluster forms only when
+    // all seeds answer.
     const isStuck = extraSeeds.some((seed) => errors.has(seed) && !siblings.addresses().includes(seed));
     if (refusal === undefined && !isStuck) continue;
     await server.stop();

@@ -1,5 +1,5 @@
-// A cache's connection to the host of its application's local cache. It starts a host whenever there is none,
-// so the client's ordinary reconnection also restarts a host that died.
+// Connects to the host: the process that runs the cache shared by an application's processes on one machine.
+// Starts a host whenever there is none, so the client's ordinary reconnection also replaces a host that died.
 
 import type { Socket } from "node:net";
 import { CacheError } from "../base/errors.ts";
@@ -10,18 +10,18 @@ import { GOODBYE, type Greeting, HELLO, type HostPlan, readLine } from "./host-m
 import type { LocalHost } from "./local-host.ts";
 import { rendezvousFolder } from "./rendezvous-folder.ts";
 
-/** An attempt fails only if the host stops at that moment. After the last, the client's next dial retries. */
+/** How many times to try connecting to the local cache's process, which may be stopping at that moment. */
 const ATTEMPTS_MAX = 5;
-/** How long `close` waits for the host to stop, which may write a snapshot. It stops anyway. */
+/** How long `close` waits for the local cache's process to exit; it may be writing a snapshot. */
 const STOP_MS_MAX = 10_000;
 
 export class HostAttachment {
   readonly #plan: Omit<HostPlan, "folder">;
-  /** The attachment that is in progress or established. */
+  /** The local cache's address and secret; set while connecting or connected to its process. */
   #greeting: Promise<Greeting> | undefined;
   #socket: Socket | undefined;
   #isGreeted = false;
-  /** The host, if it runs in this process because no background process could be started. */
+  /** The local cache's server, if it runs in this process because no background process could start. */
   #ownHost: Promise<LocalHost | undefined> | undefined;
   #isClosed = false;
 
@@ -30,7 +30,7 @@ export class HostAttachment {
   }
 
   /**
-   * Resolves to the address and secret of the current host's node. Stays pending while the host is paused.
+   * Resolves to the local cache's address and secret. Stays pending while the cache's process is paused.
    *
    * @throws {CacheError} ERR_INVALID_OPTION when the node rejects its options
    */
@@ -42,7 +42,7 @@ export class HostAttachment {
     return this.#greeting;
   }
 
-  /** Detaches. If no other process uses the host, resolves when it has stopped. */
+  /** Disconnects from the local cache. If this was its last user, waits until the cache has stopped. */
   async close(): Promise<void> {
     this.#isClosed = true;
     const socket = this.#socket;
@@ -57,7 +57,7 @@ export class HostAttachment {
 
   async #attach(): Promise<Greeting> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX && !this.#isClosed; attempt++) {
-      // A cleaner may have removed the folder since the last attempt.
+      // Create the folder on each attempt: a temp file cleaner may have removed it.
       const folder = rendezvousFolder(this.#plan.application);
       this.#socket = await connectToHost(folder);
       if (this.#isClosed) this.#socket?.destroy();

@@ -22,20 +22,20 @@ import { ignoreError } from "../io/ignore-socket-error.ts";
 /** The errors of a connection to a socket whose process has ended. */
 const DEAD = ["ECONNREFUSED", "ECONNRESET", "ENOENT"];
 
-/** The claim of the elected host. */
+/** The symbolic link and socket that mark this process as the elected host of the local cache. */
 export interface Claim {
-  /** Returns false if the files were deleted, after which another host may be elected. */
+  /** Whether the winner's link and socket still exist. If not, another process may win the election. */
   isHeld(): boolean;
-  /** Updates the files' times, so that a cleaner of the temp folder leaves them alone. */
+  /** Updates the timestamps of the election's files, so that temp file cleaners do not delete them. */
   touch(): void;
 }
 
-/** Connects to the current host; resolves to `undefined` if there is none. */
+/** Connects to the process that hosts the local cache; resolves to `undefined` if there is none. */
 export function connectToHost(folder: string): Promise<Socket | undefined> {
   return connectToClaim(folder, highestClaim(folder));
 }
 
-/** Makes `server` listen and stands for election. The caller closes it if the result is `undefined`. */
+/** Tries to become the local cache's host, listening on `server`. Resolves to `undefined` if it loses. */
 export async function maybeClaim(folder: string, server: Server): Promise<Claim | undefined> {
   const previous = highestClaim(folder);
   const rival = await connectToClaim(folder, previous);
@@ -72,7 +72,7 @@ async function connectToClaim(folder: string, claim: number): Promise<Socket | u
   }
 }
 
-/** Returns 0 if there is no claim. */
+/** The number of the newest election link (claim) in the folder; 0 if there is none. */
 function highestClaim(folder: string): number {
   return Math.max(0, ...claimsIn(folder));
 }
@@ -81,7 +81,7 @@ function claimsIn(folder: string): number[] {
   return readdirSync(folder).map(Number).filter(Number.isInteger);
 }
 
-/** Also removes the socket, which a killed host leaves behind. */
+/** Deletes an earlier host's election link, and the socket file that a killed host leaves behind. */
 function removeClaim(folder: string, claim: number): void {
   for (const name of [targetOf(join(folder, String(claim))), String(claim)])
     if (name !== undefined) rmSync(join(folder, name), { force: true });

@@ -17,7 +17,7 @@ function report(message: StartReport): void {
   try {
     writeSync(1, encodeLine(message));
   } catch {
-    // The process that started this one has ended. Others may still use the cache.
+    // Ignore the failed write: the parent process has exited, but other processes may still use the cache.
   }
 }
 

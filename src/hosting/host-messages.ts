@@ -5,7 +5,7 @@ import type { Socket } from "node:net";
 import type { CacheError } from "../base/errors.ts";
 import type { NodeOptions } from "../server/options.ts";
 
-/** What a candidate for host needs. A background process gets it as its argument. */
+/** The settings of a process that may host the local cache. Passed to it as a command-line argument. */
 export interface HostPlan {
   readonly application: string;
   readonly folder: string;
@@ -15,17 +15,17 @@ export interface HostPlan {
   >;
 }
 
-/** A background process's output: empty once the election is over, or why its node did not start. */
+/** What the local cache's background process prints after startup: empty, or why its node did not start. */
 export interface StartReport {
   readonly error?: Pick<CacheError, "code" | "message" | "details">;
 }
 
-/** A client's first message. A rival candidate connects too, but sends nothing. */
+/** A client's first message to the local cache's process, which replies with its address and secret. */
 export const HELLO = "hello\n";
-/** A client's second message, sent by `close()`. The host answers by closing the connection. */
+/** Sent by a client's `close()` to the local cache's process, which then closes the connection. */
 export const GOODBYE = "goodbye\n";
 
-/** The host's answer to {@link HELLO}: how to connect to its node. */
+/** The reply to {@link HELLO}: the address and secret of the local cache's node. */
 export interface Greeting {
   readonly address: string;
   readonly secret: string;

@@ -15,9 +15,9 @@ import type { HostPlan } from "./host-messages.ts";
 import { rendezvousFolder } from "./rendezvous-folder.ts";
 import { warn } from "./warn.ts";
 
-/** How long the start waits for the host, which takes well under a second unless it loads a snapshot. */
+/** How long `createCache` waits for the local cache to start. Only loading a snapshot takes over a second. */
 const START_MS_MAX = 10_000;
-/** The client's seed until a host has answered. It is never dialled. */
+/** A placeholder seed address, used until the local cache reports its real one. It is never dialled. */
 const NO_ADDRESS = "local-cache";
 
 /** @throws {CacheError} ERR_INVALID_OPTION naming the option */
@@ -35,7 +35,7 @@ export async function openLocalBackend({ client, node: options, waits }: Backend
   const address = waits ? await firstAddress(host) : undefined;
   return {
     client: resolveClientOptions(address ?? NO_ADDRESS, client),
-    // A new host has another address and another secret.
+    // Look up the address and secret on every dial: they change when the local cache's process restarts.
     dial: async (dialOptions) => dialLink({ ...dialOptions, ...(await host.greeting()) }),
     release: () => host.close(),
   };
@@ -43,9 +43,9 @@ export async function openLocalBackend({ client, node: options, waits }: Backend
 
 const ADVICE = "set TMPDIR to a writable folder, or set RINGHOLD_URL or RINGHOLD_JOIN";
 
-/** Validates all options, so that a mistake shows in development, and returns those for a lone node. */
+/** Returns the options that a single local node uses. Validates all, so mistakes show in development. */
 function applicableOptions(options: NodeOptions): HostPlan["node"] {
-  // The placeholder secret makes addresses beyond loopback valid, as they would be with RINGHOLD_JOIN.
+  // Validate with a dummy secret, because a non-loopback address is rejected without one.
   resolveNodeOptions({ ...options, secret: "-".repeat(16) }, () => "local");
   const { cluster, memory, valueBytesMax, data, snapshotEvery, write, read } = options;
   return { cluster, memory, valueBytesMax, data: data && resolve(data), snapshotEvery, write, read };
@@ -58,7 +58,7 @@ async function firstAddress(host: HostAttachment): Promise<string | undefined> {
     return greeting?.address;
   } catch (error) {
     if (error instanceof CacheError && error.code === "ERR_INVALID_OPTION") throw error;
-    // The client's dials try again, and report the error.
+    // Ignore the error here: the client retries when it connects, and reports the error then.
     return undefined;
   } finally {
     settled.abort();

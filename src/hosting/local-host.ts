@@ -1,6 +1,6 @@
-// The host of a local cache: one node on a free loopback port with a random secret, for as long as the
-// application uses it. Each of the application's caches keeps a connection to the host's Unix socket, which
-// tells it the address and the secret, and tells the host that the process still exists.
+// The host of a local cache: runs one node on a free loopback port with a random secret, for as long as the
+// application uses it. Each client stays connected to the host's Unix socket. Over that connection it learns
+// the node's address and secret, and the host notices when the client's process exits.
 
 import { randomBytes } from "node:crypto";
 import { createServer, type Socket } from "node:net";
@@ -19,12 +19,12 @@ const TOUCH_MS = 3_600_000;
 export class LocalHost {
   readonly #listener = createServer((socket) => this.#accept(socket));
   readonly #sockets = new Set<Socket>();
-  /** The sockets that have said hello and not goodbye. */
+  /** The sockets of the clients that are using the cache: they have sent `HELLO` but not yet `GOODBYE`. */
   readonly #clients = new Set<Socket>();
   #node: RunningServer | undefined;
-  /** `undefined` while the node is starting or stopping. */
+  /** The node's address and secret, encoded for clients; `undefined` while the node starts or stops. */
   #greeting: string | undefined;
-  /** The host stays until then even without clients. Set when one disconnects without saying goodbye. */
+  /** The cache runs until this time even without clients. Set when a client exits without `close()`. */
   #lingerUntilMs = 0;
   #ended = Promise.resolve();
 
@@ -49,7 +49,7 @@ export class LocalHost {
     return this.#ended;
   }
 
-  /** Idempotent. Clients that remain elect a new host. */
+  /** Stops the node. Idempotent. Any remaining clients then start a new process to host the cache. */
   async stop(): Promise<void> {
     this.#greeting = undefined;
     await this.#node?.stop();
@@ -87,7 +87,7 @@ export class LocalHost {
     if (this.#greeting !== undefined) socket.write(this.#greeting);
   }
 
-  /** The last client stays connected during the stop, so that its `close()` waits for it. */
+  /** Handles a client's `close()`. The last client stays connected until the node has stopped. */
   #onGoodbye(socket: Socket): void {
     this.#clients.delete(socket);
     if (this.#isUnused()) void this.stop();

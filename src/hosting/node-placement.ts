@@ -1,5 +1,5 @@
-// Opens an embedded node beside other workers that have the same configuration. Only one of them can have an
-// address, a name, a data folder or a Redis port. The others take a free port and do without the rest.
+// Starts an embedded node when several worker processes share one configuration. Only one worker can have the
+// configured address, name, data folder or Redis port. The others use a free port and omit those options.
 
 import { type Address, formatAddress, isLoopbackHost } from "../base/address.ts";
 import { CacheError } from "../base/errors.ts";
@@ -12,7 +12,7 @@ import { warn } from "./warn.ts";
 export async function placeNode(given: NodeOptions, resolved: ResolvedNodeOptions): Promise<RunningServer> {
   const places = await placesOf(given, resolved);
   let options = given;
-  // Each round gives up a place, the data folder or the Redis port, so the loop ends.
+  // The loop ends, because each retry drops one listen address, the data folder or the Redis port.
   for (;;) {
     try {
       return await openServer({ ...options, ...places[0] });
@@ -28,10 +28,10 @@ export async function placeNode(given: NodeOptions, resolved: ResolvedNodeOption
   }
 }
 
-/** Returns the addresses to try, in order. The last has a free port. */
+/** Returns the listen addresses to try, in order. The last uses port 0, so the OS picks a free port. */
 async function placesOf(given: NodeOptions, resolved: ResolvedNodeOptions): Promise<NodeOptions[]> {
   const listens = given.listen === undefined ? await defaultListens(resolved) : [resolved.listen];
-  // There is always one.
+  // `listens` is never empty.
   const first = listens[0]!;
   let { advertise } = resolved;
   if (advertise === undefined && isWildcardHost(first.host))
@@ -47,11 +47,11 @@ async function placesOf(given: NodeOptions, resolved: ResolvedNodeOptions): Prom
 async function defaultListens({ advertise, seeds }: ResolvedNodeOptions): Promise<readonly Address[]> {
   if (advertise === undefined) return ownAddresses(seeds);
   if (isLoopbackHost(advertise.host)) return [advertise];
-  // The advertised address may be translated, and belong to no interface of this machine.
+  // Listen on all interfaces: behind NAT, the advertised address is not one of this machine's.
   return [{ host: advertise.host.includes(":") ? "::" : "0.0.0.0", port: advertise.port }];
 }
 
-/** Returns the option whose port or folder another process is using, if that is the error. */
+/** If the error says that a port or folder is already in use, returns the name of the option that set it. */
 function takenOption(error: unknown): unknown {
   if (!(error instanceof CacheError)) return undefined;
   const { option, systemCode, reason } = error.details;

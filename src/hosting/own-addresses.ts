@@ -8,9 +8,9 @@ import { type Address, DEFAULT_PORT, isIpAddress, isLoopbackHost, parseAddress }
 import { lookUp } from "../server/links/dns.ts";
 
 /**
- * Returns at least one address, the best first: the seeds that are on this machine, because a new cluster
- * forms only when all its seeds answer. If there are none, this machine's address on the route to a seed,
- * with that seed's port.
+ * Returns the addresses on which this machine's node could listen; at least one, the best first. Seed
+ * addresses on this machine are preferred, because a new cluster forms only when all its seeds answer.
+ * Otherwise returns the local IP address that routes to a seed, with that seed's port.
  */
 export async function ownAddresses(seeds: readonly string[]): Promise<readonly Address[]> {
   const parsed = seeds.flatMap((seed) => parseAddress(seed) ?? []);
@@ -26,19 +26,19 @@ export async function ownAddresses(seeds: readonly string[]): Promise<readonly A
     const host = await sourceOfRoute(target);
     if (host !== undefined) return [{ host, port: target.port }];
   }
-  // The name of a new service may have no address until its first instance is up.
+  // Fall back to any external interface: a new service's DNS name may not resolve until an instance is up.
   const external = interfaces.filter(({ internal, address }) => !internal && !address.startsWith("fe80:"));
   const host = preferring(external, ({ address }) => isIPv4(address))[0]?.address ?? "127.0.0.1";
   return [{ host, port: parsed[0]?.port ?? DEFAULT_PORT }];
 }
 
-/** Returns the addresses of one IP family; none if the name is unknown, which the node reports later. */
+/** Resolves a seed's host name, preferring IPv4. Returns no addresses if the lookup fails. */
 async function resolveSeed({ host, port }: Address): Promise<readonly Address[]> {
   const ips = isIpAddress(host) ? [host] : await lookUp(host).catch(() => []);
   return preferring(ips, isIPv4).map((ip) => ({ host: ip, port }));
 }
 
-/** Asks the routing table. Connecting a UDP socket sends no packet. */
+/** Returns the local IP address that routes to the target, by connecting a UDP socket (sends nothing). */
 async function sourceOfRoute({ host, port }: Address): Promise<string | undefined> {
   const socket = createSocket(isIPv4(host) ? "udp4" : "udp6");
   try {

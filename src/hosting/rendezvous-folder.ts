@@ -1,12 +1,12 @@
-// Rendezvous folders, in which the processes of one user on one machine find each other. They are inside a
-// folder that only that user can open, which is the only access control that their contents have.
+// Rendezvous folders: temp folders in which the processes of one user on one machine find each other. Their
+// only access control is the parent folder, which only that user can open.
 
 import { createHash } from "node:crypto";
 import { lstatSync, mkdirSync, readlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-/** Leaves room for the names below it: the path of a Unix socket is limited to 103 bytes on macOS. */
+/** The longest usable temp folder path. Unix socket paths inside it must fit macOS's limit of 103 bytes. */
 const TEMP_PATH_BYTES_MAX = 50;
 
 /**
@@ -29,7 +29,7 @@ export function rendezvousFolder(topic: string): string {
   return folder;
 }
 
-/** Containers may share a temp folder without sharing the loopback interface. */
+/** Identifies the network namespace: containers may share a temp folder but not the loopback interface. */
 function networkNamespace(): string {
   try {
     return readlinkSync("/proc/self/ns/net");

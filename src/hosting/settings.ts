@@ -1,5 +1,5 @@
-// The settings of `createCache`: merges its options with the RINGHOLD_* environment variables, which have the
-// names that the command uses. An option wins over a variable, and an empty variable counts as unset.
+// The settings of `createCache`: merges its options with the RINGHOLD_* environment variables that the
+// `ringhold` command also reads. An option wins over a variable, and an empty variable counts as unset.
 
 import { CacheError, invalidOption } from "../base/errors.ts";
 import type { CacheOptions } from "../client/api/options.ts";
@@ -7,15 +7,15 @@ import type { TlsOptions } from "../io/link.ts";
 import type { NodeOptions } from "../server/options.ts";
 import { readTextFile, secretLines } from "../server/security/secret.ts";
 
-/** Node options that come from the environment or from the cache's own options. */
+/** Options not allowed inside `node`: they come from the environment or from top-level options. */
 const RESERVED = ["join", "bootstrap", "cluster", "secret", "secretFile"] as const;
 
-/** The node options that have a variable: `stopTimeout` is RINGHOLD_STOP_TIMEOUT. */
+/** Node options that an environment variable can set as text: `logLevel` is RINGHOLD_LOG_LEVEL. */
 const TEXT_OPTIONS = [
   ...(["name", "listen", "advertise", "zone", "redis", "data", "usersFile"] as const),
   ...(["write", "read", "recover", "logLevel"] as const),
 ] satisfies (keyof NodeOptions)[];
-/** The same for the options that also take a number. */
+/** Node options that an environment variable can set; a value of only digits is parsed as a number. */
 const NUMBER_OPTIONS = [
   ...(["weight", "replicas", "memory", "valueBytesMax"] as const),
   ...(["deadGrace", "snapshotEvery", "stopTimeout"] as const),
@@ -29,7 +29,7 @@ export interface CreateCacheOptions extends CacheOptions {
   readonly node?: Omit<NodeOptions, (typeof RESERVED)[number]> | undefined;
 }
 
-/** Where the cache is, and the options of its client and its node. Their values are validated when used. */
+/** The kind of cache (remote, embedded or local), with its client and node options, not yet validated. */
 export type Settings =
   | { readonly kind: "remote"; readonly client: CacheOptions; readonly url: string }
   | { readonly kind: "embedded" | "local"; readonly client: CacheOptions; readonly node: NodeOptions };
@@ -94,7 +94,7 @@ function clientCredentials(url: string, given: CacheOptions, variable: Variables
   return { tls, user: variable("USER"), secret: given.secret ?? clientSecret(variable) };
 }
 
-/** The file is read for each connection, so that the secret can be rotated. */
+/** The secret from the environment. A secret file is reread for each connection, to allow rotation. */
 function clientSecret(variable: Variables): CacheOptions["secret"] {
   const file = variable("SECRET_FILE");
   if (file === undefined) return secretsIn(variable("SECRET"));

@@ -1,7 +1,8 @@
-// The embedded nodes on this machine that have the same seeds, as one file each in a rendezvous folder.
+// A registry of the embedded nodes on this machine that have the same seeds: one file each in a temp folder.
 //
-// After a reload, the workers that remain may all be on free ports that no seed names. A new worker then gets
-// the seed's port. Without this list it would find only itself there, and bootstrap a second cluster.
+// A starting worker uses them as extra seeds. After a rolling restart, all running workers may be on random
+// ports, so a new worker gets the configured seed port. Without the registry its only seed would be itself,
+// and it would start a second cluster.
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +13,7 @@ interface Sibling extends ProcessIdentity {
   readonly address: string;
 }
 
-/** Without a usable temp folder the list is empty, and nodes rely on their seeds alone. */
+/** Registers and lists the embedded nodes on this machine. The list is empty without a usable temp folder. */
 export class Siblings {
   readonly #topic: string;
 
@@ -29,7 +30,7 @@ export class Siblings {
     return (files ?? []).flatMap((file) => attempt(() => liveAddressIn(file)) ?? []);
   }
 
-  /** Lists a node of this process, which must be in a cluster. Returns a function that removes it again. */
+  /** Registers a node of this process that has joined a cluster. Returns a function that unregisters it. */
   add(address: string): () => void {
     const file = attempt(() => {
       const path = join(rendezvousFolder(this.#topic), encodeURIComponent(address));

@@ -7,21 +7,21 @@ import { setTimeout } from "../io/timers.ts";
 import type { RunningServer } from "../server/node.ts";
 
 const SIGNALS = ["SIGTERM", "SIGINT"] as const;
-/** npm forwards a Ctrl-C that this process has received already. A later signal ends the process at once. */
+/** A repeated signal is ignored for this long, because npm forwards a Ctrl-C that the process also got. */
 const ECHO_MS = 500;
 /** The nodes of this process, shared by all copies of this module. */
 const NODES = Symbol.for("ringhold.nodes");
 
-/** Returns a function that removes the handlers. */
+/** Stops the node on SIGTERM or SIGINT. Returns a function that removes the signal handlers. */
 export function stopOnSignals(server: RunningServer): () => void {
   const shared = globalThis as { [NODES]?: Set<RunningServer> };
   shared[NODES] ??= new Set();
   const nodes = shared[NODES].add(server);
   const onSignal = (signal: NodeJS.Signals): void => {
-    // With several nodes, the handler that runs last finds no other and stops them all.
+    // Act only if no other signal handler remains. With several nodes, the last handler stops them all.
     if (process.listenerCount(signal) === 0) void stopAndExit([...nodes], signal);
   };
-  // It runs first and is removed by then, so libraries that also act only when alone are not disturbed.
+  // Run first and only once: some libraries handle a signal only if theirs is the sole remaining listener.
   for (const signal of SIGNALS) process.prependOnceListener(signal, onSignal);
   return () => {
     nodes.delete(server);
@@ -35,6 +35,6 @@ async function stopAndExit(nodes: readonly RunningServer[], signal: NodeJS.Signa
   setTimeout(() => process.off(signal, ignore), ECHO_MS);
   await Promise.allSettled(nodes.map((node) => node.stop()));
   process.off(signal, ignore).kill(process.pid, signal);
-  // The first process of a container ignores signals for which it has no handler.
+  // Exit explicitly, because PID 1 in a container ignores signals for which it has no handler.
   process.exit(128 + constants.signals[signal]);
 }

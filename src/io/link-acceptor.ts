@@ -246,7 +246,7 @@ const TEXT_FRAME: HandshakeStep = {
 
 type UpgradeListener = (request: IncomingMessage, duplex: Duplex, head: Buffer) => void;
 
-/** Answers a non-WebSocket upgrade as plain HTTP, then closes the socket, which has left the HTTP parser. */
+/** Answers a non-WebSocket upgrade request as plain HTTP, then closes the socket, which cannot be reused. */
 function answerAsPlainHttp(server: Server | SecureServer, request: IncomingMessage, socket: Socket): void {
   const response = new ServerResponse(request);
   response.shouldKeepAlive = false;

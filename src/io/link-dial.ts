@@ -23,10 +23,10 @@ import { WebSocketLink, webSocketLimits } from "./websocket-link.ts";
  * all but the last for 250 ms each.
  */
 const CONNECT_MS_MAX = 500;
-/** Addresses tried per dial: as many as fit in its timeout. With more, each dial picks a different subset. */
+/** The most IP addresses that one dial tries. If a name has more, each dial picks a random subset. */
 const ADDRESSES_MAX = 6;
 
-/** The ws options for a connection without TLS. ws calls only the options overload of `net.connect`. */
+/** The `ws` library's options without TLS. The cast is safe: `ws` uses only this overload of `connect`. */
 const PLAIN = { createConnection: connectPlain as typeof connect };
 
 /**
@@ -188,7 +188,7 @@ class Dial {
     const { address, path } = this.#options;
     const details = { address, path, reason: problem };
     const message = `Cannot open a /${path} link to ${address}: ${problem}`;
-    // The dial is already settled, so the events that `terminate` causes are ignored.
+    // The dial is already marked as finished, so the events that `terminate` causes are ignored.
     this.#webSocket.terminate();
     this.#settle.reject(new CacheError(code, message, { details, cause }));
   }

@@ -65,7 +65,7 @@ export type HandshakeStep =
 
 /** The dialer's credentials. */
 export interface DialerProof {
-  /** The secret, or several of which the peer may know any, the active one first. */
+  /** The secret, or a list with the current secret first. The peer needs to know only one of them. */
   readonly secret?: SecretBytes | SecretList | undefined;
   /** The user that owns the secret; "" for the cluster's secret. */
   readonly user?: string | undefined;
@@ -75,7 +75,7 @@ export interface DialerProof {
 export interface AcceptorProof {
   /** The cluster's secrets. All are accepted; the reply uses the first one that the dialer knows. */
   readonly secret?: SecretBytes | SecretList | undefined;
-  /** @default no users */
+  /** Looks up a user by name. @default no users */
   readonly findUser?: FindUser | undefined;
   /** The TLS channel binding; see {@link Transcript.binding}. */
   readonly binding?: Uint8Array | undefined;
@@ -180,7 +180,7 @@ export class DialerHandshake {
   }
 }
 
-/** What a valid proof established: cluster secrets, or a user's key. */
+/** The credential with which the peer authenticated: cluster secrets, or a user's key. */
 type Proved =
   | { readonly kind: "secrets"; readonly secrets: SecretList }
   | { readonly kind: "user"; readonly user: User; readonly key: UserKey };
@@ -262,8 +262,8 @@ export class AcceptorHandshake {
     const mismatch = checkHello(this.#mine, hello, this.#path);
     if (mismatch !== undefined) {
       const { code, reason } = mismatch;
-      // A node without a secret tells the peer the full reason. A node with one may withhold details, because
-      // clusters that share a secret should not learn about each other.
+      // A node with a secret may leave details out of the refusal, because clusters that share a secret
+      // should not learn about each other.
       return refusal(code, reason, this.#isSecured() ? mismatch.told : undefined);
     }
     const protocol = commonProtocol(this.#mine, hello);
@@ -311,7 +311,7 @@ function introduction(local: LocalIdentity): Introduction {
   return { protocolMin: PROTOCOL_MIN, protocolMax: PROTOCOL_MAX, identity };
 }
 
-/** The acceptor has already chosen the protocol version, so its version range is that single version. */
+/** Converts the accepting side's welcome to an introduction whose version range is the chosen version. */
 function asIntroduction({ protocol, identity }: Welcome): Introduction {
   return { protocolMin: protocol, protocolMax: protocol, identity };
 }

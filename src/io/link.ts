@@ -8,7 +8,7 @@ import type { Message, Path } from "../core/messages/message.ts";
 import type { LinkLimits } from "../wire/limits.ts";
 import type { SecretBytes, SecretList } from "./auth-proofs.ts";
 
-/** The identity that this process presents in the handshake, which adds protocol range and capabilities. */
+/** The identity that this process presents to its peer in the handshake. */
 export interface LocalIdentity {
   readonly role: "client" | "node";
   /** The cluster's name. A client may pass "" to accept any cluster. */
@@ -56,8 +56,8 @@ export interface Access {
   /** The user's permissions; `undefined` permits everything. */
   readonly grants: Grants | undefined;
   /**
-   * Fingerprints of the secrets, or of the user's key, that the peer proved to know. Empty when no secret is
-   * set, and on the client side of a user's link.
+   * Fingerprints of the cluster secrets, or of the user's key, with which the peer authenticated. Empty when
+   * no secret is set, and on a client that logged in as a user.
    */
   readonly provedBy: readonly string[];
 }
@@ -92,7 +92,7 @@ export interface Link {
 
 /** A link's callbacks. None of them may throw. */
 export interface LinkHandlers {
-  /** Receives one frame's validated messages, in order. Byte arrays are views: copy those kept for long. */
+  /** Receives one frame's validated messages, in order. Copy their byte arrays to keep them for long. */
   onMessages(messages: readonly Message[]): void;
   /**
    * Called exactly once, with this side's reason ("closed", "terminated", "protocol: ...", "slow reader") or
@@ -101,7 +101,7 @@ export interface LinkHandlers {
   onClose(reason: string): void;
   /** Called for a message that was not sent because it exceeds the frame size limit by itself. */
   onOversized?(message: Message, reason: string): void;
-  /** Called once messages are encoded into a large frame (never a small one): their bytes may be reused. */
+  /** Called after messages were copied into a large frame, so that their buffers can be reused. */
   onLargeWritten?(messages: readonly Message[]): void;
 }
 
@@ -122,7 +122,7 @@ export interface DialOptions {
   readonly ip?: string | undefined;
   readonly path: Path;
   readonly identity: LocalIdentity;
-  /** The secret, or several of which the peer may know any, the active one first. */
+  /** The secret, or a list with the current secret first. The peer needs to know only one of them. */
   readonly secret?: SecretBytes | SecretList | undefined;
   /** The user that owns the secret. @default "", which means the cluster's secret */
   readonly user?: string | undefined;

@@ -72,7 +72,7 @@ function isTrusted(
   if (leaf === undefined) return false;
   if (authorities.some((authority) => authority.raw.equals(leaf.raw) || hasSigned(authority, leaf)))
     return true;
-  // Name constraints are not checked here, so a chain with intermediates must not contain any.
+  // This code cannot verify X.509 name constraints, so it rejects chains with intermediates that use them.
   const unconstrained = authorities.filter(hasNoNameConstraints);
   let current = leaf;
   for (const issuer of intermediates) {

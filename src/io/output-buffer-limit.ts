@@ -6,7 +6,7 @@
 //
 // Each connection may exceed the limit by one reply, until its replies are known to be large.
 
-/** How long a reader may make no progress while the limit is exceeded. */
+/** While buffered replies exceed the memory limit, a client that reads nothing for this long is closed. */
 const GRACE_MS = 2_000;
 
 export interface Reader {

@@ -7,9 +7,9 @@
 // accounting.
 
 export const POLL_INTERVAL_MS = 500;
-/** How long a frame may take while the limit is exceeded. */
+/** How long a frame may take to arrive while partly received frames exceed their memory limit. */
 const GRACE_MS = 1_000;
-/** Smaller partial frames are ignored. */
+/** Partly received frames below this size do not count towards the memory limit. */
 const UNFINISHED_BYTES_MIN = 4 * 1024;
 
 export interface Writer {

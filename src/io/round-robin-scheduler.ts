@@ -6,9 +6,9 @@
 
 import { setImmediate, setTimeout } from "./timers.ts";
 
-/** Reply bytes per event loop turn: under 0.5 ms to copy and send. The last reply may exceed the budget. */
+/** The budget of reply bytes per event loop turn. Copying and sending this much takes under 0.5 ms. */
 const TURN_BYTES = 256 * 1024;
-/** The most steps per event-loop turn. Needed because a step that replies asynchronously reports 0 bytes. */
+/** The most connections served per event loop turn. The byte budget alone misses asynchronous replies. */
 const TURN_STEPS_MAX = 64;
 
 /** Poll interval while all connections are blocked. */
@@ -17,13 +17,13 @@ const BLOCKED_POLL_MS = 25;
 /** Handles some of one connection's requests, and returns the bytes of the replies produced. */
 export type Step = () => number;
 
-/** A FIFO queue of steps, run under a byte and step budget per event loop turn. */
+/** Serves waiting connections in FIFO order, up to a budget of bytes and connections per event loop turn. */
 export class RoundRobinScheduler {
   readonly #isBlocked: () => boolean;
   readonly #waiting = new Set<Step>();
   #isDue = false;
 
-  /** @param isBlocked Whether all steps are blocked at present. */
+  /** @param isBlocked Whether all connections must wait for now, as when reply buffers are full. */
   constructor(isBlocked: () => boolean = () => false) {
     this.#isBlocked = isBlocked;
   }

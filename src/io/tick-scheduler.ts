@@ -20,14 +20,14 @@ export interface TickSchedulerPorts {
   tick(lateMs: number): void;
 }
 
-/** Arms one timer for a machine's deadline, and defers ticks after a stall. */
+/** Keeps one timer for a state machine's next deadline, and briefly defers it after a process pause. */
 export class TickScheduler {
   readonly #ports: TickSchedulerPorts;
   readonly #turns = new EventLoopLag();
   #timer: NodeJS.Timeout | undefined;
   /** The deadline that the timer is set for; `Infinity` when no timer is set. */
   #armedForMs = Number.POSITIVE_INFINITY;
-  /** Counts the calls of {@link hold}, so that only the latest one releases ticks. */
+  /** Counts the calls of {@link hold}, so that ticks resume only when the latest hold ends. */
   #holds = 0;
   #isHolding = false;
   #keepsAlive = true;
@@ -56,7 +56,7 @@ export class TickScheduler {
     this.#ports.tick(0);
   }
 
-  /** Call after each step. Resets the timer only for an earlier deadline: an early tick is harmless. */
+  /** Sets the timer to the state machine's deadline, unless it already fires earlier. Call after a step. */
   arm(nowMs: number): void {
     if (this.#isStopped || this.#isHolding) return;
     const deadlineMs = this.#ports.deadline();

@@ -53,22 +53,22 @@ const OUTPUT_LOW_BYTES = 256 * 1024;
 /** Buffered output below this size does not count towards the node's limit for all connections. */
 const UNREAD_BYTES_MIN = 16 * 1024;
 
-// Maximum requests delivered between two checks of the buffered output; fewer after large replies.
+// The most client requests that a node handles before it checks again whether the send buffer has room.
 const PORTION_MESSAGES_MAX = 1_024;
-/** Replies above this size are scheduled round-robin: one costs as much as a hundred small requests. */
+/** Connections with replies above this size take turns (round-robin), so they cannot delay other clients. */
 const LARGE_REPLY_BYTES = 64 * 1024;
 /** Decay factor, per reply, of the remembered peak reply size. */
 const REPLY_PEAK_DECAY = 0.95;
 
-/** A batch of this many messages is sent even while the previous frame is unanswered. */
+/** A client holds back small batches until its last frame is answered. A batch of this size never waits. */
 const BATCH_MESSAGES = 64;
-/** A client sends a batch of this size at once: the frame's overhead is well amortised by then. */
+/** A client sends its queued messages as soon as there are this many, without waiting to batch more. */
 const FULL_FRAME_MESSAGES = 128;
-/** How long a small batch waits for the reply to the previous frame. Timers have no finer resolution. */
+/** The longest that a client delays a small batch of requests while its previous frame is unanswered. */
 const BATCH_DELAY_MS = 1;
-/** A batch waits for the previous frame's reply only if that frame had more messages than this. */
+/** A client delays small batches only while its last, unanswered frame had more messages than this. */
 const FEW_MESSAGES = 4;
-/** Messages between two checks of the output limit; a large message is always checked. */
+/** The send buffer limit is checked once per this many queued messages, and for every large message. */
 const CHECK_MESSAGES = 64;
 const CHECK_BYTES = 16 * 1024;
 
@@ -94,7 +94,7 @@ export interface LinkParts {
   readonly path: Path;
   readonly remote: RemoteIdentity;
   readonly limits: LinkLimits;
-  /** The scheduler and output limit shared by all of a node's client connections; otherwise `undefined`. */
+  /** The scheduler and send buffer limit shared by a node's client connections; else `undefined`. */
   readonly sharing: { readonly turns: RoundRobinScheduler; readonly unread: OutputBufferLimit } | undefined;
   /** Whether this side has opened the connection. */
   readonly isDialler: boolean;
@@ -272,7 +272,7 @@ export class WebSocketLink implements Link, Writer {
     const { webSocket, socket, limits, isDialler } = this.#parts;
     const frame = encodeFrame(batch);
     if (frame.length > limits.frameBytesMax[this.path]) {
-      // Batches are split below the limit, so this is a single oversized message.
+      // Batches are already split to fit the frame size limit, so this is a single oversized message.
       for (const message of batch) {
         this.#handlers?.onOversized?.(message, `a ${message.kind} of ${frame.length} bytes`);
       }
@@ -299,7 +299,7 @@ export class WebSocketLink implements Link, Writer {
     return webSocket.readyState === webSocket.OPEN && webSocket.bufferedAmount === 0 && !webSocket.isPaused;
   }
 
-  /** Reports this link's buffered output to the shared limit, if there is one. */
+  /** Reports this link's buffered bytes to the limit that all of a node's client connections share. */
   #noteUnread(): void {
     const { sharing, webSocket } = this.#parts;
     if (sharing === undefined) return;
@@ -323,7 +323,7 @@ export class WebSocketLink implements Link, Writer {
     this.#isReceiving = false;
     if (this.#queue.length === 0) return;
     if (this.#parts.sharing !== undefined) this.#flush();
-    // On a client, flush later, so that queued requests share a frame with those that these replies trigger.
+    // On a client, defer the flush: these replies may trigger more requests, which can share the frame.
     else if (!this.#isFlushDue) this.#scheduleFlush();
   }
 
@@ -391,7 +391,7 @@ export class WebSocketLink implements Link, Writer {
     );
   }
 
-  /** Chooses how many requests to handle next, so that their replies fit the send buffer. Grows slowly. */
+  /** Chooses how many requests to handle next, so their replies fit the send buffer. At most doubles. */
   #choosePortion(): void {
     const portion = Math.floor(OUTPUT_LOW_BYTES / Math.max(1, this.#replyBytesPeak));
     this.#portion = Math.max(1, Math.min(PORTION_MESSAGES_MAX, 2 * this.#portion, portion));
@@ -402,7 +402,7 @@ export class WebSocketLink implements Link, Writer {
     if (this.#state !== "open" || webSocket.isPaused === isPaused) return;
     if (isPaused) webSocket.pause();
     else webSocket.resume();
-    // Uses the socket's idle timeout, which notices when the peer has read part of a frame.
+    // Detect a stalled reader by the socket's idle timeout, which resets even on a partly sent frame.
     socket.setTimeout(isPaused ? limits.readerStallMs : 0, this.#onStalled);
   }
 

@@ -7,7 +7,7 @@ import type { Cache } from "../../index.ts";
 /** Longer keys are hashed. Next.js keys can be long, because they contain the cached function's arguments. */
 const KEY_CHARACTERS_MAX = 200;
 
-/** The cluster's limits on tags per entry and tag size. Tags beyond them are checked on each read. */
+/** The cluster's limits on tags per entry and tag size. The adapter itself checks tags that exceed them. */
 const TAGS_MAX = 64;
 const TAG_BYTES_MAX = 255;
 
@@ -19,7 +19,7 @@ interface TagRecord {
   readonly stale: number;
   /** When the stale period ends: from then on, entries made before this time are no longer served. */
   readonly expired: number;
-  /** Entries older than this have expired, by this revalidation or an earlier one. */
+  /** Entries created before this time have expired, because of this revalidation or an earlier one. */
   readonly floor?: number;
 }
 
@@ -44,12 +44,12 @@ export class TagRecords {
     return records.some(({ stale }) => stale > timestamp) ? "stale" : "fresh";
   }
 
-  /** @param expire Seconds for which older entries may still be served. */
+  /** Marks the tags' entries as stale. @param expire Seconds for which they may still be served. */
   async revalidate(tags: readonly string[], expire = 0): Promise<void> {
     const cache = await this.#cache;
     const now = nowMs();
     const names = tags.map((tag) => this.#nameOf(tag));
-    // Read the earlier records, so that entries they have already expired are not served again as stale.
+    // Read the tags' previous records, so that an entry that has already expired does not become stale again.
     const earlier = expire === 0 ? [] : await cache.getMany<TagRecord>(names, { near: false });
     const entries = names.map((key, index) => {
       const floor = expire === 0 ? now : floorOf(earlier[index], now);
@@ -84,7 +84,7 @@ function isClusterTag(tag: string): boolean {
   return tag !== "" && Buffer.byteLength(tag) <= TAG_BYTES_MAX && !UNPAIRED_SURROGATE.test(tag);
 }
 
-/** Returns the time before which a tag's entries are expired. `record.floor` applies even if `now` lags. */
+/** Returns a cutoff time: entries with this tag that were created before it have expired. */
 function floorOf(record: TagRecord | undefined, now: number): number {
   if (record === undefined) return 0;
   return Math.max(record.floor ?? 0, record.expired <= now ? record.expired : 0);

@@ -210,7 +210,7 @@ export class Cache {
   }
 
   readonly #driver: ClientDriver;
-  /** Replaces the driver's `close` in a cache that also has a node to stop. */
+  /** A custom `close`, set by `createCache` so that closing the cache also stops the node that it started. */
   readonly #close: (() => Promise<void>) | undefined;
   /** The resolved options of a `get` without options. */
   readonly #plainGet: GetOptions;
@@ -219,7 +219,7 @@ export class Cache {
   readonly #keep: KeepPlan;
   readonly #readThrough: ReadThrough;
   readonly #shared: Shared;
-  /** The encoded tags for new counters. Computed at the first increment, so that views stay cheap. */
+  /** The default tags, encoded for new counters. Computed lazily, so that creating a view stays cheap. */
   #counterMetadata: Uint8Array | undefined;
 
   /** Use `createCache`, {@link connect}, or {@link Cache.view}. */

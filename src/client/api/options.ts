@@ -116,7 +116,7 @@ export interface ResolvedClientOptions {
   readonly write: WriteMode | undefined;
   readonly read: ReadMode | undefined;
   readonly readFrom: ReadFrom;
-  /** "" for none. */
+  /** The zone (such as a rack) in which this client runs; "" for none. */
   readonly zone: string;
   /** The embedded node that this client belongs to. */
   readonly ownNode?: OwnNode;
@@ -133,7 +133,7 @@ export interface ResolvedClientOptions {
 /** A node in the client's process. */
 export interface OwnNode {
   readonly address: string;
-  /** Reads the node's own replica; `undefined` if it has none that is current. */
+  /** Reads the key from this node's store; `undefined` if the node is not an up-to-date replica of it. */
   read(key: string, want: Want): GetReply | undefined;
 }
 

@@ -32,7 +32,7 @@ export interface ReadThenWritePorts {
 export async function setKeepingTtl(change: Set, { read, write }: ReadThenWritePorts): Promise<boolean> {
   const { condition, ifVersion } = change;
   for (let round = 0; ; round++) {
-    // The first replica is fast but may lag, so only a quorum read may conclude that the condition fails.
+    // Retries use a quorum read. A single replica may lag, so it cannot prove that the condition is false.
     const isQuorumRead = round > 0;
     const held = await read(isQuorumRead ? "quorum" : undefined).catch(nothingWritten);
     const isMet = condition === "version" ? held.found && held.version === ifVersion : held.found;
@@ -75,7 +75,7 @@ function over(held: GetReply, { value, format }: Set): Put {
   return { type: "put", value, format, expiresAt, condition: "version", ifVersion: held.version };
 }
 
-/** Rethrows the error of the preliminary read with `applied: "no"`. */
+/** Rethrows the error of the read that precedes a write, marked `applied: "no"`: nothing was written. */
 function nothingWritten(error: unknown): never {
   throw error instanceof CacheError ? amended(error, { applied: "no" }) : error;
 }

@@ -12,7 +12,7 @@ import type { ClientDriver } from "../driver.ts";
 import type { CallRequest, GetOptions } from "../state-machine-types.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
 
-/** Requests in flight per bulk call: enough to fill frames to ten nodes, few enough for fast replies. */
+/** The most requests in flight per bulk call: enough for efficient batches, few enough for fast replies. */
 const WINDOW = 256;
 /** With an idle timeout, a bulk call's total time limit grows by this much per key, up to `TOTAL_MS_MAX`. */
 const KEY_MS = 100;
@@ -112,7 +112,7 @@ class BulkDeadline {
     return Math.min(this.#endMs, this.#successMs + this.#limits.timeoutMs);
   }
 
-  /** Records a success. Returns true, at most four times per timeout, when deadlines should be extended. */
+  /** Records progress. Returns true if the deadlines of the calls in flight should now be extended. */
   succeeded(nowMs: number): boolean {
     this.#successMs = nowMs;
     if (this.deadlineMs - this.#announcedMs < this.#limits.timeoutMs / 4) return false;
@@ -155,7 +155,7 @@ class BulkCall {
       if (this.#waiters.length > 2 * this.#plan.window) this.#waiters = this.#open();
       this.#waiters.push(...waiters);
       start(from, waiters, this.#time.deadlineMs);
-      // If a call failed synchronously, the calls started with it had no IDs yet, so cancel them now.
+      // A synchronous failure in `start` could not cancel the other calls, which had no IDs yet. Do it now.
       if (this.#isOver) this.#cancel();
     }
     this.#isLaunching = false;

@@ -64,7 +64,7 @@ export async function clearAll(driver: ClientDriver, limits: BulkLimits): Promis
   throw amended(first, { applied: isCertain ? "no" : "maybe", details: { slotsCleared } });
 }
 
-/** Describes the bulk call's timeout for an error message. Users never see the timeouts of its requests. */
+/** Describes the bulk call's timeout for an error message. */
 function timeOf({ timeoutMs, isTotalTimeout }: BulkLimits): string {
   return isTotalTimeout ? `within ${timeoutMs} ms` : `in time: no progress for ${timeoutMs} ms`;
 }

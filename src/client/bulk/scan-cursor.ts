@@ -42,7 +42,7 @@ export class ScanCursor {
   #batches: (SlotBatch & { readonly isAlone: boolean })[];
   /** For slots that are scanned on several replicas: the addresses chosen so far. */
   readonly #chosen = new Map<Slot, Set<string>>();
-  /** The keys already returned from slots that another replica may be asked about. */
+  /** Keys already returned, kept to drop duplicates if their slot is also scanned on another replica. */
   readonly #seen = new Set<string>();
   #after = "";
 
@@ -63,7 +63,7 @@ export class ScanCursor {
    */
   unseen({ keys, slotsDone }: { readonly keys: readonly string[]; readonly slotsDone: number }): string[] {
     const unseen = keys.filter((key) => !this.#seen.has(key));
-    // Slots completed by one node alone are never scanned again, so forget the keys kept for deduplication.
+    // A slot that one node scanned completely is not scanned again, so its keys cannot be repeated.
     if (this.#batches[0]?.isAlone === true && slotsDone > 0) this.#seen.clear();
     for (const key of unseen) if (this.#seen.size < SEEN_MAX) this.#seen.add(key);
     return unseen;
@@ -78,7 +78,7 @@ export class ScanCursor {
       this.#batches.unshift({ ...batch, slots: batch.slots.slice(slotsDone) });
   }
 
-  /** Reassigns the current request's slots to enough other replicas. A partly scanned slot restarts. */
+  /** After a failed request, assigns its slots to other replicas. A partly scanned slot starts again. */
   failed(): void {
     const batch = this.#batches.shift();
     if (batch === undefined) return;
@@ -98,7 +98,7 @@ export class ScanCursor {
     return Math.max(1, sourcesNeeded(this.#routing.view.preferenceList(slot).length));
   }
 
-  /** Picks another replica. If none is usable, the request to the returned address reports the error. */
+  /** Picks another replica to scan the slot on. If none is usable, returns an address that will fail. */
   #choose(slot: Slot): string {
     const chosen = this.#chosen.get(slot) ?? new Set();
     this.#chosen.set(slot, chosen);

@@ -153,7 +153,7 @@ async function awaitAllLinks(driver: ClientDriver, { deadlineMs, signal }: CallL
   }
 }
 
-/** Throws ERR_UNREACHABLE, because a request to a disconnected node would wait instead of failing over. */
+/** Throws ERR_UNREACHABLE if the node is disconnected, so that the caller tries another replica at once. */
 function checkConnected({ core }: ClientDriver, { address }: SlotBatch): void {
   if (!core.isConnected(address)) throw new CacheError("ERR_UNREACHABLE", `${address} is not connected`);
 }

@@ -37,9 +37,9 @@ export const NO_ANSWER_YET = "not answered yet";
 /** The most seeds that are dialled; further seeds are ignored. */
 const SEEDS_MAX = 64;
 /**
- * If the first heartbeat reply takes longer than this, a second heartbeat is sent before the link carries
- * calls. The client estimates the node's clock from the reply, and a busy, starting program reads it late.
- * With that estimate, the node would reject writes as past their deadline. Half the minimum attempt timeout.
+ * If a link's first heartbeat reply takes longer than this, a second heartbeat is sent before any call. The
+ * client estimates the node's clock from that reply. A slow reply makes the estimate lag, so the node would
+ * reject writes as past their deadline. The value is half the minimum attempt timeout.
  */
 const FIRST_ANSWER_MS_MAX = 60;
 
@@ -165,7 +165,7 @@ export class ConnectionPool {
   tick(now: Now, out: ClientEffect[]): void {
     if (now.monoMs < this.#deadlineMs) return;
     for (const link of [...this.#links.values()]) {
-      // Handling an earlier link may have removed this one.
+      // Skip a link that was removed while this loop handled an earlier one.
       if (this.#links.get(link.address) !== link) continue;
       if (link.phase === "waiting") this.#maybeDial(link, now, out);
       else if (link.phase === "up") this.#checkHeartbeat(link, now, out);
@@ -315,8 +315,8 @@ export class ConnectionPool {
       link.isResting = false;
       link.lastHeardMs = now.monoMs;
     }
-    // Compare with the same sum that set the timer. A subtraction may round differently, and the timer would
-    // then fire forever without this condition becoming true.
+    // Use the same addition that set the timer. A subtraction could round differently, so that the timer
+    // keeps firing while this condition stays false.
     if (now.monoMs >= link.lastHeardMs + this.#timing.silenceMsMax) {
       this.#giveUp(link, `no answer to heartbeats for ${this.#timing.silenceMsMax} ms`, now, out);
     } else if (link.nextMs <= now.monoMs) {

@@ -125,7 +125,7 @@ export class Connections {
     for (const link of this.#closing) link.terminate("closed");
   }
 
-  /** Reopens all links when the cluster turns out to allow larger values than they were opened for. */
+  /** Reconnects all links if the cluster's value size limit is above the one that they were opened with. */
   adoptLimits(valueBytesMax: number): void {
     if (valueBytesMax <= this.#valueBytesMax) return;
     this.#valueBytesMax = valueBytesMax;

@@ -1,6 +1,6 @@
 // Per-node estimators, fed by replies: clock offset, latency and reply size. All are deterministic.
 
-/** Clock samples kept: four seconds of heartbeats. More would add drift; fewer may lack a fast reply. */
+/** How many samples of a node's clock are kept: four seconds of heartbeats. Older ones suffer from drift. */
 const OFFSET_SAMPLES_MAX = 16;
 /** Covers the drift between two clocks (at most 250 ppm) over the four seconds of samples. */
 const DRIFT_MARGIN_MS = 1;
@@ -23,7 +23,7 @@ export class ClockOffset {
 
   /** Records the node's clock reading from a heartbeat that was sent at `sentMs`. */
   sample(remoteMs: number, { sentMs, receivedMs }: { sentMs: number; receivedMs: number }): void {
-    // Start over if the estimate exceeds the largest offset this reply allows: the node's clock was paused.
+    // Discard the samples if this reply proves the estimate too high, as after a pause of the node's clock.
     if (this.#offsetMs > remoteMs - sentMs + DRIFT_MARGIN_MS) this.reset();
     this.#samples[this.#next] = remoteMs - receivedMs;
     this.#next = (this.#next + 1) % OFFSET_SAMPLES_MAX;

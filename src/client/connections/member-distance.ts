@@ -14,7 +14,7 @@ export interface ClientPlace {
   readonly nodeAddress: string;
 }
 
-/** A node is on this machine if it advertises a loopback address, the host name or an address of its own. */
+/** Returns a function that rates a node's distance: same process, same machine, same zone, or elsewhere. */
 export function distancesFrom(place: ClientPlace, readHosts: () => readonly string[] = ownHosts): DistanceOf {
   const known = new WeakMap<object, number>();
   let hosts: readonly string[] | undefined;

@@ -36,9 +36,9 @@ export class NodeLink {
   readonly address: string;
   readonly #timing: ClientTiming;
   phase: LinkPhase = "unused";
-  /** Persistent: kept open even when no call needs it. */
+  /** Whether the link is kept open even when no call needs it. */
   isPersistent = false;
-  /** When to dial (unused, waiting), to give up (dialling, greeting), or to check heartbeats (up). */
+  /** When the link's next action is due: a dial, a dial's timeout, or a heartbeat, depending on `phase`. */
   nextMs: number;
   /** Upper bound of the next pause before dialling. */
   backoffMs: number;
@@ -55,7 +55,7 @@ export class NodeLink {
   /** The capabilities that the node announced when the connection opened. */
   capabilities: readonly string[] | "all" = [];
 
-  /** Set when this node sent a topology delta that could not be applied: its ring ID, and since when. */
+  /** Set if a topology delta from this node could not be applied: the delta's ring ID, and when it came. */
   mismatch: { readonly ringId: RingId; readonly sinceMs: number } | undefined;
 
   /** False from a timed-out attempt until the next message; the node is tried last meanwhile. */
@@ -64,7 +64,7 @@ export class NodeLink {
   readonly circuitBreaker = new CircuitBreaker();
   /** The number of unanswered attempts on this link. */
   inFlight = 0;
-  /** The bytes of all unanswered requests and their expected replies, including {@link sentAside} ones. */
+  /** The bytes of all unanswered requests and their expected replies, including long polls. */
   bytesInFlight = 0;
   /** Calls that wait for room in the congestion window. */
   readonly queue = new CallQueue();
@@ -75,7 +75,7 @@ export class NodeLink {
   readonly meanLatency = new MeanLatency();
   /** The expected reply size. Starts high, which limits concurrent reads until real sizes are known. */
   readonly answerBytes = new SkewedAverage({ start: 256 * 1024, rise: 0.5, fall: 0.125 });
-  /** How many partly replicated writes this client has reported to the node, so it can spot a lost report. */
+  /** A count of the partly replicated writes reported to this node, by which it detects lost reports. */
   namedCount = 0;
 
   constructor(address: string, timing: ClientTiming, nowMs: number) {

@@ -88,8 +88,8 @@ export class TopologyView {
   }
 
   /**
-   * Applies a full push. Returns false when it is unusable: it has no ring, or its members do not yield its
-   * ring ID (a node that computes rings differently). The slot table is rebuilt only when the ring changes.
+   * Applies a full topology sent by a node. Returns false if it has no ring, or if the ring computed from its
+   * members has another ID than the node announced. The slot table is rebuilt only when the ring changes.
    */
   apply(topology: Topology): boolean {
     const inRing = topology.members.filter((member) => isInRing(member.ringState));
@@ -117,7 +117,7 @@ export class TopologyView {
     const known = this.#recent.find(({ ring }) => ring.id === ringId);
     const before = known?.members ?? topology.members;
     const members = withUpdate(before, update);
-    // Every node sends most updates, and the first copy is enough.
+    // Several nodes send the same update, so ignore one that changes nothing.
     if (members === topology.members && ringId === this.ringId) return "known";
     const isMismatch = known !== undefined && known.ring.members.length !== members.length;
     return !isMismatch && this.apply({ ...topology, ringId, members }) ? "taken" : "mismatch";

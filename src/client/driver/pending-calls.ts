@@ -15,7 +15,7 @@ export class PendingCalls {
   readonly #isUnref: boolean;
   readonly #waiters = new NumberMap<Waiter>();
   #lastCallId = 0;
-  /** The ID of the first call being started right now. If it fails at once, its error is deferred. */
+  /** The first ID of the calls being started now. If one fails synchronously, its error is deferred. */
   #enteringId = Number.POSITIVE_INFINITY;
   /** Calls that failed as soon as they started. Their callers get the error in the next event-loop turn. */
   #refused: { readonly waiter: Waiter; readonly refusal: CacheError }[] = [];
@@ -49,7 +49,7 @@ export class PendingCalls {
     return ++this.#lastCallId;
   }
 
-  /** @param enteringId The ID of the first call that the next input starts; `Infinity` if it starts none. */
+  /** Notes the first call ID that the state machine's next input starts; `Infinity` if it starts no call. */
   beginStep(enteringId: number): void {
     this.#enteringId = enteringId;
   }

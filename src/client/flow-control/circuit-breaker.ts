@@ -6,7 +6,7 @@
 // after, doubles the period, up to eight seconds. A node that waits for a slow peer times out too, so only
 // the worst of the marked nodes are ejected (connection-pool.ts).
 
-/** How long a slow node is avoided: at first, and at most after repeated timeouts. */
+/** How long a slow node is avoided at first. Repeated timeouts double the period, up to the maximum below. */
 const EJECTED_MS_MIN = 2_000;
 const EJECTED_MS_MAX = 8_000;
 /** After this long without a timeout, the time for which a slow node is avoided resets to its minimum. */

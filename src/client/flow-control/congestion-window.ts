@@ -16,15 +16,15 @@ const START = 1_024;
  * separate from the window, because a window this small would recover too slowly from a decrease.
  */
 const SLOW_START_SIZE = 32;
-/** The smallest window, in calls: enough to fill a useful batch. A node can still reject calls itself. */
+/** The smallest congestion window, in calls: still enough for efficient batching. */
 const SIZE_MIN = 16;
 /** The largest window: half of the requests that a node allows in flight on one connection. */
 export const WINDOW_MAX = 8_192;
-/** Factors that shrink the window: after a rejection or timeout, and (as a range) after high latency. */
+/** Factors that shrink the window: one after a rejection or timeout, and a range after high latency. */
 const AFTER_REFUSAL = 0.7;
 const AFTER_DELAY_MAX = 0.85;
 const AFTER_DELAY_MIN = 0.3;
-/** Latency this far above the unloaded latency signals congestion, before attempts time out at 120 ms. */
+/** A reply this much slower than the idle latency signals congestion. Attempts time out later, at 120 ms. */
 const DELAY_MS = 80;
 /** The window stops growing when latency is this far above the unloaded latency. */
 const GROWTH_MS = 40;
@@ -79,7 +79,7 @@ export class CongestionWindow {
     return this.#answerMs * (isDoubling ? Math.log2(1 + windows) : windows);
   }
 
-  /** Adjusts the window for a reply. `ownMs` is the latency that a busy client may have caused itself. */
+  /** Adjusts the window after a reply. Up to `ownMs` of its latency may be local event loop lag. */
   answered(sentMs: number, inFlight: number, nowMs: number, ownMs = 0): void {
     const ms = nowMs - sentMs;
     this.#answerMs += (ms - this.#answerMs) / ANSWERS_REMEMBERED;
@@ -92,7 +92,7 @@ export class CongestionWindow {
     }
     const excessMs = ms - this.baseMs;
     const nodeDelayMs = excessMs - ownMs;
-    // The client's own delay is not a congestion signal, but it is no reason to grow the window either.
+    // Shrink the window only for delay caused by the node. Grow it only if the total delay is low.
     if (nodeDelayMs > DELAY_MS) {
       this.#cut(sentMs, Math.max(AFTER_DELAY_MIN, Math.min(AFTER_DELAY_MAX, DELAY_MS / nodeDelayMs)), nowMs);
     } else if (excessMs < GROWTH_MS) this.#grow(inFlight, nowMs);
@@ -111,7 +111,7 @@ export class CongestionWindow {
   #grow(inFlight: number, nowMs: number): void {
     const isUsed = 2 * inFlight >= this.#room();
     this.#slowStartSize = Math.min(WINDOW_MAX, this.#slowStartSize + 1);
-    // Grow the window only while calls use it: otherwise a prompt reply says nothing about a larger one.
+    // Grow the window only if at least half of it is in use: light load does not prove that more would fit.
     if (!isUsed) return;
     this.#grownMs = nowMs;
     const increase = this.#size < this.#threshold ? 1 : INCREASE / this.#size;

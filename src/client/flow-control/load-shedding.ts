@@ -46,7 +46,7 @@ export class LoadShedding {
     return window.isOverloaded(nowMs) || window.drainMs(queue.size, nowMs) > (deadlineMs - nowMs) / 4;
   }
 
-  /** Returns ERR_OVERLOADED if the call is to be shed at its first replica's link; otherwise `undefined`. */
+  /** Returns ERR_OVERLOADED if the link's queue is too slow for the call's deadline, else `undefined`. */
   refusalOf(
     request: CallRequest,
     link: NodeLink,

@@ -14,7 +14,7 @@ export interface BudgetLimits {
 }
 
 export const RETRIES: BudgetLimits = Object.freeze({
-  // Retries may add a fifth to the load.
+  // Each call earns 0.2 tokens, so retries add at most 20 % to the load.
   perCall: 0.2,
   // A minimum refill rate, so that a client with few calls can still fail over.
   perSecond: 20,

@@ -6,7 +6,7 @@ import { claimOnce, waitLimitOf } from "./load-lease.ts";
 import type { LoadRunner } from "./load-runner.ts";
 import type { LoaderPorts, LoadPlan } from "./loader-types.ts";
 
-/** After serving a stale value, the client checks this much later whether it still needs a refresh. */
+/** The delay between serving a stale value and checking whether the value has been refreshed. */
 const RECHECK_MS = 600;
 
 export class BackgroundRefresh {
@@ -72,7 +72,7 @@ export class BackgroundRefresh {
     this.#ports.inFlight.track(this.#runner.stack.detached(work)).catch(plan.onError);
   }
 
-  /** Resolves to whether the refresh succeeded. If it is overdue, it continues but other clients may load. */
+  /** Reloads the value and resolves to whether that worked. If it takes too long, other clients may load. */
   #renew(plan: LoadPlan, claimed: Claimed): Promise<boolean> {
     const abort = new AbortController();
     this.#running.add(abort);

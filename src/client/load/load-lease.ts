@@ -8,8 +8,8 @@ import type { LoaderPorts, LoadPlan } from "./loader-types.ts";
 /** How long other callers wait for a load when no `loadTimeout` is set. */
 const WAIT_LIMIT_MS = 30_000;
 /**
- * The first and the longest long poll for another client's load. The wait doubles each time, so that a slow
- * cluster gets fewer requests.
+ * How long one request waits at the node for another client's load: at first, and at most. The wait doubles
+ * with each request, so that a slow cluster gets fewer requests.
  */
 const WAIT_MS_MIN = 50;
 const WAIT_MS_MAX = 400;

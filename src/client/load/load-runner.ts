@@ -10,12 +10,12 @@ import type { Claimed } from "../state-machine-types.ts";
 import type { Copy, Encoded, LoadedValue, LoaderPorts, LoadPlan, Storable } from "./loader-types.ts";
 import { RecursionGuard } from "./recursion-guard.ts";
 
-/** After a failed load, no client retries for this long while a stale value can be served. */
+/** After a failed load, clients serve the stale value for this long before any of them loads again. */
 const REST_MS = 500;
 
 /** A load for which this client holds the load lease: the exclusive right to load the key. */
 export interface ClaimedLoad {
-  /** Resolves when the function has returned. Callers need not wait until the value is stored. */
+  /** Resolves when the application's `load` function returns, without waiting until the value is stored. */
   readonly result: Promise<{ readonly copy: Copy; readonly isStored: Promise<boolean> }>;
   /** Lets other clients load the key. This load continues, and is stored unless another finishes first. */
   abandon(): void;
@@ -29,7 +29,7 @@ export class LoadRunner {
     this.#ports = ports;
   }
 
-  /** Loads without the cache, and stores nothing. */
+  /** Runs the application's `load` function without contacting the cache; the result is not stored. */
   async alone(plan: LoadPlan, abort: AbortController): Promise<Copy> {
     const loaded = await this.#load(plan, abort, undefined);
     return this.#ports.encode({ ...loaded, isStorable: false }, { loadMs: 0, since: 0 }).copy;

@@ -44,7 +44,7 @@ export interface LoadPlan {
   load(context: LoadContext<unknown>): Promise<LoadedValue>;
   /** Called when a background refresh fails. Never throws. */
   onError(error: unknown): void;
-  /** A plain `get`, used if the node forbids or lacks stampede protection. Omitted after a miss. */
+  /** Reads the key with a plain `get`, if the node refuses stampede protection. Unset after a known miss. */
   read?(): Promise<Copy | undefined>;
   /** Rereads the value with a quorum, because the first answer came from one replica, which may be stale. */
   confirm?(): Promise<Copy | undefined>;
@@ -68,7 +68,7 @@ export interface LoaderPorts {
   call(request: CallRequest, timeoutMs?: number): Promise<CallReply>;
   /** Gives up the right to load a key, even under overload, without waiting for the reply. */
   release(request: Extract<CallRequest, { kind: "release" }>): void;
-  /** Whether the node is a replica of the key. If so, storing the value releases its load lease too. */
+  /** Whether the node is a replica of the key. If so, storing the value also ends the right to load it. */
   isReplica(address: string, key: string): boolean;
   /** Returns a function that decodes the reply's value; `undefined` if the reply has no value. */
   copyOf(reply: Pick<ClaimReply, "found" | "format" | "value">): Copy | undefined;

@@ -123,7 +123,7 @@ export class Loader {
     if (abort.signal.aborted) this.#runner.release(claimed, ABANDONED_REST_MS);
     this.#beginLoad(flight, "claimed load");
     const load = this.#runner.claimed(plan, abort, claimed);
-    // The load itself may have aborted its caller's signal.
+    // The `load` function may have aborted the signal synchronously, before the listener below is added.
     if (abort.signal.aborted) load.abandon();
     abort.signal.addEventListener("abort", load.abandon, { once: true });
     const { copy, isStored } = await load.result;

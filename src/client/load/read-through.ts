@@ -133,7 +133,7 @@ export class ReadThrough {
       return { copy, storable };
     } catch (error) {
       if (!(error instanceof CacheError) || error.code !== "ERR_TOO_LARGE") throw error;
-      // The value has too many objects to be cached, so callers get a plain clone instead of a decoded copy.
+      // The value is too large to encode, so callers get a `structuredClone` of it and it is not cached.
       this.stats.lostTotal++;
       return { copy: () => structuredClone(loaded.value), storable: undefined };
     }

@@ -14,13 +14,13 @@ export class Flight {
   readonly plan: LoadPlan;
   /** Aborts when all callers have stopped waiting. */
   readonly abort = new AbortController();
-  /** When the cache, or the source, was last asked for the value. */
+  /** When this fetch last sent a request to the cache or started the `load` function. */
   askedMs = 0;
   /** Whether the cache had a fresh value, so that no load was needed. */
   isHit = false;
-  /** Whether no newer write happened during the load, so that late joiners may use the value. */
+  /** Whether the key was not written during the load. Only then may late callers share the loaded value. */
   isCurrent: Promise<boolean> | boolean = false;
-  /** What the fetch waits for: the cache, or a load with (`claimed`) or without (`lone`) the load lease. */
+  /** Whether the fetch is asking the cache, or loading with (`claimed`) or without stampede protection. */
   phase: "cache" | "claimed load" | "lone load" = "cache";
   /** When the callers that joined later stop waiting for the load; `undefined` if none has joined. */
   sharedUntilMs: number | undefined;
@@ -61,7 +61,7 @@ export class Flight {
     for (const caller of this.#end()) caller.reject(error);
   }
 
-  /** The load is outdated or overdue: every caller except the one that started it retries. */
+  /** Makes all callers retry, except the one that started the load. Used when it is outdated or too slow. */
   dismissOthers(): void {
     this.#detach();
     for (const caller of this.#callers) {

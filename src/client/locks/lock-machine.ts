@@ -18,18 +18,18 @@ import { FOREIGN, goneAfterMs, HOLD_SHARE, type LockState, released, seemsAbando
 
 /** Renewals per lease: two may fail before the lock is at risk. */
 const RENEWALS_PER_LEASE = 3;
-/** A failed renewal is retried this many times sooner than a regular renewal. */
+/** A failed lease renewal is retried after the normal renewal interval divided by this number. */
 const RETRY_SHARE = 4;
 /**
- * The first waiter is notified when the lock is free, but also polls at this interval: the node may lag, and
- * the holder may die. The other waiters only renew their place in the queue.
+ * The first waiter for a lock is notified when it is free, but also polls at this interval, in case the node
+ * lags or the holder dies. Waiters behind it poll only to keep their place in the queue.
  */
 const FIRST_WAIT_MS = 500;
 const BEHIND_WAIT_MS = 1_000;
 /** The step and the maximum of the linear backoff after a conflict, or when the node has no lock queue. */
 const BACKOFF_MS = 10;
 const BACKOFF_MS_MAX = 500;
-/** Attempts to release a lock whose state other clients keep changing. */
+/** The most attempts to release a lock while other clients keep changing its state. */
 const LEAVE_ROUNDS_MAX = 100;
 
 export interface HeldState {
@@ -42,7 +42,7 @@ export type LockRequest =
   | { readonly kind: "read"; readonly from: "quorum" | "first" }
   /** Compare-and-set on `version`, 0 for absent. An `undefined` state deletes the entry. */
   | { readonly kind: "write"; readonly state: LockState | undefined; readonly version: number }
-  /** Waits in the node's queue until the lock is free, for at most `waitMs`. 0 leaves the queue. */
+  /** Waits up to `waitMs` in the node's queue for the lock. A `waitMs` of 0 leaves the queue. */
   | { readonly kind: "queue"; readonly id: string; readonly arrivedAt: number; readonly waitMs: number };
 
 export type LockAnswer =
@@ -60,11 +60,11 @@ export interface LockParameters {
   readonly leaseMs: number;
   /** How long to wait for the lock; `Infinity` to wait until the call is cancelled. */
   readonly waitMs: number;
-  /** When the call was made, in the cluster's wall time: its place among the waiters. */
+  /** When the lock was requested, by the cluster's wall clock. Waiters are served in this order. */
   readonly arrivedAt: number;
   /** The candidate's name in an election; "" for plain locks. */
   readonly as: string;
-  /** The cluster's time. A wrong value can only delay the call. */
+  /** Reads the cluster's wall clock. An inaccurate reading can delay locking, but is never unsafe. */
   wallMs(): number;
 }
 
@@ -97,7 +97,7 @@ export class LockMachine {
   /** The lock's stored state, as far as this call knows. */
   #stored: HeldState | undefined;
   #token = 0;
-  /** Acquisition attempts so far. Written as the renewal counter, so that waiters see each as activity. */
+  /** The number of attempts to take the lock. Stored as the renewal counter, so waiters see a live holder. */
   #takes = 0;
   #pauses = 0;
   /** The node may hold a place in the queue for this call. */
@@ -137,7 +137,7 @@ export class LockMachine {
     return this.#watched?.isForeign === true;
   }
 
-  /** Must be checked before acting under the lock, because the process may have been paused. */
+  /** Whether the lock is held and its lease has not run out, as it may have during a process pause. */
   isHeld(nowMs: number): boolean {
     return this.#phase === "held" && nowMs < this.#untilMs;
   }
@@ -183,7 +183,7 @@ export class LockMachine {
   leave(): LockRequest | undefined {
     if (this.#isLeaving) return undefined;
     this.#isLeaving = true;
-    // A request in flight might acquire the lock after this call has left, so wait for its reply.
+    // Wait for the reply to a request in flight: it might acquire the lock, which must then be released.
     const isWriting = this.#request !== undefined && this.#request.kind !== "queue";
     if (this.#phase === "asking" && isWriting) return undefined;
     return this.#phase === "over" ? undefined : this.#leave(this.#stored);
@@ -199,7 +199,7 @@ export class LockMachine {
       // Another caller probably holds the lock. Back off after repeated conflicts, which delay other callers.
       if (!isStored) return beat === 1 ? this.#readState() : this.#backOff(nowMs);
       if (storedAs > 0) return this.#hold({ state, version: storedAs }, sinceMs, nowMs);
-      // The reply lacked the new version, so read it back. Any replica that shows this holder ID has it.
+      // The reply lacked the new version, so read it from a replica that shows this call as the holder.
       return this.#read("first", (told, at) => {
         if (told?.state.holder === id) return this.#hold(told, sinceMs, at);
         return this.#read("quorum", (held, later) =>
@@ -240,7 +240,7 @@ export class LockMachine {
       this.#wakeMs = Math.min(goneMs, nowMs + BACKOFF_MS_MAX);
       return undefined;
     }
-    // Take the lock if its holder is dead, or if an earlier attempt of this call was stored after all.
+    // Take the lock if its holder is dead, or if this call's earlier, unconfirmed write did acquire it.
     if (nowMs >= goneMs || state.holder === id) return this.#take(state, version, nowMs);
     return nowMs >= this.#untilMs ? this.#leave(held) : this.#queue(nowMs);
   }
@@ -354,7 +354,7 @@ export class LockMachine {
     return request;
   }
 
-  /** Reads the lock state during acquisition. `then` is not called for failures. */
+  /** Reads the lock's state while acquiring it, and passes it to the callback `then` if the read succeeds. */
   #read(
     from: "quorum" | "first",
     then: (held: HeldState | undefined, nowMs: number) => LockRequest | undefined,

@@ -39,7 +39,7 @@ export function lockRequestSender(
   };
 }
 
-/** @param hashes `undefined` for a cluster with nodes of version 0.1.0, which know only plain values. */
+/** Builds the cache call for a lock request. Without `hashes` it omits metadata, for 0.1.0 nodes. */
 export function lockRequest(key: string, request: LockRequest, hashes: Hashes | undefined): CallRequest {
   switch (request.kind) {
     case "read": {

@@ -40,7 +40,7 @@ export const FOREIGN: LockState = Object.freeze({
 
 /** The holder treats the lock as lost after this fraction of the lease without a renewal. */
 export const HOLD_SHARE = 0.9;
-/** A holder counts as dead after lease * this factor + {@link WATCH_MS}. The margin covers clock drift. */
+/** A holder is presumed dead after `lease * WATCH_FACTOR + WATCH_MS` without renewal, allowing for drift. */
 const WATCH_FACTOR = 1.1;
 const WATCH_MS = 100;
 

@@ -14,7 +14,7 @@ import {
 /** Reads or replaces the state of one lock. Never rejects. */
 export type SendLockRequest = (request: LockRequest) => Promise<LockAnswer>;
 
-/** Runs a lock machine: sends its requests and keeps its timer. */
+/** Drives one lock's state machine: sends its requests and runs its timer. */
 export class LockCall {
   readonly machine: LockMachine;
   readonly #ask: SendLockRequest;
@@ -100,8 +100,8 @@ export class Lock {
   }
 
   /**
-   * Aborts before another caller can acquire the lock: when it could not be renewed in time, and when it is
-   * released, also by closing the cache.
+   * A signal that aborts when the lock is released, the cache is closed, or the lease could not be renewed in
+   * time. It aborts before another caller can acquire the lock.
    */
   get signal(): AbortSignal {
     this.#ended ??= new AbortController();

@@ -14,7 +14,7 @@ import { Lock, LockCall, type SendLockRequest } from "./lock.ts";
 import type { LockMachine, LockParameters } from "./lock-machine.ts";
 import { lockRequestSender } from "./lock-requests.ts";
 
-/** Waiters are timestamped by the more precise local clock, unless it is this far off the cluster's clock. */
+/** Lock waiters are ordered by the local wall clock, unless it differs from the cluster's by this much. */
 const CLOCK_ERROR_MS_MAX = 50;
 
 export interface LockPlan extends Pick<LockParameters, "leaseMs" | "waitMs" | "as"> {
@@ -67,7 +67,7 @@ export class Locks {
     });
   }
 
-  /** Starts the call once it is first in this process's queue, or for one last try when its wait runs out. */
+  /** Contacts the cluster once earlier local callers of this lock are served, or when `waitMs` runs out. */
   #startInTurn(call: LockCall, { key, waitMs }: LockPlan): void {
     const ticket = this.#queues.join([key]);
     const timer = waitMs < TIMER_MS_MAX ? setTimeout(() => call.start(), waitMs) : undefined;

@@ -5,7 +5,7 @@ import type { FollowReply } from "../../core/messages/replies.ts";
 
 /** A node whose change log has been followed without a gap. */
 export interface Source {
-  /** Values read from this node and not reported as changed were current at this moment. */
+  /** The time up to which this node has reported all changes to its keys. */
   currentMs: number;
   /** When the node's last change log reply arrived. */
   readonly heardMs: number;

@@ -9,7 +9,7 @@ import type { CallRequest } from "../state-machine-types.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
 import { ChangeLogCursors } from "./change-log-cursors.ts";
 
-/** The longest polling interval: a node's change log is bounded. */
+/** The longest polling interval. Nodes keep only recent changes, so rarer polls could miss some. */
 const PAUSE_MS_MAX = 1_000;
 const PAUSE_MS_MIN = 20;
 /** Polling stops after this long without a read. */

@@ -28,15 +28,15 @@ import { copyOf, isPlainTree } from "./deep-copy.ts";
 const ENTRY_BYTES = 280;
 /** Values up to this size are kept as Latin-1 strings, larger ones as byte arrays. */
 const TEXT_BYTES_MAX = 4_096;
-/** The minimum interval between LRU updates of an entry: one costs more than the rest of a hit. */
+/** The minimum interval between updates of an entry's LRU position, which is the costliest part of a hit. */
 const USED_MS = 100;
-/** How often a key served from the near cache is reported to its node, which protects it from eviction. */
+/** How often a key served from the near cache is reported as used, so that its node does not evict it. */
 const REPORT_MS = 1_000;
 /** The most keys in one usage report. Further keys are reported when they are next served. */
 const USED_KEYS_MAX = 16_384;
-/** The size of the admission filter, a table of hashes of keys read once. A collision overwrites. */
+/** The size of the hash table of keys that were read once. A half-full cache admits only keys found in it. */
 const SEEN_MAX = 65_536;
-/** For how many keys the end of the last call is remembered. Beyond it, the older half shares one time. */
+/** The most keys whose last read or write time is tracked. At the limit, the older half is dropped. */
 const CALLED_MAX = 10_000;
 
 export interface NearOptions {
@@ -59,7 +59,7 @@ interface NearEntry {
   readonly expiresAt: number;
   /** The value's bytes. Small values are Latin-1 strings, because typed arrays have a large overhead. */
   readonly content: string | Uint8Array;
-  /** The node whose change log covers this entry. */
+  /** The node that is polled for changes to this entry; `undefined` if there is none. */
   readonly source: Source | undefined;
   /** When the entry expires, on the monotonic clock; `undefined` for never. */
   readonly endsMs: number | undefined;
@@ -78,7 +78,7 @@ interface Called {
   endedMs: number;
 }
 
-/** Serves and admits entries, and observes this client's calls to invalidate them. Instants are monotonic. */
+/** The in-process cache of recently read values. Its client's writes invalidate it. Times are monotonic. */
 export class NearCache {
   readonly #entries: LRUCache<string, NearEntry>;
   readonly #hashOf: (key: string) => number;
@@ -91,7 +91,7 @@ export class NearCache {
   readonly #called = new Map<string, Called>();
   /** Reads that began before this time are not cached: they may have overlapped a write or a clear. */
   #floorMs = Number.NEGATIVE_INFINITY;
-  /** Clears and invalidations in flight: nothing is cached meanwhile. */
+  /** The number of `clear` and invalidation calls in flight. Nothing is cached while there are any. */
   #clearsInFlight = 0;
   readonly #seen = new Uint32Array(SEEN_MAX);
   /** Keys that were served since {@link takeUsed}. */
@@ -209,7 +209,7 @@ export class NearCache {
         const keys = change.type === "commit" ? change.items.map((item) => item.key) : [key];
         return keys.reduce((outer, each) => this.#writing(each, outer), waiter);
       }
-      // Treat a `getOrSet` claim like a write: it may return a newer value than a concurrent read does.
+      // Treat a `getOrSet` request like a write: it may return a newer value than a concurrent read does.
       case "claim":
         return this.#writing(request.key, waiter);
       case "clear":
@@ -289,7 +289,7 @@ export class NearCache {
     return follow(waiter, () => this.#ended(key, -1));
   }
 
-  /** Records that a call on the key ended or that a write began. `writes` adjusts the writes in flight. */
+  /** Updates the key's last-activity time, and adds `writes` to its count of writes in flight. */
   #ended(key: string, writes: -1 | 0 | 1): void {
     const called = this.#called.get(key) ?? { writes: 0, endedMs: 0 };
     called.writes += writes;

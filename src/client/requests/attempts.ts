@@ -39,9 +39,9 @@ import type { Router } from "./router.ts";
 const HEDGE_MS_MIN = 2;
 const HEDGE_MS_MAX = 50;
 
-/** Extra timeout for a long poll (lock or load wait): the time a busy node may need to record its result. */
+/** Extra timeout for a request that waits at the node for a lock or a load, in case the node is busy. */
 const PLACEHOLDER_MS = 300;
-/** Extra timeout for a commit, until the node itself gives up. An earlier retry would abort the commit. */
+/** Extra timeout for a transaction commit. Retrying before the node gives up would abort the commit. */
 const COMMIT_MS = 2_000;
 
 export interface AttemptsParts {
@@ -86,7 +86,7 @@ export class Attempts {
     this.#table = parts.table;
   }
 
-  /** The number of open reads in groups, which are not separate calls. */
+  /** The number of unanswered reads that are tracked in batches instead of as separate calls. */
   get grouped(): number {
     return this.#grouped;
   }
@@ -105,7 +105,7 @@ export class Attempts {
     this.#table.add(id, attempt);
     if (isLongPoll(request)) link.sentAside(bytes, now.monoMs);
     else link.sent(bytes, now.monoMs);
-    // The node's deadline: a read is useful until the call ends, but a write must not start after its retry.
+    // The node must not start a write after the attempt times out. A read stays useful until the call ends.
     const notAfter = link.clock.toRemoteMs(request.kind === "get" ? call.deadlineMs : untilMs);
     const message = buildRequest(call, id, {
       notAfter,
@@ -155,7 +155,7 @@ export class Attempts {
     return group;
   }
 
-  /** Closes the open read groups, so that later reads start new ones. */
+  /** Ends the batches of reads that are being filled, so that later reads start new batches. */
   endGroups(): void {
     if (this.#filling.size > 0) this.#filling.clear();
   }

@@ -132,7 +132,7 @@ export class Calls {
     if (call.attemptCount > 0) return false;
     const { id: callId, request, deadlineMs, neverShed } = call;
     const input = { kind: "call", callId, request, deadlineMs, neverShed } as const;
-    // Fast-path writes must be sent in sequence order, so replace the number this call got before it queued.
+    // Use a new sequence number, not the one from before the call queued: replicas need increasing numbers.
     if (!this.direct.send(input, this.#opSeq + 1, now, out)) return false;
     this.#opSeq++;
     this.retryPolicy.finish(call, now, out);
@@ -235,7 +235,7 @@ export class Calls {
       for (const item of due) {
         if (item instanceof ReadGroup) this.#dissolve(item, now, out);
         else if (!item.isSettled && item.alarmMs === Number.POSITIVE_INFINITY) {
-          // An earlier item may have settled this call or reset its timer.
+          // Wake the call only if handling an earlier timer has not already ended or rescheduled it.
           this.retryPolicy.wake(item, now, out);
         }
       }

@@ -52,7 +52,7 @@ export class Call implements Alarmed, QueuedCall {
   deadlineMs: number;
   /** The key's slot or, for a request about slots, the first of them. */
   readonly slot: Slot;
-  /** The only address to ask; "" for any. */
+  /** The address of the only node that may handle this call; "" if any node may. */
   readonly target: string;
   readonly isWrite: boolean;
   /** The operation ID, by which nodes deduplicate retries of a write; the same for all attempts. */
@@ -73,11 +73,11 @@ export class Call implements Alarmed, QueuedCall {
   #others: Attempt[] | undefined;
   /** The link in whose queue the call waits. */
   queuedOn: NodeLink | undefined;
-  /** The intrusive list pointers of that queue, maintained by call-queue.ts. */
+  /** The call's list and neighbours in a link's queue, an intrusive linked list (call-queue.ts). */
   queueList: List | undefined;
   queueBefore: QueuedCall | undefined;
   queueAfter: QueuedCall | undefined;
-  /** When the call was queued. `queuedMs` is when its wait was last checked. */
+  /** When the call entered its link's queue. */
   queuedSinceMs = 0;
   /** The number of frames that the client had received when the call was queued. */
   queuedAfter = 0;

@@ -41,7 +41,7 @@ import type { TopologyView } from "../connections/topology-view.ts";
 import { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
 import type { CallRequest, ClientEffect, ClientInput } from "../state-machine-types.ts";
 
-/** The fast path is used for at most this many replicas. With more, a coordinator node costs less. */
+/** The most replicas to which a client writes directly. With more, going through one node costs less. */
 const COPIES_MAX = 3;
 const ANSWERED_MS_MAX = 500;
 /** A write with a TTL takes the fast path only if the client knows the cluster's clock this precisely. */
@@ -49,7 +49,7 @@ const CLOCK_ERROR_MS_MAX = 20;
 /** How often the client tells replicas which fast-path writes have finished, so they can forget them. */
 const CONFIRM_MS = 250;
 const CONFIRM_SETS_MAX = 1_024;
-/** The most writes that one confirmation may list: a wire limit, which the simulator lowers. */
+/** The most partly replicated writes that one `confirm` message may report; the wire format's limit. */
 const LACKING_MAX = 1_024;
 /** How long the writes to a contended key go through a coordinator, which orders them. */
 const CONTESTED_MS = 1_000;
@@ -133,7 +133,7 @@ export interface DirectSetsParts {
   readonly links: ConnectionPool;
   /** The table of request IDs, shared with all other attempts so that IDs are unique. */
   readonly table: IdTable<DirectSet | object>;
-  /** The largest value for the fast path; 0 disables it. */
+  /** The size of the largest value that the client writes directly to all replicas; 0 for never. */
   readonly bytesMax: number;
   /** Called when a link has room again, to send its queued calls. */
   roomOn(link: NodeLink, now: Now, out: ClientEffect[]): void;
@@ -149,7 +149,7 @@ export class DirectSets {
   readonly #origin: number;
   readonly #clock = new HybridClock(REPLICATION_DEFAULTS.clockSkewMsMax);
   readonly #time = new ClusterClock();
-  /** Disables the whole fast path for seconds after a rejection; then one write probes it. */
+  /** Stops direct writes to replicas for a few seconds after a rejection, then lets one write try again. */
   readonly #circuitBreaker = new CircuitBreaker();
   /** Keys that other clients also write, each with the time until which it avoids the fast path. */
   readonly #contested = new Map<string, number>();
@@ -160,11 +160,11 @@ export class DirectSets {
   #pending = 0;
   /** When to check for timeouts next: no later than the earliest timeout of any write. */
   #endsMs = Number.POSITIVE_INFINITY;
-  // For the next "writes finished" message: when it is due, the writes since the last, the newest number.
+  // For the next report of finished writes: its due time, the unreported count, the newest sequence number.
   #confirmMs = Number.POSITIVE_INFINITY;
   #unconfirmed = 0;
   #lastSeq = 0;
-  /** For each replica, the writes to report to it for repair: it has them, and another replica may not. */
+  /** For each replica, the sequence numbers of writes that it should copy to replicas that may lack them. */
   readonly #lacking = new Map<NodeLink, number[]>();
 
   constructor(parts: DirectSetsParts) {
@@ -267,7 +267,7 @@ export class DirectSets {
   ): boolean {
     const set = this.#on(link, message.id);
     if (set === undefined) return false;
-    // The replica got the write after its deadline. The client's own timeout is due too, and handles it.
+    // The write reached the replica after its deadline. Ignore the reply: the client's timeout handles it.
     if (message.kind === "replicated" && message.status === "late") return true;
     const bit = bitOf(set, link);
     if (bit === FIRST) link.answered(set.sentMs, now, ownMs);
@@ -339,7 +339,7 @@ export class DirectSets {
       const result = { kind: "written", id: set.id, outcome: true } as const;
       out.push({ kind: "settle", callId: set.input.callId, result, address: set.links[0]!.address });
     } else if ((possible & FIRST) === 0 || countOf(possible) < majorityOf(set.links.length)) {
-      // All replicas will deny the write. Wait for the last, so that the error can say `applied: "no"`.
+      // Every replica will return this error. Wait for all of them, so the error can say `applied: "no"`.
       if (set.isDenied && set.waiting !== 0) return;
       this.#settle(set);
       this.#parts.handOver(set, reason, now, out);
@@ -357,7 +357,7 @@ export class DirectSets {
     if (2 * ++this.#finishedCount > this.#sets.length) this.#dropFinished();
     if (set.stored === set.all) return;
     const isDone = this.#hasQuorum(set);
-    // Some replica may lack the write. Ask those that may have it to repair it; one suffices after a quorum.
+    // A replica may lack the write, so ask the others to repair it. If a quorum stored it, ask only one.
     const holding = isDone ? set.stored : set.all & ~set.refused;
     for (const link of set.links) {
       const lacking = (holding & bitOf(set, link)) === 0 ? undefined : this.#lacking.get(link);
@@ -366,7 +366,7 @@ export class DirectSets {
     }
   }
 
-  /** Frees finished writes early. If they survived minor GCs, V8 would allocate new ones in old space. */
+  /** Drops finished writes promptly. If they lived long, V8 would allocate later ones in old space. */
   #dropFinished(): void {
     this.#sets = this.#sets.filter((set) => !set.isOver);
     this.#finishedCount = 0;

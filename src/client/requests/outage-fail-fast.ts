@@ -12,8 +12,8 @@ import { RetryBudget } from "../flow-control/retry-budget.ts";
 /** How long a call waits for a dial; within a data centre a node answers in a few milliseconds. */
 const DIAL_MS_MAX = 200;
 /**
- * Reconnects are rate limited, so a call may fail without any attempt to connect, even if a node is back.
- * This budget lets calls wait for the next attempt (about 50 ms away) twice a second.
+ * During an outage, two calls per second may wait for the next reconnection attempt (about 50 ms away).
+ * Otherwise every call could fail fast between two attempts, even though a node is back.
  */
 const NEXT_DIALS = { perCall: 0, perSecond: 2, max: 2, start: 2 } as const;
 
@@ -30,7 +30,7 @@ export class Outage {
     this.#nextDials = new RetryBudget(NEXT_DIALS, nowMs);
   }
 
-  /** Records that a call used up its full timeout. Returns whether it is the first of this outage. */
+  /** Records that a call timed out in this outage, so later calls fail fast. Returns true the first time. */
   prove(): boolean {
     const isFirst = this.#provenMs !== this.#links.outageSinceMs;
     this.#provenMs = this.#links.outageSinceMs;
@@ -44,7 +44,7 @@ export class Outage {
     if (isDoomed && this.#nextDials.take(nowMs)) this.#nextDialMs = nextDialMs;
   }
 
-  /** When calls with this time limit give up; `Infinity` if they wait until their deadlines. */
+  /** When a call with a timeout of `allowedMs` fails fast in this outage; `Infinity` if it does not. */
   endsMs(allowedMs: number): number {
     const { outageSinceMs, lastDialMs } = this.#links;
     if (outageSinceMs !== this.#provenMs) return Number.POSITIVE_INFINITY;

@@ -11,7 +11,7 @@ import type { Alarmed } from "../../base/timer-wheel.ts";
 import type { NodeLink } from "../connections/node-link.ts";
 import type { GetOptions } from "../state-machine-types.ts";
 
-/** Reads per group; more start a new group. Bounds the calls that one timer has to create. */
+/** The most reads in one batch. It bounds the work when the batch times out and each read is retried. */
 export const GROUP_READS_MAX = 256;
 
 export interface GroupPlan {
@@ -37,13 +37,11 @@ export class ReadGroup implements Alarmed {
   alarmPrevious: Alarmed | undefined;
   alarmNext: Alarmed | undefined;
   alarmOrder = 0;
-  /**
-   * Parallel arrays with each read's request ID, key and call ID. The call ID is 0 once the read has left.
-   */
+  /** Parallel arrays with each read's request ID, key and call ID. A removed read has the call ID 0. */
   readonly #ids: number[] = [];
   readonly #keys: string[] = [];
   readonly #callIds: number[] = [];
-  /** The index after the last lookup: replies usually arrive in request order. */
+  /** Where the next search for a request ID starts: after the last match, as most replies come in order. */
   #cursor = 0;
 
   constructor(plan: GroupPlan) {

@@ -13,21 +13,21 @@ import type { CallRequest } from "../state-machine-types.ts";
 export const RECENT_WRITE_MS = 1_000;
 
 const GROUPS = 8_192;
-/** The extra group for calls that can change any key, such as `clear`. */
+/** The index of the extra table entry that tracks calls that can change any key, such as `clear`. */
 const ALL_KEYS = GROUPS;
 
-/** Per group of slots. */
+/** For each group of hash slots: the number of writes in flight, and until when a write counts as recent. */
 interface Table {
   readonly writesInFlight: Uint32Array;
   readonly recentUntilMs: Float64Array;
 }
 
-/** Tracks this client's writes by key. Until the first question it keeps only one time, and costs nothing. */
+/** Tracks which keys this client wrote recently. Per-key tracking starts at the first `includes` call. */
 export class RecentWrites {
-  /** The groups of each write in flight, by call ID. */
+  /** For each write in flight, by call ID: the groups of hash slots that its keys belong to. */
   readonly #inFlight = new NumberMap<readonly number[]>();
   #table: Table | undefined;
-  /** The latest deadline of a write that began before there was a table. */
+  /** The latest deadline among the writes that began before per-key tracking started. */
   #untrackedUntilMs = Number.NEGATIVE_INFINITY;
 
   get hasWritesInFlight(): boolean {
@@ -46,7 +46,7 @@ export class RecentWrites {
     return nowMs < Math.max(recentUntilMs[group]!, recentUntilMs[ALL_KEYS]!);
   }
 
-  /** To be called for every call that starts. Ignores calls that change no key. */
+  /** Records the start of a call. Ignores calls that change no key. */
   started(callId: number, request: CallRequest, deadlineMs: number): void {
     if (request.kind !== "write" && !changesAnyKey(request)) return;
     if (this.#table === undefined) {
@@ -58,14 +58,14 @@ export class RecentWrites {
     this.#inFlight.set(callId, groups);
   }
 
-  /** To be called when deadlines move: an untracked write may be among those calls. */
+  /** Records an extended call deadline, in case it belongs to a write that began before tracking started. */
   extended(deadlineMs: number, nowMs: number): void {
     if (nowMs > this.#untrackedUntilMs) return;
     this.#untrackedUntilMs = Math.max(this.#untrackedUntilMs, deadlineMs);
     if (this.#table !== undefined) this.#markRecent(this.#table, ALL_KEYS, deadlineMs);
   }
 
-  /** To be called for every call that ends or is cancelled. */
+  /** Records that a call ended or was cancelled. The keys that it wrote count as recent for one second. */
   ended(callId: number, nowMs: number): void {
     const groups = this.#inFlight.take(callId);
     if (groups === undefined || this.#table === undefined) return;

@@ -180,7 +180,7 @@ export class RetryPolicy {
     this.#arm(call, call.attemptEndsMs);
   }
 
-  /** Keeps the call queued while the node responds; fails over if it is silent or its breaker has tripped. */
+  /** Rechecks a long-queued call: it moves to another node if its node is silent or avoided as slow. */
   #queuedTooLong(call: Call, now: Now, out: ClientEffect[]): void {
     const link = call.queuedOn;
     if (link === undefined) return;
@@ -230,7 +230,7 @@ export class RetryPolicy {
 
   #nextRound(call: Call, now: Now, out: ClientEffect[]): void {
     call.beginRound();
-    // A new pass over the nodes costs a retry token only if the last pass sent a request and this one will.
+    // Charge the retry budget for a new round only if the last round sent a request and this one will too.
     const hasCost =
       call.attemptCount > call.attemptsBefore && this.#parts.router.pick(call, now.monoMs) !== undefined;
     if (hasCost && !call.isPaid && !this.#parts.budget.take(now.monoMs)) {
@@ -319,7 +319,7 @@ export class RetryPolicy {
       const attempt = this.#parts.attempts.on(link, id);
       if (attempt === undefined) continue;
       const { call } = attempt;
-      // Shrink the window first, so that a queued call does not take the room that this attempt frees.
+      // Shrink the congestion window first, or a queued call would take the capacity that this attempt frees.
       link.window.refused(attempt.sentMs, now.monoMs);
       this.#parts.attempts.end(attempt, now, out);
       if (call.isSettled) continue;

@@ -68,8 +68,8 @@ export class Router {
   }
 
   /**
-   * A shortcut of {@link Router.pick} for a read's first attempt: the better of two replicas for an `any`
-   * read, else the slot's first replica if it is healthy.
+   * Picks the node for a read's first attempt, more cheaply than {@link Router.pick}: the nearest replica,
+   * the less loaded of two random ones (`any`), or the slot's first replica if it is healthy.
    */
   first(slot: Slot, read: ReadScope | "nearest", nowMs: number): NodeLink | undefined {
     const list = this.#view.preferenceList(slot);
@@ -100,7 +100,7 @@ export class Router {
     return false;
   }
 
-  /** The better of the nearest usable replicas. Further ones are not connected to while that exists. */
+  /** Picks a usable replica at the shortest distance. Connects to farther replicas only if there is none. */
   #nearest(list: readonly MemberId[], nowMs: number, call?: Call): NodeLink | undefined {
     const distances = list.map((id) => {
       const member = this.#view.member(id);

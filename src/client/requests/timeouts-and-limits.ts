@@ -22,8 +22,8 @@ export interface ClientTiming {
   /** The timeout of a connection attempt. */
   readonly dialMsMax: number;
   /**
-   * The number of persistent links. In a larger cluster each client keeps its own subset, and opens other
-   * links on demand.
+   * The most connections that a client keeps open permanently. In a cluster with more nodes, it connects to
+   * the remaining nodes on demand.
    */
   readonly standingLinksMax: number;
   /** An on-demand link is closed after this long without a call. */

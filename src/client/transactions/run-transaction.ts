@@ -19,7 +19,7 @@ const RUNS_MAX = 40;
 /** The base and the maximum of the exponential backoff between the attempts of a transaction. */
 const PAUSE_MS = 2;
 const PAUSE_MS_MAX = 200;
-/** The longest that a transaction may block the queue: its function may hang. */
+/** The longest that a transaction may block those queued behind it, in case its function hangs. */
 const TURN_MS_MAX = 1_000;
 
 export interface RunPorts extends TransactionPorts {
@@ -43,7 +43,7 @@ export async function runTransaction<T>(
       signal?.throwIfAborted();
       const { items, outcome } = await runOnce(ports, run);
 
-      // Queue behind transactions that wait for a key this one writes: committing now would make them rerun.
+      // If other transactions are queued for a key that this one writes, queue behind them.
       const mustQueue =
         turn === undefined && items.some(({ key, isRead }) => !isRead && ports.queues.has(key));
       if (outcome !== undefined && !mustQueue && (await finish(ports, items))) return outcome.result;
@@ -83,7 +83,7 @@ async function takeTurn(
 
 interface Run<T> {
   readonly items: readonly TransactionItem[];
-  /** `undefined` if `run` threw after inconsistent reads (such as half of another commit), to be retried. */
+  /** The function's result; `undefined` if it threw after reading inconsistent data, and must be rerun. */
   readonly outcome: { readonly result: T } | undefined;
 }
 

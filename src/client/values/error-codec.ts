@@ -10,7 +10,7 @@ export interface ErrorParts {
   readonly errors: unknown;
   /** The enumerable own properties, such as `code`. */
   readonly fields: Readonly<Record<string, unknown>>;
-  /** The built-in error class that it extends. */
+  /** The name of the built-in class, such as `TypeError`, that the error is an instance of. */
   readonly className: string;
 }
 

@@ -88,7 +88,7 @@ export function unpackGeneral(bytes: Uint8Array): unknown {
   const problem = scanValue(bytes);
   if (problem !== undefined) throw undecodable(problem);
   try {
-    // Given a Buffer, msgpackr would return Buffers.
+    // Pass a plain Uint8Array: given a Buffer, msgpackr would decode binary fields as Buffers.
     return unpackr.unpack(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length));
   } catch (error) {
     throw undecodable("its msgpack contents are malformed", error);

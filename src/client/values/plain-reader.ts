@@ -21,9 +21,9 @@ import { VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./validate-value.ts";
 
 export const NOT_PLAIN = Symbol("not plain");
 
-/** ASCII strings up to this size are cut from a window, which is faster than a call into Node for each. */
+/** ASCII strings up to this size are sliced from a pre-decoded chunk, which is faster than decoding each. */
 const SHORT_BYTES = 128;
-/** A substring can keep its whole window in memory, so a window is much smaller than a large value. */
+/** How many bytes are decoded into one string for slicing. Small, as each slice keeps that string alive. */
 const WINDOW_BYTES = 4_096;
 /** The size of the cache of property names, a power of two. A collision overwrites. */
 const NAMES_MAX = 1_024;
@@ -33,14 +33,14 @@ export class PlainReader {
   #bytes: Buffer = NO_BYTES;
   #position = 0;
   #containers = 0;
-  /** How many more array items may be allocated (3). */
+  /** How many more array items may be allocated. Stops forged lengths from exhausting memory. */
   #itemsLeft = 0;
-  /** The structures defined so far in this value; `undefined` if it has no records. */
+  /** The lists of property names defined so far in this value; `undefined` unless it is in record format. */
   #structures: (readonly string[])[] | undefined;
   /** The bytes from `#windowStart` on, as a Latin-1 string. */
   #window = "";
   #windowStart = 0;
-  /** Short ASCII property names by hash. V8 looks up a new string before it can use it as a key. */
+  /** A cache of short ASCII property names, by hash. V8 handles reused strings faster as property keys. */
   readonly #names: string[] = new Array<string>(NAMES_MAX).fill("");
 
   /** Returns the value, which shares no memory with the bytes, or {@link NOT_PLAIN}. */
@@ -55,7 +55,7 @@ export class PlainReader {
       const value = this.#value(0);
       return this.#position === bytes.length ? value : NOT_PLAIN;
     } catch {
-      // A Buffer throws for a number that is cut short.
+      // Buffer's read methods throw if the input ends in the middle of a number.
       return NOT_PLAIN;
     } finally {
       this.#bytes = NO_BYTES;
@@ -143,7 +143,7 @@ export class PlainReader {
     return object;
   }
 
-  /** Reads `undefined`, or the definition of a structure and its first record. */
+  /** Reads a msgpack fixext 1: `undefined`, or a new list of property names and its first object. */
   #shortExtension(depth: number): unknown {
     const type = this.#unsigned(1);
     const id = this.#unsigned(1);
@@ -178,7 +178,7 @@ export class PlainReader {
     return this.#unsigned(1) === TIMESTAMP ? readTimestamp(this.#bytes, this.#skip(size), size) : NOT_PLAIN;
   }
 
-  /** Reads a property name. Returns `undefined` for `__proto__` (4) and for anything but a string. */
+  /** Reads a property name. Returns `undefined` for the unsafe name `__proto__` and for non-strings. */
   #name(): string | undefined {
     const bytes = this.#bytes;
     const first = this.#unsigned(1);
@@ -194,7 +194,7 @@ export class PlainReader {
       return known;
     }
     const name = asName(this.#text(size));
-    // Only in ASCII does each character equal its byte. Invalid UTF-8 becomes U+FFFD, which equals no byte.
+    // Cache only ASCII names (one character per byte), because lookups compare characters with raw bytes.
     if (name?.length === size) this.#names[hash] = name;
     return name;
   }

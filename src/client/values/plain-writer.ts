@@ -14,9 +14,9 @@ import { isWellFormed, needsExtension, VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } f
 const BUFFER_BYTES_MIN = 8 * 1024;
 /** A buffer that has grown beyond this size is released after use. */
 const KEPT_BYTES_MAX = 1024 * 1024;
-/** The writer gives up beyond this size. That also bounds what it copies of a circular value. */
+/** Larger values are left to the general encoder. This limit also stops the encoding of a circular value. */
 const WRITTEN_BYTES_MAX = 32 * 1024 * 1024;
-/** Room for any header or any value of fixed size. */
+/** Enough bytes for any msgpack header or fixed-size value. */
 const FIXED_BYTES_MAX = 16;
 /** Shorter strings are encoded in JavaScript, which is faster than a call into Node. */
 const SHORT_TEXT = 64;
@@ -26,9 +26,9 @@ export class PlainWriter {
   #view: DataView = new DataView(this.#bytes.buffer);
   #position = 0;
   #containers = 0;
-  /** The structures defined so far in this value; `undefined` without records. */
+  /** The distinct lists of property names written so far; `undefined` unless option `records` is on. */
   #structures: (readonly string[])[] | undefined;
-  /** A getter of the value may itself store a value. */
+  /** Guards against re-entry: a getter of the value being encoded may itself call `cache.set`. */
   #isBusy = false;
 
   /** Returns the value's bytes, which the next call overwrites, or `undefined` if it is not plain data. */
@@ -41,7 +41,7 @@ export class PlainWriter {
     try {
       return this.#value(value, 0) ? this.#written() : undefined;
     } catch {
-      // A getter or a proxy threw. The general path reports that.
+      // A getter or a proxy threw. The caller falls back to the general encoder, which reports the error.
       return undefined;
     } finally {
       this.#isBusy = false;
@@ -49,7 +49,7 @@ export class PlainWriter {
     }
   }
 
-  /** A value without structures is ordinary msgpack, and gets no marker. */
+  /** Returns the encoded bytes, prefixed with the record format's marker only if records were written. */
   #written(): Uint8Array {
     const isMarked = this.#structures !== undefined && this.#structures.length > 0;
     if (isMarked) this.#bytes.set(RECORDS_MARKER);
@@ -104,9 +104,9 @@ export class PlainWriter {
     return index === names.length;
   }
 
-  /** Begins a record, with the definition of its structure if that is new. */
+  /** Writes an object's header in record format: the ID of its property names, and the names if new. */
   #record(id: number, names: readonly string[]): boolean {
-    // Only called with records.
+    // `#structures` is set, because this method runs only with the option `records`.
     const structures = this.#structures!;
     if (id - FIRST_ID < structures.length) {
       this.#head(id, 0, 0);
@@ -158,7 +158,7 @@ export class PlainWriter {
     return true;
   }
 
-  /** Encodes the string behind a header for its length, and moves it if its UTF-8 needs a longer header. */
+  /** Writes a string. Guesses the header size from its length, and moves the bytes if it guessed too low. */
   #text(text: string): boolean {
     if (!this.#reserve(FIXED_BYTES_MAX + 3 * text.length)) return false;
     const bytes = this.#bytes;
@@ -210,7 +210,7 @@ export class PlainWriter {
 
 type Properties = Readonly<Record<string, unknown>>;
 
-/** Returns the ID of the structure with these names, or else the next ID; `undefined` to write a map. */
+/** Returns the ID of this list of property names, or the next free ID; `undefined` if it cannot have one. */
 function findStructure(
   structures: readonly (readonly string[])[],
   names: readonly string[],

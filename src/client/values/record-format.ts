@@ -10,23 +10,23 @@
 // reject the marker as an unknown extension, so they never mistake an ID for an integer.
 
 export const RECORDS_MARKER: readonly number[] = [0xd4, 0x52, 0x01];
-/** The msgpack extension type that defines a structure. */
+/** The msgpack extension type that defines a structure: a list of property names that objects share. */
 export const DEFINITION = 0x72;
 export const FIRST_ID = 0x40;
-/** As many as there are one-byte IDs. Objects of further structures are written as msgpack maps. */
+/** The most distinct lists of property names in one value. Further objects are written as msgpack maps. */
 export const STRUCTURES_MAX = 64;
 /**
- * An object with a longer property name is written as a map. Each object repeats its names at no cost in
- * bytes, so without this limit a small value could grow to terabytes when it is converted to JSON.
+ * An object with a longer property name is written as a msgpack map. Records store each name only once, so
+ * without this limit a small stored value could grow to terabytes when it is converted to JSON.
  */
 const NAME_LENGTH_MAX = 64;
 
-/** Whether the bytes of a msgpack value begin with the marker. */
+/** Whether a msgpack value is in record format, that is, begins with `RECORDS_MARKER`. */
 export function hasRecords(bytes: Uint8Array): boolean {
   return bytes[0] === RECORDS_MARKER[0] && bytes[1] === RECORDS_MARKER[1] && bytes[2] === RECORDS_MARKER[2];
 }
 
-/** Whether a structure may have this property name. Assigning to `__proto__` would replace the prototype. */
+/** Whether a record may have this property name. Assigning to `__proto__` would replace the prototype. */
 export function isFieldName(name: unknown): name is string {
   return typeof name === "string" && name.length <= NAME_LENGTH_MAX && name !== "__proto__";
 }

@@ -22,7 +22,7 @@ export function scanValue(bytes: Uint8Array): string | undefined {
 class Scan {
   readonly #bytes: Uint8Array;
   #position = 0;
-  /** Values still to come at each depth. */
+  /** For each nesting depth, the number of values that remain to be read. */
   readonly #pending: number[] = [1];
   #containers = 0;
 
@@ -70,7 +70,7 @@ class Scan {
     return mayPrecedeValue && EXTENSIONS_BEFORE_VALUE.has(type) ? this.#open(1) : "an unknown extension";
   }
 
-  /** Every value takes at least one byte, so a count beyond what is left can never be satisfied. */
+  /** Enters a container of `count` values. Returns why it is invalid, if it is truncated or over a limit. */
   #open(count: number): string | undefined {
     if (count > this.#bytes.length - this.#position) return "cut short";
     if (++this.#containers > CONTAINERS_EACH_MAX * VALUE_CONTAINERS_MAX) return "too many objects";

@@ -36,9 +36,9 @@ interface Frame {
   readonly container: object;
   readonly parts: readonly unknown[];
   readonly names: readonly string[] | undefined;
-  /** How many of the leading parts must be storable; an error's other parts may be omitted. */
+  /** How many of the first children must be storable. An Error's further properties are optional. */
   readonly required: number;
-  /** The count of containers visited when this frame was pushed. */
+  /** How many objects and arrays had been visited when the walk entered this one. */
   readonly before: number;
   next: number;
 }

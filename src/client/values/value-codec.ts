@@ -28,7 +28,7 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const writer = new PlainWriter();
 const reader = new PlainReader();
 
-/** Values up to this length use Node's Buffer pool, which serves only sizes below half of its own. */
+/** Encoded values up to this length are allocated from Node's Buffer pool, which serves only small sizes. */
 const SHORT = 1_024;
 
 const DECIMAL = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/;
@@ -77,7 +77,7 @@ function copyOf(bytes: Uint8Array): Uint8Array {
   return bytes.length > SHORT ? new Uint8Array(bytes) : plain(Buffer.from(bytes));
 }
 
-/** Returns a plain Uint8Array view. A Buffer's `slice` does not copy. */
+/** Returns a plain Uint8Array over the same memory, because a Buffer's `slice` shares instead of copying. */
 function plain({ buffer, byteOffset, length }: Uint8Array): Uint8Array {
   return new Uint8Array(buffer, byteOffset, length);
 }
