@@ -4,7 +4,7 @@
 export interface Benchmark<Settings> {
   /** Printed for --help, and after a usage error. */
   readonly help: string;
-  /** Returns `undefined` for --help. @throws {Error} for invalid arguments */
+  /** Parses the command-line arguments; `undefined` for --help. @throws {Error} if they are invalid */
   read(args: readonly string[]): Settings | undefined;
   run(settings: Settings): Promise<void>;
 }

@@ -25,7 +25,7 @@ export class QuietExit extends Error {
 export function exitCodeOf(error: unknown): number {
   if (error instanceof QuietExit) return error.exitCode;
   if (error instanceof UsageError) return EXIT.usage;
-  // An error with a cause comes from the system (a port in use), not from the arguments.
+  // An error with a `cause` is a system failure, such as a port in use, so it is not a usage error.
   const isWrongInput =
     error instanceof CacheError &&
     error.cause === undefined &&

@@ -9,7 +9,7 @@ import { runProgram } from "./program.ts";
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   // A closed pipe, as in `ringhold keys | head`, is not an error.
   if (error.code === "EPIPE") process.exit(EXIT.fine);
-  // A closed terminal sends SIGHUP, which triggers a graceful shutdown.
+  // Ignore write errors on a closed terminal: its SIGHUP already starts a graceful shutdown.
   if (process.stdout.isTTY) return;
   printMessage(errorLine(new Error(`Cannot write to stdout (${error.code})`)));
   process.exit(EXIT.failed);

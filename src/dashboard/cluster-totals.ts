@@ -4,8 +4,8 @@ import { SLOT_COUNT } from "../base/ids.ts";
 import type { ClusterReport } from "./report.ts";
 
 /**
- * Estimates the number of distinct keys: the entries on the active nodes that answered, divided by the number
- * of copies that those nodes hold of a slot. `undefined` if none answered.
+ * Estimates the number of distinct keys in the cluster: the entries stored on the responding nodes, divided
+ * by the average number of copies that these nodes hold of each key. `undefined` if no node answered.
  */
 export function estimateKeys({
   members,
@@ -22,7 +22,7 @@ export function estimateKeys({
 export interface Replication {
   /** How many slots have all their copies. */
   readonly slotsComplete: number;
-  /** The same in words, for the centre of the ring. */
+  /** The replication state as two lines of text, shown in the centre of the ring diagram. */
   readonly caption: readonly [large: string, small: string];
 }
 
@@ -33,7 +33,7 @@ export function replicationOf(report: Pick<ClusterReport, "members" | "lacking" 
   const slotsComplete = Object.values(report.lacking).reduce((left, count) => left - count, SLOT_COUNT);
   const wanted = copies === 1 ? "1 copy" : `${copies} copies`;
   if (slotsComplete === SLOT_COUNT) return { slotsComplete, caption: [wanted, "of every key"] };
-  // Rounded down, so that it never says 100 %.
+  // Round down, so that the dashboard never shows 100 % while some slots lack a copy.
   const percent = Math.floor((100 * slotsComplete) / SLOT_COUNT);
   return { slotsComplete, caption: [`${percent} %`, `of keys have ${wanted}`] };
 }

@@ -22,7 +22,7 @@ const TOLERANCE_ADVICE: Readonly<Record<Tolerance, string>> = {
 };
 const WAIT = "Stop no node until this says SAFE.";
 
-/** Returns the worst verdict among the nodes. Of equally bad ones, it prefers the serving node's. */
+/** Returns the worst cluster health that any node reports. On a tie, the dashboard's own node wins. */
 export function verdictOf(report: ClusterReport): Verdict | undefined {
   const { nodes, self, tolerates } = report;
   const own = nodes.find(({ id }) => id === self);

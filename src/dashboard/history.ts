@@ -28,7 +28,7 @@ export class History {
     for (const { id, samples, journal } of nodes) {
       const known = this.#samples.get(id) ?? [];
       this.#samples.set(id, known);
-      // A node that rejoins after a recovery reports its whole history again.
+      // Skip the samples that are already stored: a node that rejoins sends its whole history again.
       const lastMs = known.at(-1)?.atMs ?? 0;
       known.push(...samples.filter(({ atMs }) => atMs > lastMs));
       known.splice(0, known.length - SAMPLES_MAX);

@@ -10,7 +10,7 @@ export interface ChangeInput {
   readonly value: string;
   readonly members: readonly Pick<MemberStatus, "id" | "address">[];
   readonly isSecured: boolean;
-  /** Whether the verdict is `UNAVAILABLE`. */
+  /** Whether the cluster's health is `UNAVAILABLE`, meaning that some calls fail. */
   readonly isUnavailable: boolean;
 }
 

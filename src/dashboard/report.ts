@@ -20,7 +20,7 @@ export interface Sample {
   readonly bytes: number;
   readonly bytesMax: number;
   readonly clients: number;
-  /** The worst event loop lag. */
+  /** The worst event loop lag during the sample's interval. */
   readonly lateMs: number;
   /** Latency histogram: one bucket per entry of the report's `boundsMs`, and an overflow bucket. */
   readonly times: readonly number[];
@@ -30,7 +30,7 @@ export interface JournalEntry {
   readonly atMs: number;
   /** The member that the event is about; "" for the reporting node. */
   readonly member: string;
-  /** Text that follows the member's name: `is dead`. */
+  /** The event's description, shown after the member's name, such as `is dead`. */
   readonly what: string;
   readonly degree: "good" | "news" | "bad";
 }
@@ -44,12 +44,12 @@ export interface PrefixShare {
 
 export interface NodeReport {
   readonly id: string;
-  /** End of the period that `samples` and `journal` cover. The request gives the start. */
+  /** End of the period that `samples` and `journal` cover. The requesting node chooses its start. */
   readonly untilMs: number;
   readonly uptimeMs: number;
   readonly isSafe: boolean;
   readonly verdict: string;
-  /** When `isSafe` last changed, or an outage last began or ended. */
+  /** When the cluster's health last changed: `isSafe` flipped, or an outage began or ended. */
   readonly safeSinceMs: number;
   readonly keys: number;
   /** Progress of the node's slot transfers for the current ring change. */
@@ -86,7 +86,7 @@ export interface ClusterReport {
   readonly self: string;
   readonly clusterName: string;
   readonly replicas: number;
-  /** The largest single failure that the ring survives while it is fully replicated. */
+  /** The largest unit (zone, machine or process) whose failure the fully replicated cluster survives. */
   readonly tolerates: Tolerance;
   /** Whether commands need the cluster's secret. */
   readonly isSecured: boolean;

@@ -68,7 +68,7 @@ export interface LocalClusterOptions {
 /** How to wait for a node that joins a running cluster. */
 interface JoinOptions {
   readonly onProgress?: (line: string) => void;
-  /** @default 90000; longer for more than five nodes */
+  /** Time limit for the node to join. @default 90000; longer for more than five nodes */
   readonly timeoutMs?: number;
 }
 
@@ -237,7 +237,7 @@ export class LocalCluster {
   async untilReady(
     name: string,
     options: {
-      /** @default 30000; longer for more than five nodes */
+      /** Time limit for the node to become ready. @default 30000; longer for more than five nodes */
       readonly timeoutMs?: number | undefined;
       /** Called each time that the node's reason for waiting to join changes. */
       readonly onProgress?: ((line: string) => void) | undefined;
@@ -433,8 +433,8 @@ export class LocalCluster {
   }
 
   /**
-   * The first node bootstraps the cluster, and the others join as soon as it answers. With snapshots all
-   * nodes bootstrap together, because the first node's snapshot may be lost.
+   * Starts all nodes. The first one creates the cluster, and the others join as soon as it answers. With
+   * snapshots enabled, all nodes start together instead, because the first node may have lost its snapshot.
    */
   async #startAll(waitOptions: {
     readonly timeoutMs: number | undefined;

@@ -135,7 +135,7 @@ export class StateDirectory {
     try {
       rmdirSync(this.path);
     } catch {
-      // The directory contains other files, or has already been removed.
+      // Ignore the error: the directory contains other files, or has already been removed.
     }
   }
 

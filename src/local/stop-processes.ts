@@ -39,11 +39,11 @@ export async function stopProcesses(processes: readonly ProcessIdentity[], timeo
   }
 }
 
-/** Signals a pid without checking again that it is still the node's: outside Linux, each check runs `ps`. */
+/** Sends a signal. It does not re-check for pid reuse, because outside Linux each check has to run `ps`. */
 function send(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);
   } catch {
-    // The process has exited since the check.
+    // Ignore the error: the process has already exited.
   }
 }

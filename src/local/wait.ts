@@ -6,7 +6,7 @@ import { sleep } from "../io/timers.ts";
 export interface WaitOptions {
   /** Describes the condition in the timeout error, such as "node-3 to be ready". */
   readonly what: string;
-  /** @default 30000 ms */
+  /** How long to wait for the condition, in milliseconds. @default 30000 */
   readonly timeoutMs?: number;
   /** Polling interval in milliseconds. @default 50 */
   readonly intervalMs?: number;

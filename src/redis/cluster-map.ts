@@ -79,7 +79,7 @@ export class ClusterMap {
     const ranges = new Map<MemberId, [number, number][]>([[self, []]]);
     let last: { member: MemberId; range: [number, number] } | undefined;
     for (let slot = 0; slot < SLOT_COUNT && ring !== undefined; slot++) {
-      // Assign the slot to its first replica that runs a Redis server: a replica need not forward reads.
+      // Map the slot to its first replica that runs a Redis server, since a replica can serve reads locally.
       const member = ring.preferenceList(slot as Slot).find((id) => shown.has(id)) ?? self;
       if (last?.member === member) {
         last.range[1] = slot;

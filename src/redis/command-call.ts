@@ -181,7 +181,7 @@ const STARTED_PER_TURN = 2_048;
 
 interface FanOutOptions {
   readonly done: (answers: readonly Answer[]) => void;
-  /** Selects what to keep of an answer until all have arrived. Must copy any bytes that it keeps. */
+  /** Reduces an answer to the part that is stored until all answers have arrived. Must copy any bytes. */
   readonly keep?: ((answer: Answer) => Answer) | undefined;
   /** Whether operations complete synchronously, as in a script. They then never yield to the event loop. */
   readonly isSynchronous?: boolean | undefined;
@@ -201,7 +201,7 @@ class FanOut<T> {
   readonly #window = new ReadWindow(IN_FLIGHT_MAX);
   #started = 0;
   #settled = 0;
-  /** Stays true while the fan-out waits for the next event loop turn to start more. */
+  /** Re-entrancy guard: true while `run` is starting operations, or has paused until the next loop turn. */
   #isStarting = false;
   #hasFailed = false;
 

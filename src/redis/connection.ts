@@ -55,7 +55,7 @@ export interface Command {
   readonly spec: CommandSpec;
   readonly handler: Handler;
   readonly subcommands: ReadonlyMap<string, Command>;
-  /** Whether its requests may run concurrently with requests on other keys. */
+  /** Whether this command may run concurrently with commands on other keys. */
   readonly isOnKeys: boolean;
 }
 
@@ -101,11 +101,11 @@ export class Connection implements Session, CallListener {
   readonly #running: Call[] = [];
   readonly #window = new ReadWindow(RUNNING_MAX);
   readonly #busyKeys = new Set<string>();
-  /** Number of running commands that operate on keys. It is 0 while any other command runs, always alone. */
+  /** Number of running commands that operate on keys. Any other command always runs alone. */
   #runningOnKeys = 0;
   /** The next parsed request, which waits until the in-flight requests that it conflicts with have ended. */
   #next: { readonly command: Command; readonly call: Call } | undefined;
-  /** The call being started. If it ends synchronously while no other runs, it never enters `#running`. */
+  /** The call whose handler is executing now. If it ends synchronously, it can skip the `#running` queue. */
   #starting: Call | undefined;
   #access: Access | undefined;
   #isAwake = false;
@@ -177,7 +177,7 @@ export class Connection implements Session, CallListener {
 
   callDone(call: Call): void {
     if (call === this.#starting) return;
-    // A value's buffer is reused after this call, so write or copy it now. Other replies are written later.
+    // The buffer of a value reply is reused after this method returns, so write the value or copy it now.
     if (call === this.#running[0] && call.reply instanceof Uint8Array) this.#writeEnded();
     else call.keep();
     this.wake();
@@ -431,7 +431,7 @@ export class Connection implements Session, CallListener {
   }
 }
 
-/** Placeholder for a request that never runs. It acts as a barrier between earlier and later requests. */
+/** A dummy command specification, for requests that are rejected or queued by MULTI instead of being run. */
 const NO_SPEC: CommandSpec = {
   ...{ name: "", container: "", arity: 0, flags: [] },
   ...{ firstKey: 0, lastKey: 0, keyStep: 0, keyCountAt: 0, keyAccess: [], tips: [] },

@@ -52,8 +52,8 @@ export class KeyScan {
   readonly #scope: () => readonly Slot[];
 
   /**
-   * @param scope The slots to list and count, ascending: all slots, or in cluster mode, where clients ask
-   * every node, those that the slot map assigns to this node.
+   * @param scope Returns the slots to list and count, in ascending order. In cluster mode these are only this
+   * node's slots, because Redis Cluster clients query every node.
    */
   constructor(keyspace: CoreKeyspace, hashes: Hashes, scope: () => readonly Slot[] = () => EVERY_SLOT) {
     this.#keyspace = keyspace;
@@ -69,7 +69,7 @@ export class KeyScan {
     let position = await this.#positionOf(cursor);
     const slots = this.#scope();
     const keys: string[] = [];
-    // Extend the page past keys with colliding hashes. The store limits their number, so the page is bounded.
+    // Read on while a hash collision makes the cursor ambiguous. The store limits collisions, so this ends.
     while (position.slot < SLOT_COUNT && (keys.length < count || this.#isAmbiguous(position))) {
       const limit = Math.min(SCAN_KEYS_MAX, Math.max(10, count - keys.length));
       position = await this.#advance(position, { slots, limit, prefix }, keys);
@@ -146,7 +146,7 @@ export class KeyScan {
     const { after } = position;
     if (after === "") return cursor;
     const known = this.#positions.get(cursor);
-    // On a hash collision keep the earlier key: going back repeats keys, but going forward would skip some.
+    // Two keys can hash to the same cursor. Keep the earlier one: the scan may repeat keys, but skips none.
     if (known === undefined || after < known) {
       this.#positions.delete(cursor);
       this.#positions.set(cursor, after);
@@ -162,7 +162,7 @@ export class KeyScan {
     return { slot, after: this.#positions.get(cursor) ?? (await this.#findHash(slot, rest - HASHES)) };
   }
 
-  /** Finds the slot's first key with this hash. Returns "" if there is none, which rescans the slot. */
+  /** Finds the slot's first key with this hash. If there is none, returns "", the start of the slot. */
   async #findHash(slot: number, hash: number): Promise<string> {
     let position: Position = { slot, after: "" };
     while (position.slot === slot) {

@@ -75,7 +75,7 @@ const SWEEP_MS = 50;
 const RETRY_MS_MIN = 5;
 const RETRY_MS_MAX = 100;
 
-/** Attempts on an overloaded node before the client gets the error. Together they take about 30 ms. */
+/** Attempts at an operation that fails as overloaded, before the client gets the error (in about 30 ms). */
 const OVERLOADED_ATTEMPTS_MAX = 3;
 
 interface Operation {

@@ -13,7 +13,7 @@ export interface Credentials {
   accessOf(name: string, secret: Uint8Array): Access | undefined;
 }
 
-/** The node's connection limiter. Call `proved` when a client authenticates, and `failed` when it cannot. */
+/** The node's connection limiter, to which the Redis server reports successful and failed logins. */
 export interface ConnectionGate {
   attach(server: Server, isOpen: boolean): void;
   markAuthenticated(remoteAddress: string): void;

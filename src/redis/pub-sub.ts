@@ -10,9 +10,8 @@ import type { Session } from "./session.ts";
 export const SUBSCRIPTIONS_MAX = 10_000;
 
 /**
- * Limit on the total size of one connection's PSUBSCRIBE patterns; more are refused. It fits a thousand
- * ordinary patterns. Every message is matched against each pattern, and at this limit the worst case blocks
- * the node for 0.1 to 0.3 s.
+ * Limit on the total size of one connection's PSUBSCRIBE patterns: room for a thousand ordinary ones. Every
+ * message is matched against every pattern, which at this limit can block the node for up to 0.3 s.
  */
 export const PATTERNS_BYTES_MAX = 64 * 1024;
 

@@ -56,9 +56,8 @@ import { ScriptCache } from "./scripts/script-cache.ts";
 import { ScriptRunner } from "./scripts/script-runner.ts";
 
 /**
- * Arguments per request, a quarter of Redis' limit. Parsing a request and writing its reply each block the
- * event loop: an MGET of a million keys blocked a node for 2 s, one of 250,000 for a third of a second. A
- * request's bytes and its in-flight operations (command-call.ts) have their own limits.
+ * Maximum arguments per request, a quarter of Redis' limit. Large requests block the event loop: an MGET of a
+ * million keys blocked a node for 2 s, and one of 250,000 keys for 0.3 s.
  */
 const ARGUMENTS_MAX = 256 * 1024;
 /** Timeouts for the TLS handshake and for authentication after it. A late connection is closed. */
@@ -66,7 +65,7 @@ const TLS_MS_MAX = 2_000;
 const AUTH_MS_MAX = 2_500;
 /** Time for a rejected client to read its error. */
 const REJECTED_MS_MAX = 1_000;
-/** Limit on the rounds of sending operations and resuming connections in one event loop turn. */
+/** Limit on how often one event loop turn alternates between running operations and resuming connections. */
 const ROUNDS_MAX = 64;
 /** Time budget per event loop turn. Remaining work yields to other I/O. */
 const TURN_MS_MAX = 5;

@@ -1,8 +1,7 @@
-// Reads of an embedded node's own replica by the application in the same process: a lookup in the store,
-// without a request or a socket.
+// Lets an application that embeds a node read directly from that node's store, without a request or a socket.
 //
-// Such a read resolves at once, so a loop of them would never let the event loop run, and the node would not
-// answer its peers. After a few milliseconds, reads are therefore declined until the next event loop turn.
+// Such a read resolves at once, so a loop of them would starve the event loop, and the node would not answer
+// its peers. After a few milliseconds, direct reads are therefore declined until the next event loop turn.
 
 import type { GetReply } from "../core/messages/replies.ts";
 import type { Want } from "../core/messages/requests.ts";
@@ -27,7 +26,7 @@ export class InProcessReads {
     this.#metrics = metrics;
   }
 
-  /** Returns `undefined` if this node has no current replica of the key, so that the client must ask. */
+  /** Reads a key from this node's store. Returns `undefined` if the client must send a normal request. */
   read(key: string, want: Want): GetReply | undefined {
     const now = this.#driver.look();
     if (now === undefined) return undefined;

@@ -76,7 +76,8 @@ export interface RunningServer {
    */
   leave(options?: { readonly timeoutMs?: number }): Promise<void>;
   /**
-   * Stops the node, after handing over its slots if `leaveOnStop` is set or the others need it. Idempotent.
+   * Stops the node, first transferring its slots if `leaveOnStop` is set or other nodes need its replicas.
+   * Idempotent.
    */
   stop(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
@@ -163,9 +164,7 @@ class NodeServer implements RunningServer {
     }
   }
 
-  /**
-   * Binds the ports first, since the core needs its address, and holds connections until the node is built.
-   */
+  /** Binds the ports, then builds the node, which needs its address. Early connections wait until then. */
   static async #listen(prepared: Omit<ShellSetup, "address" | "redis">): Promise<NodeServer> {
     const { options, credentials, connectionsMax } = prepared;
     const redisModule = options.redis === undefined ? undefined : await import("../redis/redis-server.ts");
@@ -285,8 +284,9 @@ class NodeServer implements RunningServer {
   }
 
   /**
-   * Whether failing the start would only make the application crash-loop. In an outage, its new node is what
-   * ends the outage. A node that is copying slots would have to begin again, and may be needed for a quorum.
+   * Whether startup should succeed although the node is not ready, because a restart would make things worse.
+   * That is so during an outage, which this new node may end, and while the node is copying slots, which a
+   * restart would make it copy again.
    */
   #mayStartUnready(): boolean {
     const { id, change, slotsWarming, slotsUnavailable = 0 } = this.status();

@@ -34,7 +34,7 @@ import { type NodeTls, type NodeTlsFiles, withHiddenKey } from "./security/tls.t
 
 const MEMORY_BYTES_DEFAULT = 256 * 1024 * 1024;
 const MEMORY_BYTES_MIN = 1024 * 1024;
-/** The largest value as a fraction of `memory`. An entry, including its key, may take at most half. */
+/** Maximum size of a value, as a fraction of `memory`. With its key, an entry may take at most half. */
 const VALUE_SHARE_MAX = 0.49;
 /** The most memory that the store can address. A node uses one core, so larger machines run several nodes. */
 export const MEMORY_BYTES_MAX = 32 * 1024 ** 3;
@@ -72,8 +72,8 @@ export interface NodeOptions {
   readonly bootstrap?: boolean | undefined;
   /**
    * Failure domain, such as a rack. A key's replicas go to different zones where possible.
-   * @default the node's machine, by its advertised host; none on 127.0.0.1, or if the cluster does not use
-   * machines as zones
+   * @default the advertised host, so that each machine is a zone. No zone on 127.0.0.1, or in a cluster that
+   * does not use machines as zones.
    */
   readonly zone?: string | undefined;
   /** This node's share of the slots relative to other nodes, an integer from 1 to 64. @default 1 */
@@ -274,7 +274,7 @@ export function resolveNodeOptions(
   const bootstrap = checkType("bootstrap", input.bootstrap ?? seeds.length === 0, "boolean", "true or false");
   const connectionsMax = integer("connectionsMax", input.connectionsMax ?? 10_000, 16, 65_536);
   const perAddress = input.connectionsPerAddressMax ?? Math.ceil(connectionsMax / 2);
-  // The core validates its own options. The real address and boot number are known only after binding.
+  // Validate the state machine's options now, with a placeholder address: the port is not bound yet.
   const core = resolveNodeCoreOptions({
     id: text("name", defaultName(listen, advertise)),
     address: "",

@@ -59,7 +59,7 @@ export function newRedisServer(
 
 /** Returns the Redis server's fast path for reading the local replica. It reads the clock once per batch. */
 function localReader(core: NodeMachine, driver: Driver): RedisServerPorts["getAlone"] {
-  // The time of the current batch of reads, cleared by a microtask.
+  // Consecutive reads share one clock reading, which a microtask clears afterwards.
   let cachedNow: Now | undefined;
   const clearCachedNow = (): void => {
     cachedNow = undefined;

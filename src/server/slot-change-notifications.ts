@@ -24,7 +24,7 @@ import type { StoreWatch } from "../core/store/store.ts";
 import { queueMicrotask } from "../io/timers.ts";
 import { CHANGED_KEYS_MAX } from "../wire/limits.ts";
 
-/** Maximum key changes listed in one notification. Above it, subscribers must invalidate everything. */
+/** Maximum changed keys in one notification. With more, it tells subscribers to invalidate all keys. */
 const CHANGES_MAX = 10_000;
 
 export interface SlotWatchersPorts {
@@ -60,7 +60,7 @@ export class SlotWatchers implements StoreWatch {
     return this.#watchers.size;
   }
 
-  /** Handles a subscription request and returns the reply. Ignores one that a newer round has superseded. */
+  /** Subscribes a member to slot changes and returns the reply. Ignores a request that is outdated. */
   take(member: MemberId, { id, round, isAll, slots }: Watch): Watching {
     const known = this.#watchers.get(member);
     if (round === 0) this.forget(member);
@@ -70,7 +70,7 @@ export class SlotWatchers implements StoreWatch {
       known?.round === round ? known : { member, round, slots: new SlotSet(), seq: this.#ports.random() };
     this.#watchers.set(member, watcher);
     if (known !== watcher && known !== undefined) this.#rebuildWatched();
-    // Flush earlier changes first, so that their sequence numbers precede the reply's.
+    // Send pending change notifications first, so that the reply carries the latest sequence number.
     this.#flush();
     if (isAll) watcher.slots.addAll();
     else for (const slot of slots) watcher.slots.add(slot);

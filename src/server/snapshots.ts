@@ -215,7 +215,7 @@ async function load(
   }
 }
 
-/** A store observer that forwards to a target set later, since the store is loaded before observers exist. */
+/** A proxy for the store's change listener, which does not exist yet when the snapshot is loaded. */
 class LateWatch implements StoreWatch {
   target = NO_WATCH;
 

@@ -36,7 +36,7 @@ export interface DriverPorts {
   unlink(hasClients: boolean): void;
   /** Dials these seed addresses to find the cluster. Must report the result as exactly one `looked` input. */
   look(at: readonly string[]): void;
-  /** Sends a reply to a client. The last argument is true if another node records the call's metrics. */
+  /** Sends a reply to a client. `isPart` is true if another node records the metrics for this call. */
   reply(client: ClientHandle, message: ClientReply, nowMs: number, isPart?: boolean): void;
   publish(effect: PublishEffect): void;
   onEvent(event: NodeEvent): void;
@@ -47,7 +47,7 @@ export interface DriverPorts {
   onFatal(error: unknown, inputKind: Input["kind"]): void;
 }
 
-/** Limit on the inputs queued during one step. Each broken connection adds one, so more means a loop. */
+/** Limit on the inputs queued while the state machine handles one. More would mean an infinite loop. */
 const PENDING_MAX = 10_000;
 
 /** Runs the core. Idle until {@link Driver.start}; does nothing after {@link Driver.stop}. */
@@ -101,7 +101,7 @@ export class Driver {
     this.#scheduler.enterTurn(now.monoMs);
     const stallMs = this.#watch.enter(now.monoMs);
     if (stallMs > 0) this.#stalled(stallMs, now);
-    // After a stall, timer ticks wait until the sockets have been read. The scheduler then sends a new one.
+    // After an event loop stall, drop timer ticks until the sockets are read. The scheduler resends the tick.
     if (input.kind === "tick" && this.#scheduler.isHolding) return;
     this.#run(input, now);
     this.#scheduler.arm(now.monoMs);
@@ -119,7 +119,7 @@ export class Driver {
     return this.#isStopped ? undefined : now;
   }
 
-  /** The estimated time that the current input has waited for the event loop. */
+  /** Estimates how long the input now being handled was delayed by a busy event loop. */
   waitedMs(nowMs: number): number {
     return this.#scheduler.waitedMs(nowMs);
   }

@@ -56,8 +56,8 @@ export function runInChildProcess(task: ClientTask): Promise<Measurement> {
 export async function runClient(task: string): Promise<void> {
   if (process.send === undefined)
     throw new Error("`ringhold bench client` is internal: only a benchmark can start it");
-  // On disconnect the parent has the result or has died. A client that keeps dialling unreachable servers
-  // would never exit by itself.
+  // Exit when the parent process disconnects: it has the result, or has died. Otherwise a cache client that
+  // keeps dialling unreachable servers would keep this process alive.
   process.once("disconnect", () => process.exit());
   // The parent may have died while this process was loading.
   if (!process.connected) process.exit();

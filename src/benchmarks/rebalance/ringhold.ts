@@ -16,7 +16,7 @@ import { fetchNodeStatus } from "../../local/node-http.ts";
 import { waitFor } from "../../local/wait.ts";
 import type { Moved, Step, Subject, SubjectOptions } from "./system-under-test.ts";
 
-/** Time until a dead node is evicted. Below the 60 s default, so that re-replication fits in the run. */
+/** Time until a dead node is evicted: less than the default 60 s, so that the benchmark need not wait. */
 const DEAD_GRACE_MS = 5_000;
 const SAFE_TIMEOUT_MS = 180_000;
 const TIDY_TIMEOUT_MS = 20_000;
@@ -104,7 +104,7 @@ class RingholdSubject implements Subject {
     return { node: name, startMs: sinceMs - beginMs, sinceMs };
   }
 
-  /** Removes the newest node, gracefully or by SIGKILL. After a kill, timing starts when it is evicted. */
+  /** Removes the newest node, gracefully or by SIGKILL. A kill is timed from the node's eviction. */
   async #removeNewest(step: "remove" | "kill"): Promise<{ node: string; startMs: number; sinceMs: number }> {
     const { cluster } = this.#parts;
     const { name } = cluster.nodes().findLast(({ state }) => state === "running")!;

@@ -71,7 +71,7 @@ async function runWith(args: readonly string[]): Promise<number> {
   return own === undefined || isClean(own) ? 0 : 1;
 }
 
-/** Benchmarks one system in its own process, so that it does not pay for the other system's garbage. */
+/** Benchmarks one system in its own process, so that garbage collection for another cannot slow it. */
 async function runInChildProcess(
   name: SubjectName,
   args: readonly string[],

@@ -27,7 +27,7 @@ export interface Moved {
   /** Key copies that nodes received, including repeats, and the bytes of their keys and values. */
   readonly keysMoved: number;
   readonly bytesMoved: number;
-  /** How many key copies the ring change requires to move, and how many an ideal ring would move. */
+  /** The number of key copies that the new ring moves, and the number that an ideal ring would move. */
   readonly keysPlanned: number;
   readonly keysIdeal: number;
 }

@@ -49,7 +49,7 @@ export interface LoadOptions {
   readonly valueBytes?: number;
   /** Relative frequency of each operation. @default 70 get, 25 set, 2 delete, 3 increment */
   readonly mix?: Readonly<Record<LoadCall, number>>;
-  /** @default 1 */
+  /** Seed of the random number generator. @default 1 */
   readonly seed?: number;
   /** Limit on each caller's queue of overdue calls. Further calls are skipped and counted. @default 10000 */
   readonly queueMax?: number;
@@ -100,7 +100,7 @@ export interface Verdict {
 const DEFAULT_MIX: Readonly<Record<LoadCall, number>> = { get: 70, set: 25, delete: 2, increment: 3 };
 /** Keys per `setMany` or `getMany` call when filling and verifying the cache. */
 const BATCH = 500;
-/** Fill rounds that send only one batch at a time, because new processes are slow until JIT warm-up. */
+/** How many rounds of filling the cache send only one batch, because servers are slow until JIT warm-up. */
 const FILL_ROUNDS_SLOW = 20;
 const EXAMPLES_MAX = 10;
 

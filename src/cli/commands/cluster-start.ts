@@ -58,7 +58,7 @@ export function clusterStartCommand(): Command {
 
 async function start(options: StartOptions): Promise<void> {
   checkPorts(options);
-  // `--redis-cluster` needs Redis ports, which are assigned later. `checkPorts` has already validated it.
+  // Validate the flags except `--redis-cluster`, which would fail here: Redis ports are assigned later.
   await checkNodeFlags({ ...options, redisCluster: false });
   const startMs = monotonicMs();
   const { LocalCluster } = await import("../../local/local-cluster.ts");

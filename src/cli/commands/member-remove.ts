@@ -32,7 +32,7 @@ export function memberRemoveCommand(): Command {
   const description = "make a live node transfer its slots and exit, or evict a dead one";
   return withOptions(clientCommand("remove <name>", description), [
     option("--dry-run", "only report what would move and what could be lost"),
-    // `--force` ignores RINGHOLD_FORCE: if that was set for another command, it must not empty the cache.
+    // `--force` can empty the cache, so it has no environment variable that could be left set by accident.
     new Option("--force", "if the majority is lost, drop ALL missing members; this can empty the cache"),
   ]).action(remove);
 }
@@ -109,7 +109,8 @@ async function send(plan: RemovalPlan, name: string, options: RemoveOptions): Pr
     return plan;
   } catch (error) {
     if (!(error instanceof CommandRefusedError) || error.code !== "ERR_CONFLICT") throw error;
-    // The node still has a majority: unlike this command, it does not count gracefully stopped members.
+    // The node refused to recover because it still sees a majority. This command counts gracefully stopped
+    // members as missing, but the node does not.
     printNote(`${via.id} needs no recovery, so only ${name} is evicted`);
     const loss = "keys whose copies were all on missing nodes are lost";
     const named = removed.filter(({ id }) => id === name);

@@ -16,8 +16,8 @@ const READ_MS_MAX = 30_000;
 /** Lines are buffered until they reach this many characters. */
 const BATCH_LENGTH = 64 * 1024;
 /**
- * Keys remembered to skip duplicates in a listing. At the bound the set is cleared, and a key may be written
- * twice, which an import accepts.
+ * Limit on the keys that an export remembers in order to skip duplicates. At the limit it forgets them all
+ * and may write a key twice, which is harmless for an import.
  */
 const SEEN_KEYS_MAX = 1_000_000;
 /** Assumed entry size until real sizes are known. It limits how many entries are read concurrently. */

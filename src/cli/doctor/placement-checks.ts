@@ -6,7 +6,7 @@ import type { MemberStatus, NodeStatus } from "../../core/status.ts";
 import { namesOf } from "../missing-members.ts";
 import type { Finding } from "./finding.ts";
 
-/** Checks the ring's members, given the statuses of the nodes that answered. */
+/** Warns if the failure of one node, machine or zone would interrupt writes or lose all copies of a key. */
 export function checkPlacement(
   statuses: readonly NodeStatus[],
   ring: readonly MemberStatus[],

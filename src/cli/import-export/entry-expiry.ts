@@ -126,7 +126,7 @@ function instantOf(field: Field, options: ExpiryOptions): number {
   const [name, raw] = field;
   const count = numberOf(raw);
   const isSmall = count !== undefined && count < SECONDS_MIN;
-  // Treat a small number as a timestamp only if the field name ends in "at": "expiry" may hold a duration.
+  // A number too small for a recent Unix time may be a duration. Accept it only in fields named "...at".
   const isReadable = !isSmall || (typeof raw === "number" && plainName(name).endsWith("at"));
   if (count !== undefined && isReadable) return unixTime(field, count, options);
   const text = typeof raw === "string" && raw.length < 100 ? raw.trim() : "";

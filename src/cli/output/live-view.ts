@@ -14,7 +14,7 @@ export async function redraw(options: {
   readonly lines: () => Promise<readonly string[]>;
   readonly plain: () => Promise<string>;
   readonly signal: AbortSignal;
-  /** @default 500 */
+  /** Time between redraws. @default 500 */
   readonly intervalMs?: number;
 }): Promise<void> {
   const { stream, signal } = options;

@@ -54,8 +54,8 @@ const PROCESS_BYTES = 192 * 1024 * 1024;
 /** Hash index memory per entry: an 8-byte bucket in a table that is two thirds full. */
 const INDEX_BYTES = 12;
 /**
- * Wire overhead of a request or reply beyond its key and value, including TCP. Measured with 32 callers; a
- * single caller has more.
+ * Bytes that a request or reply adds to its key and value on the network, including TCP headers. Measured
+ * with 32 concurrent callers; the overhead is higher with a single caller.
  */
 const MESSAGE_BYTES = 25;
 
@@ -71,7 +71,7 @@ export function planCapacity(demand: Demand): Capacity | undefined {
   const replicas = 2 * survive + 1;
   const entryBytes = storedBytes(keyBytes, valueBytes);
   const cores = (readsPerSecond * costs.readMicros + writesPerSecond * costs.writeMicros) / 1e6;
-  /** After `survive` failures, the remaining nodes must hold all the data. */
+  /** Memory per node in a cluster of this size, so that all data still fits after `survive` nodes fail. */
   const memoryWith = (nodes: number) => {
     const left = nodes - survive;
     const bytes = (keys * entryBytes * MEMORY_SPARE * Math.min(replicas, left)) / left;
@@ -108,7 +108,7 @@ export interface FreeCapacity {
   readonly moreKeys: number;
 }
 
-/** Minimum fraction of memory in use for an estimate. Below it, preallocated space inflates the key size. */
+/** Free capacity is estimated only above this memory usage. Below it, fixed overhead distorts the result. */
 const USED_SHARE_MIN = 0.01;
 
 /** Returns the free capacity of a running cluster, or `undefined` if it holds too little for an estimate. */

@@ -48,7 +48,7 @@ export function planRemoval(status: NodeStatus, name: string, hashes: Hashes): R
   return { action: "evict", removed, via, needsForce, loss: evictionLoss(ring, { removed, missing }) };
 }
 
-/** Describes the data that a recovery loses. `founder` starts the new ring with only its in-sync slots. */
+/** Describes the data that is lost when the member `founder` forms a new ring after losing the majority. */
 function recoveryLoss(ring: Ring, founder: MemberId): string {
   if (ring.copies > 2)
     return "the cache is emptied, because the survivors may have missed writes and deletes";

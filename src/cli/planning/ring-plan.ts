@@ -39,7 +39,7 @@ export interface RingShare {
 /** The effect of a ring change on one member. */
 export interface MemberPlan {
   readonly id: MemberId;
-  /** The member's share before and after the change; `undefined` where it is not in that ring. */
+  /** The member's slots and data before and after the change; `undefined` while it is not in the ring. */
   readonly before: RingShare | undefined;
   readonly after: RingShare | undefined;
   /** Slot replicas that the member gains and loses, and the amount of data in the gained slots. */
@@ -52,7 +52,7 @@ export interface MemberPlan {
 /** The transfer rate on which the time estimate is based. */
 export interface CopyRate {
   readonly entriesPerSecond: number;
-  /** The node on which the rate was measured; `undefined` if no node has copied enough. */
+  /** The node on which the transfer rate was measured; `undefined` if no node has had a large transfer. */
   readonly measuredAt: MemberId | undefined;
   readonly pace: CopyPace;
 }
@@ -66,7 +66,7 @@ export interface ChangePlan {
   readonly members: readonly MemberPlan[];
   /** Members that stay with a different weight or zone. */
   readonly moved: readonly RingMember[];
-  /** Slot replicas that move, the theoretical minimum, and the total in the new ring. */
+  /** Number of slot copies that move; then the theoretical minimum, and the total in the new ring. */
   readonly slotsMoved: number;
   readonly slotsMovedIdeal: number;
   readonly slotCopies: number;

@@ -99,7 +99,7 @@ function newNames(
   return Array.from({ length: count }, (_, index) => `node-${first + index}` as MemberId);
 }
 
-/** Returns each node's stored data and transfer rate. Older nodes report no rate, and get `unknown`. */
+/** Returns each node's data size and transfer rate. `unknown` is the rate for nodes that report none. */
 function loadsOf(view: ClusterView, unknown: CopyPace): Map<MemberId, MemberLoad> {
   const loads = new Map<MemberId, MemberLoad>();
   for (const { id, store, copied } of view.answers.values()) {

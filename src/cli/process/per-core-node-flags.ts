@@ -1,9 +1,9 @@
-// Derives the flags of each node of `ringhold node --cores` from the flags of the command.
+// Derives the flags of each node process that `ringhold node --cores` starts.
 //
-// Nodes agree on which of them creates a new cluster only if they all list each other as seeds
-// (`core/membership/bootstrap-election.ts`). Without `--join` they do, so all start together. With `--join`,
-// the ports used on other machines are unknown here. Only the first node and those whose port is in the seed
-// list then start at once. The rest start when one of those has found the cluster.
+// Nodes can elect the creator of a new cluster only if they all list each other as seeds
+// (`core/membership/bootstrap-election.ts`). Without `--join`, this file gives them such a list, and all
+// start together. With `--join`, the list may be incomplete. Then only the first node and the nodes whose
+// ports are in the list start at once, and the rest wait until one of these has found the cluster.
 
 import { join as joinPath } from "node:path";
 import { type Address, DEFAULT_PORT, formatAddress, PORT_MAX, parseAddress } from "../../base/address.ts";
@@ -17,7 +17,7 @@ export interface CoreNode {
   readonly address: string;
   /** The node's flags when another node of the same supervisor has already found the cluster. */
   readonly joining: NodeFlags;
-  /** The node's flags when no node of the supervisor has found a cluster; `undefined` if it must wait. */
+  /** The node's flags while no sibling node has found a cluster; `undefined` if it must wait for one. */
   readonly founding: NodeFlags | undefined;
 }
 

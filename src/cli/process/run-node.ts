@@ -94,14 +94,15 @@ function stopOnSignals(stop: () => boolean, { ownerPid, leaveOnStop, supervised 
 function stopWithOwner(server: RunningServer, ownerPid: number | undefined): () => void {
   if (ownerPid === undefined) return () => {};
   const owner = identifyProcess(ownerPid);
-  // Align the checks to the wall clock, so that all nodes stop together instead of handing over their data.
+  // Check at multiples of the interval on the wall clock, so that all nodes see the owner's exit together. A
+  // node that stopped before the others would needlessly transfer its data to them.
   const schedule = () => setTimeout(check, OWNER_CHECK_MS - (readNow().wallMs % OWNER_CHECK_MS)).unref();
   const check = (): void => {
     if (owner !== undefined && processState(owner) !== "gone") {
       timer = schedule();
       return;
     }
-    // The whole cluster is stopping, so no node can take over its slots: allow only a short graceful stop.
+    // The whole cluster is stopping, so this node cannot transfer its slots. Force an exit after 2 s.
     setTimeout(() => process.exit(0), 2_000).unref();
     server.stop().catch(() => process.exit(1));
   };

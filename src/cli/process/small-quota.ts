@@ -8,19 +8,19 @@ import { checkNodeFlags, type NodeFlags } from "../node-options.ts";
 import { jitFlags } from "./jit-settings.ts";
 import { untilInterrupted } from "./signals.ts";
 
-/** The largest quota that counts as small. Compiling takes up to a third of a core for some seconds. */
+/** Up to this CPU quota, a node warms up before serving: JIT compilation can take a third of a core. */
 const SMALL_CORES_MAX = 0.5;
-/** The warm-up ends after this long, well before a liveness probe gives up on the port. */
+/** Time limit for the warm-up. The node is not listening yet, and must not fail its liveness probe. */
 const WARM_UP_MS_MAX = 8_000;
 
-/** Whether the quota is small and this node's own. Nodes of a supervisor or local cluster share theirs. */
+/** Whether this node has a small CPU quota to itself, not shared as under `--cores` or in a local cluster. */
 export function hasSmallQuota(quota: CpuQuota | undefined, { supervised, ownerPid }: NodeFlags): boolean {
   return quota !== undefined && quota.cores <= SMALL_CORES_MAX && !supervised && ownerPid === undefined;
 }
 
 /**
- * Returns false if a signal arrived meanwhile, so that the node must not start. A failed warm-up is only
- * logged.
+ * Sets V8's compiler flags and warms up the code. Returns false if a signal interrupted it, in which case the
+ * node must not start. A failed warm-up is only logged.
  *
  * @throws {UsageError} for invalid flags, before the warm-up
  */
@@ -30,7 +30,7 @@ export async function prepareForSmallQuota(flags: NodeFlags): Promise<boolean> {
   let mayStart = true;
   await untilInterrupted(async (interrupted) => {
     logger.info({}, "warming up before listening, because the CPU quota is small");
-    // Load the modules first: after a change of flags, V8 rejects the code cache of Node's own modules.
+    // Import before setting V8's flags: after that, V8 rejects the precompiled code of built-in modules.
     const [v8, { warmUp }] = await Promise.all([import("node:v8"), import("./warm-up.ts")]);
     for (const flag of jitFlags(process)) v8.setFlagsFromString(flag);
     const startMs = monotonicMs();

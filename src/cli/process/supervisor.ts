@@ -26,7 +26,7 @@ const BACKOFF_MS_MIN = 100;
 const BACKOFF_MS_MAX = 10_000;
 /** A node that ran for this long was healthy, and its backoff starts again from the minimum. */
 const HEALTHY_MS = 30_000;
-/** How often a waiting node checks whether another has found the cluster. */
+/** How often the supervisor checks whether a running node has found the cluster, so that others can start. */
 const POLL_MS = 50;
 
 /** How a node process ended. */

@@ -1,17 +1,17 @@
-// Warm-up: runs the common calls on a throwaway cluster inside this process, before the real node starts.
-// V8 compiles each function on its first use, and interprets it until it has run many times. Under a small
-// CPU quota, a node that did so while serving would fall behind by more than half a second.
+// Warm-up: runs the common calls on a throwaway cluster inside this process, before the real node starts. V8
+// compiles each function on its first use, and interprets it until it has run many times. Under a small CPU
+// quota, doing that while serving clients would delay requests by more than half a second.
 //
-// The cluster listens on free loopback ports, with a random secret. A real failure makes nodes coordinate
-// sets and read from other replicas. Here the write mode `all` and the read mode `quorum` take those paths.
-// Rejected: three nodes, of which one stops. Merely forming that cluster took 9 s at 0.25 cores.
+// The cluster has two nodes on free loopback ports, with a random secret. Some calls use the write mode `all`
+// or the read mode `quorum`, because these run the same code as calls during a node failure. Stopping one of
+// three nodes was rejected: merely forming that cluster took 9 s with a quota of 0.25 cores.
 
 import { randomBytes } from "node:crypto";
 import { type Cache, connect } from "../../index.ts";
 import { unlessAborted } from "../../io/abort-signals.ts";
 import { openServer, type RunningServer } from "../../server/node.ts";
 
-/** Enough for V8's baseline compiler. Its optimizing compiler would need far more. */
+/** Rounds of warm-up calls: enough to trigger V8's baseline compiler, though not its optimizing compiler. */
 const ROUNDS = 150;
 const KEYS = 50;
 const VALUE = "x".repeat(200);
@@ -45,7 +45,7 @@ export async function warmUp(signal: AbortSignal, rounds = ROUNDS): Promise<numb
   }
 }
 
-/** Makes concurrent calls, so that frames with one message and with several both occur. */
+/** Makes concurrent calls, to warm up the code for both single and batched network messages. */
 async function makeCalls(cache: Cache, round: number): Promise<number> {
   const key = (offset: number): string => `key:${(round + offset) % KEYS}`;
   const results = await Promise.allSettled([

@@ -6,7 +6,7 @@ import { make, setText } from "./dom.ts";
 import { formats } from "./formats.ts";
 
 const SPAN_MS = 15 * 60_000;
-/** The time axis has a label at each multiple of this on the clock. */
+/** Interval between the labels on a chart's time axis. Labels fall on round times, such as 12:05. */
 const TICK_MS = 5 * 60_000;
 const [WIDTH, HEIGHT] = [300, 56];
 /** Samples further apart than this leave a gap in the line. */

@@ -8,7 +8,7 @@ const HUE_SPAN = 270;
 export class Colours {
   readonly #indexes = new Map<string, number>();
 
-  /** A member keeps its colour for as long as the page is open. */
+  /** Returns the member's colour, which stays the same for as long as the page is open. */
   of(member: string): string {
     const index = this.#indexes.get(member) ?? this.#indexes.size;
     this.#indexes.set(member, index);

@@ -10,7 +10,7 @@ const UNITS = [[86_400_000, "days"], [3_600_000, "h"], [60_000, "min"], SECOND] 
 
 export const formats = {
   count: (value: number): string => counts.format(value),
-  /** Keeps a decimal below 10, so that one failed call in a sample does not show as 0. */
+  /** Formats a rate. Values below 10 get one decimal place, so that a rare failure does not show as 0. */
   rate: (value: number): string => {
     if (value < 10) return String(Number(value.toFixed(1)));
     return value < 10_000 ? counts.format(value) : short.format(value);
@@ -22,7 +22,7 @@ export const formats = {
     return value < 10 ? `${Number(value.toFixed(value < 1 ? 2 : 1))} ms` : `${counts.format(value)} ms`;
   },
   bytes: (value: number): string => formatBytes(Math.round(value)),
-  /** Uses the largest unit in which the duration is at least 2. */
+  /** Formats a duration in the largest unit that gives a number of at least 2: "90 s", but "3 min". */
   duration: (ms: number): string => {
     const [size, unit] = UNITS.find(([each]) => ms >= 2 * each) ?? SECOND;
     return `${counts.format(Math.max(0, ms) / size)} ${unit}`;

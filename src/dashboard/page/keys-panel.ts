@@ -7,7 +7,7 @@ import { formats } from "./formats.ts";
 import { textOfValue } from "./value-preview.ts";
 
 const SHOWN = 8;
-/** Longer than the node takes for a search at most. */
+/** Timeout for a key lookup or search. It is longer than the node's own time limit for a search. */
 const ANSWER_MS_MAX = 10_000;
 
 type Ranking = readonly (readonly [name: string, value: number])[];
@@ -81,7 +81,7 @@ export function showCensus({ members, nodes }: ClusterReport): void {
   setText(byId("key-total"), total === undefined ? "" : text);
   const reads = nodes.map(({ samples }) => samples.reduce((sum, { hits, misses }) => sum + hits + misses, 0));
   const all = reads.reduce((sum, count) => sum + count, 0);
-  // Weight each node by its share of all reads, or equally while there are no reads.
+  // To merge the nodes' hot key lists, weight each node by its share of all reads (equally if none).
   const weights = reads.map((count) => (all === 0 ? 1 / Math.max(1, nodes.length) : count / all));
   if (all > 0 || lastBusiest.length === 0)
     lastBusiest = summed(nodes, ({ busiest }, index) =>

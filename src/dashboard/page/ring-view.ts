@@ -33,7 +33,7 @@ interface Stroke {
   readonly colour: string;
 }
 
-/** A joining node owns no slots yet, but needs an arc for its transfer lines. */
+/** Minimum arc size, as a fraction of the circle, so that a joining node without slots is still drawn. */
 const SHARE_MIN = 0.004;
 const TURN = 2 * Math.PI;
 

@@ -10,7 +10,7 @@ const HEX_BYTES_MAX = 512;
 addExtension({ type: 0x6d, read: mapOf });
 addExtension({ type: 0x6e, unpack: () => -0 });
 addExtension({ type: 0x6f, unpack: (bytes: Uint8Array) => new TextDecoder().decode(bytes) });
-// The marker before a value with records. msgpackr reads the records themselves.
+// Extension 0x52 only marks a value that uses msgpackr's record format, so pass the value through.
 addExtension({ type: 0x52, read: (value: unknown) => value });
 
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true });

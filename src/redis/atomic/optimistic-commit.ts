@@ -37,8 +37,8 @@ export interface AtomicRun<T> {
   /** The version of each key at the time of WATCH; 0 for a key that was absent. */
   readonly watched: ReadonlyMap<string, number>;
   /**
-   * Keys that the transaction or script may write. This node locks them meanwhile, so only a write through
-   * another node or client can cause a retry.
+   * Keys that the transaction or script may write. This node locks them while it runs, so only writes that
+   * bypass this node's lock can conflict and cause a retry.
    */
   readonly writes: readonly string[];
   /** Runs the commands on the view, once per attempt. Other side effects must wait for the commit. */
@@ -52,7 +52,7 @@ export type Outcome<T> =
   | { readonly kind: "changed" }
   /** The run writes several keys, and {@link canWriteSeveral} is false. */
   | { readonly kind: "several" }
-  /** Every attempt lost to a conflicting write. */
+  /** The transaction gave up, because every attempt conflicted with another write. */
   | { readonly kind: "busy" }
   | { readonly kind: "failed"; readonly failure: Failure };
 
@@ -114,7 +114,8 @@ async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<Outcome<
     view.done();
     return { kind: "done", result };
   }
-  // The commit hit a conflict. Abort if the only written key is watched; otherwise retry to find the cause.
+  // A version conflict. If the only written key is under WATCH, that key changed, so abort. Otherwise retry:
+  // the next attempt checks the watched keys again.
   if (committed === "changed")
     return !isMultiKey && [...writeSet.keys()].some((key) => watched.has(key))
       ? { kind: "changed" }

@@ -73,7 +73,7 @@ export class KeyView implements Keyspace {
     return this.#failure;
   }
 
-  /** Whether a key that had to be read twice was changed in between. */
+  /** Whether the transaction read a key twice and saw two different versions. */
   get isTorn(): boolean {
     return this.#isTorn;
   }

@@ -26,7 +26,7 @@ export interface SlotWatchPorts {
   /** Sends to a member or to this node. Returns false if the member has no link or runs an older version. */
   send(member: MemberId, message: Watch): boolean;
   nowMs(): number;
-  /** Initial round number. It rises whenever all subscriptions are reset, and with each node restart. */
+  /** The first subscription round number. Every reset and every node restart begins a higher round. */
   readonly firstRound: number;
   onChanged(items: readonly ChangedKey[]): void;
   /** Called when changes may have been missed: all earlier reads must be invalidated. */
@@ -84,7 +84,7 @@ export class SlotWatch {
     for (const member of members) this.#ports.send(member, this.#message({ round: 0 }));
   }
 
-  /** Whether every reachable replica reports changes in the slot. */
+  /** Whether this node is subscribed to the slot's changes on every reachable replica. */
   isWatched(slot: Slot): boolean {
     const { view } = this.#ports;
     if (!this.isOn || view.ring === undefined) return false;
@@ -94,7 +94,7 @@ export class SlotWatch {
     return true;
   }
 
-  /** Subscribes to the slot. Resolves to {@link SlotWatch.isWatched}. */
+  /** Subscribes to the slot's changes. Resolves to whether every reachable replica has confirmed. */
   async watch(slot: Slot): Promise<boolean> {
     const { view } = this.#ports;
     if (!this.isOn) return false;
@@ -106,7 +106,7 @@ export class SlotWatch {
     return this.isWatched(slot);
   }
 
-  /** Whether every reachable member reports changes in all slots. */
+  /** Whether this node is subscribed to the changes of all slots on every reachable member. */
   get isWatchingAll(): boolean {
     const { view } = this.#ports;
     const members = view.ring?.members ?? [];

@@ -18,7 +18,7 @@ export interface Read {
   /** The key's version that the client read. With overlapping reads, the lowest version returned so far. */
   version: number;
   inFlight: number;
-  /** The newest version reported while reads were in flight. */
+  /** The key's newest version that a change notification reported while the client's reads were in flight. */
   changed: number;
 }
 
@@ -76,7 +76,7 @@ export class ReadTable {
 
   /** Registers the end of a read, and invalidates the key if it changed while the read was in flight. */
   end(reader: number, key: string, { read, version, isCovered }: ReadResult): void {
-    // The key was invalidated during this read, so the table has no record of it, or that of a later read.
+    // Nothing to do if the key was invalidated during this read, which removed the read's record.
     if (this.#byKey.get(key)?.get(reader) !== read) return;
     read.version = Math.min(read.version, version);
     if (!isCovered) read.changed = Number.POSITIVE_INFINITY;

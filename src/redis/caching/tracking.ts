@@ -26,8 +26,8 @@ export const PREFIXES_MAX = 1_000;
 /** Keys per invalidation message. */
 const KEYS_PER_PUSH = 1_000;
 /**
- * Minimum interval between cache flush messages; the first is sent immediately. Clearing all slots is
- * reported slot by slot and would otherwise cause many.
+ * Minimum interval between messages that tell clients to flush their caches. Without it, clearing the whole
+ * cluster would send one such message per slot.
  */
 const FLUSH_MS = 50;
 /** Delay between attempts to subscribe to all slots for BCAST. */

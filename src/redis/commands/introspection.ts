@@ -62,7 +62,7 @@ function infoOf(spec: CommandSpec): Reply {
   return [name, arity, words(flags), firstKey, lastKey, keyStep, ...sets];
 }
 
-/** Builds a key specification for COMMAND INFO. It covers all keys, or only key `index` if access differs. */
+/** Builds a key specification for COMMAND INFO: for all keys, or for key `index` if their flags differ. */
 function keySpec(spec: CommandSpec, access: string, index: number): Reply {
   const { firstKey, lastKey, keyStep, keyAccess } = spec;
   const isOne = keyAccess.length > 1;

@@ -20,8 +20,8 @@ export interface RequestLimits {
   readonly argumentBytesMax: number;
   readonly requestBytesMax: number;
   /**
-   * A request that exceeds a byte limit is skipped instead of failing the connection, if no argument is
-   * larger than this. The default, 0, makes every oversized request a protocol error.
+   * The largest argument that the parser will skip over. An oversized request within this limit is discarded,
+   * and the connection stays open. With the default, 0, every oversized request is a protocol error.
    */
   readonly skippedBytesMax?: number;
 }

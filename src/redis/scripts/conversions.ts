@@ -68,7 +68,7 @@ function booleanReply(value: boolean, { client, script }: Protocols): Reply {
   return client === 2 ? Number(value) : new RawReply(Buffer.from(value ? "#t\r\n" : "#f\r\n"));
 }
 
-/** The reply for a table such as `{ok = "DONE"}`. With several such fields, the first one checked wins. */
+/** Converts a Lua table such as `{ok = "DONE"}` or `{err = "..."}` to a reply; `undefined` for others. */
 function scalarReply(table: LuaTable, protocol: Protocol): Reply | undefined {
   const [problem, status, double] = [table.get("err"), table.get("ok"), table.get("double")];
   if (typeof problem === "string") return errorLine(problem);

@@ -69,7 +69,7 @@ function narrow(stack: LuaStack, index: number, convert: (value: number) => numb
   if (!(Math.abs(value) <= INT32_MAX)) stack.replace(index, convert(value));
 }
 
-/** Clamps a string position to 32 bits. No string reaches 2 GiB, so the same bytes are selected. */
+/** Clamps a string index that exceeds 32 bits. The result is the same, since no string reaches 2 GiB. */
 function toPosition(value: number): number {
   return toInt64(value) < 0n ? -INT32_MAX : INT32_MAX;
 }
@@ -94,7 +94,7 @@ function parseNumber(stack: LuaStack, original: () => number): number {
   if (stack.type(-1) !== TYPE.number) return 1;
   if (base <= 16 && stack.number(-1) === 0 && BARE_PREFIX.test(stack.checkText(1)))
     stack.lua.lua_pushnil(stack.state);
-  // The C function has accepted the syntax, and may have cut the value to 32 bits.
+  // The built-in `tonumber` may have truncated the value to 32 bits, so parse the text again with 64.
   else if (base !== 10) stack.pushNumber(parseUnsigned(stack.checkText(1), base));
   return 1;
 }
@@ -134,7 +134,7 @@ function hasWideArgument(stack: LuaStack): boolean {
   return false;
 }
 
-/** Whether an argument needs 64-bit formatting. Negative numbers do, because `%x` prints 16 digits. */
+/** Whether a number needs 64-bit formatting. Negative ones do: Redis prints them with 16 hex digits. */
 function isWide(stack: LuaStack, index: number): boolean {
   if (index > stack.count) return false;
   const value = stack.number(index);

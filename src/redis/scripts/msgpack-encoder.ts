@@ -8,7 +8,7 @@ import { ByteWriter } from "./byte-writer.ts";
 import { TYPE } from "./lua-exports.ts";
 import type { LuaStack } from "./lua-stack.ts";
 
-/** Tables nested deeper are written as nil, as in Redis. That also ends cycles. */
+/** Maximum table nesting. Deeper tables are encoded as nil, as in Redis, which also breaks cycles. */
 const NESTING_MAX = 16;
 
 const [NIL, FALSE, TRUE, FLOAT32, FLOAT64, UINT8, INT8] = [0xc0, 0xc2, 0xc3, 0xca, 0xcb, 0xcc, 0xd0];
@@ -43,7 +43,7 @@ class Encoder {
     this.#stack = stack;
   }
 
-  /** Writes the value at a positive index. Functions, coroutines and `cjson.null` are nil. */
+  /** Encodes the value at a positive Lua stack index. Functions, coroutines and `cjson.null` become nil. */
   value(index: number, depth: number): void {
     const stack = this.#stack;
     const type = stack.type(index);
@@ -70,7 +70,7 @@ class Encoder {
       this.output.byte(value & 0xff);
       return;
     }
-    // A negative number needs its sign bit too.
+    // Double a negative number's magnitude before choosing its size, to leave room for the sign bit.
     const span = value < 0 ? -2 * value - 1 : value;
     // The tags for integers of 1, 2, 4 and 8 bytes are consecutive.
     const rank = span > 0xffff_ffff ? 3 : span > 0xffff ? 2 : span > 0xff ? 1 : 0;
@@ -116,7 +116,7 @@ class Encoder {
   }
 }
 
-/** A table is an array if its keys are 1 to `count`; so is the empty table. */
+/** Counts a Lua table's entries. The table is an array if it is empty or its keys are 1 to `count`. */
 function shapeOf(stack: LuaStack, index: number): { readonly count: number; readonly isArray: boolean } {
   const { lua, state } = stack;
   let [count, largest] = [0, 0];

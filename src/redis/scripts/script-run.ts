@@ -24,7 +24,7 @@ const HANDLERS: Readonly<Record<string, KeyHandler>> = {
   ...KEY_COMMANDS,
 };
 const WRONG_ARGUMENT = "ERR Lua redis lib command arguments must be strings or integers";
-/** The error for a command that scripts may not call. Its name is appended if Redis would allow it. */
+/** The error for a command that scripts may not call. */
 const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 /** Maximum length of a command name quoted in an error message. */
 const QUOTED_BYTES_MAX = 128;

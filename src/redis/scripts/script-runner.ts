@@ -111,7 +111,7 @@ export class ScriptRunner {
     this.#thread ??= this.#start();
   }
 
-  /** Fails the first job and terminates the thread. Requeues the other jobs, unless they waited too long. */
+  /** Terminates the worker thread and fails its running script. Other jobs are requeued unless too old. */
   #end(text: string): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;

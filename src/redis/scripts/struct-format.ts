@@ -12,7 +12,7 @@ export interface Field {
   readonly isLittleEndian: boolean;
 }
 
-/** Larger integers are an error, as in Redis. */
+/** Maximum size of an integer field in a `struct` format. A larger size is an error, as in Redis. */
 const INTEGER_BYTES_MAX = 32;
 /** The alignment that the format option `!` selects when no number follows it. */
 const NATIVE_ALIGNMENT = 8;

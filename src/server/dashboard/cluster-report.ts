@@ -1,7 +1,7 @@
-// Collects the dashboard's cluster report by polling the other nodes over the peer links. One polling round
-// serves all open dashboards (single-flight), and none runs while no dashboard is open. Results are cached,
-// so each dashboard gets only what it has not seen. An up-to-date dashboard long-polls, because a response
-// costs more than a round.
+// Collects the dashboard's cluster report by polling the other nodes. One polling round serves all open
+// dashboards (single-flight), and none runs while no dashboard is open. Results are cached, so each dashboard
+// gets only what it has not seen. If nothing is new, the dashboard's request waits (long polling), because
+// sending an HTTP response costs more than another polling round.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
@@ -29,7 +29,7 @@ const REPLY_TIMEOUT_MS = 300;
 /** A silent node's last report is shown for this many polling rounds, since the node may only be busy. */
 const RECENT_ROUNDS = 3;
 const IDLE_MS = 60_000;
-/** Above this cluster size, the dashboard polls less often and its charts start without history. */
+/** With more members than this, the dashboard polls less often and its charts start without history. */
 const MEMBERS_WITH_HISTORY = 64;
 /** Responses cached per polling round; further ones are built per request. */
 const ANSWERS_MAX = 4;
@@ -57,12 +57,12 @@ interface CachedReport {
 export class ClusterReports {
   readonly #ports: ClusterReportPorts;
   readonly #reports = new Map<string, CachedReport>();
-  /** Members whose reply is outstanding. */
+  /** Members that were asked for their report and have not replied yet. */
   readonly #asked = new Set<MemberId>();
-  /** This round's responses, by `since` argument: long-open dashboards all send the same one. */
+  /** Cached JSON responses of this polling round, keyed by the last round that the dashboard has seen. */
   readonly #answers = new Map<number, string>();
   #round = 0;
-  /** The oldest round still cached. */
+  /** The number of the oldest polling round whose results are still cached. */
   #firstRound = 1;
   /** The last polling round that brought a change, and a summary of the cluster's state in that round. */
   #changedRound = 0;
@@ -95,7 +95,7 @@ export class ClusterReports {
     return !this.#isUnknown(round) && round >= this.#changedRound;
   }
 
-  /** Whether the dashboard's round is outside the cached range. */
+  /** Whether the polling round that a dashboard last saw is not cached, so that it needs a full report. */
   #isUnknown(round: number): boolean {
     return round < this.#firstRound || round > this.#round;
   }
@@ -131,7 +131,7 @@ export class ClusterReports {
       this.#ports.tell(from, { kind: "report", text });
       return;
     }
-    // A late reply to an earlier request is accepted too. The next request then fills the gap.
+    // Accept any report from a member that was asked, even a late answer to an earlier request.
     if (!this.#asked.delete(from)) return;
     const report = parseReport(Buffer.from(message.text).toString());
     // Use the authenticated member ID, not the one in the report.

@@ -68,9 +68,7 @@ function about(member: string, what: string, degree: Line["degree"]): Line {
   return { member, what, degree };
 }
 
-/**
- * Maximum members remembered. The next event of a forgotten member counts as its first, and is not logged.
- */
+/** Maximum members that the event log tracks. Beyond that, the log may omit an event of an old member. */
 const MEMBERS_MAX = 2_048;
 
 /** A bounded log of human-readable cluster events. */

@@ -93,7 +93,7 @@ export class KeyLookup {
     return this.#lastId;
   }
 
-  /** `read` runs during {@link KeyLookup.reply}, while the answer's bytes are valid. */
+  /** Sends a request and converts its answer with `read`, before the answer's buffer is reused. */
   async #call<T>(
     to: MemberId,
     request: Extract<ClientRequest, { kind: "get" | "scan" }>,

@@ -5,7 +5,7 @@ import type { Slot } from "../../base/ids.ts";
 import type { Store } from "../../core/store/store.ts";
 import type { PrefixShare } from "../../dashboard/report.ts";
 
-/** Keys sampled per census, about a millisecond of work; also the limit per slot. */
+/** Sampling stops after this many keys (about 1 ms of work). It is also the most keys read from one slot. */
 const KEYS_MAX = 2_000;
 const SLOTS_MAX = 256;
 const SHOWN = 10;

@@ -40,7 +40,7 @@ export class OwnReport {
     this.say("started", "news");
   }
 
-  /** The wall time at startup plus the monotonic time since, which never decreases. */
+  /** The time in Unix ms. It is derived from the monotonic clock, so it never goes backwards. */
   get nowMs(): number {
     return this.#begun.wallMs + readNow().monoMs - this.#begun.monoMs;
   }
@@ -51,7 +51,7 @@ export class OwnReport {
 
   note(event: NodeEvent): void {
     this.#journal.note(event, this.nowMs);
-    // The census covers the slots that this node owned, and a recovery may have emptied them.
+    // Discard the cached key statistics: after a ring change, this node may own different slots.
     if (event.type === "ringChanged") this.#census = undefined;
   }
 

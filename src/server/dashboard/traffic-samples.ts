@@ -15,7 +15,7 @@ export interface Readings {
   readonly bytes: number;
   readonly bytesMax: number;
   readonly clients: number;
-  /** The maximum event loop lag since the last readings. */
+  /** The maximum event loop lag since the previous sample. */
   readonly lateMs: number;
 }
 

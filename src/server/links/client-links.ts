@@ -19,7 +19,7 @@ export interface ClientLinksPorts {
   /** Passes an input to the node's state machine: synchronously, unless that is processing another input. */
   feed(input: Input): void;
   nowMs(): number;
-  /** The estimated time that the current input has waited for the event loop. */
+  /** Estimates how long the message now being handled was delayed by a busy event loop. */
   waitedMs(nowMs: number): number;
   readonly metrics: RequestMetrics;
   /** Builds the reply to a request that arrives while this node is stopping. */
@@ -46,14 +46,14 @@ interface Client {
   inFlightCount: number;
 }
 
-/** The requests that the core is processing now. Most are answered at once and never enter `inFlight`. */
+/** The batch of client requests that the node is processing now. Most are answered synchronously. */
 interface CurrentBatch {
   readonly handle: ClientHandle;
   readonly sinceMs: number;
   readonly requests: readonly ClientRequest[];
   /** The IDs of the requests in this batch that the core has already answered. */
   readonly answered: number[];
-  /** Request kinds by ID, built only when a reply does not identify the kind. */
+  /** Each request's kind by ID, for metrics. Built lazily, since most replies reveal their request's kind. */
   kinds: ReadonlyMap<number, RequestKind> | undefined;
 }
 
@@ -70,7 +70,7 @@ export class ClientLinks {
   readonly #ports: ClientLinksPorts;
   readonly #clients = new Map<ClientHandle, Client>();
   #batch: CurrentBatch | undefined;
-  /** The metrics label for requests that fail at once: the kind of the first request in their frame. */
+  /** The kind of the first request in the current batch. Metrics count the batch's rejections under it. */
   #batchKind: RequestKind = "get";
   #lastHandle = 0;
   #isDraining = false;
@@ -131,8 +131,8 @@ export class ClientLinks {
   }
 
   /**
-   * Marks a request as answered, and returns the record of its arrival. There is none if the request was
-   * answered immediately, or if the client reused its ID.
+   * Marks a request as answered, and returns its arrival record. Returns `undefined` if the request was
+   * answered synchronously, or if the client used the same request ID twice.
    */
   #settle(handle: ClientHandle, client: Client, id: number): Arrival | undefined {
     const arrival = client.inFlightCount === 0 ? undefined : client.inFlight?.get(id);

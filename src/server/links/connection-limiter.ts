@@ -22,18 +22,18 @@ import { clearTimeout, setTimeout } from "../../io/timers.ts";
 
 /** Maximum IP addresses tracked. At the limit, those without connections are forgotten, failures included. */
 const ADDRESSES_MAX = 10_000;
-/** Time for a new connection to authenticate, including its TLS handshake. It is closed within 5 s. */
+/** Time for a new connection to authenticate, including its TLS handshake. After that it is closed. */
 const UNAUTHENTICATED_MS_MAX = 4_500;
 const SWEEP_INTERVAL_MS = 250;
 /** Timed-out connections to close per event loop turn. Closing this many takes half a millisecond. */
 const CLOSES_MAX = 8;
-/** A task cost that uses up the scheduler's budget, so one connection is passed on per event loop turn. */
+/** The cost reported to the scheduler per new connection. Infinity limits it to one per event loop turn. */
 const WHOLE_TURN = Number.POSITIVE_INFINITY;
 /** Unauthenticated connections per address: enough for many clients reconnecting from behind one NAT. */
 const UNAUTHENTICATED_PER_ADDRESS_MAX = 512;
 /**
- * Token bucket size for failed authentications: enough for misconfigured peers, which retry several times a
- * second. A failed attempt costs under a millisecond, and a 128-bit secret cannot be guessed at any rate.
+ * Burst of failed authentications allowed per address (the size of its token bucket). It leaves room for
+ * misconfigured peers that retry often. A failure is cheap, and a 128-bit secret cannot be guessed anyway.
  */
 const FAILURES_MAX = 100;
 const FAILURES_PER_SECOND = 20;
@@ -89,11 +89,10 @@ export class ConnectionGate {
   }
 
   /**
-   * Guards a server. Its existing listeners get an admitted connection once its first bytes arrive (the
-   * client always speaks first).
+   * Applies the connection limits to a server. The server's `connection` listeners then see a connection only
+   * after it is admitted and has sent its first bytes.
    *
-   * @param isOpen The server needs no authentication, so connections may stay silent and are passed on at
-   * once.
+   * @param isOpen True if the server needs no authentication. Its connections are then passed on at once.
    */
   attach(server: Server, isOpen = false): void {
     const listeners = server.listeners("connection") as ((socket: Socket) => void)[];
@@ -164,7 +163,7 @@ export class ConnectionGate {
     source.open++;
     source.unauthenticated++;
     const key = `${server} ${remote}`;
-    // An entry with the same endpoints is a closed connection whose `close` event has not arrived yet.
+    // Drop any stale record of a closed connection from the same address and port.
     this.#forget(key);
     this.#unauthenticated.set(key, { socket, source, address, sinceMs: this.#options.nowMs() });
     this.#timer ??= this.#sweepIn(SWEEP_INTERVAL_MS);
@@ -229,7 +228,7 @@ export class ConnectionGate {
   }
 }
 
-/** The key for per-address limits: the IPv4 address, or the IPv6 /64 prefix, since a host picks the rest. */
+/** Returns the key for per-address limits: the IPv4 address, or the IPv6 /64 prefix (often one host). */
 export function addressOf(remoteAddress: string): string {
   const host = remoteAddress.slice(0, remoteAddress.lastIndexOf(":"));
   const v4 = /^(?:::ffff:)?(\d+\.\d+\.\d+\.\d+)$/i.exec(host)?.[1];

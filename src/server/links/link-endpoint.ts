@@ -62,7 +62,7 @@ export class LinkEndpoint {
     this.#ports = ports;
     this.gate = new ConnectionGate({
       connectionsMax: setup.connectionsMax,
-      // Scaled down like `connectionsMax` when file descriptors are scarce.
+      // If the file descriptor limit reduces `connectionsMax`, reduce the per-address limit in proportion.
       connectionsPerAddressMax: Math.ceil(
         (options.connectionsPerAddressMax * setup.connectionsMax) / options.connectionsMax,
       ),

@@ -49,9 +49,9 @@ export async function listen(server: Server, address: Address, option = "listen"
 }
 
 /**
- * Holds incoming connections until the node is built; the server's own limit bounds them. Call it before
- * `listen`. Returns a function that restores the listeners, which returns another that emits the held
- * connections. More listeners may be added between the two calls.
+ * Queues incoming connections while the node is starting. Call it before `listen`. To release them, first
+ * call the returned function, which restores the server's listeners. Then call the function that it returns,
+ * which emits the queued connections. More listeners may be added between these two calls.
  */
 export function holdConnections(server: Server): () => () => void {
   const listeners = server.listeners("connection") as ((socket: Socket) => void)[];

@@ -144,9 +144,7 @@ export class Channel {
     return true;
   }
 
-  /**
-   * Dials at once despite the backoff, unless already dialling. `address` is used if nothing was sent yet.
-   */
+  /** Connects now, skipping the backoff. `address` is used only if the peer's address is still unknown. */
   dialNow(address = ""): void {
     if (this.#address === "") this.#address = address;
     if (this.#isDialing || this.#isClosed || this.#address === "") return;

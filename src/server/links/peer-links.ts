@@ -38,9 +38,9 @@ import { notApplied } from "./rejection-replies.ts";
 /** The two kinds of link between nodes: `peer` carries data, and `gossip` carries membership messages. */
 export type NodePath = "peer" | "gossip";
 
-/** Maximum members with an outgoing channel, for data and for gossip each. Idle ones are then discarded. */
+/** Limit on the outgoing data channels, and separately on gossip channels. At it, idle ones are dropped. */
 const CHANNELS_MAX = 1_024;
-/** Limit on one member's data or gossip links: both sides may dial at once. The oldest is closed first. */
+/** Maximum data (or gossip) connections to one member; both sides may dial. The oldest is closed first. */
 const LINKS_MAX = 4;
 
 /** Grace period of a link being replaced, for messages in flight and for the new link to open. */
@@ -154,8 +154,8 @@ export class PeerLinks {
   /** Validates and registers a link that another node opened, and returns its handlers. */
   accept(link: Link): LinkHandlers {
     const rejection = this.#rejectionOf(link, false);
-    // Report the calling node before it can act on the handshake reply. Nodes that start together rely on
-    // this order to agree on which of them creates the cluster.
+    // This node has no cluster yet. Tell its state machine who connected before that peer gets the handshake
+    // reply: nodes that start together rely on this order to elect the creator of the cluster.
     if (rejection === TOO_EARLY) this.#ports.feed({ kind: "called", by: introductionOf(link) });
     return rejection === undefined ? this.#open(link) : this.#reject(link, rejection);
   }
@@ -324,8 +324,8 @@ export class PeerLinks {
         start = end;
         continue;
       }
-      // The decoder admits only gossip and peer messages between nodes. Messages that are not for the core
-      // are fed singly, so that the peer router can intercept them.
+      // The cast is safe: the decoder accepts only gossip and peer messages from nodes. Messages that the
+      // router handles itself, such as dashboard reports, are passed on one by one instead of in a batch.
       const data = taken as readonly PeerMessage[];
       if (!isUnbatched(first)) while (end < taken.length && !isUnbatched(taken[end]!)) end++;
       const batch = end - start === data.length ? data : undefined;
@@ -336,9 +336,9 @@ export class PeerLinks {
   }
 
   /**
-   * Whether the messages are from this node's cluster. A node without a cluster accepts only a full
-   * membership table, and adopts the sender's cluster ID with it. Adopting the ID at the handshake would be
-   * too early: the seed may die before it has sent its table.
+   * Whether the messages come from this node's cluster. A node that has no cluster yet accepts only a full
+   * membership table, and then adopts the sender's cluster ID. It does not adopt the ID at the handshake,
+   * because the sender could die before sending the member list.
    */
   #isOfCluster(link: Link, messages: readonly Message[]): boolean {
     const { id, genesisId } = link.remote;
@@ -353,8 +353,8 @@ export class PeerLinks {
     );
     if (!isTable || genesisId === "") return false;
     this.#ports.feed({ kind: "genesis", genesisId });
-    // Close the links to nodes outside the adopted cluster. Those nodes still believe that this node has no
-    // cluster, and would accept its gossip.
+    // This node has just joined a cluster, so close its links to nodes outside it. Those nodes still believe
+    // that this node has no cluster, and would accept its gossip.
     for (const other of this.#allLinks())
       if (other.remote.genesisId !== genesisId) this.#terminate(other, "it belongs to another cluster");
     return true;
@@ -428,7 +428,7 @@ function permanent(reason: string): Rejection {
   return { code: "ERR_PROTOCOL", reason };
 }
 
-/** Rejects a peer that has no cluster yet. Seed discovery still reports that peer to the core. */
+/** The rejection for a dialled peer that has not joined or created a cluster yet. */
 const CLUSTERLESS = temporary("knows no cluster yet");
 const TOO_EARLY = temporary("connected before this node had joined a cluster");
 

@@ -80,7 +80,7 @@ export class SeedDiscovery {
     return refusals.length === this.#problems.size ? refusals[0] : undefined;
   }
 
-  /** Dials the seed addresses once, and reports which nodes answered to the core, as one `looked` input. */
+  /** Dials each seed address once, and then tells the node's state machine which nodes answered. */
   async look(at: readonly string[]): Promise<void> {
     const ports = this.#ports;
     const look: Round = { live: ports.liveMembers(), hadCluster: ports.hasCluster(), calls: new Map() };
@@ -130,7 +130,7 @@ export class SeedDiscovery {
     if (this.#dialsInFlight >= DIALS_MAX) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     this.#dialsInFlight++;
     try {
-      // Reaching one member is enough, because its membership table lists the others.
+      // Skip this dial if another seed has answered meanwhile: its membership table lists all other nodes.
       if (!look.hadCluster && this.#ports.hasCluster())
         return { ip, who: new Error("was skipped, because another seed had answered") };
       return { ip, who: await this.#ports.meet(at, ip) };

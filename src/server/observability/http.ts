@@ -97,8 +97,8 @@ export function createHttpServer({ tls, connectionsMax }: HttpOptions): Server {
   // Node would silently drop excess headers. Read them all, and reject a request that has too many.
   server.maxHeadersCount = 0;
   server.maxConnections = connectionsMax;
-  // The timeouts above do not cover a connection that sends nothing. This one is cleared when a socket is
-  // upgraded to Ringhold's own protocol.
+  // Close connections that never send anything, which Node's request timeouts do not cover. The timeout is
+  // cleared when a socket is upgraded from HTTP to Ringhold's own protocol.
   server.setTimeout(REQUEST_MS_MAX + CHECK_INTERVAL_MS);
   return server;
 }
@@ -211,7 +211,7 @@ function verdict({ isGood, line }: Verdict): Answer {
 
 function accessIn(header: string | undefined, guard: HttpGuard): Access | undefined {
   const [, scheme = "", given = ""] = /^(Bearer|Basic) +(.+)$/i.exec(header ?? "") ?? [];
-  // Node decodes header bytes as Latin-1, so this restores them. Missing credentials count as wrong ones.
+  // Node decodes headers as Latin-1: convert the token back to bytes. A missing token counts as a wrong one.
   if (scheme.toLowerCase() !== "basic") return guard.accessOf(DEFAULT_USER, Buffer.from(given, "latin1"));
   const pair = Buffer.from(given, "base64");
   const colon = pair.indexOf(":");

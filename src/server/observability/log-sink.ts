@@ -94,7 +94,7 @@ function canReopen(): boolean {
     closeSync(reopen());
     return true;
   } catch {
-    // Standard error is a socket, or a pipe that belongs to another user.
+    // Standard error cannot be reopened: it is a socket, or a pipe that belongs to another user.
     return false;
   }
 }
@@ -103,7 +103,7 @@ function reopen(): number {
   return openSync(`/proc/self/fd/${STDERR}`, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY);
 }
 
-/** Reopens standard error for each write, because a logger has no `close` that could release a descriptor. */
+/** Opens, writes and closes standard error each time, because a logger has no `close` method. */
 function writeReopened(bytes: Uint8Array): number {
   const file = reopen();
   try {

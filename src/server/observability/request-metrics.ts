@@ -10,7 +10,7 @@ import type { MetricWriter } from "./prometheus.ts";
 export type RequestKind = Exclude<ClientRequest["kind"], "ping">;
 export type RequestOutcome = "ok" | ErrorCode;
 
-/** The request kinds with metrics. Excludes `confirm` and `use`, which only notify the node. */
+/** The kinds of request that have metrics. One-way notifications (`confirm` and `use`) have none. */
 const KINDS = [
   "get",
   "write",
@@ -47,7 +47,7 @@ export interface RequestTotals {
   readonly errors: number;
   readonly hits: number;
   readonly misses: number;
-  /** Request counts per {@link BUCKETS_MS} bucket, plus overflow. Excludes waits for other clients. */
+  /** Latency histogram over {@link BUCKETS_MS}. Omits waits for a lock or for another client's load. */
   readonly times: readonly number[];
 }
 

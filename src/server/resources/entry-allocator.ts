@@ -6,7 +6,7 @@ import type { AllocateMemory } from "../../core/store/segment-pool.ts";
 import type { NodeLogger } from "../observability/logger.ts";
 import { type MemoryLimit, memoryLimits, tightestLimit } from "./memory-limits.ts";
 
-/** Memory kept free for Node.js. Network buffers and values awaiting garbage collection can take half. */
+/** Memory kept free for Node.js itself. Network buffers and uncollected garbage can take half of it. */
 const SPARE_BYTES = 64 * 2 ** 20;
 /** Minimum interval between warnings; the store retries a refused allocation about every second. */
 const WARN_INTERVAL_MS = 10 * 60_000;

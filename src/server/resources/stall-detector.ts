@@ -14,7 +14,7 @@
 /** Interval of the timer that measures event loop lag. A longer one would miss stalls of 200 ms. */
 export const HEARTBEAT_MS = 100;
 
-/** Event loop lag above this is a stall: more than a minor GC, less than the failure detector's timeout. */
+/** Event loop lag above this counts as a stall. The threshold is above the pause of a minor GC. */
 export const LATE_MS_MAX = 100;
 
 /** Detects event loop stalls. Reads no clock itself: callers pass monotonic milliseconds. */

@@ -3,7 +3,7 @@
 import { type CpuStatus, THROTTLED_SHARE_MAX, throttledShare } from "../../core/status.ts";
 import type { NodeLogger } from "../observability/logger.ts";
 
-/** Throttling is judged over this long. A shorter window would report every garbage collection. */
+/** The period over which CPU throttling is averaged. A shorter one would warn of every garbage collection. */
 const WINDOW_MS = 10_000;
 /** The shortest time between two warnings. */
 const WARNING_SPACING_MS = 60_000;
@@ -35,7 +35,9 @@ export class ThrottleMonitor {
     return this.#status.throttledPeriodsTotal > before.throttledPeriodsTotal;
   }
 
-  /** Warns of frequent throttling. Call it only once the node is ready, because every start is throttled. */
+  /**
+   * Warns of frequent CPU throttling. Call it only once the node is ready, as startup is always throttled.
+   */
   review(nowMs: number): void {
     const status = this.#status;
     this.#window ??= { sinceMs: nowMs, status };

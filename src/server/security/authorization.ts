@@ -32,7 +32,7 @@ export function denialReason(request: ClientRequest, access: Access): string | u
     case "write": {
       const { change, key } = request;
       if (change.type !== "commit") return onKey(classOf(change), key, access);
-      // A transaction's own key names an internal record, so check only the keys that the transaction uses.
+      // Authorize each key in the transaction. The request's own `key` only names an internal record.
       const objections = change.items.map((item) => onKey(classOfItem(item), item.key, access));
       return objections.find((objection) => objection !== undefined);
     }

@@ -22,9 +22,9 @@ export class FileWatch {
   #seen: string | undefined;
 
   /**
-   * Takes the files' current state as the baseline. The caller reads them afterwards, so it misses no change.
+   * Records the files' current state. Read the files after this call, so that no change is missed.
    *
-   * @param onChange Called after a change, not before {@link FileWatch.start}. Returns whether the files
+   * @param onChange Called after each change, once {@link FileWatch.start} has run. Returns whether the files
    * could be read.
    */
   constructor(files: readonly string[], onChange: () => boolean, intervalMs = POLL_INTERVAL_MS) {

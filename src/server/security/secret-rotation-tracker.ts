@@ -27,8 +27,8 @@ export class SecretRotationTracker {
   }
 
   /**
-   * Compares `own` (this node's fingerprints) and the members' with the majority's. Forgets dead and departed
-   * members, but not suspected ones, which do not resend their fingerprints on recovery.
+   * Reports the members whose secret fingerprints differ from the majority's; `own` are this node's. Dead
+   * members are forgotten. Suspected members are kept, because they would not resend their fingerprints.
    */
   status(own: readonly string[], members: readonly Pick<MemberStatus, "id" | "liveness">[]): SecretsStatus {
     const present = new Set(members.filter(({ liveness }) => liveness !== "dead").map(({ id }) => id));

@@ -114,7 +114,7 @@ function parsePrefixes(value: unknown, user: string): readonly string[] {
       throw new BadUsers(`${user}: prefixes must be strings of at most ${PREFIX_BYTES_MAX} bytes`);
   }
   const prefixes = [...new Set(given as string[])].sort();
-  // Drops prefixes that a shorter one covers.
+  // Drop redundant prefixes: "user:" already covers "user:admin:".
   return prefixes.filter((prefix) => !prefixes.some((other) => other !== prefix && prefix.startsWith(other)));
 }
 
