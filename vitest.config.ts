@@ -12,7 +12,7 @@ const long = ["test/**/*.long.test.ts"];
 // Whole clusters in one process, on virtual time. They run a scaled-down build, as
 // test/sim/scaled/constants.ts explains. Those of the core run with the real constants as well, in the soak
 // tier.
-const clustersOfCores = ["test/core/{node-core,node/quarantine}.test.ts"];
+const clustersOfCores = ["test/core/{node-core,node/faulty-peer-quarantine}.test.ts"];
 const simulated = ["test/sim/**/*.test.ts", ...clustersOfCores];
 /** One seed of most scenarios takes over a minute. */
 const longSimulated = ["test/sim/**/*.long.test.ts", "test/sim/scenarios.test.ts"];

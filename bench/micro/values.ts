@@ -7,7 +7,7 @@
 // usage: npm run bench -- values [ROUNDS]
 
 import { ownCpuMicros } from "../../src/benchmarks/load/cpu-time.ts";
-import { packGeneral, unpackGeneral } from "../../src/client/values/general-codec.ts";
+import { packGeneral, unpackGeneral } from "../../src/client/values/full-msgpack-codec.ts";
 import { decodeValue, encodeValue } from "../../src/client/values/value-codec.ts";
 import { VALUES } from "../compare/app/workloads.ts";
 import { median } from "../lib/median.ts";

@@ -42,7 +42,7 @@ import { PeerDispatcher } from "./node/peer-dispatcher.ts";
 import { RingLifecycle } from "./node/ring-lifecycle.ts";
 import { SafetyCheck, type SafetyVerdict } from "./node/safe-to-stop-check.ts";
 import { ClusterTime } from "./node/skew-corrected-clock.ts";
-import { SnapshotData } from "./node/snapshot-data.ts";
+import { SnapshotData } from "./node/snapshot-restore-state.ts";
 import type { NodeCoreOptions } from "./options.ts";
 import { PurgeHistory } from "./purge/missing-key-causes.ts";
 import { SlotPeers } from "./purge/other-slot-holders.ts";

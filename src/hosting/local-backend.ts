@@ -8,9 +8,9 @@ import { type CacheOptions, resolveClientOptions } from "../client/api/options.t
 import { dialLink } from "../io/link-dial.ts";
 import { sleep } from "../io/timers.ts";
 import { type NodeOptions, resolveNodeOptions } from "../server/options.ts";
-import { applicationOf } from "./application.ts";
+import { applicationOf } from "./application-identity.ts";
 import { type Backend, type BackendPlan, ownClientOptions } from "./backend.ts";
-import { HostAttachment } from "./host-attachment.ts";
+import { HostAttachment } from "./local-cache-connection.ts";
 import type { HostPlan } from "./host-messages.ts";
 import { rendezvousFolder } from "./rendezvous-folder.ts";
 import { warn } from "./warn.ts";

@@ -18,7 +18,7 @@ import { checkAccess } from "./authorization.ts";
 import { Call, type CallListener } from "./command-call.ts";
 import { runHandler } from "./commands/transactions.ts";
 import { ReadWindow } from "./concurrency-window.ts";
-import type { Context, Handler, Services } from "./context.ts";
+import type { Context, Handler, Services } from "./command-context.ts";
 import { endSocket } from "./graceful-close.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { type CommandSpec, fitsArity, isOnData } from "./protocol/command-table.ts";

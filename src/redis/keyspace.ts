@@ -20,7 +20,7 @@ import { NOT_ALONE } from "../core/read/reads.ts";
 import type { Input } from "../core/state-machine.ts";
 import { clearTimeout, setTimeout } from "../io/timers.ts";
 import { REDIS_CLIENT_HANDLE } from "./internal-client-id.ts";
-import type { RequestMetrics } from "./node-interfaces.ts";
+import type { RequestMetrics } from "./server-dependencies.ts";
 import { localFailure } from "./protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "./protocol/values.ts";
 

@@ -10,7 +10,7 @@ import { readNow } from "../io/clock.ts";
 import { queueMicrotask } from "../io/timers.ts";
 import type { RedisServerHandle, RedisServerOptions, RedisServerPorts } from "../redis/redis-server.ts";
 import type { NodeMachine } from "./core-factory.ts";
-import { replyWithoutMetadata } from "./links/legacy-peers.ts";
+import { replyWithoutMetadata } from "./links/message-downgrade.ts";
 import type { ResolvedNodeOptions } from "./options.ts";
 import type { Credentials } from "./security/credentials.ts";
 import { secureContext } from "./security/tls.ts";

@@ -3,12 +3,12 @@
 import { describe, expect, test } from "vitest";
 import type { Failure, GetReply } from "../../src/core/messages/replies.ts";
 import type { Change, TransactionItem } from "../../src/core/messages/values.ts";
-import { decide } from "../../src/core/replica/write-rules.ts";
+import { decide } from "../../src/core/replica/compute-write-effect.ts";
 import { type AtomicRun, runAtomically } from "../../src/redis/atomic/optimistic-commit.ts";
 import { KeyView } from "../../src/redis/atomic/transaction-view.ts";
 import { ask } from "../../src/redis/command-call.ts";
 import { EditQueue } from "../../src/redis/commands/read-modify-write.ts";
-import type { Context } from "../../src/redis/context.ts";
+import type { Context } from "../../src/redis/command-context.ts";
 import type { Keyspace, Waiter } from "../../src/redis/keyspace.ts";
 
 const NOW_MS = 1_000_000;

@@ -9,7 +9,7 @@
 
 import type { Message } from "../../src/core/messages/message.ts";
 import type { Link } from "../../src/io/link.ts";
-import { downgradeFor } from "../../src/server/links/legacy-peers.ts";
+import { downgradeFor } from "../../src/server/links/message-downgrade.ts";
 import { mayReceive, type NodeMessage } from "../../src/server/links/peer-channel.ts";
 import { Violation } from "./violation.ts";
 

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../core/messages/values.ts";
-import { namedCommand } from "../command-from-usage.ts";
+import { namedCommand } from "../parse-command-signature.ts";
 import { type ConnectionOptions, withConnectionOptions } from "../connection.ts";
 import { option } from "../options.ts";
 

@@ -5,7 +5,7 @@ import { resolve } from "node:path";
 import { Command } from "commander";
 import type { LocalCluster } from "../../local/local-cluster.ts";
 import { STATE_DIRECTORY } from "../../local/state-directory.ts";
-import { namedCommand } from "../command-from-usage.ts";
+import { namedCommand } from "../parse-command-signature.ts";
 import { option } from "../options.ts";
 import { collectLocalView, processesOf } from "../output/cluster-view.ts";
 import { renderMembers } from "../output/members-table.ts";

@@ -6,7 +6,7 @@ import { isInRing } from "../../core/messages/members.ts";
 import type { MemberStatus, NodeStatus } from "../../core/status.ts";
 import { waitFor } from "../../local/wait.ts";
 import { type ConnectionOptions, commandOptions, httpOptions } from "../connection.ts";
-import { namesOf, ringCensus } from "../missing-members.ts";
+import { namesOf, ringCensus } from "../count-unreachable-members.ts";
 import { option, withOptions } from "../options.ts";
 import { type ClusterView, collectView } from "../output/cluster-view.ts";
 import { printMessage, printNote, printResult } from "../output/output.ts";

@@ -5,7 +5,7 @@
 import { Command } from "commander";
 import { isZone } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
-import { namedCommand } from "../command-from-usage.ts";
+import { namedCommand } from "../parse-command-signature.ts";
 import { type ConnectionOptions, commandOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { UsageError } from "../errors.ts";
 import { integer, option, withOptions } from "../options.ts";

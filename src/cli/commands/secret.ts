@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { Command } from "commander";
 import { readText } from "../../io/text-file.ts";
 import { readSecretFile, secretLines } from "../../server/security/secret.ts";
-import { namedCommand } from "../command-from-usage.ts";
+import { namedCommand } from "../parse-command-signature.ts";
 import { UsageError } from "../errors.ts";
 import { option } from "../options.ts";
 import { printResult } from "../output/output.ts";

@@ -5,7 +5,7 @@ import type { Cache } from "../../index.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
 import { inOrder } from "../import-export/concurrent-map.ts";
 import { writeExport } from "../import-export/export-target.ts";
-import { isLockEntry } from "../import-export/lock-entry.ts";
+import { isLockEntry } from "../import-export/detect-lock-entries.ts";
 import { option } from "../options.ts";
 import { printMessage } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";

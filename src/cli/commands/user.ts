@@ -8,7 +8,7 @@ import { COMMAND_CLASSES, type CommandClass } from "../../base/acl-grants.ts";
 import { readText } from "../../io/text-file.ts";
 import { SECRET_BYTES_MIN, secretLines } from "../../server/security/secret.ts";
 import { isUserName, parseUsers, readUsersFile, userEntry } from "../../server/security/users.ts";
-import { namedCommand } from "../command-from-usage.ts";
+import { namedCommand } from "../parse-command-signature.ts";
 import { readFile, readSecrets } from "../connection.ts";
 import { UsageError } from "../errors.ts";
 import { option, withOptions } from "../options.ts";

@@ -3,7 +3,7 @@
 
 import { isMachineZone, machineZoneOf } from "../../core/ring/fault-domains.ts";
 import type { MemberStatus, NodeStatus } from "../../core/status.ts";
-import { namesOf } from "../missing-members.ts";
+import { namesOf } from "../count-unreachable-members.ts";
 import type { Finding } from "./finding.ts";
 
 /** Warns if the failure of one node, machine or zone would interrupt writes or lose all copies of a key. */

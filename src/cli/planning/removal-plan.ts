@@ -7,7 +7,7 @@ import { majorityOf } from "../../core/cluster/cluster-view.ts";
 import { countSlots } from "../../core/ring/count-slots.ts";
 import { Ring, ringParameters } from "../../core/ring/ring.ts";
 import type { MemberStatus, NodeStatus } from "../../core/status.ts";
-import { namesOf, ringCensus } from "../missing-members.ts";
+import { namesOf, ringCensus } from "../count-unreachable-members.ts";
 
 export interface RemovalPlan {
   /** `leave`: the member hands over its data. `evict`: it is dropped. `recover`: a new ring is formed. */

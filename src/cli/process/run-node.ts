@@ -13,7 +13,7 @@ import { openServer, type RunningServer } from "../../server/node.ts";
 import { cpuQuota } from "../../server/resources/cpu-quota.ts";
 import { type NodeFlags, nodeOptions, toUsageError } from "../node-options.ts";
 import { printJson, printLine, printMessage } from "../output/output.ts";
-import { hasSmallQuota, prepareForSmallQuota } from "./small-quota.ts";
+import { hasSmallQuota, prepareForSmallQuota } from "./low-cpu-quota-startup.ts";
 import { onSupervisorExit, reportToSupervisor } from "./supervisor-channel.ts";
 
 /** Interval at which a node checks that the process named by `--owner-pid` is still alive. */

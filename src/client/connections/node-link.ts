@@ -3,7 +3,7 @@
 
 import type { ErrorCode } from "../../base/errors.ts";
 import type { RingId } from "../../base/ids.ts";
-import { changeBytes } from "../../core/replica/write-rules.ts";
+import { changeBytes } from "../../core/replica/compute-write-effect.ts";
 import type { Now } from "../../core/state-machine.ts";
 import { CallQueue } from "../flow-control/call-queue.ts";
 import { CircuitBreaker } from "../flow-control/circuit-breaker.ts";

@@ -20,7 +20,7 @@ import { ABANDONED_REST_MS } from "../../core/messages/requests.ts";
 import type { Claimed } from "../state-machine-types.ts";
 import { BackgroundRefresh } from "./background-refresh.ts";
 import { claimOnce, claimUntilDecided, waitLimitOf } from "./load-lease.ts";
-import { LoadRunner } from "./load-runner.ts";
+import { LoadRunner } from "./run-loader-function.ts";
 import type { Copy, LoaderPorts, LoadPlan } from "./loader-types.ts";
 import { Flight } from "./single-flight.ts";
 

@@ -15,7 +15,7 @@ import type { IdTable } from "../../base/id-table.ts";
 import type { Alarms } from "../../base/timer-wheel.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { ReadScope } from "../../core/messages/values.ts";
-import { needsCurrent } from "../../core/replica/write-rules.ts";
+import { needsCurrent } from "../../core/replica/compute-write-effect.ts";
 import type { Now } from "../../core/state-machine.ts";
 import type { ConnectionPool } from "../connections/connection-pool.ts";
 import {

@@ -31,7 +31,7 @@ import type { ReplicateReply } from "../../core/messages/replicas.ts";
 import type { Failure, Pong } from "../../core/messages/replies.ts";
 import type { Change, Entry, WriteMode } from "../../core/messages/values.ts";
 import { REPLICATION_DEFAULTS } from "../../core/options.ts";
-import { decide } from "../../core/replica/write-rules.ts";
+import { decide } from "../../core/replica/compute-write-effect.ts";
 import type { Now } from "../../core/state-machine.ts";
 import { originOfClient } from "../../core/write/fast-path-handler.ts";
 import { ClusterClock } from "../connections/cluster-clock.ts";

@@ -8,7 +8,7 @@ import { CacheError } from "../../base/errors.ts";
 import { formatBytes } from "../../base/units.ts";
 import type { TransactionItem } from "../../core/messages/values.ts";
 import { recordKeyOf } from "../../core/replica/write-intents.ts";
-import { changeBytes } from "../../core/replica/write-rules.ts";
+import { changeBytes } from "../../core/replica/compute-write-effect.ts";
 import { unlessAborted } from "../../io/abort-signals.ts";
 import { clearTimeout, setTimeout, sleep } from "../../io/timers.ts";
 import type { CallerQueues, Ticket } from "../api/per-key-wait-queues.ts";

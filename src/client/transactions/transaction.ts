@@ -7,7 +7,7 @@
 import { CacheError } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Change, TransactionItem } from "../../core/messages/values.ts";
-import { type Current, decide } from "../../core/replica/write-rules.ts";
+import { type Current, decide } from "../../core/replica/compute-write-effect.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import {
   checkIncrement,

@@ -2,7 +2,7 @@
 // the value, so it must not make the decoder over-allocate, follow pointers, define records, or build more
 // objects than a valid value has. The walk is iterative and reads only headers. Format:
 // https://github.com/msgpack/msgpack/blob/master/spec.md; extension numbers: msgpackr's, and those of
-// `general-codec.ts`.
+// `full-msgpack-codec.ts`.
 
 import { VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./validate-value.ts";
 

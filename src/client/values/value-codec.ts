@@ -2,16 +2,16 @@
 // `increment` can read them; everything else is msgpack, which nodes never parse.
 //
 // Plain data, which most values are, is validated and converted in one pass. At the first part that is not
-// plain or not valid, the general path (`general-codec.ts`) starts again, and reports any error.
+// plain or not valid, the general path (`full-msgpack-codec.ts`) starts again, and reports any error.
 
 import { types } from "node:util";
 import { CacheError } from "../../base/errors.ts";
 import { formatBytes } from "../../base/units.ts";
 import { bareValue, hasMetadata } from "../../core/entry-metadata.ts";
 import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
-import { packGeneral, undecodable, unpackGeneral } from "./general-codec.ts";
-import { NOT_PLAIN, PlainReader } from "./plain-reader.ts";
-import { PlainWriter } from "./plain-writer.ts";
+import { packGeneral, undecodable, unpackGeneral } from "./full-msgpack-codec.ts";
+import { NOT_PLAIN, PlainReader } from "./fast-msgpack-decoder.ts";
+import { PlainWriter } from "./fast-msgpack-encoder.ts";
 import { hasRecords } from "./record-format.ts";
 import { isWellFormed } from "./validate-value.ts";
 

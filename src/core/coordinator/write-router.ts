@@ -42,7 +42,7 @@ import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
 import type { Forwards } from "../quorum/request-forwarding.ts";
 import { mayBeHeldUnseen } from "../replica/majority-loss-clear.ts";
-import { changeBytes, needsCurrent } from "../replica/write-rules.ts";
+import { changeBytes, needsCurrent } from "../replica/compute-write-effect.ts";
 import type { Now } from "../state-machine.ts";
 import { isPrepared, isRecordKey } from "../store/entry.ts";
 import { Transaction } from "../transactions/commit-coordinator.ts";

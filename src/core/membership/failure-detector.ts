@@ -6,7 +6,7 @@ import type { Probe, ProbeAck, ProbeNack, ProbeRequest } from "../messages/membe
 import type { MembershipOptions } from "../options.ts";
 import type { Correspondent, GossipSender, Step } from "./gossip-sender.ts";
 import type { View } from "./gossip-update-handler.ts";
-import type { Awareness } from "./local-health.ts";
+import type { Awareness } from "./local-health-score.ts";
 import type { MemberTable } from "./member-table.ts";
 import type { ProbeAction, ProbeScheduler, ProbeView } from "./probe-scheduler.ts";
 import { isOut } from "./record-merge.ts";

@@ -28,7 +28,7 @@ import { UPDATES_PER_MESSAGE_MAX } from "./broadcast-queue.ts";
 import { outRecord } from "./departed-members.ts";
 import type { DiscoverySchedule } from "./discovery-schedule.ts";
 import { type Correspondent, type GossipSender, type Step, updateOf } from "./gossip-sender.ts";
-import type { Awareness } from "./local-health.ts";
+import type { Awareness } from "./local-health-score.ts";
 import type { EvictionGuard } from "./member-eviction-rules.ts";
 import { addWitness, MEMBERS_MAX, type Member, type MemberTable } from "./member-table.ts";
 import type { ProbeScheduler } from "./probe-scheduler.ts";

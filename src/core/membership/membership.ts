@@ -4,7 +4,7 @@
 //   record-merge.ts, member-table.ts              member records and their merge order
 //   gossip-update-handler.ts, suspicion.ts              applying updates; suspicion timers
 //   gossip-sender.ts, broadcast-queue.ts          dissemination
-//   failure-detector.ts, probe-scheduler.ts       probes; local-health.ts: local health
+//   failure-detector.ts, probe-scheduler.ts       probes; local-health-score.ts: local health
 //   member-table-sync.ts, lagging-members.ts             anti-entropy of the member table
 //   discovery-runner.ts, discovery-schedule.ts    seed discovery and partition healing
 //   member-evictor.ts, member-eviction-rules.ts   removing dead members from the ring
@@ -41,7 +41,7 @@ import { type Correspondent, GossipSender, type Step, updateOf } from "./gossip-
 import { View } from "./gossip-update-handler.ts";
 import { formerRecord, initialRecord } from "./initial-member-records.ts";
 import { LaggingMembers } from "./lagging-members.ts";
-import { Awareness } from "./local-health.ts";
+import { Awareness } from "./local-health-score.ts";
 import { EvictionGuard } from "./member-eviction-rules.ts";
 import { type EvictionPace, Evictor } from "./member-evictor.ts";
 import { type Member, MemberTable } from "./member-table.ts";

@@ -12,7 +12,7 @@ import { isInRing } from "../messages/members.ts";
 import type { NodeCoreOptions } from "../options.ts";
 import type { DiscoveryResult, NodeIdentity, Now } from "../state-machine.ts";
 import type { Cluster } from "./cluster.ts";
-import type { SnapshotData } from "./snapshot-data.ts";
+import type { SnapshotData } from "./snapshot-restore-state.ts";
 
 /**
  * How long to wait for the members of this node's previous cluster, after a full restart or before founding a

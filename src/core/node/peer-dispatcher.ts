@@ -1,8 +1,8 @@
 // The peer-facing side of a node: dispatches messages from other nodes, and handles link changes.
 //
 // Gossip goes to the membership, and other messages to the part that owns them. Each sender is checked
-// against rules that only a broken or hostile node breaks (quarantine.ts), and every message shows that its
-// link works (heartbeats.ts). A sender with a different ring gets a full sync.
+// against rules that only a broken or hostile node breaks (faulty-peer-quarantine.ts), and every message
+// shows that its link works (heartbeats.ts). A sender with a different ring gets a full sync.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -32,9 +32,9 @@ import type { Cluster } from "./cluster.ts";
 import type { GracefulStop } from "./graceful-stop.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 import type { Recovery } from "./majority-loss-recovery.ts";
-import { hasForgedVersion, type Offence, Quarantine } from "./quarantine.ts";
+import { hasForgedVersion, type Offence, Quarantine } from "./faulty-peer-quarantine.ts";
 import type { SafetyCheck } from "./safe-to-stop-check.ts";
-import type { SnapshotData } from "./snapshot-data.ts";
+import type { SnapshotData } from "./snapshot-restore-state.ts";
 
 export interface PeersParts {
   readonly cluster: Cluster;

@@ -11,7 +11,7 @@
 //   valid value as older than its last eviction (`quorum/purge-aware-read.ts`), the value gets a new version.
 //   Older releases cannot tell whether such a value is valid, so with them it is dropped.
 // - `ring`, repeatedly: replicas have promised a higher ballot. The coordinator runs a Paxos prepare phase
-//   (`quorum/prepare-round.ts`).
+//   (`quorum/paxos-prepare-phase.ts`).
 // - `fenced`: the newest version came from an abandoned attempt, whose retry completed under another version.
 //   The newest valid entry is rewritten under a higher version, so that it wins on every replica.
 
@@ -21,7 +21,7 @@ import { majorityOf } from "../cluster/cluster-view.ts";
 import type { ReplicateReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
-import { PrepareRound } from "../quorum/prepare-round.ts";
+import { PrepareRound } from "../quorum/paxos-prepare-phase.ts";
 import { PurgeAwareRead } from "../quorum/purge-aware-read.ts";
 import type { Answer, ReadRoundResult } from "../quorum/read-round.ts";
 import { attemptAbove, newestAlive } from "../quorum/superseded-versions.ts";

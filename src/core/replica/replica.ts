@@ -46,7 +46,7 @@ import type { EntryHead, Store } from "../store/store.ts";
 import { ABOVE_HELD, type KnownOperation, type OperationTable, PLAIN } from "./deduplication-table.ts";
 import type { Promises } from "./paxos-promises.ts";
 import type { PreparedValues } from "./write-intent-resolver.ts";
-import { rememberedOf } from "./write-rules.ts";
+import { rememberedOf } from "./compute-write-effect.ts";
 
 export interface ReplicaParts {
   readonly store: Store;

@@ -17,7 +17,7 @@ import { type Hashes, mix32 } from "../../base/hash.ts";
 import { compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { interned } from "../../base/string-interning.ts";
 import { computeZoneRule, type ZoneRule } from "../zone-rule.ts";
-import { internLists } from "./intern-lists.ts";
+import { internLists } from "./intern-preference-lists.ts";
 import { computeReplicaTable } from "./preference-lists.ts";
 import { computeSlotTable, countByMember } from "./slot-owners.ts";
 import { computeCaps, computeShares, type Shares } from "./weighted-shares.ts";

@@ -1,11 +1,11 @@
 // Applies a batch of changes to one key, in order, and yields a single version. Pure; the rules for each
-// change are in `replica/write-rules.ts`.
+// change are in `replica/compute-write-effect.ts`.
 
 import type { ErrorCode } from "../../base/errors.ts";
 import type { DecidedOperation } from "../messages/replicas.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { Change, Entry, Outcome } from "../messages/values.ts";
-import { type Current, currentFor, type Decision, decide, FOUND_NOTHING } from "../replica/write-rules.ts";
+import { type Current, currentFor, type Decision, decide, FOUND_NOTHING } from "../replica/compute-write-effect.ts";
 import { isKept } from "../store/entry.ts";
 
 export type ChangeOutcome =

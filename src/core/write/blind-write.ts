@@ -2,7 +2,7 @@
 // `quorum-write.ts` replicates it and handles rejections.
 
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
-import { decide, needsCurrent } from "../replica/write-rules.ts";
+import { decide, needsCurrent } from "../replica/compute-write-effect.ts";
 import type { Now } from "../state-machine.ts";
 import type { QuorumWrite, Replaced } from "./quorum-write.ts";
 

@@ -4,7 +4,7 @@
 //   decide on the local copy (no prepare phase) --> stored by a majority --> answered
 //          | rejected                                  | rejected
 //          v                                           v
-//   prepare phase (`quorum/prepare-round.ts`) --> decide on its entry, under the promised ballot
+//   prepare phase (`quorum/paxos-prepare-phase.ts`) --> decide on its entry, under the promised ballot
 //                                             --> stored by a majority --> answered
 //
 // Why no change is lost or applied twice, with N replicas and a majority W:
@@ -38,16 +38,16 @@ import {
   PrepareRound,
   type PrepareSuccess,
   type RetriedOperations,
-} from "../quorum/prepare-round.ts";
+} from "../quorum/paxos-prepare-phase.ts";
 import type { RetryOutcome } from "../quorum/retry-outcome.ts";
 import { type WriteBasis, WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
 import { ReadTask } from "../read/quorum-read.ts";
 import { PROMISE_MS } from "../replica/paxos-promises.ts";
-import { needsCurrent, outcomeOf } from "../replica/write-rules.ts";
+import { needsCurrent, outcomeOf } from "../replica/compute-write-effect.ts";
 import type { Now } from "../state-machine.ts";
 import { isBatched, isPrepared } from "../store/entry.ts";
 import { type AppliedBatch, applyBatch, type ChangeOutcome } from "./apply-batch.ts";
-import { type Probed, probeBeforeDelete } from "./delete-probe.ts";
+import { type Probed, probeBeforeDelete } from "./read-before-delete.ts";
 import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
 
 /** With more replicas than this, skipping the Paxos prepare phase could lose a write, so it always runs. */

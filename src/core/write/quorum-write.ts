@@ -15,7 +15,7 @@ import type { Entry, Outcome } from "../messages/values.ts";
 import { isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import { WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
-import { type Decision, needsCurrent } from "../replica/write-rules.ts";
+import { type Decision, needsCurrent } from "../replica/compute-write-effect.ts";
 import type { Now } from "../state-machine.ts";
 import { isPrepared } from "../store/entry.ts";
 import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";

@@ -17,7 +17,7 @@ import { recordKeyOf } from "../../core/replica/write-intents.ts";
 import { sleep } from "../../io/timers.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { ask, askAll } from "../command-call.ts";
-import type { Context, Services } from "../context.ts";
+import type { Context, Services } from "../command-context.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { NO_BYTES } from "../protocol/values.ts";
 import { KeyView, type PendingWrite } from "./transaction-view.ts";

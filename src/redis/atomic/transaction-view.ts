@@ -8,7 +8,7 @@
 import type { Failure, GetReply } from "../../core/messages/replies.ts";
 import type { Want } from "../../core/messages/requests.ts";
 import type { Change, Entry } from "../../core/messages/values.ts";
-import { decide } from "../../core/replica/write-rules.ts";
+import { decide } from "../../core/replica/compute-write-effect.ts";
 import type { Answer, Keyspace, Waiter } from "../keyspace.ts";
 import { localFailure } from "../protocol/errors.ts";
 import { NO_BYTES } from "../protocol/values.ts";

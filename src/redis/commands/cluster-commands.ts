@@ -4,7 +4,7 @@ import { slotOfKey } from "../../base/hash.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
 import { type MapNode, nodeIdOf } from "../cluster-map.ts";
 import type { Call } from "../command-call.ts";
-import type { Context, Handler } from "../context.ts";
+import type { Context, Handler } from "../command-context.ts";
 import { CommandError } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { MapReply, type Reply, VerbatimReply } from "../protocol/reply.ts";

@@ -2,7 +2,7 @@
 
 import { OPEN_ACCESS } from "../../io/link.ts";
 import type { Call } from "../command-call.ts";
-import type { Context, Handler } from "../context.ts";
+import type { Context, Handler } from "../command-context.ts";
 import { CommandError, NO_SUCH_DATABASE, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { MapReply, OK, PONG, PushReply, type Reply, Simple, VerbatimReply } from "../protocol/reply.ts";

@@ -2,7 +2,7 @@
 // the command table.
 
 import type { Call } from "../command-call.ts";
-import type { Handler } from "../context.ts";
+import type { Handler } from "../command-context.ts";
 import {
   COMMANDS,
   type CommandSpec,

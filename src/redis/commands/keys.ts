@@ -4,7 +4,7 @@
 import type { GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import { asMaybeApplied, type Call, callAll } from "../command-call.ts";
-import type { KeyHandler } from "../context.ts";
+import type { KeyHandler } from "../command-context.ts";
 import type { Answer, Waiter } from "../keyspace.ts";
 import { CommandError, errorOf, NO_SUCH_DATABASE, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { type ExpiryUnit, instantOf } from "../protocol/expiry.ts";

@@ -1,6 +1,6 @@
 // The Pub/Sub commands. (Un)subscribe confirmations are push messages, one per channel, in order.
 
-import type { Handler } from "../context.ts";
+import type { Handler } from "../command-context.ts";
 import { CommandError } from "../protocol/errors.ts";
 import { checkPattern, globPrefix } from "../protocol/glob.ts";
 import { ManyReplies, PushReply, type Reply } from "../protocol/reply.ts";

@@ -2,7 +2,7 @@
 
 import { hasGrantedPrefix } from "../../base/acl-grants.ts";
 import { ask, type Call } from "../command-call.ts";
-import type { Handler } from "../context.ts";
+import type { Handler } from "../command-context.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, globOf, globPrefix } from "../protocol/glob.ts";
 import { ErrorReply } from "../protocol/reply.ts";

@@ -7,7 +7,7 @@ import type { GetReply } from "../../core/messages/replies.ts";
 import { runAtomically } from "../atomic/optimistic-commit.ts";
 import { KeyView } from "../atomic/transaction-view.ts";
 import { ask, type Call } from "../command-call.ts";
-import type { Context, Handler } from "../context.ts";
+import type { Context, Handler } from "../command-context.ts";
 import { CommandError, errorOf } from "../protocol/errors.ts";
 import { ErrorReply, OK, RawReply, type Reply } from "../protocol/reply.ts";
 import { keyOf } from "../protocol/values.ts";

@@ -1,7 +1,7 @@
 // Server management commands: INFO, CONFIG, TIME, WAIT, DBSIZE, FLUSHALL.
 
 import { mayUse } from "../../base/acl-grants.ts";
-import { type Context, type Handler, newCounters, type Services } from "../context.ts";
+import { type Context, type Handler, newCounters, type Services } from "../command-context.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, matchesGlob } from "../protocol/glob.ts";
 import { parseInt64 } from "../protocol/numbers.ts";

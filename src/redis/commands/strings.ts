@@ -3,7 +3,7 @@
 
 import { type Change, VALUE_FORMAT } from "../../core/messages/values.ts";
 import { type Call, callAll, failureOf, forAll } from "../command-call.ts";
-import type { KeyHandler } from "../context.ts";
+import type { KeyHandler } from "../command-context.ts";
 import type { Answer, Waiter } from "../keyspace.ts";
 import {
   CommandError,

@@ -13,7 +13,7 @@ import { readNow } from "../../io/clock.ts";
 import { setImmediate } from "../../io/timers.ts";
 import { canWriteSeveral, runAtomically, versionsOf } from "../atomic/optimistic-commit.ts";
 import { Call, type CallListener } from "../command-call.ts";
-import type { Context, Handler } from "../context.ts";
+import type { Context, Handler } from "../command-context.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { type CommandSpec, isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { CommandError, errorOf } from "../protocol/errors.ts";

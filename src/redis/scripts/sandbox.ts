@@ -4,8 +4,8 @@
 // real ones, and `pairs` iterates over a copy.
 
 /**
- * Lua source that sets up the sandbox. Its argument `bind` turns a function of `script-host.ts` into a Lua
- * function. It returns `run(sha, source, keys, args, random)`, which runs one script and returns either
+ * Lua source that sets up the sandbox. Its argument `bind` turns a function of `worker-job-handler.ts` into a
+ * Lua function. It returns `run(sha, source, keys, args, random)`, which runs one script and returns either
  * "done" and the script's value, or an error's kind, text and line.
  */
 export const BOOT = `

@@ -1,7 +1,7 @@
 // Entry point of the worker thread that runs Lua scripts, one job at a time. `script-runner.ts` starts it.
 
 import { parentPort } from "node:worker_threads";
-import { ScriptHost } from "./script-host.ts";
+import { ScriptHost } from "./worker-job-handler.ts";
 import type { ScriptJob } from "./worker-messages.ts";
 
 const host = new ScriptHost();

@@ -12,7 +12,7 @@ import type { Access, Link, LinkHandlers } from "../../io/link.ts";
 import type { RequestKind, RequestMetrics } from "../observability/request-metrics.ts";
 import { denialReason, filterScanReply } from "../security/authorization.ts";
 import type { PublishEffect } from "../state-machine-driver.ts";
-import { downgradeFor } from "./legacy-peers.ts";
+import { downgradeFor } from "./message-downgrade.ts";
 import { failuresOf, notApplied } from "./rejection-replies.ts";
 
 export interface ClientLinksPorts {

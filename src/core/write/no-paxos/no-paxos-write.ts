@@ -6,7 +6,7 @@
 //   operation, which also makes them reject its earlier attempts; `retry-deduplication.ts` interprets the
 //   replies. A conditional write is based on a value that a majority holds, never on a version that might be
 //   lost.
-// - decide: compute the new entry from the current one (`replica/write-rules.ts`).
+// - decide: compute the new entry from the current one (`replica/compute-write-effect.ts`).
 // - replicate: `write/quorum-write.ts`. If replicas reject the version, the write is decided again.
 
 import type { RingId, Slot } from "../../../base/ids.ts";
@@ -29,10 +29,10 @@ import {
   needsCurrent,
   outcomeOf,
   rememberedOf,
-} from "../../replica/write-rules.ts";
+} from "../../replica/compute-write-effect.ts";
 import type { Now } from "../../state-machine.ts";
 import { compareVersions, isLive, isPrepared, isWrittenBy } from "../../store/entry.ts";
-import { type Probed, probeBeforeDelete } from "../delete-probe.ts";
+import { type Probed, probeBeforeDelete } from "../read-before-delete.ts";
 import type { QuorumWrite, Recheck } from "../quorum-write.ts";
 import { REASONS } from "../write-result.ts";
 import { judgeEarlierAttempts, leftNewerBehind } from "./retry-deduplication.ts";

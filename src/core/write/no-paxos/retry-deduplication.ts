@@ -19,7 +19,7 @@ import type { WriteRequest } from "../../messages/requests.ts";
 import type { Entry, Outcome } from "../../messages/values.ts";
 import { type Answer, holdersOf, newestOf, type ReadRoundSuccess } from "../../quorum/read-round.ts";
 import { knowsOperation, recordedResults } from "../../quorum/retry-outcome.ts";
-import { currentFor, decide, needsCurrent, outcomeOf } from "../../replica/write-rules.ts";
+import { currentFor, decide, needsCurrent, outcomeOf } from "../../replica/compute-write-effect.ts";
 import type { Now } from "../../state-machine.ts";
 import { compareVersions, isWrittenBy } from "../../store/entry.ts";
 

@@ -11,7 +11,7 @@ import {
   OFFENCES_MAX,
   QUARANTINE_MS,
   Quarantine,
-} from "../../../src/core/node/quarantine.ts";
+} from "../../../src/core/node/faulty-peer-quarantine.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { FIRST_TRY } from "../../first-try.ts";
 import { MiniCluster } from "../mini-cluster.ts";

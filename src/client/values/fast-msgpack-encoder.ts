@@ -1,7 +1,7 @@
 // Validates and encodes plain data as msgpack in one pass. Plain data consists of plain objects, arrays,
 // strings, numbers, booleans, null, undefined, valid dates and BigInts of 64 bits.
 //
-// 1. Without records, the bytes equal those of the general path (`general-codec.ts`).
+// 1. Without records, the bytes equal those of the general path (`full-msgpack-codec.ts`).
 // 2. The writer reports no errors. It gives up at anything that is not plain or that `checkValue` might
 //    reject, and the caller then takes the general path. Its methods return `false` to give up.
 // 3. `PlainReader` reads everything that the writer produces: nothing else can read records.

@@ -5,7 +5,7 @@ import { type Address, formatAddress, isLoopbackHost } from "../base/address.ts"
 import { CacheError } from "../base/errors.ts";
 import { openServer, type RunningServer } from "../server/node.ts";
 import { isWildcardHost, type NodeOptions, type ResolvedNodeOptions } from "../server/options.ts";
-import { ownAddresses } from "./own-addresses.ts";
+import { ownAddresses } from "./listen-address-discovery.ts";
 import { warn } from "./warn.ts";
 
 /** @throws {CacheError} ERR_INVALID_OPTION naming the option */

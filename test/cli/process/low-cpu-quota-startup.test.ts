@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { NodeFlags } from "../../../src/cli/node-options.ts";
 import { jitFlags } from "../../../src/cli/process/jit-settings.ts";
-import { hasSmallQuota } from "../../../src/cli/process/small-quota.ts";
+import { hasSmallQuota } from "../../../src/cli/process/low-cpu-quota-startup.ts";
 import { warmUp } from "../../../src/cli/process/warm-up.ts";
 
 test.each<[string, number | undefined, Partial<NodeFlags>, boolean]>([

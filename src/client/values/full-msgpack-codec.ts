@@ -1,5 +1,6 @@
 // Encodes and decodes every storable value as msgpack, in two passes: validation, then msgpackr. This is the
-// general path. `plain-writer.ts` and `plain-reader.ts` handle plain data in one pass, with the same results.
+// general path. `fast-msgpack-encoder.ts` and `fast-msgpack-decoder.ts` handle plain data in one pass, with
+// the same results.
 //
 // A Map (plain objects are msgpack maps), -0 and a string that begins with a byte order mark are encoded as
 // msgpack extensions. Only values that need an extension are rebuilt before they are packed.

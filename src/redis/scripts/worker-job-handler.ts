@@ -13,7 +13,7 @@ import { unpackAll, unpackLimit, unpackOne } from "./msgpack-decoder.ts";
 import { packMessages } from "./msgpack-encoder.ts";
 import { formatNumber } from "./number-format.ts";
 import { BOOT } from "./sandbox.ts";
-import { Run } from "./script-run.ts";
+import { Run } from "./redis-call-executor.ts";
 import { untilZero } from "./status-and-error-replies.ts";
 import { STRUCT } from "./struct-library.ts";
 import type { ScriptJob, ScriptResult } from "./worker-messages.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Awareness } from "../../../src/core/membership/local-health.ts";
+import { Awareness } from "../../../src/core/membership/local-health-score.ts";
 
 test("Awareness keeps its score within its range", () => {
   const awareness = new Awareness(8);

@@ -1,7 +1,8 @@
-// Validates and decodes plain data (see `plain-writer.ts`) in one pass, with or without records. The bytes
-// are untrusted: any client of the cache may have stored them.
+// Validates and decodes plain data (see `fast-msgpack-encoder.ts`) in one pass, with or without records. The
+// bytes are untrusted: any client of the cache may have stored them.
 //
-// 1. Without records, a value that the reader returns equals that of the general path (`general-codec.ts`).
+// 1. Without records, a value that the reader returns equals that of the general path
+//    (`full-msgpack-codec.ts`).
 // 2. The reader reports no errors. It returns `NOT_PLAIN` for other types and for invalid bytes.
 // 3. Work and memory are linear in the number of bytes: every value takes at least one byte, and arrays are
 //    allocated from a budget of one item per byte. Recursion ends at `VALUE_DEPTH_MAX`.

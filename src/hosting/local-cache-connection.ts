@@ -7,7 +7,7 @@ import { sleep } from "../io/timers.ts";
 import { startBackgroundHost } from "./background-process.ts";
 import { connectToHost } from "./host-election.ts";
 import { GOODBYE, type Greeting, HELLO, type HostPlan, readLine } from "./host-messages.ts";
-import type { LocalHost } from "./local-host.ts";
+import type { LocalHost } from "./local-cache-server.ts";
 import { rendezvousFolder } from "./rendezvous-folder.ts";
 
 /** How many times to try connecting to the local cache's process, which may be stopping at that moment. */
@@ -87,7 +87,7 @@ export class HostAttachment {
     if (report?.error !== undefined)
       throw new CacheError(report.error.code, report.error.message, report.error);
     if (report !== undefined || this.#isClosed) return;
-    this.#ownHost = import("./local-host.ts").then(({ LocalHost }) => LocalHost.maybeStart(plan));
+    this.#ownHost = import("./local-cache-server.ts").then(({ LocalHost }) => LocalHost.maybeStart(plan));
     await this.#ownHost;
   }
 }
