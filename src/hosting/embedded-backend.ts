@@ -6,8 +6,8 @@ import { sleep } from "../io/timers.ts";
 import type { RunningServer } from "../server/node.ts";
 import { type NodeOptions, type ResolvedNodeOptions, resolveNodeOptions } from "../server/options.ts";
 import { type Backend, type BackendPlan, ownClientOptions } from "./backend.ts";
-import { placeNode } from "./port-conflict-fallback.ts";
 import { Siblings } from "./local-node-registry.ts";
+import { placeNode } from "./port-conflict-fallback.ts";
 import { stopOnSignals } from "./stop-on-signals.ts";
 
 /** The default wait for the node to join. It exceeds the 5 s that a cluster found by DNS needs to form. */

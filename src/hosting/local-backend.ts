@@ -10,8 +10,8 @@ import { sleep } from "../io/timers.ts";
 import { type NodeOptions, resolveNodeOptions } from "../server/options.ts";
 import { applicationOf } from "./application-identity.ts";
 import { type Backend, type BackendPlan, ownClientOptions } from "./backend.ts";
-import { HostAttachment } from "./local-cache-connection.ts";
 import type { HostPlan } from "./host-messages.ts";
+import { HostAttachment } from "./local-cache-connection.ts";
 import { rendezvousFolder } from "./rendezvous-folder.ts";
 import { warn } from "./warn.ts";
 

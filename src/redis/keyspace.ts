@@ -20,9 +20,9 @@ import { NOT_ALONE } from "../core/read/reads.ts";
 import type { Input } from "../core/state-machine.ts";
 import { clearTimeout, setTimeout } from "../io/timers.ts";
 import { REDIS_CLIENT_HANDLE } from "./internal-client-id.ts";
-import type { RequestMetrics } from "./server-dependencies.ts";
 import { localFailure } from "./protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "./protocol/values.ts";
+import type { RequestMetrics } from "./server-dependencies.ts";
 
 /** The core's reply to a keyspace operation: a result or a failure. */
 export type Answer = Exclude<ClientReply, { kind: "pong" | "topology" | "topologyNews" | "overloaded" }>;

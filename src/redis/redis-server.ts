@@ -30,6 +30,7 @@ import { clearTimeout, setImmediate, setTimeout } from "../io/timers.ts";
 import { SlotWatch } from "./caching/slot-subscriptions.ts";
 import { Tracker } from "./caching/tracking.ts";
 import { ClusterMap } from "./cluster-map.ts";
+import { type Handler, newCounters, type Services } from "./command-context.ts";
 import { BIT_COMMANDS } from "./commands/bit-commands.ts";
 import { CLUSTER_COMMANDS } from "./commands/cluster-commands.ts";
 import { CONNECTION_COMMANDS } from "./commands/connection-commands.ts";
@@ -43,17 +44,16 @@ import { SERVER_COMMANDS } from "./commands/server-commands.ts";
 import { STRING_COMMANDS } from "./commands/strings.ts";
 import { ATOMIC_COMMANDS, inTransaction, transactionCommands } from "./commands/transactions.ts";
 import { type Command, Connection, type ConnectionPorts } from "./connection.ts";
-import { type Handler, newCounters, type Services } from "./command-context.ts";
 import { endSocket } from "./graceful-close.ts";
 import { KeyScan } from "./key-scan.ts";
 import { CoreKeyspace, type CoreKeyspacePorts } from "./keyspace.ts";
-import type { ConnectionGate, Credentials, Logger, RequestMetrics } from "./server-dependencies.ts";
 import { COMMANDS, type CommandSpec } from "./protocol/command-table.ts";
 import { hashOfName, type Request } from "./protocol/request.ts";
 import { PubSub } from "./pub-sub.ts";
 import { PubSubQueries } from "./pub-sub-queries.ts";
 import { ScriptCache } from "./scripts/script-cache.ts";
 import { ScriptRunner } from "./scripts/script-runner.ts";
+import type { ConnectionGate, Credentials, Logger, RequestMetrics } from "./server-dependencies.ts";
 
 /**
  * Maximum arguments per request, a quarter of Redis' limit. Large requests block the event loop: an MGET of a

@@ -7,8 +7,8 @@ import { decide } from "../../src/core/replica/compute-write-effect.ts";
 import { type AtomicRun, runAtomically } from "../../src/redis/atomic/optimistic-commit.ts";
 import { KeyView } from "../../src/redis/atomic/transaction-view.ts";
 import { ask } from "../../src/redis/command-call.ts";
-import { EditQueue } from "../../src/redis/commands/read-modify-write.ts";
 import type { Context } from "../../src/redis/command-context.ts";
+import { EditQueue } from "../../src/redis/commands/read-modify-write.ts";
 import type { Keyspace, Waiter } from "../../src/redis/keyspace.ts";
 
 const NOW_MS = 1_000_000;

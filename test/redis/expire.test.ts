@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { type Change, VALUE_FORMAT } from "../../src/core/messages/values.ts";
 import { Call } from "../../src/redis/command-call.ts";
+import type { Context } from "../../src/redis/command-context.ts";
 import { KEY_COMMANDS } from "../../src/redis/commands/keys.ts";
 import { EditQueue } from "../../src/redis/commands/read-modify-write.ts";
-import type { Context } from "../../src/redis/command-context.ts";
 import type { Keyspace } from "../../src/redis/keyspace.ts";
 import { COMMANDS } from "../../src/redis/protocol/command-table.ts";
 import { Request } from "../../src/redis/protocol/request.ts";

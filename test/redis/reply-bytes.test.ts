@@ -2,9 +2,9 @@
 
 import { expect, test } from "vitest";
 import type { Call } from "../../src/redis/command-call.ts";
+import type { Context } from "../../src/redis/command-context.ts";
 import { PUB_SUB_COMMANDS } from "../../src/redis/commands/pub-sub-commands.ts";
 import { LISTING_COMMANDS } from "../../src/redis/commands/scan-commands.ts";
-import type { Context } from "../../src/redis/command-context.ts";
 import {
   bytesOf,
   MapReply,

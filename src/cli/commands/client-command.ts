@@ -2,9 +2,9 @@
 
 import type { Command } from "commander";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../core/messages/values.ts";
-import { namedCommand } from "../parse-command-signature.ts";
 import { type ConnectionOptions, withConnectionOptions } from "../connection.ts";
 import { option } from "../options.ts";
+import { namedCommand } from "../parse-command-signature.ts";
 
 /** Builds a command that has the connection flags, such as `--server` and `--timeout`. */
 export function clientCommand(nameAndArguments: string, description: string): Command {

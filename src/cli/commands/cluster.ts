@@ -5,12 +5,12 @@ import { resolve } from "node:path";
 import { Command } from "commander";
 import type { LocalCluster } from "../../local/local-cluster.ts";
 import { STATE_DIRECTORY } from "../../local/state-directory.ts";
-import { namedCommand } from "../parse-command-signature.ts";
 import { option } from "../options.ts";
 import { collectLocalView, processesOf } from "../output/cluster-view.ts";
 import { renderMembers } from "../output/members-table.ts";
 import { paintFor, printMessage, printResult } from "../output/output.ts";
 import { renderPlan } from "../output/ring-table.ts";
+import { namedCommand } from "../parse-command-signature.ts";
 import { type SimulatedChange, simulate } from "../planning/simulate-ring-change.ts";
 import { clusterStartCommand } from "./cluster-start.ts";
 

@@ -5,13 +5,13 @@
 import { Command } from "commander";
 import { isZone } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
-import { namedCommand } from "../parse-command-signature.ts";
 import { type ConnectionOptions, commandOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { UsageError } from "../errors.ts";
 import { integer, option, withOptions } from "../options.ts";
 import { collectView } from "../output/cluster-view.ts";
 import { printResult } from "../output/output.ts";
 import { renderPlan } from "../output/ring-table.ts";
+import { namedCommand } from "../parse-command-signature.ts";
 import { simulate } from "../planning/simulate-ring-change.ts";
 import { memberRemoveCommand } from "./member-remove.ts";
 

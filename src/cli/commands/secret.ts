@@ -6,10 +6,10 @@ import { existsSync } from "node:fs";
 import { Command } from "commander";
 import { readText } from "../../io/text-file.ts";
 import { readSecretFile, secretLines } from "../../server/security/secret.ts";
-import { namedCommand } from "../parse-command-signature.ts";
 import { UsageError } from "../errors.ts";
 import { option } from "../options.ts";
 import { printResult } from "../output/output.ts";
+import { namedCommand } from "../parse-command-signature.ts";
 import { newSecret, replaceFile } from "../write-secret-file.ts";
 
 export function secretCommand(): Command {

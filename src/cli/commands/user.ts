@@ -8,11 +8,11 @@ import { COMMAND_CLASSES, type CommandClass } from "../../base/acl-grants.ts";
 import { readText } from "../../io/text-file.ts";
 import { SECRET_BYTES_MIN, secretLines } from "../../server/security/secret.ts";
 import { isUserName, parseUsers, readUsersFile, userEntry } from "../../server/security/users.ts";
-import { namedCommand } from "../parse-command-signature.ts";
 import { readFile, readSecrets } from "../connection.ts";
 import { UsageError } from "../errors.ts";
 import { option, withOptions } from "../options.ts";
 import { printJson, printLine, printResult } from "../output/output.ts";
+import { namedCommand } from "../parse-command-signature.ts";
 import { newSecret, replaceFile } from "../write-secret-file.ts";
 
 interface FileFlags {

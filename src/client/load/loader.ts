@@ -20,8 +20,8 @@ import { ABANDONED_REST_MS } from "../../core/messages/requests.ts";
 import type { Claimed } from "../state-machine-types.ts";
 import { BackgroundRefresh } from "./background-refresh.ts";
 import { claimOnce, claimUntilDecided, waitLimitOf } from "./load-lease.ts";
-import { LoadRunner } from "./run-loader-function.ts";
 import type { Copy, LoaderPorts, LoadPlan } from "./loader-types.ts";
+import { LoadRunner } from "./run-loader-function.ts";
 import { Flight } from "./single-flight.ts";
 
 /** While callers share a load, how often to ask the node whether this client still holds the load lease. */

@@ -9,9 +9,9 @@ import { CacheError } from "../../base/errors.ts";
 import { formatBytes } from "../../base/units.ts";
 import { bareValue, hasMetadata } from "../../core/entry-metadata.ts";
 import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
-import { packGeneral, undecodable, unpackGeneral } from "./full-msgpack-codec.ts";
 import { NOT_PLAIN, PlainReader } from "./fast-msgpack-decoder.ts";
 import { PlainWriter } from "./fast-msgpack-encoder.ts";
+import { packGeneral, undecodable, unpackGeneral } from "./full-msgpack-codec.ts";
 import { hasRecords } from "./record-format.ts";
 import { isWellFormed } from "./validate-value.ts";
 

@@ -29,10 +29,10 @@ import type { Store } from "../store/store.ts";
 import type { Transactions } from "../transactions/commit-participant.ts";
 import type { ClientDispatcher } from "./client-dispatcher.ts";
 import type { Cluster } from "./cluster.ts";
+import { hasForgedVersion, type Offence, Quarantine } from "./faulty-peer-quarantine.ts";
 import type { GracefulStop } from "./graceful-stop.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 import type { Recovery } from "./majority-loss-recovery.ts";
-import { hasForgedVersion, type Offence, Quarantine } from "./faulty-peer-quarantine.ts";
 import type { SafetyCheck } from "./safe-to-stop-check.ts";
 import type { SnapshotData } from "./snapshot-restore-state.ts";
 

@@ -37,11 +37,11 @@ import {
   isWrittenBy,
 } from "../store/entry.ts";
 import type { EntryHead } from "../store/store.ts";
+import { rememberedOf } from "./compute-write-effect.ts";
 import { ABOVE_HELD, PLAIN } from "./deduplication-table.ts";
 import { mayBeHeldUnseen } from "./majority-loss-clear.ts";
 import { isDead, mayBeRepeated, type Replica, type ReplicaParts, wasStored } from "./replica.ts";
 import { isSettledFrom } from "./write-intents.ts";
-import { rememberedOf } from "./compute-write-effect.ts";
 
 /** Bound on stored operation lists (one per key, of its latest batch). Past it the oldest are dropped. */
 const LISTS_MAX = 10_000;

@@ -43,10 +43,10 @@ import type { AbsenceQuestion, PurgeHistory } from "../purge/missing-key-causes.
 import type { Now } from "../state-machine.ts";
 import { compareVersions, isBatched, isWrittenBy } from "../store/entry.ts";
 import type { EntryHead, Store } from "../store/store.ts";
+import { rememberedOf } from "./compute-write-effect.ts";
 import { ABOVE_HELD, type KnownOperation, type OperationTable, PLAIN } from "./deduplication-table.ts";
 import type { Promises } from "./paxos-promises.ts";
 import type { PreparedValues } from "./write-intent-resolver.ts";
-import { rememberedOf } from "./compute-write-effect.ts";
 
 export interface ReplicaParts {
   readonly store: Store;

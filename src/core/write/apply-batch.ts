@@ -5,7 +5,13 @@ import type { ErrorCode } from "../../base/errors.ts";
 import type { DecidedOperation } from "../messages/replicas.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { Change, Entry, Outcome } from "../messages/values.ts";
-import { type Current, currentFor, type Decision, decide, FOUND_NOTHING } from "../replica/compute-write-effect.ts";
+import {
+  type Current,
+  currentFor,
+  type Decision,
+  decide,
+  FOUND_NOTHING,
+} from "../replica/compute-write-effect.ts";
 import { isKept } from "../store/entry.ts";
 
 export type ChangeOutcome =

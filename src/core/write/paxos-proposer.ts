@@ -42,8 +42,8 @@ import {
 import type { RetryOutcome } from "../quorum/retry-outcome.ts";
 import { type WriteBasis, WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
 import { ReadTask } from "../read/quorum-read.ts";
-import { PROMISE_MS } from "../replica/paxos-promises.ts";
 import { needsCurrent, outcomeOf } from "../replica/compute-write-effect.ts";
+import { PROMISE_MS } from "../replica/paxos-promises.ts";
 import type { Now } from "../state-machine.ts";
 import { isBatched, isPrepared } from "../store/entry.ts";
 import { type AppliedBatch, applyBatch, type ChangeOutcome } from "./apply-batch.ts";

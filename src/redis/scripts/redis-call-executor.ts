@@ -3,11 +3,11 @@
 import { KeyView } from "../atomic/transaction-view.ts";
 import { checkAccess } from "../authorization.ts";
 import { Call } from "../command-call.ts";
+import { type KeyHandler, newCounters } from "../command-context.ts";
 import { BIT_COMMANDS } from "../commands/bit-commands.ts";
 import { KEY_COMMANDS } from "../commands/keys.ts";
 import { EditQueue } from "../commands/read-modify-write.ts";
 import { STRING_COMMANDS } from "../commands/strings.ts";
-import { type KeyHandler, newCounters } from "../command-context.ts";
 import { COMMANDS, type CommandSpec, fitsArity, isWrite, specOf } from "../protocol/command-table.ts";
 import { NO_SUCH_DATABASE, replyToError } from "../protocol/errors.ts";
 import { ErrorReply, OK, PONG, type Reply, ReplyWriter, timeReply } from "../protocol/reply.ts";

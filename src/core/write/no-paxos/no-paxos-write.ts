@@ -32,8 +32,8 @@ import {
 } from "../../replica/compute-write-effect.ts";
 import type { Now } from "../../state-machine.ts";
 import { compareVersions, isLive, isPrepared, isWrittenBy } from "../../store/entry.ts";
-import { type Probed, probeBeforeDelete } from "../read-before-delete.ts";
 import type { QuorumWrite, Recheck } from "../quorum-write.ts";
+import { type Probed, probeBeforeDelete } from "../read-before-delete.ts";
 import { REASONS } from "../write-result.ts";
 import { judgeEarlierAttempts, leftNewerBehind } from "./retry-deduplication.ts";
 
