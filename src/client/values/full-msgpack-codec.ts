@@ -76,11 +76,15 @@ export function packGeneral(
   } catch (error) {
     if (error instanceof CacheError) throw error;
     const reason = (error instanceof Error ? error.message : String(error)).slice(0, 100);
-    throw new CacheError("ERR_INVALID_ARGUMENT", `Value cannot be stored: reading it failed (${reason})`, {
-      details: { argument: "value" },
-      applied: "no",
-      cause: error,
-    });
+    throw new CacheError(
+      "ERR_INVALID_ARGUMENT",
+      `Value cannot be stored: accessing one of its properties threw an error (${reason})`,
+      {
+        details: { argument: "value" },
+        applied: "no",
+        cause: error,
+      },
+    );
   }
 }
 

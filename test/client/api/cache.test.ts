@@ -585,7 +585,7 @@ describe("Cache refusing bad input", () => {
       "ERR_TOO_LARGE",
       "at most 8388608 bytes (8.0 MiB), received 8388609",
     ],
-    ["a value whose getter throws", set({ a: throwing }), "ERR_INVALID_ARGUMENT", "reading it failed (boom)"],
+    ["a value whose getter throws", set({ a: throwing }), "ERR_INVALID_ARGUMENT", "threw an error (boom)"],
     ["a toJSON that throws", set([notJson]), "ERR_INVALID_ARGUMENT", "(no JSON)"],
     ["ttl 0", set(1, { ttl: 0 }), "ERR_INVALID_ARGUMENT", "Argument ttl must be"],
     ["ttl -1", set(1, { ttl: -1 }), "ERR_INVALID_ARGUMENT", "received -1"],
