@@ -162,13 +162,13 @@ describe("Cache on real nodes", () => {
 
   test("startNode says for whom a node waits that may not join", async () => {
     // One newcomer may take the place of one dead member at once. Here two are dead. They stop without a
-    // handover, and a long lease keeps them from being evicted.
-    const staysDown = { stopTimeout: 0, membership: { leaseMs: 60_000 } };
+    // handover, a long lease keeps them from being evicted, and five replicas keep every key available.
+    const staysDown = { replicas: 5, stopTimeout: 0, membership: { leaseMs: 60_000 } };
     const [first, , , fourth, fifth] = await startCluster(5, staysDown);
     await Promise.all([fourth!.stop(), fifth!.stop()]);
     await waitFor(() => first!.status().members.filter(({ liveness }) => liveness === "dead").length === 2);
 
-    const late = startNode({ listen: "127.0.0.1:0", join: first!.url, readyTimeout: 3_000 });
+    const late = startNode({ listen: "127.0.0.1:0", join: first!.url, readyTimeout: 3_000, replicas: 5 });
 
     await expect(late).rejects.toMatchObject({
       code: "ERR_TIMEOUT",
