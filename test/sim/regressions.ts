@@ -395,4 +395,14 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 46022,
     cause: "leaving members built a ring that never existed, and could not answer for their former slots",
   },
+  {
+    scenario: "swarm",
+    seed: 48104,
+    cause: "a node that was cut off took the others for a lost majority, and cleared slots that had a copy",
+  },
+  {
+    scenario: "platform",
+    seed: 51012,
+    cause: "a survivor stored a new lock before it heard that restarted replicas had cleared the slot",
+  },
 ];

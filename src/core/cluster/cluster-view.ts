@@ -21,6 +21,11 @@ export interface ClusterView {
   isResponsive(member: MemberId): boolean;
   /** Whether the member can be an in-sync replica: it is in the ring and done with its initial data copy. */
   mayBeInSync(member: MemberId): boolean;
+  /**
+   * Whether so many of the slot's replicas have just restarted that they may have cleared it, without this
+   * node knowing yet (`replica/majority-loss-clear.ts`).
+   */
+  mayBeClearedElsewhere?(slot: Slot): boolean;
   /** Members that will gain the slot in the next ring change. They already receive copies of its writes. */
   newcomers(slot: Slot): readonly MemberId[];
   /** Whether the member can still come back to this ring. False once it left, was evicted, or is unknown. */

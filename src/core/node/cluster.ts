@@ -11,7 +11,7 @@ import type { Hashes } from "../../base/hash.ts";
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
 import { IS_WARM, RECOVERY } from "../capabilities.ts";
-import type { ClusterView } from "../cluster/cluster-view.ts";
+import { type ClusterView, sourcesNeeded } from "../cluster/cluster-view.ts";
 import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
 import type { EvictionPace } from "../membership/member-evictor.ts";
 import { Membership } from "../membership/membership.ts";
@@ -23,6 +23,9 @@ import { computeRingId, RING_MEMBERS_MAX, Ring, type RingMember, ringParameters 
 import type { Now } from "../state-machine.ts";
 import type { FormerMember } from "../warm-start.ts";
 import type { Heartbeats } from "./heartbeats.ts";
+
+/** How long a clear by restarted replicas may take to reach the other replicas of the slot. */
+const CLEAR_SPREAD_MS = 10_000;
 
 /** The most known members' addresses that an evicted node uses as seeds to rejoin. */
 const SEEDS_MAX = 16;
@@ -77,6 +80,8 @@ export class Cluster implements ClusterView {
   #previousRing: Ring | undefined;
   /** Whether to stay connected to members that just left the ring, to ask them about retried writes. */
   #needsFormers = false;
+  /** Ring members that restarted, until some time after they have copied their slots again. */
+  readonly #restartedUntilMs = new Map<MemberId, number>();
 
   #plan: RingPlan | undefined;
   #plannedRing: Ring | undefined;
@@ -253,10 +258,20 @@ export class Cluster implements ClusterView {
     return records.flatMap(({ id, ringState }) => (ringState === "joining" && this.isUsable(id) ? [id] : []));
   }
 
-  /** Whether half or more of the ring's members are dead or have not finished their initial data copy. */
+  mayBeClearedElsewhere(slot: Slot): boolean {
+    if (this.#restartedUntilMs.size === 0) return false;
+    const list = this.#ring?.preferenceList(slot) ?? [];
+    return list.filter((id) => this.#restartedUntilMs.has(id)).length >= sourcesNeeded(list.length);
+  }
+
+  /**
+   * Whether half of the ring or more has lost its data: these members are copying their slots, or are about
+   * to be evicted. A member that only seems dead does not count, because it may be behind a network
+   * partition.
+   */
   get lacksActiveMajority(): boolean {
     const ring = this.ringMemberIds();
-    const active = ring.filter((id) => this.mayBeInSync(id) && this.#membership.get(id)?.liveness !== "dead");
+    const active = ring.filter((id) => this.mayBeInSync(id));
     return 2 * active.length <= ring.length;
   }
 
@@ -298,6 +313,11 @@ export class Cluster implements ClusterView {
   review(now: Now): void {
     const { slots, heartbeats } = this.#parts;
     if (this.#isSettled) slots.settledMs = Math.min(slots.settledMs, now.monoMs);
+    for (const [id, untilMs] of this.#restartedUntilMs) {
+      if (this.#ring?.has(id) && !this.mayBeInSync(id))
+        this.#restartedUntilMs.set(id, now.monoMs + CLEAR_SPREAD_MS);
+      else if (now.monoMs >= untilMs) this.#restartedUntilMs.delete(id);
+    }
     if (!this.#needsFormers || now.monoMs - slots.settledMs < RETRY_WINDOW_MS) return;
     this.#needsFormers = false;
     heartbeats.track(this.#idsToReach(this.#membership.records()));
@@ -415,6 +435,7 @@ export class Cluster implements ClusterView {
       if (before === undefined || record.id === this.self) continue;
       const isGone = record.liveness === "dead" && before.liveness !== "dead";
       const isRestarted = record.generation !== before.generation;
+      if (isRestarted) this.#restartedUntilMs.set(record.id, now.monoMs + CLEAR_SPREAD_MS);
       if (isGone || isRestarted)
         this.#listener.memberChanged(record.id, { isGone, isRestarted, ringBefore }, now);
     }

@@ -82,6 +82,8 @@ export type PrepareResult =
       readonly untilMs: number;
       /** For each retried write that the caller asked about, whether it was already applied. */
       readonly retryOutcomes: readonly RetryOutcome[];
+      /** The version of the latest clear of the slot that any of the replicas reported; 0 for none. */
+      readonly cleared: number;
     }
   | { readonly status: "noQuorum" };
 
@@ -100,6 +102,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
   readonly #context: TaskContext;
   readonly #plan: PreparePlan;
   readonly #done: (result: PrepareResult, now: Now) => void;
+  #cleared = 0;
   /** The newest version that any replica was found to hold or to have promised. */
   #newest: number;
   #tries = 0;
@@ -187,6 +190,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
 
   #consider(result: ReadRoundSuccess, askedAll: boolean, now: Now): void {
     const { answers, isComplete } = result;
+    for (const { reply } of answers) this.#cleared = Math.max(this.#cleared, reply.clearedVersion);
     const newest = this.#dead.size === 0 ? result.newest : newestAlive(answers, this.#dead);
     const { view } = this.#context;
     const { ring, previousRing } = view;
@@ -223,7 +227,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
 
   #agreed(found: Pick<PrepareSuccess, "entry" | "operations" | "retryOutcomes">, now: Now): void {
     const [version, untilMs] = [this.#version, this.#untilMs];
-    this.#finish({ status: "ok", ...found, version, untilMs }, now);
+    this.#finish({ status: "ok", ...found, version, untilMs, cleared: this.#cleared }, now);
   }
 
   /**
@@ -250,7 +254,10 @@ export class PrepareRound implements Task, WriteRoundOwner {
   acknowledged(now: Now): void {
     const { entry, operations, retryOutcomes } = this.#again!; // set before the write-back began
     this.#writeBack = undefined;
-    this.#finish({ status: "ok", entry, operations, retryOutcomes, version: 0, untilMs: 0 }, now);
+    this.#finish(
+      { status: "ok", entry, operations, retryOutcomes, version: 0, untilMs: 0, cleared: this.#cleared },
+      now,
+    );
   }
 
   overtaken(heldVersion: number, now: Now): void {

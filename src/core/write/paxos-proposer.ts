@@ -43,6 +43,7 @@ import type { RetryOutcome } from "../quorum/retry-outcome.ts";
 import { type WriteBasis, WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
 import { ReadTask } from "../read/quorum-read.ts";
 import { needsCurrent, outcomeOf } from "../replica/compute-write-effect.ts";
+import { mayBeHeldUnseen } from "../replica/majority-loss-clear.ts";
 import { PROMISE_MS } from "../replica/paxos-promises.ts";
 import type { Now } from "../state-machine.ts";
 import { isBatched, isPrepared } from "../store/entry.ts";
@@ -133,7 +134,12 @@ export class Proposer implements WriteRoundOwner {
     const replicas = view.ring?.preferenceList(this.#plan.slot).length ?? 0;
     const maySkipPrepare = this.#plan.isUsualProposer && replicas <= REPLICAS_WITHOUT_PREPARE_MAX;
     if (now.monoMs >= this.#plan.deadlineMs) this.#failAll("ERR_TIMEOUT", REASONS.callerGone, now);
-    else if (maySkipPrepare && !this.#isRepeat()) this.#decideOnLocalCopy(now);
+    else if (
+      maySkipPrepare &&
+      !this.#isRepeat() &&
+      !this.#context.view.mayBeClearedElsewhere?.(this.#plan.slot)
+    )
+      this.#decideOnLocalCopy(now);
     else this.#prepare(now);
   }
 
@@ -336,7 +342,15 @@ export class Proposer implements WriteRoundOwner {
     this.#alwaysWritesTombstone = true;
     const decided = this.#decide(entry, now);
     if (decided === undefined) return;
-    if (decided.content !== undefined) this.#store(decided, version, "promised", entry, now);
+    const { content } = decided;
+    // Checked before anything is stored: a replica that has not heard of the clear would keep the lock.
+    const isTaking = content !== undefined && !baseOf(entry, now).hadValue;
+    if (
+      isTaking &&
+      mayBeHeldUnseen(promised.cleared, { ...content, ttlMs: content.expiresAt - now.wallMs }, now.wallMs)
+    )
+      this.#failAll("ERR_NO_QUORUM", REASONS.mayBeHeld, now);
+    else if (content !== undefined) this.#store(decided, version, "promised", entry, now);
     else if (this.#mayBeLeft()) this.#seal({ ...promised, entry }, decided, now);
     else this.#answerAll(this.#outcomesOf(decided), now);
   }

@@ -20,6 +20,8 @@ export const REASONS = Object.freeze({
   noMajority: "No majority of the key's replicas can be reached",
   notAcknowledged: "Not enough replicas acknowledged the write in time",
   takenOver: "Another attempt of this write took over",
+  mayBeHeld:
+    "The lock's state was lost with most of the nodes, so it cannot be taken until one lease has passed",
   callerGone: "The write's deadline expired before it could be applied",
 });
 
