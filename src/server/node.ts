@@ -15,6 +15,7 @@ import type { Server as NetServer } from "node:net";
 import { type Address, formatAddress } from "../base/address.ts";
 import { CacheError } from "../base/errors.ts";
 import { formatDuration } from "../base/units.ts";
+import { isInRing } from "../core/messages/members.ts";
 import type { NodeStatus } from "../core/status.ts";
 import { loadHashes } from "../io/hashes.ts";
 import { deferred, until, withTimeout } from "./async-helpers.ts";
@@ -289,9 +290,13 @@ class NodeServer implements RunningServer {
    * restart would make it copy again.
    */
   #mayStartUnready(): boolean {
-    const { id, change, slotsWarming, slotsUnavailable = 0 } = this.status();
+    const { id, change, members, slotsWarming, slotsUnavailable = 0 } = this.status();
     if (slotsUnavailable > 0) return this.#options.recover !== "never";
-    return slotsWarming > 0 || change.entering.includes(id);
+    // A new node takes the dead for suspects at first, so its own plan may still have it enter the ring.
+    const isBlocked = members.some(
+      ({ ringState, liveness, isReachable }) => isInRing(ringState) && liveness !== "alive" && !isReachable,
+    );
+    return slotsWarming > 0 || (change.entering.includes(id) && !isBlocked);
   }
 
   async #stop(): Promise<void> {
