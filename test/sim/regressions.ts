@@ -405,4 +405,9 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 51012,
     cause: "a survivor stored a new lock before it heard that restarted replicas had cleared the slot",
   },
+  {
+    scenario: "platform",
+    seed: 55050,
+    cause: "a slot that had to be pulled a second time waited for 1.5 s, although a write was waiting for it",
+  },
 ];

@@ -39,6 +39,8 @@ const PULL_TIMEOUT_MS = 2_000;
 const SOURCE_REST_MS = 100;
 /** Interval for asking a source again for a slot that the source itself is still copying. */
 const ASK_AGAIN_MS = 1_000;
+/** The same interval for a slot that a client request is waiting for. */
+const ASK_AGAIN_DEMANDED_MS = 50;
 /** The work of copying an entry apart from its key and value, expressed in bytes. */
 const ENTRY_COST_BYTES = 64;
 /** The work of comparing one slot in anti-entropy, even if no entry differs, expressed in bytes copied. */
@@ -163,6 +165,9 @@ export class Copy {
   readonly #blank = new Uint8Array(SLOT_COUNT);
   /** Slots for which a client request is known to be waiting. */
   readonly #demanded = new Set<Slot>();
+  /** Slots that were idle when a client request for them arrived, and when they may next be retried. */
+  readonly #demandedIdle = new Set<Slot>();
+  #retryDemandedMs = Number.NEGATIVE_INFINITY;
   /** Slots not yet assigned to a member to pull from. The first {@link advance} assigns them. */
   #unassigned: readonly Slot[];
   /** Unfinished slots that are not queued at any source, for example because none is reachable. */
@@ -205,6 +210,11 @@ export class Copy {
 
   /** The monotonic time at which {@link pump} can send the next pull. */
   deadline(): number {
+    const retryMs = this.#demandedIdle.size > 0 ? this.#retryDemandedMs : Number.POSITIVE_INFINITY;
+    return Math.min(retryMs, this.#nextPullMs());
+  }
+
+  #nextPullMs(): number {
     if (this.#unmatched.isBacklogged) return Number.POSITIVE_INFINITY;
     const atMs = this.#nextSource()?.nextMs ?? Number.POSITIVE_INFINITY;
     if (!this.#isThrottled) return atMs;
@@ -227,9 +237,10 @@ export class Copy {
     const asksAgain = now.monoMs >= this.#askAgainMs;
     if (asksAgain) this.#askAgainMs = now.monoMs + ASK_AGAIN_MS;
     for (const slot of this.#idle) {
-      if (asksAgain) for (const source of this.#sourcesOf(this.#job.candidates(slot))) source.askAgain(slot);
+      if (asksAgain) this.#askAgain(slot);
       this.#assign(slot, now);
     }
+
     const unassigned = this.#unassigned;
     this.#unassigned = [];
     for (const slot of unassigned) this.#assign(slot, now);
@@ -238,13 +249,32 @@ export class Copy {
 
   /** Copies an urgent slot ahead of the others, because a request for one of its keys has arrived. */
   demand(slot: Slot): void {
-    if (this.#demanded.has(slot) || !this.#job.isUrgent(slot)) return;
+    if (!this.#job.isUrgent(slot)) return;
+    if (!this.#demanded.has(slot)) for (const source of this.#sources.values()) source.promote(slot);
     this.#demanded.add(slot);
-    for (const source of this.#sources.values()) source.promote(slot);
+    if (this.#idle.has(slot)) this.#demandedIdle.add(slot);
+  }
+
+  #askAgain(slot: Slot): void {
+    for (const source of this.#sourcesOf(this.#job.candidates(slot))) source.askAgain(slot);
+  }
+
+  /** Retries the slots whose last pull could not complete them, and that a client has asked for since. */
+  #retryDemanded(now: Now): void {
+    if (this.#demandedIdle.size === 0 || now.monoMs < this.#retryDemandedMs) return;
+    this.#retryDemandedMs = now.monoMs + ASK_AGAIN_DEMANDED_MS;
+    for (const slot of this.#demandedIdle) {
+      if (!this.#idle.has(slot)) continue;
+      this.#askAgain(slot);
+      this.#assign(slot, now);
+    }
+    this.#demandedIdle.clear();
   }
 
   /** Sends the pulls that are due: one per source, or one in total while this node serves clients. */
   pump(now: Now): void {
+    this.#retryDemanded(now);
+
     this.#isThrottled = this.#parts.isServing(now) && !this.#isUrgent;
     while (!this.#unmatched.isBacklogged) {
       if (this.#isThrottled && (this.#isAnyAsked() || this.#restUntilMs > now.monoMs)) return;

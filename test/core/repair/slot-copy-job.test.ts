@@ -226,6 +226,22 @@ describe("Copy", () => {
     expect(pulls.map(([to]) => to)).toEqual(["b", "c", "c"]);
   });
 
+  test("pulls a slot again at once when a client waits for it, but not for each request", () => {
+    const { node, copy, pulls, advance } = makeCopy({ isUrgent: () => true });
+    Object.assign(node("c").slots, { isCopySource: () => false, isFilling: () => true });
+    advance(10);
+    advance(20);
+    expect(pulls.map(([to]) => to)).toEqual(["b", "c"]);
+
+    for (const ms of [30, 40]) {
+      copy.demand(SLOT);
+      advance(ms);
+    }
+
+    expect(pulls.map(([to]) => to)).toEqual(["b", "c", "c"]);
+    expect(copy.deadline()).toBe(at(80).monoMs);
+  });
+
   test("asks again, after a rest, who answered for another ring", () => {
     const { node, done, advance } = makeCopy();
     const c = node("c");
