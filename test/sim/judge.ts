@@ -37,12 +37,7 @@ export interface Promises {
 
 /** Stops callers and faults, waits for rest and agreement, reads everything, judges everything. */
 export function finish(world: World, promises: Promises = {}): void {
-  world.drainWorkloads();
-  world.healAll();
-  world.network.profile = { ...world.network.profile, lossChance: 0, duplicateChance: 0 };
-  world.awaitSettled("the cluster to come to rest", promises.settleMs ?? 60_000);
-  awaitAgreement(world, promises);
-  readEverything(world);
+  restoreService(world, promises);
   judge(world, promises);
   world.transfers?.check();
   if (promises.isLinearizable ?? true) world.nearReaders?.check();
@@ -50,6 +45,16 @@ export function finish(world: World, promises: Promises = {}): void {
     judgeLookers(world);
     checkLookersAtRest(world);
   }
+}
+
+/** Stops callers and faults, and checks that replicas agree and that every key can be read. */
+export function restoreService(world: World, promises: Promises = {}): void {
+  world.drainWorkloads();
+  world.healAll();
+  world.network.profile = { ...world.network.profile, lossChance: 0, duplicateChance: 0 };
+  world.awaitSettled("the cluster to come to rest", promises.settleMs ?? 60_000);
+  awaitAgreement(world, promises);
+  readEverything(world);
 }
 
 /** Waits until all natural replicas of every key that was used hold the same. */

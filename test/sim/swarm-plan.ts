@@ -3,7 +3,7 @@
 
 import type { MembershipOptions, ReplicationOptions } from "../../src/core/options.ts";
 import { drawFaults, drawNetwork, type Fault, scheduleFaults } from "./faults.ts";
-import { finish } from "./judge.ts";
+import { finish, restoreService } from "./judge.ts";
 import { drawsLookers } from "./lookers.ts";
 import type { NetworkProfile } from "./network.ts";
 import { prngFor } from "./randomness.ts";
@@ -238,5 +238,9 @@ export function runPlan(make: WorldMaker, plan: SwarmPlan): void {
   world.drainWorkloads();
   // Long enough for every fault under way to end by itself: the dead come back.
   world.run(9000);
-  finish(world);
+  // An evicted node returns as a new one, which can allow a recovery, and a recovery may forget entries. The
+  // scenario `platform` checks what must still hold then. Any other recovery here is a fault.
+  const mayForget = world.eventCounts.has("evicting") && world.eventCounts.has("majorityRecovered");
+  if (mayForget) restoreService(world);
+  else finish(world);
 }
