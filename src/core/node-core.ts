@@ -497,7 +497,7 @@ export class NodeCore implements Machine<Input, Effect> {
     const { recover, defaultWrite } = this.#options;
     const cluster = this.#cluster;
     const isAllowed = recover !== "never" && defaultWrite !== "all" && cluster.allSupport(RECOVERY);
-    return isAllowed && cluster.lacksActiveMajority && !cluster.isAnyWarm;
+    return isAllowed && cluster.hasHalfLostItsData && !cluster.isAnyWarm;
   }
 
   #tolerates(): Tolerance {

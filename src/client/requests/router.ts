@@ -106,7 +106,7 @@ export class Router {
       const member = this.#view.member(id);
       return member === undefined ? Number.POSITIVE_INFINITY : this.#distanceOf(member);
     });
-    for (const distance of distances.toSorted((a, b) => a - b)) {
+    for (const distance of new Set(distances.toSorted((a, b) => a - b))) {
       const link = this.#betterOfTwo(
         list.filter((_, index) => distances[index] === distance),
         nowMs,

@@ -101,6 +101,8 @@ export class EvictionGuard {
   #newcomersMs: number[] = [];
   /** Since when the conditions for an eviction (grace period, witnesses, majority) have held continuously. */
   #eligibleSinceMs: number | undefined;
+  readonly #isPastLease = ({ deadForMs }: Candidate): boolean => deadForMs >= this.#options.leaseMs;
+  readonly #isPastGrace = ({ deadForMs }: Candidate): boolean => deadForMs >= this.#options.deadGraceMs;
 
   constructor(self: MemberId, options: MembershipOptions, replicas: number) {
     this.#self = self;
@@ -144,8 +146,8 @@ export class EvictionGuard {
     const alive = ring.filter(({ liveness }) => liveness === "alive");
     const replaced = this.#replaceable(ring, joining);
     const replaceable = replaced.length === 0 && isPrompt ? this.#goneAndDue(ring, nowMs) : replaced;
-    const isPastGrace = ({ deadForMs }: Candidate) => deadForMs >= this.#options.deadGraceMs;
-    const dead = replaceable.length > 0 ? replaceable : ring.filter(isPastGrace);
+
+    const dead = replaceable.length > 0 ? replaceable : ring.filter(this.#isPastGrace);
     const whole = ring.filter(({ isGone }) => !isGone).length;
     const isMajority = alive.length * 2 > whole && alive.some(({ id }) => id === this.#self);
     if (dead.length === 0 || !isMajority) return this.#pause(NOTHING);
@@ -177,15 +179,13 @@ export class EvictionGuard {
         liveness === "dead" || (liveness === "alive" && isActive && isSettled),
     );
     const uncertain = dead.filter(({ isGone }) => !isGone);
-    const isLong = ({ deadForMs }: Candidate) => deadForMs >= this.#options.leaseMs;
     // If every dead member's process has ended, do not wait for slot copies, which might never finish.
-    const areAllGone = uncertain.length === 0 && dead.every(isLong);
+    const areAllGone = uncertain.length === 0 && dead.every(this.#isPastLease);
     const mayGo =
       (areOthersInSync || areAllGone) &&
-      uncertain.every(isLong) &&
+      uncertain.every(this.#isPastLease) &&
       this.#copiesOn(uncertain, ring) <= this.#spareCopies;
-    const isPastGrace = dead.every(({ deadForMs }) => deadForMs >= this.#options.deadGraceMs);
-    return (mayGo || isPastGrace) && dead.length <= joining ? dead : [];
+    return (mayGo || dead.every(this.#isPastGrace)) && dead.length <= joining ? dead : [];
   }
 
   /** The most replicas of any one slot that these members can hold: one per zone if zones are distinct. */
@@ -203,11 +203,10 @@ export class EvictionGuard {
     const gone = ring.filter(({ isGone }) => isGone);
     const isAnyLeaving = ring.some(({ isLeaving, liveness }) => isLeaving === true && liveness === "alive");
     const spare = Math.min(this.#spareCopies, Math.floor((ring.length - 1) / 2));
-    const isLong = ({ deadForMs }: Candidate) => deadForMs >= this.#options.leaseMs;
-    const isPastGrace = gone.every(({ deadForMs }) => deadForMs >= this.#options.deadGraceMs);
+
     const isDeploying = nowMs - this.#goneEvictedMs < this.#options.deadGraceMs;
-    const isDue = (gone.length > spare || isDeploying) && gone.every(isLong);
-    return isAnyLeaving || isPastGrace || isDue ? gone : [];
+    const isDue = (gone.length > spare || isDeploying) && gone.every(this.#isPastLease);
+    return isAnyLeaving || gone.every(this.#isPastGrace) || isDue ? gone : [];
   }
 
   #pause(decision: EvictionDecision): EvictionDecision {

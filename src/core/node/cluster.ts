@@ -269,7 +269,7 @@ export class Cluster implements ClusterView {
    * to be evicted. A member that only seems dead does not count, because it may be behind a network
    * partition.
    */
-  get lacksActiveMajority(): boolean {
+  get hasHalfLostItsData(): boolean {
     const ring = this.ringMemberIds();
     const active = ring.filter((id) => this.mayBeInSync(id));
     return 2 * active.length <= ring.length;
