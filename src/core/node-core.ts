@@ -33,7 +33,8 @@ import { ClientDispatcher } from "./node/client-dispatcher.ts";
 import { ClockSkewMonitor } from "./node/clock-skew-monitor.ts";
 import { Cluster, type ClusterListener } from "./node/cluster.ts";
 import { GracefulStop } from "./node/graceful-stop.ts";
-import { Heartbeats } from "./node/heartbeats.ts";
+import { HEARTBEAT_MS, Heartbeats } from "./node/heartbeats.ts";
+import { IdleDetector } from "./node/idle-detector.ts";
 import { Recovery } from "./node/majority-loss-recovery.ts";
 import { ViewLease } from "./node/membership-lease.ts";
 import { MovedSlotCleanup } from "./node/moved-slot-cleanup.ts";
@@ -72,6 +73,8 @@ import type { WarmStart } from "./warm-start.ts";
 
 /** Interval of periodic background work that needs no precise timing. */
 const HOUSEKEEPING_MS = 50;
+/** The same interval on an idle node. It equals the heartbeat interval, so both share one wakeup. */
+const HOUSEKEEPING_MS_IDLE = HEARTBEAT_MS;
 /** The most expired entries and old tombstones that one sweep handles: about a millisecond of work. */
 const SWEEP_BUDGET = 500;
 /** The smaller budget of an expiry sweep while the node is serving client requests. */
@@ -130,6 +133,7 @@ export class NodeCore implements Machine<Input, Effect> {
   readonly #stop: GracefulStop;
   readonly #recovery: Recovery;
   readonly #outage: OutageMonitor;
+  readonly #idle: IdleDetector;
   #housekeepingMs: number;
   #sweepMs: number;
   /** How far the wall clock has jumped forward since the last step. */
@@ -309,6 +313,7 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#recovery = recovery;
     this.#stop = new GracefulStop({ ...shared, cluster, hints, ringLifecycle });
     this.#outage = new OutageMonitor(cluster, outbox);
+    this.#idle = new IdleDetector({ cluster, isInSync: () => this.#isInSync() }, now);
     this.#loads = new LoadLeases({
       outbox,
       writePlaceholder: (key, at, then) => coordinator.writePlaceholder(key, at, then),
@@ -405,6 +410,7 @@ export class NodeCore implements Machine<Input, Effect> {
    */
   getAlone(key: string, read: ReadScope, realNow: Now): Entry | undefined | typeof NOT_ALONE {
     const now = this.#time.at(realNow);
+    this.#idle.noteWork(now);
     return this.#leapMs > 0 ? NOT_ALONE : this.#coordinator.reads.getAlone(key, read, now);
   }
 
@@ -427,16 +433,18 @@ export class NodeCore implements Machine<Input, Effect> {
     // After a client or peer message, check the ring lifecycle only if the state that it depends on changed.
     const isDue = isUpkeep(input) || this.#ringLifecycle.hasProgressed;
     if (isDue && !this.#recovery.isForgetPending) this.#ringLifecycle.advance(now);
+    this.#idle.stepped(input, now);
     return this.#outbox.take();
   }
 
   deadline(): number {
+    const idleDelayMs = this.#idle.isIdle ? HOUSEKEEPING_MS_IDLE - HOUSEKEEPING_MS : 0;
     return Math.min(
       this.#peers.deadline(),
       this.#coordinator.deadline(),
       this.#fill.deadline(),
-      this.#housekeepingMs,
-      this.#sweepMs,
+      this.#housekeepingMs + idleDelayMs,
+      this.#sweepMs + idleDelayMs,
     );
   }
 
@@ -529,6 +537,7 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#outbox.event({ type: "clockLeapt", ms: Math.round(this.#leapMs) });
     this.#leapMs = 0;
     this.#lease.end();
+    this.#idle.noteWork(now);
     this.#peers.leapt(now);
     this.#clockWatch.review();
     return this.#time.at(realNow);
@@ -630,6 +639,7 @@ export class NodeCore implements Machine<Input, Effect> {
     const budget = this.#clients.isServing(now) ? SWEEP_BUDGET_SERVING : SWEEP_BUDGET;
     const nextMs = this.#store.sweep(now.wallMs, budget);
     this.#sweepMs = now.monoMs + (nextMs <= now.wallMs ? SWEEP_AGAIN_MS : HOUSEKEEPING_MS);
+    if (nextMs <= now.wallMs + HOUSEKEEPING_MS_IDLE) this.#idle.noteWork(now);
   }
 
   #runHousekeeping(now: Now): void {

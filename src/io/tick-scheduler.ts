@@ -63,7 +63,8 @@ export class TickScheduler {
     if (deadlineMs >= this.#armedForMs) return;
     clearTimeout(this.#timer);
     this.#armedForMs = deadlineMs;
-    const delayMs = Math.min(DELAY_MS_MAX, Math.max(0, deadlineMs - nowMs));
+    // Node drops the fraction of a delay, so the timer would fire early and have to be set a second time.
+    const delayMs = Math.min(DELAY_MS_MAX, Math.max(0, Math.ceil(deadlineMs - nowMs)));
     this.#timer = setTimeout(this.#onTimer, delayMs);
     if (!this.#keepsAlive) this.#timer.unref();
   }

@@ -48,6 +48,16 @@ describe("TickScheduler", () => {
     expect(ticks).toEqual([0]);
   });
 
+  test("does not tick before a deadline that has a fraction", () => {
+    const { scheduler, machine, ticks } = setUp();
+    machine.deadlineMs += 0.5;
+    scheduler.arm(performance.now());
+
+    vi.advanceTimersByTime(101);
+
+    expect(ticks).toEqual([0.5]);
+  });
+
   test("holds ticks back for two turns after the latest stall, then has one", () => {
     const { scheduler, ticks } = setUp();
     scheduler.hold();

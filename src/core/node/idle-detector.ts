@@ -1,0 +1,69 @@
+// Decides whether a node is idle, so that its periodic work can run less often. Most of the CPU time of an
+// idle node goes into waking up, not into the work itself.
+//
+// A node is idle after a long time in which it received only heartbeats and gossip, no member record changed,
+// and all members were healthy. Anything else ends the idle state in the same step, and the periodic work is
+// then due at its usual interval. Heartbeats and failure detection have their own deadlines, which stay as
+// they are.
+
+import type { Input, Now } from "../state-machine.ts";
+import type { Cluster } from "./cluster.ts";
+
+/** Longer than a node keeps a request for a lock or a load lease waiting, so no waiter is answered late. */
+export const IDLE_AFTER_MS = 15_000;
+
+export interface IdleDetectorParts {
+  readonly cluster: Cluster;
+  /** Whether all replicas on this node are in sync and no hints await handoff. */
+  isInSync(): boolean;
+}
+
+/** Tracks when this node last had work other than heartbeats and gossip. */
+export class IdleDetector {
+  readonly #parts: IdleDetectorParts;
+  #activeMs: number;
+  #viewVersion = -1;
+  #isIdle = false;
+
+  constructor(parts: IdleDetectorParts, now: Now) {
+    this.#parts = parts;
+    this.#activeMs = now.monoMs;
+  }
+
+  get isIdle(): boolean {
+    return this.#isIdle;
+  }
+
+  /** Call at the end of every step, with the step's input. */
+  stepped(input: Input, now: Now): void {
+    const isQuiet = input.kind === "tick" || input.kind === "gossip" ? this.#isStable() : isHeartbeat(input);
+    if (isQuiet) this.#isIdle = now.monoMs - this.#activeMs >= IDLE_AFTER_MS;
+    else this.noteWork(now);
+  }
+
+  /** Ends the idle state, for work that no input shows. */
+  noteWork(now: Now): void {
+    this.#activeMs = now.monoMs;
+    this.#isIdle = false;
+  }
+
+  /** Whether all members are healthy, and their records have not changed since the last call. */
+  #isStable(): boolean {
+    const { cluster, isInSync } = this.#parts;
+    const hasChanged = cluster.viewVersion !== this.#viewVersion;
+    this.#viewVersion = cluster.viewVersion;
+    if (hasChanged || cluster.own.ringState !== "active" || !isInSync()) return false;
+    return cluster.ringMemberIds().every((member) => cluster.isHealthy(member));
+  }
+}
+
+function isHeartbeat(input: Input): boolean {
+  if (input.kind === "peerBatch") return input.messages.every(isPingOrPong);
+  if (input.kind === "clientBatch") return input.requests.every(isPingOrPong);
+  if (input.kind === "peer") return isPingOrPong(input.message);
+  return input.kind === "client" && isPingOrPong(input.request);
+}
+
+function isPingOrPong({ kind }: { readonly kind: string }): boolean {
+  return kind === "ping" || kind === "pong";
+}
