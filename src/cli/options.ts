@@ -139,7 +139,7 @@ export function size(text: string): number {
 export function address(text: string): string {
   const parsed = parseAddress(text);
   if (parsed !== undefined) return formatAddress(parsed);
-  throw new InvalidArgumentError("It must be HOST:PORT with a port from 0 to 65535.");
+  throw new InvalidArgumentError("It must be HOST:PORT or [IPV6]:PORT with a port from 0 to 65535.");
 }
 
 /** Parses an address and returns it as `host:port`. The port defaults to 6379. */

@@ -21,7 +21,7 @@ import { deferred, until, withTimeout } from "./async-helpers.ts";
 import type { CreateCore } from "./core-factory.ts";
 import { pageAnswer } from "./dashboard/routes.ts";
 import type { InProcessReads } from "./in-process-reads.ts";
-import { advertisedAddress, holdConnections, listen } from "./links/listen.ts";
+import { advertisedAddress, bindAddress, holdConnections, listen } from "./links/listen.ts";
 import { NodeComponents, type ShellSetup } from "./node-components.ts";
 import { nameByAddress } from "./node-name.ts";
 import { createHttpServer, type HttpPages, servePages, type Verdict } from "./observability/http.ts";
@@ -170,10 +170,11 @@ class NodeServer implements RunningServer {
     const redisModule = options.redis === undefined ? undefined : await import("../redis/redis-server.ts");
     const http = createHttpServer({ tls: credentials.tls, connectionsMax });
     const held = [holdConnections(http)];
-    const bound = await listen(http, options.listen);
+    const { host } = advertisedAddress(options.listen, options.advertise);
+    const bound = await listen(http, bindAddress(options.listen, host));
     let redis: ShellSetup["redis"];
     try {
-      const address = advertisedAddress(bound, options.advertise);
+      const address = advertisedAddress({ host, port: bound.port }, options.advertise);
       if (redisModule !== undefined && options.redis !== undefined) {
         const server = redisModule.createRedisListener(credentials.tls && secureContext(credentials.tls));
         held.push(holdConnections(server));
@@ -431,6 +432,6 @@ class NodeServer implements RunningServer {
 
 /** Binds the Redis server's port. Returns its advertised address, with the node's host for a wildcard. */
 async function listenForRedis(server: NetServer, redis: Address, node: Address): Promise<Address> {
-  const bound = await listen(server, redis, "redis");
+  const bound = await listen(server, bindAddress(redis, node.host), "redis");
   return { host: isWildcardHost(bound.host) ? node.host : bound.host, port: bound.port };
 }

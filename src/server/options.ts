@@ -16,6 +16,7 @@ import {
 import { nearestName } from "../base/did-you-mean.ts";
 import { CacheError, invalidOption } from "../base/errors.ts";
 import type { MemberId } from "../base/ids.ts";
+import { shortenName } from "../base/shorten-name.ts";
 import { parseBytes, parseDurationMs } from "../base/units.ts";
 import type { NodeEvent } from "../core/events.ts";
 import type { ReadMode, WriteMode } from "../core/messages/values.ts";
@@ -48,7 +49,8 @@ const REDIS_PORT = 6379;
 /** A node's options. Everything has a default: `{}` is a new cluster of one node on loopback. */
 export interface NodeOptions {
   /**
-   * The node's ID, which must survive restarts: 1 to 64 characters of `[A-Za-z0-9._-]`.
+   * The node's ID, which must survive restarts: characters of `[A-Za-z0-9._-]`. A name or zone of more than
+   * 64 characters is shortened to 64, with a hash that keeps it distinct.
    * @default derived from its address, such as "node-127.0.0.1-7400"
    */
   readonly name?: string | undefined;
@@ -276,10 +278,10 @@ export function resolveNodeOptions(
   const perAddress = input.connectionsPerAddressMax ?? Math.ceil(connectionsMax / 2);
   // Validate the state machine's options now, with a placeholder address: the port is not bound yet.
   const core = resolveNodeCoreOptions({
-    id: text("name", defaultName(listen, advertise)),
+    id: shortenName(text("name", defaultName(listen, advertise))),
     address: "",
     generation: 1,
-    zone: text("zone", ""),
+    zone: shortenName(text("zone", "")),
     weight: input.weight ?? 1,
     clusterName: text("cluster", "ringhold"),
     replicas: input.replicas ?? 3,
@@ -411,7 +413,7 @@ function membershipPart({ membership, deadGrace }: NodeOptions): Partial<Members
 
 function address(name: string, value: string): Address {
   const parsed = typeof value === "string" ? parseAddress(value) : undefined;
-  if (parsed === undefined) throw invalidOption(name, "host:port", value);
+  if (parsed === undefined) throw invalidOption(name, "host:port, with an IPv6 host in brackets", value);
   return parsed;
 }
 

@@ -106,7 +106,7 @@ describe("resolveNodeOptions", () => {
   const bad: [option: string, input: Record<string, unknown>][] = [
     ["name", { name: "" }],
     ["name", { name: "a b" }],
-    ["name", { name: "x".repeat(65) }],
+    ["name", { name: `${"x".repeat(65)} y` }],
     ["name", { name: 5 }],
     ["listen", { listen: "127.0.0.1:x" }],
     ["listen", { listen: "127.0.0.1:70000" }],

@@ -4,6 +4,7 @@
 
 import { Command } from "commander";
 import { isZone } from "../../base/ids.ts";
+import { shortenName } from "../../base/shorten-name.ts";
 import { isInRing } from "../../core/messages/members.ts";
 import { type ConnectionOptions, commandOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { UsageError } from "../errors.ts";
@@ -26,7 +27,7 @@ export function memberCommand(): Command {
     option("--weight <number>", "share of the ring relative to other nodes, 1 to 64", {
       parse: integer(1, 64),
     }),
-    option("--zone <name>", "failure domain, such as the machine's name"),
+    option("--zone <name>", "failure domain, such as the machine's name", { parse: shortenName }),
     option("--dry-run", "only estimate how much data would move and how long it would take"),
   ]);
   return new Command("member")
@@ -40,7 +41,7 @@ async function setPlace(name: string, options: SetOptions): Promise<void> {
   if (weight === undefined && zone === undefined)
     throw new UsageError("nothing to change: give --weight, --zone or both");
   if (zone !== undefined && !isZone(zone))
-    throw new UsageError(`--zone takes at most 64 characters of A-Z a-z 0-9 . _ -, received ${zone}`);
+    throw new UsageError(`--zone takes only the characters A-Z a-z 0-9 . _ -, received ${zone}`);
   const view = await collectView(options.server.seeds, httpOptions(options));
   if (options.dryRun) {
     const plan = await simulate(view, { verb: "set", name, zone, weight });

@@ -4,6 +4,7 @@
 import { types } from "node:util";
 import { parseSeeds, SEEDS_MAX, splitLogin } from "../../base/address.ts";
 import { CacheError, invalidOption } from "../../base/errors.ts";
+import { shortenName } from "../../base/shorten-name.ts";
 import { parseBytes, parseDurationMs } from "../../base/units.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Want } from "../../core/messages/requests.ts";
@@ -198,7 +199,7 @@ export function resolveClientOptions(target: unknown, options: unknown = {}): Re
     write: oneOf("write", given.write, WRITE_MODES),
     read: oneOf("read", given.read, READ_MODES),
     readFrom: oneOf("readFrom", given.readFrom, READ_FROM) ?? "first",
-    zone: given.zone === undefined ? "" : identifier("zone", given.zone),
+    zone: given.zone === undefined ? "" : zoneName(given.zone),
     cluster: identifier("cluster", given.cluster ?? "ringhold"),
     isUnref: boolean("unref", given.unref ?? false),
     isLazy: boolean("lazy", given.lazy ?? false),
@@ -323,6 +324,11 @@ function resolveTls(value: unknown, isTlsUrl: boolean): TlsOptions | undefined {
     throw new CacheError("ERR_INVALID_OPTION", message, { details: { option: "tls" } });
   }
   return value as TlsOptions;
+}
+
+/** Shortens a long zone name as nodes do, so that both compare equal. */
+function zoneName(value: unknown): string {
+  return identifier("zone", typeof value === "string" ? shortenName(value) : value);
 }
 
 function identifier(name: string, value: unknown): string {
