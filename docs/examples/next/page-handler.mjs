@@ -1,0 +1,6 @@
+// Stores pages, routes and fetched data.
+
+import { createCache } from "ringhold";
+import { pageCacheHandler } from "ringhold/next";
+
+export default pageCacheHandler(createCache());

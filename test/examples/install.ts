@@ -1,0 +1,104 @@
+// Installs a copy of an example from docs/examples in a temporary folder, with the packed package.
+
+import { execFile } from "node:child_process";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { promisify } from "node:util";
+import { ROOT } from "../support/ensure-built.ts";
+
+const run = promisify(execFile);
+/** The libraries of the adapters' tests, if they are installed. */
+const LIBRARIES = join(ROOT, "test/adapters/node_modules");
+/** What running an example in place leaves behind. */
+const LEFTOVERS = ["node_modules", "package-lock.json", ".next"];
+
+interface Manifest {
+  readonly dependencies: Readonly<Record<string, string>>;
+  readonly files: readonly string[];
+}
+
+/** A temporary folder with the packed package, in which examples can be installed. */
+export class Examples {
+  readonly #folder = realpathSync(mkdtempSync(join(tmpdir(), "rh-")));
+  #tarball: Promise<string> | undefined;
+
+  /**
+   * Returns the folder of a new copy of the example. To save time, it links to the libraries of the adapters'
+   * tests if it can. Otherwise, or with `usesNpm`, it runs `npm install`.
+   */
+  async install(name: string, { usesNpm = false } = {}): Promise<string> {
+    this.#tarball ??= this.#pack();
+    const tarball = await this.#tarball;
+    const folder = mkdtempSync(join(this.#folder, "app-"));
+    const filter = (path: string): boolean => !LEFTOVERS.includes(basename(path));
+    cpSync(join(ROOT, "docs/examples", name), folder, { recursive: true, filter });
+    const { ringhold: _, ...others } = manifestOf(folder).dependencies;
+    const libraries = Object.entries(others);
+    if (!usesNpm && libraries.every(isInstalled)) await link(folder, tarball, Object.keys(others));
+    else await run("npm", ["install", "--prefer-offline", "--no-audit", tarball], { cwd: folder });
+    return folder;
+  }
+
+  /** Kills the background processes of the examples' local caches, and removes the folder. */
+  remove(): void {
+    for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
+      try {
+        const isOwn = readFileSync(`/proc/${pid}/cmdline`, "utf8").startsWith(
+          `ringhold cache of ${this.#folder}/`,
+        );
+        if (isOwn) process.kill(Number(pid), "SIGKILL");
+      } catch {
+        // The process has ended meanwhile.
+      }
+    }
+    rmSync(this.#folder, { recursive: true, maxRetries: 3 });
+  }
+
+  /** Packs a copy without scripts, because `prepare` would rebuild dist while other tests use it. */
+  async #pack(): Promise<string> {
+    const copy = join(this.#folder, "package");
+    const manifest = manifestOf(ROOT);
+    const filter = (path: string): boolean => !LEFTOVERS.includes(basename(path));
+    for (const path of manifest.files.filter((each) => existsSync(join(ROOT, each))))
+      cpSync(join(ROOT, path), join(copy, path), { recursive: true, filter });
+    writeFileSync(join(copy, "package.json"), JSON.stringify({ ...manifest, scripts: {} }));
+    const { stdout } = await run("npm", ["pack", "--silent"], { cwd: copy });
+    return join(copy, stdout.trim());
+  }
+}
+
+function manifestOf(folder: string): Manifest {
+  return JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as Manifest;
+}
+
+/** Whether the adapters' tests have the library, in the major version that the example asks for. */
+function isInstalled([name, range]: readonly [string, string]): boolean {
+  const file = join(LIBRARIES, name, "package.json");
+  if (!existsSync(file)) return false;
+  const { version } = JSON.parse(readFileSync(file, "utf8")) as { readonly version: string };
+  return range.startsWith(`^${version.split(".")[0]}.`);
+}
+
+/** Unpacks the package, and links only the dependencies that it and the example declare. */
+async function link(folder: string, tarball: string, libraries: readonly string[]): Promise<void> {
+  const modules = join(folder, "node_modules");
+  const ringhold = join(modules, "ringhold");
+  mkdirSync(ringhold, { recursive: true });
+  await run("tar", ["-xzf", tarball, "--strip-components=1", "-C", ringhold]);
+  for (const name of libraries) symlinkSync(join(LIBRARIES, name), join(modules, name));
+  for (const name of Object.keys(manifestOf(ringhold).dependencies))
+    symlinkSync(join(ROOT, "node_modules", name), join(modules, name));
+  symlinkSync(join(LIBRARIES, ".bin"), join(modules, ".bin"));
+}
