@@ -33,6 +33,8 @@ export class HostNetwork {
   readonly #name: string;
   readonly #prefix: string;
   readonly #count: number;
+  /** What follows an address in `ip addr add`. `nodad` makes an IPv6 address usable at once. */
+  readonly #subnet: readonly [string, ...string[]];
   readonly #onExit = (): void => this.remove();
   /**
    * Stays while hosts are removed: npm sends on the Ctrl-C that this process has got already, and the second
@@ -41,11 +43,12 @@ export class HostNetwork {
   readonly #onSignal = (_: NodeJS.Signals, number: number): void => process.exit(128 + number);
   #isRemoved = false;
 
-  private constructor(count: number) {
+  private constructor(count: number, isIpv6: boolean) {
     // Two runs on one machine have different names and networks most of the time; a clash is an error of
     // `ip`.
     this.#name = `rh${process.pid}`;
-    this.#prefix = `10.199.${process.pid % 250}`;
+    this.#prefix = isIpv6 ? `fd52:199:${process.pid % 250}::` : `10.199.${process.pid % 250}.`;
+    this.#subnet = isIpv6 ? ["/64", "nodad"] : ["/24"];
     this.#count = count;
   }
 
@@ -64,15 +67,15 @@ export class HostNetwork {
   }
 
   /**
-   * Makes hosts 1 to `count`.
+   * Makes hosts 1 to `count`, each with one IPv4 address, or with one IPv6 address.
    *
    * @throws {Error} when a command fails; what was made until then is removed
    */
-  static create(count: number): HostNetwork {
+  static create(count: number, { isIpv6 = false } = {}): HostNetwork {
     if (!Number.isInteger(count) || count < 1 || count > HOSTS_MAX) {
       throw new Error(`A network has from 1 to ${HOSTS_MAX} hosts, received ${count}`);
     }
-    const network = new HostNetwork(count);
+    const network = new HostNetwork(count, isIpv6);
     process.once("exit", network.#onExit);
     for (const signal of STOP_SIGNALS) process.on(signal, network.#onSignal);
     try {
@@ -86,7 +89,7 @@ export class HostNetwork {
 
   /** The host's address, without a port. */
   address(host: HostNumber): string {
-    return `${this.#prefix}.${host}`;
+    return `${this.#prefix}${host}`;
   }
 
   /** The command that runs another one on the host; the process keeps its id. */
@@ -180,8 +183,9 @@ export class HostNetwork {
 
   #build(): void {
     const bridge = this.#name;
+    const [mask, ...flags] = this.#subnet;
     command(["link", "add", bridge, "type", "bridge"]);
-    command(["addr", "add", `${this.address(OBSERVER)}/24`, "dev", bridge]);
+    command(["addr", "add", this.address(OBSERVER) + mask, "dev", bridge, ...flags]);
     // A bridge whose own frame size was set does not follow that of its ports. Setting what is there already
     // does not count.
     command(["link", "set", bridge, "mtu", "1400"]);
@@ -192,7 +196,7 @@ export class HostNetwork {
       command(["netns", "add", namespace]);
       command(["link", "add", this.#cable(host), "type", "veth", "peer", "name", "eth0", "netns", namespace]);
       command(["link", "set", this.#cable(host), "master", bridge, "up"]);
-      command(["-n", namespace, "addr", "add", `${this.address(host)}/24`, "dev", "eth0"]);
+      command(["-n", namespace, "addr", "add", this.address(host) + mask, "dev", "eth0", ...flags]);
       command(["-n", namespace, "link", "set", "lo", "up"]);
       command(["-n", namespace, "link", "set", "eth0", "up"]);
     }

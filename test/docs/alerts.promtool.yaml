@@ -1,5 +1,5 @@
 # For `promtool test rules`; prometheus.test.ts runs it where promtool is installed.
-rule_files: [../../docs/deploy/alerts.yaml]
+rule_files: [../../cluster/deploy/alerts.yaml]
 evaluation_interval: 15s
 tests:
   - interval: 1m

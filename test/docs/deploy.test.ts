@@ -1,5 +1,5 @@
-// The files for deploying are run by programs that these tests do not have. What can be told without them:
-// each setting is one that nodes take, and what belongs together agrees.
+// Checks of the deployment files that need no tools: each setting is one that nodes take, and related values
+// agree. test/deploy runs the files.
 
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
@@ -7,9 +7,10 @@ import { parseBytes } from "../../src/base/units.ts";
 import { allRows, codesIn, readPage } from "../support/pages.ts";
 import { ringhold } from "../support/run-command.ts";
 
-const read = (name: string) => readFileSync(new URL(`../../docs/deploy/${name}`, import.meta.url), "utf8");
+const read = (name: string) => readFileSync(new URL(`../../cluster/deploy/${name}`, import.meta.url), "utf8");
+const STATEFUL_SET = "chart/templates/statefulset.yaml";
 
-test.each(["Dockerfile", "compose.yaml", "kubernetes.yaml", "ringhold.service"])(
+test.each(["Dockerfile", "compose.yaml", "embedded.yaml", STATEFUL_SET, "ringhold.service"])(
   "%s sets only what a node takes from its environment",
   async (name) => {
     const { stdout: help } = await ringhold(["node", "--help"]);
@@ -33,10 +34,15 @@ test("Containers have 192 MiB more than what their nodes keep", () => {
   const spare = (budget: string, limit: string) => parseBytes(limit)! - parseBytes(budget)!;
   const [, whole = "", entries = ""] =
     /mem_limit: (\w+)[\s\S]*RINGHOLD_MEMORY: (\w+)/.exec(read("compose.yaml")) ?? [];
-  const kubernetes = read("kubernetes.yaml");
-  const [, budget = ""] = /RINGHOLD_MEMORY, value: (\w+)/.exec(kubernetes) ?? [];
-  const [, mebibytes = ""] = /limits: { memory: (\d+)Mi }/.exec(kubernetes) ?? [];
 
   expect(spare(entries, `${whole}b`)).toBe(192 * 2 ** 20);
-  expect(spare(budget, `${mebibytes}mb`)).toBe(192 * 2 ** 20);
+  expect(read(STATEFUL_SET)).toContain("add .Values.memoryMiB 192");
+});
+
+test("The chart and its instructions name one version, which is not behind the package's", () => {
+  const { version } = JSON.parse(read("../../package.json"));
+  const [, chart = ""] = /^version: (.*)\nappVersion: \1$/m.exec(read("chart/Chart.yaml")) ?? [];
+
+  expect(chart.localeCompare(version, "en", { numeric: true })).toBeGreaterThanOrEqual(0);
+  expect(read("README.md")).toContain(`/ringhold:${chart}"`);
 });

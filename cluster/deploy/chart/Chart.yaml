@@ -1,0 +1,6 @@
+apiVersion: v2
+name: ringhold
+description: A Ringhold cluster, a replicated in-memory cache for Node.js and Redis clients
+type: application
+version: 0.3.0
+appVersion: 0.3.0

@@ -1,0 +1,105 @@
+{{- $name := include "ringhold.name" . }}
+{{- $repository := required "Set image.repository to the repository of your Ringhold image" .Values.image.repository }}
+{{- $memory := printf "%dMi" (add .Values.memoryMiB 192) }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ quote $name }}
+  labels: {{ include "ringhold.selector" . }}
+spec:
+  serviceName: {{ $name }}-nodes
+  replicas: {{ int .Values.nodes }}
+  # Start all pods at once, because they bootstrap the cluster together. Updates still replace one at a time.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{ include "ringhold.selector" . }}
+  template:
+    metadata:
+      labels: {{ include "ringhold.selector" . }}
+      annotations: {{ toJson .Values.podAnnotations }}
+    spec:
+      terminationGracePeriodSeconds: {{ add .Values.stopTimeoutSeconds 60 }}
+      automountServiceAccountToken: false
+      # A Service named ringhold would otherwise add variables that start with RINGHOLD_.
+      enableServiceLinks: false
+      securityContext: {{ toJson .Values.podSecurityContext }}
+      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{ include "ringhold.selector" . }}
+      containers:
+        - name: node
+          image: "{{ $repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          ports:
+            - { name: ringhold, containerPort: 7400 }
+            {{- if .Values.redis.enabled }}
+            - { name: redis, containerPort: 6379 }
+            {{- end }}
+          env:
+            # A pod that restarts under the same name keeps its place in the ring, even with a new IP address.
+            - name: RINGHOLD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: POD_IP
+              valueFrom: { fieldRef: { fieldPath: status.podIP } }
+            # Use the machine as the zone, so that the replicas of a key are on different machines.
+            - name: RINGHOLD_ZONE
+              valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
+            # The brackets suit both IPv4 and IPv6.
+            - { name: RINGHOLD_ADVERTISE, value: "[$(POD_IP)]:7400" }
+            - { name: RINGHOLD_JOIN, value: "{{ $name }}-nodes:7400" }
+            - { name: RINGHOLD_SECRET_FILE, value: /etc/ringhold/secret }
+            - { name: RINGHOLD_MEMORY, value: "{{ int .Values.memoryMiB }}mb" }
+            - { name: RINGHOLD_STOP_TIMEOUT, value: "{{ int .Values.stopTimeoutSeconds }}s" }
+            {{- if .Values.redis.enabled }}
+            - { name: RINGHOLD_REDIS, value: "0.0.0.0:6379" }
+            {{- end }}
+            {{- if .Values.persistence.enabled }}
+            - { name: RINGHOLD_DATA, value: /data/snapshots }
+            {{- end }}
+            {{- range $variable, $value := .Values.env }}
+            - { name: {{ quote $variable }}, value: {{ quote $value }} }
+            {{- end }}
+          resources:
+            requests: { cpu: {{ quote .Values.cpu }}, memory: {{ $memory }} }
+            limits: { memory: {{ $memory }} }
+          # A node loads its snapshot before it listens.
+          startupProbe:
+            httpGet: { path: /healthz, port: ringhold }
+            periodSeconds: 2
+            failureThreshold: 300
+          readinessProbe:
+            httpGet: { path: /readyz, port: ringhold }
+            periodSeconds: 2
+          livenessProbe:
+            httpGet: { path: /healthz, port: ringhold }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: secret, mountPath: /etc/ringhold, readOnly: true }
+            {{- if .Values.persistence.enabled }}
+            - { name: data, mountPath: /data }
+            {{- end }}
+      volumes:
+        - name: secret
+          secret: { secretName: {{ include "ringhold.secretName" . | quote }} }
+  {{- if .Values.persistence.enabled }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: { storage: {{ quote .Values.persistence.size }} }
+  {{- end }}

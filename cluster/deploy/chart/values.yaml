@@ -1,0 +1,47 @@
+image:
+  # Required: the repository to which you pushed the image of cluster/deploy/Dockerfile.
+  repository: ""
+  # The default is the chart's appVersion.
+  tag: ""
+  pullSecrets: []
+
+# The number of nodes. With three or more, the crash of one fails no call.
+nodes: 3
+# Memory for entries on each node. The container gets 192 MiB more.
+memoryMiB: 1024
+# The CPU request of each node. A node uses at most one core, and has no CPU limit.
+cpu: "1"
+# How long a stopping node may take to hand over its keys. The pod gets 60 s more, for the final snapshot.
+stopTimeoutSeconds: 120
+
+# The name of a Secret that has the cluster secret under the key `secret`. Without it, the chart generates one.
+# Set it if you deploy with `helm template` or Argo CD, which would generate another secret on every run.
+existingSecret: ""
+
+redis:
+  # Whether to accept Redis clients on port 6379.
+  enabled: true
+
+persistence:
+  # Whether each node writes snapshots to a volume, so that entries survive a restart of all nodes.
+  # Kubernetes does not allow changes to these three values after the installation.
+  enabled: true
+  # Three times memoryMiB, plus reserve.
+  size: 4Gi
+  # The default is the cluster's default storage class.
+  storageClass: ""
+
+# Further node options as environment variables, such as `RINGHOLD_RECOVER: never`.
+env: {}
+
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+# On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
