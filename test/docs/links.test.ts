@@ -4,7 +4,15 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 import { describe, expect, test } from "vitest";
 import { ROOT } from "../support/ensure-built.ts";
-import { allPages, anchorsOf, examplesOf, linksOf, type Page, readPage } from "../support/pages.ts";
+import {
+  allPages,
+  anchorsOf,
+  examplesOf,
+  linksOf,
+  nestedPages,
+  type Page,
+  readPage,
+} from "../support/pages.ts";
 
 const KIB = 1024;
 
@@ -36,7 +44,7 @@ function missingCommands(page: Page): readonly string[] {
 }
 
 describe("The manual", () => {
-  const pages = allPages();
+  const pages = [...allPages(), ...nestedPages()];
 
   test("has no link that leads nowhere", () => {
     expect(pages.length).toBeGreaterThan(12);
@@ -55,7 +63,10 @@ describe("The manual", () => {
   });
 
   test("names no command that does not exist", () => {
-    expect(pages.flatMap(missingCommands)).toEqual([]);
+    // The examples have scripts of their own.
+    const own = pages.filter(({ path }) => !path.startsWith("docs/examples/"));
+
+    expect(own.flatMap(missingCommands)).toEqual([]);
     expect(
       missingCommands({ path: "a.md", text: "`npm run nothing`, `npx tsx bench/nothing.ts`" }),
     ).toHaveLength(2);
@@ -71,7 +82,9 @@ describe("The manual", () => {
 
   test("is listed in the README, page by page", () => {
     const listed = linksOf(readPage("README.md"));
-    const docs = pages.map(({ path }) => path).filter((path) => path.startsWith("docs/"));
+    const docs = allPages()
+      .map(({ path }) => path)
+      .filter((path) => path.startsWith("docs/"));
 
     expect(docs.filter((path) => !listed.includes(path))).toEqual([]);
   });

@@ -35,6 +35,12 @@ export function allPages(): readonly Page[] {
   ].map(readPage);
 }
 
+/** The pages in folders of their own. The README need not list them, and their examples are not run. */
+export function nestedPages(): readonly Page[] {
+  const reference = readdirSync(join(ROOT, "docs/api")).map((name) => `docs/api/${name}`);
+  return ["cluster/deploy/README.md", "docs/examples/README.md", ...reference].map(readPage);
+}
+
 export function readPage(path: string): Page {
   return { path, text: readFileSync(join(ROOT, path), "utf8") };
 }

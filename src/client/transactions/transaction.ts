@@ -129,13 +129,13 @@ export class Transaction {
     return decision.outcome;
   }
 
-  /** Waits for all calls, then returns the read and write set. Later calls fail. */
+  /** Waits for all calls, then returns the read and write set. Later calls fail. @internal */
   async end(): Promise<readonly TransactionItem[]> {
     while (this.#calls.size > 0) await Promise.all(this.#calls);
     return this.abandon();
   }
 
-  /** Like {@link end}, but does not wait for calls in flight. */
+  /** Like {@link end}, but does not wait for calls in flight. @internal */
   abandon(): readonly TransactionItem[] {
     this.#isOver = true;
     return [...this.#used].map(([key, used]) => itemOf(key, used));
