@@ -1,17 +1,20 @@
-// Builds what users install, into `dist/src`: the command and the library as ES modules that share their
-// parts, and the library once more for `require`, each with its types. `npm run build` runs it; `--scripts`
-// leaves the types out, for tests that only run the command. Each file of `src/adapters` is one more entry,
-// `ringhold/NAME`.
+// Builds the package. `npm run build` runs it; `--scripts` leaves the types out, for tests that only run the
+// command. Each file of `src/adapters` is an entry point, `ringhold/NAME`.
 //
-// Packages that exist as CommonJS only are built in, because an application's own bundle as ES modules could
-// not take them: their `require` of Node's modules becomes an import here. The others stay dependencies. Of
-// those that are built in, the licences go along.
+// `dist/src` is what Node.js and Deno load. It contains no third-party code except the dashboard's page: the
+// dependencies come from `node_modules`. The library is CommonJS, and its ES modules only re-export it, so a
+// program that uses both `import` and `require` gets one copy. The server is a part that loads on first use.
+//
+// `dist/self-contained` is the library for bundlers (export condition `module`) and for Bun. It has the
+// CommonJS dependencies built in, because their `require` calls fail in a bundle of ES modules, and because
+// Bun replaces `ws` with a module of its own. It reads no files, so it runs wherever the bundle is copied.
 
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { compileFunction } from "node:vm";
 import { brotliCompressSync, constants } from "node:zlib";
 import { type BuildOptions, build, type Metafile, type Plugin } from "esbuild";
 import { buildPage, type Page } from "./src/dashboard/build-page.ts";
@@ -19,11 +22,12 @@ import { buildPage, type Page } from "./src/dashboard/build-page.ts";
 const ROOT = dirname(fileURLToPath(import.meta.url));
 const DIST = join(ROOT, "dist");
 const OUT = join(DIST, "src");
+const SELF_CONTAINED = join(DIST, "self-contained");
 
 const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as {
   readonly version: string;
   readonly dependencies: Readonly<Record<string, string>>;
-  /** Whoever uses the adapter of one of them has it. */
+  /** Installed by the applications that use their adapters. */
   readonly peerDependencies: Readonly<Record<string, string>>;
 };
 
@@ -42,22 +46,35 @@ const builtinImports: Plugin = {
   },
 };
 
-/** An adapter has no copy of the library. */
-const libraryBeside: Plugin = {
-  name: "library-beside",
-  setup: ({ onResolve }) =>
-    onResolve({ filter: /^\.\.\/index\.ts$/ }, () => ({ path: "../index.cjs", external: true })),
+/** Leaves out of a client's bundle the WebSocket server, and the loader of msgpackr's native addon. */
+const smallClient: Plugin = {
+  name: "small-client",
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^ws$/ }, ({ importer }) =>
+      basename(importer) === "link-dial.ts"
+        ? { path: join(dirname(fileURLToPath(import.meta.resolve("ws"))), "lib", "websocket.js") }
+        : undefined,
+    );
+    onResolve({ filter: /^msgpackr$/ }, ({ path }) => ({ path, namespace: "portable" }));
+    onLoad({ filter: /./, namespace: "portable" }, () => ({
+      contents: `export { addExtension, Packr } from "msgpackr/pack";
+export { Unpackr } from "msgpackr/unpack";`,
+    }));
+  },
 };
 
 const ADAPTERS = readdirSync(join(ROOT, "src", "adapters"))
   .filter((file) => file.endsWith(".ts"))
   .map((file) => `src/adapters/${file}`);
 
-/** The release, and the commit where the sources are a clone: nodes tell each other. */
+const ENTRIES = ["src/index.ts", "src/client-only.ts", ...ADAPTERS];
+
+/** The name that nodes report: the version, with the commit if the sources are a Git clone. */
 function buildName(): string {
+  // Without this check, Git would report the commit of an enclosing repository.
+  if (!existsSync(join(ROOT, ".git"))) return manifest.version;
   try {
-    const words = ["rev-parse", "--short", "HEAD"];
-    const commit = execFileSync("git", words, {
+    const commit = execFileSync("git", ["rev-parse", "--short", "HEAD"], {
       cwd: ROOT,
       encoding: "utf8",
       stdio: ["ignore", "pipe", "ignore"],
@@ -68,16 +85,18 @@ function buildName(): string {
   }
 }
 
+/** Native addons that make `ws` faster if an application has installed them. */
+const WS_ADDONS = ["bufferutil", "utf-8-validate"];
+const PACKAGES = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
+/** The dependencies that `dist/self-contained` has built in. */
+const BUILT_IN = ["pino", "wasmoon-lua5.1", "ws"];
+
 const shared = {
   absWorkingDir: ROOT,
   bundle: true,
   platform: "node",
   target: "node20.19",
-  external: [
-    ...Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies }),
-    // They make ws faster where an application has them. Nobody needs them.
-    ...["bufferutil", "utf-8-validate"],
-  ],
+  external: PACKAGES,
   define: { BUILD_NAME: JSON.stringify(buildName()) },
   // A bundle makes variables of all constants. This writes their values where they are used; names stay.
   minifySyntax: true,
@@ -85,7 +104,30 @@ const shared = {
   logLevel: "warning",
 } satisfies BuildOptions;
 
-const SCRIPTS = "src/redis/scripts";
+/** ES modules that share their parts. */
+const split = {
+  ...shared,
+  outbase: "src",
+  format: "esm",
+  splitting: true,
+  chunkNames: "parts/[name]-[hash]",
+} satisfies BuildOptions;
+
+const THREAD_MAIN = "src/redis/scripts/worker-main.ts";
+const HOST_MAIN = "src/hosting/host-main.ts";
+
+/** Replaces the source file whose path matches. */
+function replacing(filter: RegExp, contents: string): Plugin {
+  return { name: filter.source, setup: ({ onLoad }) => onLoad({ filter }, () => ({ contents })) };
+}
+
+/** The background process runs no Redis server, so it does not need that module. */
+const withoutRedis = replacing(/redis[\\/]redis-server\.ts$/, "");
+
+/** Puts the finished page for browsers where the sources would build it. */
+function pageInPlace(page: Page): Plugin {
+  return replacing(/dashboard[\\/]page\.ts$/, `export const page = async () => (${JSON.stringify(page)});`);
+}
 
 /** Puts Lua's program, packed, where the sources read it from its package. */
 const luaInPlace: Plugin = {
@@ -104,87 +146,119 @@ export const luaProgram = () => brotliDecompressSync(packed);`,
   },
 };
 
-/** Puts the program of the thread that runs scripts where the sources would load it from its file. */
-function threadInPlace(program: string): Plugin {
-  const contents = `export const threadProgram = () => ${JSON.stringify(program)};`;
-  return {
-    name: "thread",
-    setup: ({ onLoad }) => onLoad({ filter: /worker-source\.ts$/ }, () => ({ contents })),
-  };
+/** Replaces the module that supplies a program's source with one that loads the program from `parts`. */
+function programFile(filter: RegExp, { name, file }: { name: string; file: string }): Plugin {
+  return replacing(
+    filter,
+    `import { createRequire } from "node:module";
+export const ${name} = () =>
+  "require(" + JSON.stringify(createRequire(import.meta.url).resolve("./${file}")) + ")";`,
+  );
 }
 
-/** Puts the finished page for browsers where the sources would build it. */
-function pageInPlace(page: Page): Plugin {
-  const contents = `export const page = async () => (${JSON.stringify(page)});`;
-  return {
-    name: "page",
-    setup: ({ onLoad }) => onLoad({ filter: /dashboard\/page\.ts$/ }, () => ({ contents })),
-  };
-}
-
-/** Puts the compressed program of the local cache's background process where the sources would load it. */
-function hostInPlace(program: Uint8Array): Plugin {
-  const packed = brotliCompressSync(program, { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } });
-  const contents = `import { brotliDecompressSync } from "node:zlib";
-export const hostProgram = () => brotliDecompressSync(Buffer.from("${packed.toString("base64")}", "base64"));`;
-  return {
-    name: "host",
-    setup: ({ onLoad }) => onLoad({ filter: /host-program\.ts$/ }, () => ({ contents })),
-  };
-}
-
-/** The background process runs no Redis server, so it does not need that module. */
-const withoutRedis: Plugin = {
-  name: "without-redis",
-  setup: ({ onLoad }) => onLoad({ filter: /redis\/redis-server\.ts$/ }, () => ({ contents: "" })),
-};
-
-async function buildScripts(): Promise<void> {
-  const thread = await build({
-    ...shared,
-    ...{ entryPoints: [`${SCRIPTS}/worker-main.ts`], format: "cjs", minify: true, write: false },
-    plugins: [luaInPlace],
-  });
-  const { page, inputs: inPage } = await buildPage();
-  // It runs outside the application's folder, so the dependencies are built in, except native accelerators.
-  const host = await build({
-    ...shared,
-    ...{ entryPoints: ["src/hosting/host-main.ts"], format: "cjs", minify: true, write: false },
-    external: ["bufferutil", "utf-8-validate", "msgpackr-extract"],
-    plugins: [withoutRedis, pageInPlace(page)],
-  });
-  const inPlace = [
-    threadInPlace(thread.outputFiles[0]!.text),
-    hostInPlace(host.outputFiles[0]!.contents),
+/** Builds `dist/src`: the command, the library, and the programs of the Lua thread and the local cache. */
+async function buildForNode(page: Page): Promise<void> {
+  const plugins = [
+    programFile(/worker-source\.ts$/, { name: "threadProgram", file: "lua-thread.cjs" }),
+    programFile(/host-program\.ts$/, { name: "hostProgram", file: "local-cache.cjs" }),
     pageInPlace(page),
   ];
-  const [modules] = await Promise.all([
+  const inMemory = { outdir: OUT, outExtension: { ".js": ".cjs" }, write: false } as const;
+  const [library, programs] = await Promise.all([
+    build({ ...split, ...inMemory, entryPoints: ENTRIES, plugins }),
+    // One file each: the local cache's process may outlive the installation that started it.
     build({
-      ...shared,
-      entryPoints: ["src/index.ts", "src/cli/main.ts", ...ADAPTERS],
-      outbase: "src",
-      outdir: OUT,
-      format: "esm",
-      splitting: true,
-      chunkNames: "parts/[name]-[hash]",
-      plugins: [builtinImports, ...inPlace],
+      ...{ ...shared, ...inMemory, format: "esm", plugins: [withoutRedis, pageInPlace(page)] },
+      entryPoints: { "parts/lua-thread": THREAD_MAIN, "parts/local-cache": HOST_MAIN },
     }),
+    build({ ...split, entryPoints: ["src/cli/main.ts"], outdir: OUT, plugins }),
+  ]);
+  refuseLiveBindings(library.metafile);
+  for (const { path, text } of [...library.outputFiles, ...programs.outputFiles]) {
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, toCommonJs(text));
+  }
+  for (const [path, { entryPoint = "", exports }] of Object.entries(library.metafile.outputs)) {
+    if (!ENTRIES.includes(entryPoint)) continue;
+    writeFileSync(join(ROOT, path.replace(/cjs$/, "js")), reexport(`./${basename(path)}`, exports));
+  }
+}
+
+/**
+ * Converts a module that esbuild has written to CommonJS. esbuild cannot split CommonJS, and its own
+ * conversion would turn every use of another part into a call of two getters.
+ */
+function toCommonJs(text: string): string {
+  const converted = text
+    .replaceAll(/^import ("[^"]+");$/gm, "require($1);")
+    .replaceAll(/^import (?:\* as )?([\w$]+) from ("[^"]+");$/gm, "const $1 = require($2);")
+    .replaceAll(
+      /^import (\{[^}]*\}) from ("[^"]+");$/gm,
+      (_, names: string, path: string) => `const ${names.replaceAll(" as ", ": ")} = require(${path});`,
+    )
+    .replaceAll(
+      /^export (\{[^}]*\});$/gm,
+      (_, names: string) => `module.exports = ${names.replaceAll(/([\w$]+) as ([\w$]+)/g, "$2: $1")};
+Object.defineProperty(module.exports, "__esModule", { value: true });`,
+    )
+    .replaceAll(/\bimport\(("\.[^"]+\.cjs")\)/g, "Promise.resolve().then(() => require($1))")
+    .replaceAll(/\bcreateRequire\d*\(import\.meta\.url\)/g, "require");
+  const strict = `"use strict";\n${converted}`;
+  // Throws a SyntaxError if any module syntax is left.
+  compileFunction(strict, ["exports", "require", "module"]);
+  return strict;
+}
+
+/** {@link toCommonJs} copies exported values once, so another part would miss a later assignment. */
+function refuseLiveBindings({ inputs }: Metafile): void {
+  for (const path of Object.keys(inputs)) {
+    if (/^export let /m.test(readFileSync(join(ROOT, path), "utf8")))
+      throw new Error(`${path} has an "export let", which the CommonJS build does not support`);
+  }
+}
+
+/** An ES module with the exports of a CommonJS file. */
+function reexport(path: string, names: readonly string[]): string {
+  const named = `export { ${names.filter((name) => name !== "default").join(", ")} } from "${path}";\n`;
+  return names.includes("default")
+    ? `import all from "${path}";\n${named}export default all.default;\n`
+    : named;
+}
+
+/** Builds `dist/self-contained`, and returns the files that went into it. */
+async function buildSelfContained(page: Page): Promise<Metafile["inputs"]> {
+  const external = [...PACKAGES.filter((name) => !BUILT_IN.includes(name)), ...WS_ADDONS];
+  const program = { ...shared, format: "cjs", minify: true, write: false } as const;
+  const [thread, host] = await Promise.all([
+    build({ ...program, entryPoints: [THREAD_MAIN], external, plugins: [luaInPlace] }),
+    // The local cache's process has no `node_modules`, so all dependencies are built in.
     build({
-      ...{ ...shared, entryPoints: ["src/index.ts"], outfile: join(OUT, "index.cjs"), format: "cjs" },
-      plugins: inPlace,
-    }),
-    build({
-      ...{ ...shared, entryPoints: ADAPTERS, outbase: "src", outdir: OUT, format: "cjs" },
-      ...{ outExtension: { ".js": ".cjs" }, plugins: [libraryBeside] },
+      ...{ ...program, entryPoints: [HOST_MAIN], external: [...WS_ADDONS, "msgpackr-extract"] },
+      plugins: [withoutRedis, pageInPlace(page)],
     }),
   ]);
-  const inputs = {
-    ...modules.metafile.inputs,
-    ...thread.metafile.inputs,
-    ...host.metafile.inputs,
-    ...inPage,
-  };
-  writeFileSync(join(DIST, "LICENSES"), licensesOf({ inputs }));
+  const quality = { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } };
+  const packedHost = brotliCompressSync(host.outputFiles[0]!.contents, quality).toString("base64");
+  const hostSource = `import { brotliDecompressSync } from "node:zlib";
+export const hostProgram = () => brotliDecompressSync(Buffer.from("${packedHost}", "base64"));`;
+  const threadSource = `export const threadProgram = () => ${JSON.stringify(thread.outputFiles[0]!.text)};`;
+  const library = await build({
+    ...{ ...split, entryPoints: ENTRIES, outdir: SELF_CONTAINED, external },
+    plugins: [
+      builtinImports,
+      smallClient,
+      replacing(/worker-source\.ts$/, threadSource),
+      replacing(/host-program\.ts$/, hostSource),
+      pageInPlace(page),
+    ],
+  });
+  return { ...library.metafile.inputs, ...thread.metafile.inputs, ...host.metafile.inputs };
+}
+
+async function buildScripts(): Promise<void> {
+  const { page, inputs: inPage } = await buildPage();
+  const [builtIn] = await Promise.all([buildSelfContained(page), buildForNode(page)]);
+  writeFileSync(join(DIST, "LICENSES"), licensesOf({ inputs: { ...builtIn, ...inPage } }));
 }
 
 /** The licences of all packages that were built in. */
@@ -197,7 +271,7 @@ function licensesOf({ inputs }: Pick<Metafile, "inputs">): string {
     if (file === undefined) throw new Error(`${folder} has no licence to go along`);
     return `${folder.replace(/^.*node_modules\//, "")}\n\n${readFileSync(join(ROOT, folder, file), "utf8").trim()}\n`;
   });
-  return `Ringhold contains these packages.\n\n${texts.join(`\n${"-".repeat(80)}\n\n`)}`;
+  return `dist/self-contained and the dashboard contain these packages.\n\n${texts.join(`\n${"-".repeat(80)}\n\n`)}`;
 }
 
 /** The types that a program can name, for ES modules and for CommonJS. */
@@ -206,7 +280,7 @@ function buildTypes(): void {
   execFileSync(join(ROOT, "node_modules", ".bin", "tsc"), ["-p", "src", "--outDir", all], {
     stdio: "inherit",
   });
-  const waiting = ["index.d.ts", ...ADAPTERS.map((path) => path.replace(/^src\/(.*)ts$/, "$1d.ts"))];
+  const waiting = ENTRIES.map((path) => path.replace(/^src\/(.*)ts$/, "$1d.ts"));
   for (const file of waiting) {
     const text = readFileSync(join(all, file), "utf8");
     for (const [, path] of text.matchAll(RELATIVE_IMPORT)) {

@@ -1,4 +1,4 @@
-// The public API, and the only barrel: everything an application may import.
+// The public API: everything an application may import. This and `client-only.ts` are the only barrels.
 
 export { type Applied, CacheError, type ErrorCode, type ErrorDetails } from "./base/errors.ts";
 export type {

@@ -1,5 +1,5 @@
-// The source text of the background process. The build replaces this file with the bundled `host-main.ts`
-// (`esbuild.config.ts`), so the process also starts from an application that was bundled into one file.
+// The source text of the background process. The build replaces this file with one that loads or contains the
+// bundled `host-main.ts` (`esbuild.config.ts`).
 
 import { createRequire } from "node:module";
 

@@ -174,12 +174,13 @@ describe.for(["RINGHOLD_URL", "RINGHOLD_JOIN"])("With %s, createCache", (variabl
 
 test("A client does not load the server", async (context) => {
   const app = new Application(context);
-  const hook = `export async function load(url, context, next) {
-    const loaded = await next(url, context);
-    if (String(loaded.source).includes("NodeComponents")) throw new Error("the server was loaded");
-    return loaded;
-  }`;
-  const NODE_OPTIONS = `--no-warnings --loader ./${app.write("hook.js", hook)}`;
+  const hook = `const { prototype } = require("node:module");
+  const compile = prototype._compile;
+  prototype._compile = function (source, ...rest) {
+    if (source.includes("NodeComponents")) throw new Error("the server was loaded");
+    return compile.call(this, source, ...rest);
+  };`;
+  const NODE_OPTIONS = `--require ./${app.write("hook.cjs", hook)}`;
   const OPTIONS = '{ "lazy": true }';
   const address = await closedAddress();
 

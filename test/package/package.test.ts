@@ -2,7 +2,7 @@
 // can name it.
 
 import { execFile } from "node:child_process";
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -79,7 +79,6 @@ describe("The installed package", () => {
     ]);
     expect(packed.filter((path) => /attack|chaos|\.map$/.test(path))).toEqual([]);
     expect(packed).toContain("dist/LICENSES");
-    expect(readdirSync(join(folder, "node_modules"))).not.toContain("pino");
   });
 
   test("is a command", async () => {

@@ -281,7 +281,7 @@ const namedExports: Rule = (file) =>
     : [];
 
 const oneBarrel: Rule = (file) =>
-  file.path.startsWith("src/") && file.path !== "src/index.ts"
+  file.path.startsWith("src/") && !["src/index.ts", "src/client-only.ts"].includes(file.path)
     ? findAll(file, file.code, /\bexport\s+(?:type\s+)?[{*]/g, "re-exports; only src/index.ts may")
     : [];
 

@@ -1,5 +1,5 @@
-// The entry program of the script worker thread. The build replaces this file with the bundled
-// `worker-main.ts` (`esbuild.config.ts`), so the thread starts wherever an application puts its files.
+// The entry program of the script worker thread. The build replaces this file with one that loads or
+// contains the bundled `worker-main.ts` (`esbuild.config.ts`).
 
 /** Returns the CommonJS source that the script worker thread evaluates at startup. */
 export function threadProgram(): string {
