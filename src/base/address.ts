@@ -62,11 +62,12 @@ export function isLoopbackHost(host: string): boolean {
   return match?.slice(1).every((part) => Number(part) <= 255) ?? false;
 }
 
-const LOGIN = /^(\s*ringholds?:\/\/)([^:@/]+):([^@/]+)@(.*)$/s;
+const LOGIN = /^(\s*ringholds?:\/\/)([^:@/]*):([^@/]+)@(.*)$/s;
 
 /**
  * Splits `ringhold://user:secret@host` into user and secret (still percent-encoded) and the URL without them.
- * `undefined` if the URL has no credentials in this form.
+ * The user is "" in `ringhold://:secret@host`, which gives the cluster's secret. `undefined` if the URL has
+ * no credentials in either form.
  */
 export function splitLogin(
   url: string,

@@ -126,8 +126,9 @@ function readLogin({ server, user, secretFile }: ConnectionOptions): {
 } {
   const { login } = server;
   if (login === undefined) return { user, secret: readSecrets(secretFile) };
-  if (user === undefined && secretFile === undefined) return { user: login.user, secret: [login.secret] };
-  throw new UsageError("RINGHOLD_URL names a user: omit --user and --secret-file");
+  if (user === undefined && secretFile === undefined)
+    return { user: login.user || undefined, secret: [login.secret] };
+  throw new UsageError("RINGHOLD_URL contains credentials: omit --user and --secret-file");
 }
 
 /**

@@ -1,6 +1,7 @@
 // Exit codes and error output: 0 for success, 1 for failure, 2 for a usage error. `status --check` exits with
 // 3 if the cluster is not safe, and 4 if it is unavailable. An error is one line on stderr.
 
+import { adviceForCommand } from "../base/connect-advice.ts";
 import { CacheError } from "../base/errors.ts";
 
 /** Exit codes; scripts rely on them. */
@@ -49,7 +50,7 @@ export function describeError(error: unknown): {
   readonly code?: string;
   readonly applied?: string;
 } {
-  const message = error instanceof Error ? error.message : String(error);
+  const message = adviceForCommand(error instanceof Error ? error.message : String(error));
   if (!(error instanceof CacheError)) return { message };
   return { message, code: error.code, ...(error.applied === undefined ? {} : { applied: error.applied }) };
 }

@@ -158,7 +158,7 @@ export interface ServerAddress {
 
 /**
  * Parses `ringhold://host:port,host:port`, `ringholds://...` for TLS, or a bare address list. Only
- * RINGHOLD_URL may also have the form `ringhold://user:secret@host`.
+ * RINGHOLD_URL may also have the form `ringhold://:secret@host` or `ringhold://user:secret@host`.
  *
  * @throws {UsageError} if a command-line argument contains a secret, because other processes can read it
  */

@@ -9,6 +9,7 @@
 // 4. Only holders of the cluster's secret are nodes; a user is a client, whatever role it claims.
 
 import { randomBytes } from "node:crypto";
+import { COMMAND_SECRET_ADVICE } from "../base/connect-advice.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import { IS_WARM } from "../core/capabilities.ts";
 import type { Path } from "../core/messages/message.ts";
@@ -86,8 +87,7 @@ const WRONG_SECRET = "The secrets of the two sides differ";
 const WRONG_USER = "Wrong user name or secret";
 const NO_SECRET_HERE =
   "The dialling side has a secret and this cluster has none: remove it there, or give it to every node with --secret-file or RINGHOLD_SECRET";
-const NO_SECRET_THERE =
-  "This cluster asks for a secret and the dialling side has none: give it with --secret-file or RINGHOLD_SECRET";
+const NO_SECRET_THERE = `This cluster asks for a secret and the dialling side has none: ${COMMAND_SECRET_ADVICE}`;
 
 /** The handshake state machine of the side that opened the connection. */
 export class DialerHandshake {

@@ -100,6 +100,7 @@ describe("splitLogin", () => {
       url: "ringhold://h:1,k:2",
     });
     expect(splitLogin("ringholds://api:s@h:1")?.url).toBe("ringholds://h:1");
+    expect(splitLogin("ringhold://:s@h:1")).toEqual({ user: "", secret: "s", url: "ringhold://h:1" });
   });
 
   test.each([
@@ -107,7 +108,7 @@ describe("splitLogin", () => {
     "ringhold://h:1",
     "api:s@h:1",
     "ringhold://api@h:1",
-    "ringhold://:s@h:1",
+    "ringhold://:@h:1",
     "ringhold://api:@h:1",
   ])("finds none in %j", (text) => {
     expect(splitLogin(text)).toBeUndefined();

@@ -18,6 +18,7 @@ import { clearAll, readMany, writeMany } from "../bulk/bulk-operations.ts";
 import { scanKeys, sweepSlots } from "../bulk/scatter-gather.ts";
 import type { Dial } from "../connections/connections.ts";
 import { amended, closedError } from "../driver/call-errors.ts";
+import { withStartAdvice } from "../driver/first-connection.ts";
 import { type CallLimits, ClientDriver } from "../driver.ts";
 import { counterMetadata, encodeKept } from "../load/encode-with-metadata.ts";
 import type { CacheStats } from "../load/load-stats.ts";
@@ -180,7 +181,7 @@ export async function connectWith(target: unknown, options: unknown = {}, dial?:
   const driver = new ClientDriver(resolved, await loadHashes(), dial);
   if (resolved.isLazy) driver.firstConnection.connectInBackground();
   if (resolved.isLazy || (await driver.ready(resolved.connectTimeoutMs))) return new Cache(driver);
-  const error = driver.connectError();
+  const error = withStartAdvice(driver.connectError(), driver.core);
   await driver.close();
   throw error;
 }

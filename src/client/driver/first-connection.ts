@@ -1,6 +1,7 @@
 // A client's first connection to the cluster: waits until the client is ready, runs the background attempt of
 // a lazy client, and reports credentials that were refused from the start.
 
+import { adviceForProgram, START_ADVICE } from "../../base/connect-advice.ts";
 import { CacheError } from "../../base/errors.ts";
 import { readNow } from "../../io/clock.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
@@ -8,6 +9,7 @@ import type { ResolvedClientOptions } from "../api/options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { NO_ANSWER_YET } from "../connections/connection-pool.ts";
 import { describeFailures } from "../requests/call.ts";
+import { amended } from "./call-errors.ts";
 
 export interface FirstConnectionPorts {
   /** Runs the timers of the client's state machine, which makes it start connecting. */
@@ -103,7 +105,8 @@ export class FirstConnection {
 export function connectError({ connected, failures: unreachable }: ClientCore): CacheError {
   const reason = "connected, but it is not part of a ring yet";
   const waiting = connected.map((address) => ({ address, code: "ERR_UNREACHABLE", reason }));
-  const failures = [...waiting, ...unreachable];
+  const refusals = unreachable.map((failure) => ({ ...failure, reason: adviceForProgram(failure.reason) }));
+  const failures = [...waiting, ...refusals];
   const codes = failures.map(({ code }) => code);
   const isRefused = codes.includes("ERR_UNAUTHORIZED");
   const isForeign = codes.length > 0 && codes.every((code) => code === "ERR_PROTOCOL");
@@ -112,4 +115,12 @@ export function connectError({ connected, failures: unreachable }: ClientCore): 
     `Cannot connect to the cluster (${describeFailures(failures)})`,
     { details: { seeds: failures } },
   );
+}
+
+/** Adds how to start a cluster to the error of {@link connectError}, if no seed has a listening node. */
+export function withStartAdvice(error: CacheError, { connected, failures }: ClientCore): CacheError {
+  const areAllClosed = failures.length > 0 && failures.every(({ reason }) => reason.includes("ECONNREFUSED"));
+  return areAllClosed && connected.length === 0
+    ? amended(error, { message: error.message + START_ADVICE })
+    : error;
 }
