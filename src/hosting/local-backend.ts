@@ -57,7 +57,8 @@ async function firstAddress(host: HostAttachment): Promise<string | undefined> {
     const greeting = await Promise.race([host.greeting(), sleep(START_MS_MAX, settled.signal)]);
     return greeting?.address;
   } catch (error) {
-    if (error instanceof CacheError && error.code === "ERR_INVALID_OPTION") throw error;
+    if (error instanceof CacheError && ["ERR_INVALID_OPTION", "ERR_UNSUPPORTED"].includes(error.code))
+      throw error;
     // Ignore the error here: the client retries when it connects, and reports the error then.
     return undefined;
   } finally {

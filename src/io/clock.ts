@@ -8,8 +8,10 @@ import type { Now } from "../core/state-machine.ts";
 import { original, queueMicrotask } from "./timers.ts";
 
 const { now: readWall } = original("Date");
-// Taken from the prototype, because fake timers shadow `now` on the object itself.
-const { now: readMonotonic } = Object.getPrototypeOf(performance) as typeof performance;
+// Taken from the prototype, because fake timers shadow `now` on the object itself. Bun has it only there.
+const { now: readMonotonic = performance.now } = Object.getPrototypeOf(performance) as Partial<
+  typeof performance
+>;
 
 /** Corrects for system suspend. Needed only on Linux, whose monotonic clock stops during suspend. */
 const steady =

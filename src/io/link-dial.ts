@@ -104,6 +104,7 @@ class Dial {
       // A node at its connection limit answers 503; so does a proxy whose node is down.
       const isUnavailable = status >= 502 && status <= 504;
       if (status === 401) this.#fail("ERR_UNAUTHORIZED", certificateFaultOf(response.headers[FAULT_HEADER]));
+      else if (status === 101) this.#fail("ERR_PROTOCOL", NO_UPGRADES);
       else if (isUnavailable) this.#fail("ERR_UNREACHABLE", `it answered with HTTP status ${status}`);
       else this.#fail("ERR_PROTOCOL", `it answered with HTTP status ${status} and is not a Ringhold node`);
     });
@@ -246,6 +247,10 @@ function classify(error: Error): { readonly code: ErrorCode; readonly problem: s
   const words = SYSTEM_ERRORS[system] ?? "the connection failed";
   return { code: "ERR_UNREACHABLE", problem: `${words} (${system === "" ? error.message : system})` };
 }
+
+/** Older versions of Bun report a successful upgrade as an ordinary response. */
+const NO_UPGRADES =
+  "this runtime's node:http cannot open a WebSocket: use Node.js, Deno, or Bun 1.5 or later";
 
 const MAY_WANT_TLS = "the node may require TLS";
 

@@ -4,6 +4,7 @@
 
 import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
+import { CacheError } from "../base/errors.ts";
 
 const LABEL = "EXPORTER-Channel-Binding";
 const BYTES = 32;
@@ -12,4 +13,11 @@ const BYTES = 32;
 export function tlsChannelBinding(socket: Duplex): Uint8Array {
   if (!(socket instanceof TLSSocket)) return new Uint8Array(0);
   return socket.exportKeyingMaterial(BYTES, LABEL, Buffer.alloc(0));
+}
+
+/** @throws {CacheError} ERR_UNSUPPORTED if this runtime cannot compute a channel binding, as Deno cannot */
+export function requireChannelBinding(): void {
+  if (typeof TLSSocket.prototype.exportKeyingMaterial === "function") return;
+  const message = "Cannot use TLS: this runtime's node:tls lacks exportKeyingMaterial. Use Node.js or Bun";
+  throw new CacheError("ERR_UNSUPPORTED", message);
 }

@@ -11,6 +11,7 @@ import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../co
 import { SECRETS_MAX, type SecretList } from "../../io/auth-proofs.ts";
 import type { TlsOptions } from "../../io/link.ts";
 import { isPem } from "../../io/pem.ts";
+import { requireChannelBinding } from "../../io/tls-channel-binding.ts";
 import { type KeepPlan, NO_KEEP, resolveKeep } from "../load/options.ts";
 import type { NearOptions } from "../near/near-cache.ts";
 import { READ_FROM, type ReadFrom } from "../state-machine-types.ts";
@@ -181,11 +182,13 @@ export function resolveClientOptions(target: unknown, options: unknown = {}): Re
   if (login !== undefined && (given.user !== undefined || given.secret !== undefined)) {
     throw invalidOption("seeds", "without user and secret when they are options", "an address with @");
   }
-  const givenUser = login?.user ?? given.user;
+  const givenUser = login?.user || given.user;
   const user = givenUser === undefined ? "" : identifier("user", givenUser);
   const secrets = resolveSecret(login?.secret ?? given.secret);
   if (user !== "" && secrets === NO_SECRETS) throw invalidOption("secret", "given with user", undefined);
   const timeoutMs = milliseconds("timeout", given.timeout ?? TIMEOUT_MS_DEFAULT);
+  const tls = resolveTls(given.tls, isTls);
+  if (tls !== undefined) requireChannelBinding();
   const connectFallback = Math.max(CONNECT_TIMEOUT_MS_DEFAULT, timeoutMs);
   return Object.freeze({
     seeds,
@@ -194,7 +197,7 @@ export function resolveClientOptions(target: unknown, options: unknown = {}): Re
     connectTimeoutMs: milliseconds("connectTimeout", given.connectTimeout ?? connectFallback),
     secrets,
     user,
-    tls: resolveTls(given.tls, isTls),
+    tls,
     write: oneOf("write", given.write, WRITE_MODES),
     read: oneOf("read", given.read, READ_MODES),
     readFrom: oneOf("readFrom", given.readFrom, READ_FROM) ?? "first",
@@ -269,8 +272,8 @@ function resolveSeeds(input: unknown): {
 }
 
 /**
- * Extracts `user:secret@` from a single URL; both parts may be percent-encoded. Any other address with an @
- * is rejected without being shown, because it may contain a secret.
+ * Extracts `user:secret@` or `:secret@` from a single URL; both parts may be percent-encoded. Any other
+ * address with an @ is rejected without being shown, because it may contain a secret.
  */
 function withoutLogin(texts: readonly string[]): { texts: readonly string[]; login: Login | undefined } {
   if (!texts.some((text) => text.includes("@"))) return { texts, login: undefined };
@@ -280,7 +283,8 @@ function withoutLogin(texts: readonly string[]): { texts: readonly string[]; log
     const login = { user: decodeURIComponent(parts.user), secret: decodeURIComponent(parts.secret) };
     return { texts: [parts.url], login };
   } catch {
-    throw invalidOption("seeds", "a URL with at most one user:secret@, percent-encoded", "an address with @");
+    const expected = "a URL with at most one :secret@ or user:secret@, percent-encoded";
+    throw invalidOption("seeds", expected, "an address with @");
   }
 }
 

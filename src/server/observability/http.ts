@@ -15,6 +15,7 @@ import { mayUse } from "../../base/acl-grants.ts";
 import { isLoopbackHost, parseAddress } from "../../base/address.ts";
 import { hasTooManyHeaders, targetOf } from "../../io/http-request.ts";
 import { type Access, OPEN_ACCESS } from "../../io/link.ts";
+import { listenThroughTcpServer } from "../links/bun-listener.ts";
 import { type NodeTls, tlsServerOptions } from "../security/tls.ts";
 import { DEFAULT_USER } from "../security/users.ts";
 import { METRICS_CONTENT_TYPE, type MetricsOptions } from "./prometheus.ts";
@@ -100,6 +101,7 @@ export function createHttpServer({ tls, connectionsMax }: HttpOptions): Server {
   // Close connections that never send anything, which Node's request timeouts do not cover. The timeout is
   // cleared when a socket is upgraded from HTTP to Ringhold's own protocol.
   server.setTimeout(REQUEST_MS_MAX + CHECK_INTERVAL_MS);
+  if (process.versions.bun !== undefined) listenThroughTcpServer(server);
   return server;
 }
 

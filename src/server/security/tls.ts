@@ -4,6 +4,7 @@
 import { createSecureContext, type SecureContextOptions, type TlsOptions } from "node:tls";
 import { CacheError } from "../../base/errors.ts";
 import { isPem, pemText } from "../../io/pem.ts";
+import { requireChannelBinding } from "../../io/tls-channel-binding.ts";
 import { readTextFile } from "./secret.ts";
 
 /** Certificates in PEM. With them, all connections use TLS, and those between nodes use mutual TLS. */
@@ -65,6 +66,7 @@ function readPemFile(option: string, file: string): string {
 
 /** Validates and returns the certificates. @throws {CacheError} ERR_INVALID_OPTION if OpenSSL rejects them */
 export function checkTls(tls: NodeTls): NodeTls {
+  requireChannelBinding();
   try {
     createSecureContext(secureContext(tls));
     return tls;
