@@ -1,0 +1,59 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  all:
+    name: .ci/run on Node.js 20
+    runs-on: ubuntu-latest
+    # As root in a Debian container, the script installs the programs that the tests need. The tests of network
+    # faults create network namespaces.
+    container:
+      image: node:20-bookworm
+      options: --init --privileged
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The upgrade tests build the earlier releases from their commits.
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: bash .ci/run
+
+  lts:
+    name: npm test on the current LTS
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: lts/*
+      - run: npm ci
+      - run: npm test
+
+  image:
+    name: Image
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: docker build --tag ringhold --file cluster/deploy/Dockerfile .
+      - name: Check that a node from the image serves a key and has the package's version
+        run: |
+          docker run --detach --name node --env RINGHOLD_SECRET="$(openssl rand -hex 32)" ringhold
+          docker exec node ringhold set greeting hello --timeout 60s
+          test "$(docker exec node ringhold get greeting)" = hello
+          docker exec node ringhold status --json | grep --fixed-strings "\"$(jq --raw-output .version package.json)"
