@@ -2,18 +2,20 @@
 // can name it.
 
 import { execFile } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { closedAddress } from "../support/closed-address.ts";
 import { ROOT } from "../support/ensure-built.ts";
+import { pack } from "./pack.ts";
 
 const run = promisify(execFile);
 const BIN = join(ROOT, "node_modules");
 
 let folder: string;
+const elsewhere = mkdtempSync(join(tmpdir(), "ringhold-bundles-"));
 let packed: readonly string[];
 /** Where no node is. */
 let closed: string;
@@ -21,20 +23,14 @@ let closed: string;
 beforeAll(async () => {
   closed = await closedAddress();
   folder = mkdtempSync(join(tmpdir(), "ringhold-package-"));
-  // It is built already; `prepare` would take it away from other tests for a while.
-  const { stdout } = await run("npm", ["pack", "--ignore-scripts", "--json", "--pack-destination", folder], {
-    cwd: ROOT,
-  });
-  const [{ filename, files }] = JSON.parse(stdout.slice(stdout.indexOf("[\n"))) as [
-    { filename: string; files: readonly { path: string }[] },
-  ];
-  packed = files.map(({ path }) => path);
+  const { tarball, paths } = await pack(folder);
+  packed = paths;
   writeFileSync(join(folder, "package.json"), "{}");
   const flags = ["--prefer-offline", "--no-audit", "--no-fund"];
-  await run("npm", ["install", ...flags, `./${filename}`], { cwd: folder });
+  await run("npm", ["install", ...flags, tarball], { cwd: folder });
 });
 afterAll(() => {
-  rmSync(folder, { recursive: true });
+  for (const path of [folder, elsewhere]) rmSync(path, { recursive: true });
 });
 
 /** What a program prints that is run in the folder of the installed package. */
@@ -48,6 +44,30 @@ function file(name: string, text: string): string {
   return name;
 }
 
+/** Bundles a program into a folder from which no `node_modules` is found. Resolves to the bundle's path. */
+async function bundle(text: string, format: string, ...more: string[]): Promise<string> {
+  const path = join(elsewhere, `bundle.${format === "esm" ? "mjs" : "cjs"}`);
+  const flags = [
+    "--bundle",
+    "--platform=node",
+    `--format=${format}`,
+    `--outfile=${path}`,
+    "--log-level=error",
+  ];
+  await output(join(BIN, ".bin", "esbuild"), file("app.js", text), ...flags, ...more);
+  return path;
+}
+
+/** Leaves the client a little room to grow. The server would add over a megabyte. */
+const CLIENT_BYTES_MAX = 375_000;
+
+const SAME_CLASSES = `Promise.all([import("ringhold"), import("ringhold/client"), import("ringhold/keyv")]).then(
+  ([all, client, keyv]) => console.log(
+    new Set([all, client, require("ringhold"), require("ringhold/client")].map((one) => one.CacheError)).size === 1 &&
+    keyv.KeyvRinghold === require("ringhold/keyv").KeyvRinghold,
+  ),
+);`;
+
 const USE = `
 async function use() {
   const options = { listen: "127.0.0.1:0", redis: "127.0.0.1:0", memory: "16mb", logLevel: "silent" };
@@ -60,13 +80,15 @@ async function use() {
   const [answer] = await (await import("node:events")).once(redis, "data");
   redis.destroy();
   await cache.close();
+  const [{ build }] = node.status().members;
   await node.stop();
   const refused = await connect(process.env.CLOSED, { connectTimeout: 50 }).catch((error) => error);
-  console.log(JSON.stringify(value), String(answer).trim(), refused instanceof CacheError, refused.code);
+  console.log(JSON.stringify(value), String(answer).trim(), refused instanceof CacheError, refused.code, build.split("+")[0]);
 }
 use();
 `;
-const USED = '{"text":"hello"} :42 true ERR_UNREACHABLE';
+const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { version: string };
+const USED = `{"text":"hello"} :42 true ERR_UNREACHABLE ${version}`;
 const IMPORT = `import { CacheError, connect, startNode } from "ringhold";\n`;
 
 describe("The installed package", () => {
@@ -79,6 +101,37 @@ describe("The installed package", () => {
     ]);
     expect(packed.filter((path) => /attack|chaos|\.map$/.test(path))).toEqual([]);
     expect(packed).toContain("dist/LICENSES");
+  });
+
+  test("has dependencies that npm lists, and no copy of them where Node.js loads its code", async () => {
+    const listed = await output("npm", "ls", "ws", "pino", "commander", "wasmoon-lua5.1");
+    // esbuild writes the path of each source file above its code.
+    const hasCopy = (path: string) =>
+      /^\/\/ .*node_modules\//m.test(readFileSync(join(folder, "node_modules", "ringhold", path), "utf8"));
+    const builds = packed.filter((path) => /\.c?js$/.test(path) && path.startsWith("dist/") && hasCopy(path));
+
+    expect(listed.match(/ (ws|pino|commander|wasmoon-lua5\.1)@/g)).toHaveLength(4);
+    expect(new Set(builds.map((path) => path.split("/")[1]))).toEqual(new Set(["self-contained"]));
+  });
+
+  test("gives import and require the same classes, and loads no dependency of the server", async () => {
+    const compare = `${SAME_CLASSES}
+      console.log(Object.keys(require.cache).some((path) => /node_modules.(pino|commander|wasmoon)/.test(path)));`;
+
+    expect(await output(process.execPath, file("same.cjs", compare))).toBe("false\ntrue");
+  });
+
+  test("gives import and require the same classes in a bundle", async () => {
+    expect(await output(process.execPath, await bundle(SAME_CLASSES, "cjs"))).toBe("true");
+  });
+
+  test.each([
+    ["import", 'import { connect } from "ringhold";'],
+    ["require", 'const { connect } = require("ringhold/client");'],
+  ])("bundles a client without the server, by %s", async (_kind, text) => {
+    const path = await bundle(`${text} console.log(connect);`, "cjs", "--minify");
+
+    expect(readFileSync(path).length).toBeLessThan(CLIENT_BYTES_MAX);
   });
 
   test("is a command", async () => {
@@ -112,21 +165,8 @@ describe("The installed package", () => {
     expect(await output(process.execPath, file(name, text))).toBe(USED);
   });
 
-  test.each([
-    ["esm", "mjs"],
-    ["cjs", "cjs"],
-  ])("works bundled into an application as %s", async (format, extension) => {
-    const bundle = `bundle.${extension}`;
-    const flags = [
-      "--bundle",
-      "--platform=node",
-      `--format=${format}`,
-      `--outfile=${bundle}`,
-      "--log-level=error",
-    ];
-    await output(join(BIN, ".bin", "esbuild"), file("app.js", `${IMPORT}${USE}`), ...flags);
-
-    expect(await output(process.execPath, bundle)).toBe(USED);
+  test.each(["esm", "cjs"])("works bundled into an application as %s", async (format) => {
+    expect(await output(process.execPath, await bundle(`${IMPORT}${USE}`, format))).toBe(USED);
   });
 
   test("has its adapters for import and require", async () => {

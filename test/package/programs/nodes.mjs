@@ -4,11 +4,9 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:net";
-import process from "node:process";
 import { startNode } from "ringhold";
 
-const tls = process.env.TLS === undefined ? undefined : JSON.parse(process.env.TLS);
-const options = { listen: "127.0.0.1:0", memory: "32mb", logLevel: "silent", readyTimeout: 120_000, tls };
+const options = { listen: "127.0.0.1:0", memory: "32mb", logLevel: "silent", readyTimeout: 120_000 };
 const first = await startNode({ ...options, redis: "127.0.0.1:0" });
 const others = await Promise.all([2, 3].map(() => startNode({ ...options, join: first.url })));
 const cache = first.cache({ timeout: 60_000 });
