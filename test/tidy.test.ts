@@ -65,7 +65,7 @@ describe("The project", () => {
     expect(checkTests(others)).toEqual([]);
   });
 
-  test("depends on exact, safe versions, and its lockfile names no download address", () => {
+  test("depends on locked, safe versions, and its lockfile names no download address", () => {
     const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as PackageManifest;
     const lock = readFileSync(join(ROOT, "package-lock.json"), "utf8");
 
@@ -376,7 +376,12 @@ describe("The rules on packages", () => {
     expect(checkPackages({ dependencies: { ws: "9.0.0" } }, lockOf({ ...good, ws: "9.0.0" }))).toEqual([]);
   });
 
-  test.each(["^8.21.0", "~8.21.0", "8.x", "*", "latest", ">=8.21.0"])("refuse the version %s", (version) => {
+  test("accept a caret range from the locked version, for a runtime dependency only", () => {
+    expect(checkPackages({ dependencies: { ws: "^8.21.0" } }, lockOf(good))).toEqual([]);
+    expect(checkPackages({ devDependencies: { ws: "^8.21.0" } }, lockOf(good))).toHaveLength(1);
+  });
+
+  test.each(["^8.20.0", "~8.21.0", "8.x", "*", "latest", ">=8.21.0"])("refuse the version %s", (version) => {
     expect(checkPackages({ dependencies: { ws: version } }, lockOf(good))).toHaveLength(1);
   });
 

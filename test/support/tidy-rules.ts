@@ -158,7 +158,9 @@ export function checkPackages(manifest: PackageManifest, lockText: string): stri
   const wanted = { ...manifest.dependencies, ...manifest.devDependencies, ...manifest.overrides };
   for (const [packageName, range] of Object.entries(wanted)) {
     // An alias (two versions of one package side by side) is as exact as what it stands for.
-    const version = range.replace(/^npm:(?:@[^@/]+\/)?[^@/]+@/, "");
+    const named = range.replace(/^npm:(?:@[^@/]+\/)?[^@/]+@/, "");
+    // A runtime dependency may be a caret range from the locked version, so that applications get its fixes.
+    const version = range === manifest.dependencies?.[packageName] ? named.replace(/^\^/, "") : named;
     const locked = lock.packages[`node_modules/${packageName}`]?.version;
     if (!/^\d+\.\d+\.\d+$/.test(version))
       violations.push(`package.json: ${packageName} is not exact: ${version}`);
