@@ -3,6 +3,7 @@
 
 import type { Command } from "commander";
 import { DEFAULT_PORT } from "../base/address.ts";
+import type { ClientDriver } from "../client/driver.ts";
 import type { Cache } from "../index.ts";
 import { isPem, pemText } from "../io/pem.ts";
 import { readText } from "../io/text-file.ts";
@@ -89,15 +90,16 @@ export function connectionArguments(command: Command): string[] {
 /** Connects to the cluster, calls `use` with the client, and then closes the client. */
 export async function withCache(
   options: ConnectionOptions,
-  use: (cache: Cache) => Promise<void>,
+  use: (cache: Cache, driver: ClientDriver) => Promise<void>,
 ): Promise<void> {
   const { user, secret } = readLogin(options);
   const tls = readTls(options) ?? options.server.isTls;
-  const { connect } = await import("../index.ts");
+  const client = await import("../client/api/cache.ts");
   const { server, timeout, cluster } = options;
-  const cache = await connect({ seeds: server.seeds }, { timeout, cluster, user, secret, tls });
+  const driver = await client.connectDriver({ seeds: server.seeds }, { timeout, cluster, user, secret, tls });
+  const cache = new client.Cache(driver);
   try {
-    await use(cache);
+    await use(cache, driver);
   } finally {
     await cache.close();
   }

@@ -14,7 +14,8 @@
 //   18              number of tags
 //   19 and 20       length of the header, from byte 0 on
 //   21 to 28        for a loaded value: the key's version when its load began, or 0
-//   29 on           a hash of 4 bytes for each tag; then each tag: its length, its UTF-8; then the value
+//   29 on           a hash of 4 bytes for each tag; then each tag: its length, its UTF-8; then, to the end of
+//                   the header, the whole key if it is stored shortened; then the value
 //
 // An entry's `expiresAt` is when it may no longer be served at all. It is fresh until `staleMs` before that.
 
@@ -64,6 +65,8 @@ export interface Metadata {
   readonly isEvictionExempt?: boolean;
   /** Whether a caller pinned the value, which also exempts it from eviction. @default false */
   readonly isPinned?: boolean;
+  /** The whole key in UTF-8, for an entry under a shortened key (`redis/long-keys.ts`). */
+  readonly longKey?: Uint8Array;
 }
 
 /** Returns the value with a metadata header before it. */
@@ -76,8 +79,9 @@ export function withMetadata(value: Uint8Array, format: ValueFormat, metadata: M
     isNegative: isNothing = false,
     isEvictionExempt = false,
     isPinned = false,
+    longKey,
   } = metadata;
-  const headBytes = tags.reduce((sum, { text }) => sum + 5 + text.length, HASHES_AT);
+  const headBytes = tags.reduce((sum, { text }) => sum + 5 + text.length, HASHES_AT + (longKey?.length ?? 0));
   const bytes = new Uint8Array(headBytes + value.length);
   const view = new DataView(bytes.buffer);
   bytes[0] = EXTENSION_32;
@@ -102,6 +106,7 @@ export function withMetadata(value: Uint8Array, format: ValueFormat, metadata: M
     bytes.set(text, at + 1);
     at += 1 + text.length;
   }
+  if (longKey !== undefined) bytes.set(longKey, at);
   bytes.set(value, headBytes);
   return bytes;
 }
@@ -225,6 +230,12 @@ export function tagsOf(value: Uint8Array): readonly Uint8Array[] {
     at = end;
   }
   return texts;
+}
+
+/** The {@link Metadata.longKey} of a value with metadata; empty if it has none. */
+export function longKeyOf(value: Uint8Array): Uint8Array {
+  const at = tagsOf(value).reduce((sum, text) => sum + 5 + text.length, HASHES_AT);
+  return value.subarray(at, uint16(value, 19));
 }
 
 /** The entry without its metadata header, if it has one. Shares the value's memory. */

@@ -21,6 +21,7 @@ const KEY_CLASSES: Readonly<Record<string, readonly CommandClass[]>> = {
   getex: ["read", "write"],
   getset: ["read", "write"],
   copy: ["read", "write"],
+  move: ["read", "write", "delete"],
   rename: ["read", "write", "delete"],
   renamenx: ["read", "write", "delete"],
   // SETBIT returns the previous bit, so it also needs the `read` permission.

@@ -83,9 +83,19 @@ export class Call implements Waiter {
     return requireInt64(this.word(index));
   }
 
-  /** Decodes an argument as a key. @throws {CommandError} if it is empty, too long or not UTF-8 */
+  /**
+   * Decodes an argument as a key, qualified with the selected database. `keyBytes` turns it back for a reply.
+   * @throws {CommandError} if it is invalid
+   */
   key(index: number): string {
     return this.request.key(index);
+  }
+
+  /** The {@link Call.key} of each argument from index `from` on, and before `to`. */
+  keys(from: number, to: number = this.count): string[] {
+    const keys: string[] = [];
+    for (let index = from; index < to; index++) keys.push(this.request.key(index));
+    return keys;
   }
 
   /**

@@ -6,12 +6,14 @@ import type { Tracker } from "./caching/tracking.ts";
 import type { ClusterMap } from "./cluster-map.ts";
 import type { Call } from "./command-call.ts";
 import type { EditQueue } from "./commands/read-modify-write.ts";
+import type { Databases } from "./databases.ts";
 import type { KeyScan } from "./key-scan.ts";
 import type { CoreKeyspace } from "./keyspace.ts";
 import type { Reply } from "./protocol/reply.ts";
 import type { PubSub } from "./pub-sub.ts";
 import type { PubSubQueries } from "./pub-sub-queries.ts";
 import type { ScriptCache } from "./scripts/script-cache.ts";
+import type { ScriptLog } from "./scripts/script-log.ts";
 import type { ScriptRunner } from "./scripts/script-runner.ts";
 import type { Session } from "./session.ts";
 
@@ -28,8 +30,12 @@ export interface Services {
   readonly listeners: PubSubQueries;
   readonly scripts: ScriptRunner;
   readonly scriptCache: ScriptCache;
+  readonly scriptLog: ScriptLog;
   readonly tracker: Tracker;
   readonly sweep: KeyScan;
+  readonly databases: Databases;
+  /** The number of a database's keys that this node stores. */
+  localKeyCount(database: number): number;
   readonly map: ClusterMap;
   readonly counters: ReturnType<typeof newCounters>;
   /** Whether the server presents itself as a Redis Cluster. */
@@ -56,7 +62,7 @@ export interface Services {
   onBug(error: unknown): void;
 }
 
-type KeyServices = Pick<Services, "wallMs" | "valueBytesMax" | "counters" | "edits">;
+type KeyServices = Pick<Services, "wallMs" | "valueBytesMax" | "counters" | "edits" | "isCluster">;
 
 /** A {@link Handler} that uses only its call's keyspace, so it also runs in transactions and scripts. */
 export type KeyHandler = (call: Call, context: { readonly services: KeyServices }) => Reply | undefined;

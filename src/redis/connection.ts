@@ -22,7 +22,8 @@ import { ReadWindow } from "./concurrency-window.ts";
 import { endSocket } from "./graceful-close.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { type CommandSpec, fitsArity, isOnData } from "./protocol/command-table.ts";
-import { inNoDatabase, NO_SUCH_DATABASE, unknownCommand, wrongArity } from "./protocol/errors.ts";
+import { inNoDatabase, NOT_AN_INTEGER, selectError, unknownCommand, wrongArity } from "./protocol/errors.ts";
+import { parseInt64 } from "./protocol/numbers.ts";
 import { ErrorReply, type Protocol, QUEUED, type Reply, ReplyWriter } from "./protocol/reply.ts";
 import { Request } from "./protocol/request.ts";
 import { OVERSIZED, RequestError, type RequestLimits, RequestParser } from "./protocol/request-parser.ts";
@@ -79,7 +80,7 @@ export class Connection implements Session, CallListener {
   lastMs: number;
   lastCommand = "";
   protocol: Protocol = 2;
-  database = 0n;
+  database = 0;
   name = "";
   libraryName = "";
   libraryVersion = "";
@@ -303,7 +304,8 @@ export class Connection implements Session, CallListener {
     if (command === undefined) return unknownCommand(request.all);
     const { spec } = command;
     if (!fitsArity(spec, request.length)) return wrongArity(spec.name);
-    if (this.database !== 0n && isOnData(spec)) return inNoDatabase(this.database);
+    if (this.database !== 0 && this.#selectError(this.database) !== undefined && isOnData(spec))
+      return inNoDatabase(this.database);
     const denial = access?.grants === undefined ? undefined : checkAccess(spec, request, access);
     if (denial !== undefined) {
       this.#ports.services.onDenied(this, denial.text);
@@ -327,14 +329,22 @@ export class Connection implements Session, CallListener {
       return new ErrorReply(text);
     };
     if (NOT_IN_QUEUE.has(spec.name)) return refuse("ERR Command not allowed inside a transaction");
-    // Refuse SELECT of another database here: the commands queued after it would still run on database 0.
-    if (spec.name === "select" && request.text(1) !== "0") return refuse(NO_SUCH_DATABASE);
+    if (spec.name === "select") {
+      // Refuse an invalid SELECT here: the commands queued after it would run on the wrong database.
+      const index = parseInt64(request.text(1));
+      const error = index === undefined ? NOT_AN_INTEGER : this.#selectError(Number(index));
+      if (error !== undefined) return refuse(error);
+    }
     if (queue.length >= QUEUE_MAX || this.queueBytes + bytes > QUEUE_BYTES_MAX)
       return refuse(`ERR a transaction may hold ${QUEUE_MAX} commands and ${QUEUE_BYTES_MAX} bytes`);
     // Copy the arguments, so that a long-lived transaction does not keep whole input chunks in memory.
     queue.push({ spec, request: Request.of(request.all) });
     this.queueBytes += bytes;
     return QUEUED;
+  }
+
+  #selectError(index: number): string | undefined {
+    return selectError(index, this.#ports.services.isCluster);
   }
 
   #mayStart({ isOnKeys }: Command, call: Call): boolean {
@@ -347,6 +357,8 @@ export class Connection implements Session, CallListener {
   #start(command: Command, call: Call): void {
     const isAlone = this.#running.length === 0;
     if (!call.isDone) {
+      // Not before now: a request is parsed while an EXEC that contains SELECT may still be running.
+      call.request.database = this.database;
       this.#starting = call;
       runHandler(command.handler, call, this.#context);
       this.#starting = undefined;

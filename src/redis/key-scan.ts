@@ -77,11 +77,11 @@ export class KeyScan {
     return { keys, cursor: position.slot >= SLOT_COUNT ? 0 : this.#cursorOf(position) };
   }
 
-  /** Counts the keys, asking one replica per slot. */
-  async count(): Promise<number> {
+  /** Counts the keys of a database, asking one replica per slot. */
+  async count(database: number): Promise<number> {
     let total = 0;
     await this.#eachBatch(
-      (member, slots, waiter) => this.#keyspace.count(member, slots, waiter),
+      (member, slots, waiter) => this.#keyspace.count(member, { slots, database }, waiter),
       (answer) => {
         if (answer.kind === "counted") total += answer.count;
       },
@@ -90,27 +90,22 @@ export class KeyScan {
     return total;
   }
 
-  /** Deletes all keys that existed when the call began. */
-  async clear(): Promise<void> {
+  /** Deletes the keys that existed when the call began: those of database 0, or of every database. */
+  async clear({ isEveryDatabase }: { readonly isEveryDatabase: boolean }): Promise<void> {
     const batches: Slot[][] = [];
     for (let first = 0; first < SLOT_COUNT; first += SLOTS_MAX)
       batches.push(EVERY_SLOT.slice(first, first + SLOTS_MAX));
     const answers = await Promise.all(
-      batches.map((slots) => ask((waiter) => this.#keyspace.clear(slots, waiter))),
+      batches.map((slots) => ask((waiter) => this.#keyspace.clear({ slots, isEveryDatabase }, waiter))),
     );
     const failure = failureOf(answers);
     if (failure !== undefined) throw new CommandError(errorOf(failure, true).text);
   }
 
-  /** A random key, not uniformly distributed, though any key can be chosen. `undefined` if there is none. */
-  async randomKey(): Promise<string | undefined> {
+  /** The cursor at the start of a random slot. */
+  randomCursor(): number {
     const slots = this.#scope();
-    const start = slots[Math.floor(Math.random() * slots.length)] ?? 0;
-    for (const slot of [start, 0]) {
-      const { keys } = await this.page(slot * 2 * HASHES, 10, "");
-      if (keys.length > 0) return keys[Math.floor(Math.random() * keys.length)];
-    }
-    return undefined;
+    return this.#numberOf({ slot: slots[Math.floor(Math.random() * slots.length)] ?? 0, after: "" });
   }
 
   /** Up to `limit` keys of one slot. */
@@ -126,7 +121,9 @@ export class KeyScan {
 
   async countInSlot(slot: number): Promise<number> {
     const member = this.#replicaOf(slot as Slot, new Set());
-    const answer = await ask((waiter) => this.#keyspace.count(member, [slot as Slot], waiter));
+    const answer = await ask((waiter) =>
+      this.#keyspace.count(member, { slots: [slot as Slot], database: 0 }, waiter),
+    );
     if (answer.kind === "failed") throw new CommandError(errorOf(answer, false).text);
     return answer.kind === "counted" ? answer.count : 0;
   }

@@ -8,18 +8,29 @@
 //    event loop turn, so the clients' requests of one turn are batched into one step.
 // 2. Every operation gets exactly one answer, at the latest `SWEEP_MS` after its deadline.
 // 3. A failure says `applied: "no"` only when every attempt did.
+// 4. `get` and `write` take qualified keys (`base/database-keys.ts`), and shorten the long ones.
+// 5. The cluster knows that numbered databases are in use before the first of their keys is written.
 
+import { databaseOf, databasePrefix, SHORTENED_LENGTH_MIN } from "../base/database-keys.ts";
 import { IdTable } from "../base/id-table.ts";
 import type { MemberId, Slot } from "../base/ids.ts";
+import { DATABASES } from "../core/capabilities.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
 import { bareValue, freshUntil } from "../core/entry-metadata.ts";
 import type { ClientReply, Failure, GetReply } from "../core/messages/replies.ts";
-import type { ClientRequest, Want } from "../core/messages/requests.ts";
+import type {
+  ClientRequest,
+  CountDatabaseRequest,
+  LocalClearRequest,
+  Want,
+} from "../core/messages/requests.ts";
 import type { Change, Entry, ReadMode, WriteMode } from "../core/messages/values.ts";
 import { NOT_ALONE } from "../core/read/reads.ts";
 import type { Input } from "../core/state-machine.ts";
+import { IN_USE_VERSION } from "../core/store/invalidation-rules.ts";
 import { clearTimeout, setTimeout } from "../io/timers.ts";
 import { REDIS_CLIENT_HANDLE } from "./internal-client-id.ts";
+import { isLongKey, storedChangeOf, storedKeyOf } from "./long-keys.ts";
 import { localFailure } from "./protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "./protocol/values.ts";
 import type { RequestMetrics } from "./server-dependencies.ts";
@@ -51,6 +62,8 @@ export interface CoreKeyspacePorts {
   getAlone(key: string, read: ReadMode): Entry | undefined | typeof NOT_ALONE;
   /** Strips entry metadata, such as tags, from the value in a read reply. */
   withoutMetadata(reply: GetReply): GetReply;
+  /** Whether this node knows that a database other than 0 is in use. */
+  hasDatabases(): boolean;
   nowMs(): number;
   readonly metrics: RequestMetrics;
   readonly view: ClusterView;
@@ -78,11 +91,16 @@ const RETRY_MS_MAX = 100;
 /** Attempts at an operation that fails as overloaded, before the client gets the error (in about 30 ms). */
 const OVERLOADED_ATTEMPTS_MAX = 3;
 
+/** The answer to a write that the core cannot compute for a long key: see `storedChangeOf`. */
+const NEEDS_EDIT = localFailure("ERR_UNSUPPORTED", "This command is not supported for long keys");
+
 interface Operation {
   id: number;
   readonly request: Request;
   readonly to: MemberId | undefined;
   readonly waiter: Waiter;
+  /** Whether a value that is read keeps its metadata. */
+  readonly keepsMetadata: boolean;
   readonly sinceMs: number;
   readonly deadlineMs: number;
   attempts: number;
@@ -100,6 +118,8 @@ export class CoreKeyspace implements Keyspace {
   #asked: Operation[] = [];
   readonly #backingOff = new Map<Operation, NodeJS.Timeout>();
   #arrived: Answer[] = [];
+  /** The writes that wait for invariant 5; `undefined` unless this node is telling the cluster. */
+  #awaitingDatabases: Waiter[] | undefined;
   #opSeq = 0;
   #isFlushing = false;
   #sweep: NodeJS.Timeout | undefined;
@@ -110,7 +130,7 @@ export class CoreKeyspace implements Keyspace {
 
   /** Number of operations that are in flight or waiting to be retried. */
   get pending(): number {
-    return this.#inFlight.size + this.#backingOff.size;
+    return this.#inFlight.size + this.#backingOff.size + (this.#awaitingDatabases?.length ?? 0);
   }
 
   /** Backpressure signal: whether callers that can wait should start no more operations. */
@@ -128,6 +148,24 @@ export class CoreKeyspace implements Keyspace {
   }
 
   get(key: string, want: Want, waiter: Waiter, read: ReadMode | undefined = this.#ports.read): void {
+    if (isOrdinary(key)) {
+      this.#get(key, want, waiter, read);
+      return;
+    }
+    const failure = this.#refusalOf(key);
+    // Only the value's metadata tells the format of an entry under a long key, so `exists` is not enough.
+    const wanted = want === "exists" && isLongKey(key) ? "value" : want;
+    if (failure === undefined) this.#get(storedKeyOf(key), wanted, waiter, read);
+    else waiter.settle(failure);
+  }
+
+  /** Reads the entry under a stored key, with its metadata. */
+  getStored(key: string, waiter: Waiter): void {
+    const { read } = this.#ports;
+    this.#start({ kind: "get", id: 0, key, read, want: "value", notAfter: 0 }, waiter, undefined, true);
+  }
+
+  #get(key: string, want: Want, waiter: Waiter, read: ReadMode): void {
     this.#ports.metrics.hotKeys.read(key);
     const alone = this.#ports.getAlone(key, read);
     if (alone === NOT_ALONE) {
@@ -142,8 +180,64 @@ export class CoreKeyspace implements Keyspace {
 
   /** Returns the operation's sequence number. With `clientId` it identifies the write in the stored entry. */
   write(key: string, change: Change, waiter: Waiter): number {
-    const { write, clientId } = this.#ports;
     const opSeq = ++this.#opSeq;
+    if (isOrdinary(key)) this.#write(key, change, waiter, opSeq);
+    else this.#writeReserved(key, change, waiter, opSeq);
+    return opSeq;
+  }
+
+  /** Writes a long key, a key of a numbered database, or a transaction that may contain such keys. */
+  #writeReserved(key: string, change: Change, waiter: Waiter, opSeq: number): void {
+    const keys = change.type === "commit" ? change.items.map((item) => item.key) : [key];
+    const stored = storedChangeOf(key, change);
+    const failure = keys.map((each) => this.#refusalOf(each)).find((each) => each !== undefined);
+    if (failure !== undefined || stored === undefined) {
+      waiter.settle(failure ?? NEEDS_EDIT);
+      return;
+    }
+    const start = (): void => this.#write(storedKeyOf(key), stored, waiter, opSeq);
+    const database = keys.map(databaseOf).find((each) => each !== 0);
+    if (database === undefined || (this.#awaitingDatabases === undefined && this.#ports.hasDatabases()))
+      start();
+    else {
+      this.#announce(database, {
+        settle: (answer) =>
+          answer.kind === "failed" ? waiter.settle({ ...answer, applied: "no" }) : start(),
+      });
+    }
+  }
+
+  /** Tells every member that numbered databases are in use (invariant 5). Concurrent writes share this. */
+  #announce(database: number, waiter: Waiter): void {
+    if (this.#awaitingDatabases !== undefined) {
+      this.#awaitingDatabases.push(waiter);
+      return;
+    }
+    const waiters = [waiter];
+    this.#awaitingDatabases = waiters;
+    this.invalidate(databasePrefix(database), IN_USE_VERSION, {
+      settle: (answer) => {
+        this.#awaitingDatabases = undefined;
+        for (const each of waiters) each.settle(answer);
+      },
+    });
+  }
+
+  #refusalOf(key: string): Failure | undefined {
+    return databaseOf(key) !== 0 || isLongKey(key) ? this.lackOfDatabases() : undefined;
+  }
+
+  /** The failure for numbered databases and long keys while a member is too old for them. */
+  lackOfDatabases(): Failure | undefined {
+    const { view } = this.#ports;
+    if (view.allSupport(DATABASES)) return undefined;
+    const older = view.lacking(DATABASES).join(", ");
+    const message = `Cannot use numbered databases or long keys: ${older} must be upgraded first`;
+    return localFailure("ERR_UNSUPPORTED", message);
+  }
+
+  #write(key: string, change: Change, waiter: Waiter, opSeq: number): void {
+    const { write, clientId } = this.#ports;
     const request: Request = {
       kind: "write",
       id: 0,
@@ -158,7 +252,6 @@ export class CoreKeyspace implements Keyspace {
       begunAt: 0,
     };
     this.#start(request, waiter);
-    return opSeq;
   }
 
   /** Lists a member's keys in the given slots. Not retried: the caller tries another replica. */
@@ -170,15 +263,28 @@ export class CoreKeyspace implements Keyspace {
     this.#start({ kind: "scan", id: 0, ...page, isAlone: false }, waiter, to);
   }
 
-  /** Counts the keys that a member stores in the given slots. */
-  count(to: MemberId, slots: readonly Slot[], waiter: Waiter): void {
-    this.#start({ kind: "count", id: 0, slots }, waiter, to);
+  /** Counts the keys of a database that a member stores in the given slots. */
+  count(
+    to: MemberId,
+    { slots, database }: Pick<CountDatabaseRequest, "slots" | "database">,
+    waiter: Waiter,
+  ): void {
+    if (database === 0) this.#start({ kind: "count", id: 0, slots }, waiter, to);
+    else this.#start({ kind: "countDatabase", id: 0, slots, database }, waiter, to);
   }
 
-  /** Deletes all keys in these slots. */
-  clear(slots: readonly Slot[], waiter: Waiter): void {
+  /** Invalidates the keys with this prefix up to a version. Version 0 asks for the version to use. */
+  invalidate(prefix: string, version: number, waiter: Waiter): void {
+    this.#start(
+      { kind: "invalidateUpTo", id: 0, tags: [], prefixes: [prefix], version, notAfter: 0 },
+      waiter,
+    );
+  }
+
+  /** Deletes the keys in these slots. */
+  clear(range: Pick<LocalClearRequest, "slots" | "isEveryDatabase">, waiter: Waiter): void {
     const operation = { opClient: this.#ports.clientId, opSeq: ++this.#opSeq, attempt: 1, begunAt: 0 };
-    this.#start({ kind: "clear", id: 0, slots, notAfter: 0, ...operation }, waiter);
+    this.#start({ kind: "clear", id: 0, ...range, notAfter: 0, ...operation }, waiter);
   }
 
   /** Queues a reply from the core. The next flush passes it to the operation's waiter. */
@@ -210,10 +316,20 @@ export class CoreKeyspace implements Keyspace {
       operation.waiter.settle(abandoned(operation, "ERR_CLOSED", "The node has been stopped"));
   }
 
-  #start(request: Request, waiter: Waiter, to?: MemberId): void {
+  #start(request: Request, waiter: Waiter, to?: MemberId, keepsMetadata = false): void {
     const sinceMs = this.#ports.nowMs();
     const deadlineMs = sinceMs + this.#ports.timeoutMs;
-    this.#send({ id: 0, request, to, waiter, sinceMs, deadlineMs, attempts: 0, mayBeApplied: false });
+    this.#send({
+      id: 0,
+      request,
+      to,
+      waiter,
+      keepsMetadata,
+      sinceMs,
+      deadlineMs,
+      attempts: 0,
+      mayBeApplied: false,
+    });
   }
 
   #send(operation: Operation): void {
@@ -251,7 +367,7 @@ export class CoreKeyspace implements Keyspace {
       else
         this.#settle(
           operation,
-          answer.kind === "got" ? this.#ports.withoutMetadata(answer) : answer,
+          answer.kind === "got" && !operation.keepsMetadata ? this.#ports.withoutMetadata(answer) : answer,
           "ok",
           nowMs,
         );
@@ -260,7 +376,7 @@ export class CoreKeyspace implements Keyspace {
 
   #settle(operation: Operation, answer: Answer, outcome: "ok" | Failure["code"], nowMs: number): void {
     const { request, sinceMs, waiter } = operation;
-    this.#ports.metrics.observe(request.kind, outcome, Math.max(0, nowMs - sinceMs));
+    this.#ports.metrics.observe(measuredKindOf(request), outcome, Math.max(0, nowMs - sinceMs));
     if (answer.kind === "got") this.#ports.metrics.read(answer.found);
     waiter.settle(answer);
   }
@@ -297,9 +413,21 @@ export class CoreKeyspace implements Keyspace {
   }
 }
 
+/** Fast path: true only for a key of database 0 that is stored as it is. */
+function isOrdinary(key: string): boolean {
+  return key.length < SHORTENED_LENGTH_MIN && key.charCodeAt(0) !== 0;
+}
+
+/** The request kind under which the metrics count an operation. */
+function measuredKindOf({ kind }: Request): Request["kind"] {
+  if (kind === "countDatabase") return "count";
+  return kind === "invalidateUpTo" ? "invalidateAll" : kind;
+}
+
 /** The failure of an operation that got no answer. A write or clear may still have been applied. */
 function abandoned({ id, request }: Operation, code: Failure["code"], message: string): Failure {
-  const applied = request.kind === "write" || request.kind === "clear" ? "maybe" : "no";
+  const { kind } = request;
+  const applied = kind === "write" || kind === "clear" || kind === "invalidateUpTo" ? "maybe" : "no";
   return { ...localFailure(code, message), id, applied };
 }
 

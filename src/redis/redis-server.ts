@@ -44,6 +44,7 @@ import { SERVER_COMMANDS } from "./commands/server-commands.ts";
 import { STRING_COMMANDS } from "./commands/strings.ts";
 import { ATOMIC_COMMANDS, inTransaction, transactionCommands } from "./commands/transactions.ts";
 import { type Command, Connection, type ConnectionPorts } from "./connection.ts";
+import { Databases } from "./databases.ts";
 import { endSocket } from "./graceful-close.ts";
 import { KeyScan } from "./key-scan.ts";
 import { CoreKeyspace, type CoreKeyspacePorts } from "./keyspace.ts";
@@ -52,6 +53,7 @@ import { hashOfName, type Request } from "./protocol/request.ts";
 import { PubSub } from "./pub-sub.ts";
 import { PubSubQueries } from "./pub-sub-queries.ts";
 import { ScriptCache } from "./scripts/script-cache.ts";
+import { ScriptLog } from "./scripts/script-log.ts";
 import { ScriptRunner } from "./scripts/script-runner.ts";
 import type { ConnectionGate, Credentials, Logger, RequestMetrics } from "./server-dependencies.ts";
 
@@ -86,7 +88,8 @@ export interface RedisServerOptions {
 }
 
 /** What the Redis server needs from the rest of the node. */
-export interface RedisServerPorts extends Pick<CoreKeyspacePorts, "getAlone" | "withoutMetadata"> {
+export interface RedisServerPorts
+  extends Pick<CoreKeyspacePorts, "getAlone" | "withoutMetadata" | "hasDatabases"> {
   feed(input: Input): void;
   /** Returns the node's current certificates; `undefined` without TLS. */
   secureContext(): SecureContextOptions | undefined;
@@ -94,6 +97,8 @@ export interface RedisServerPorts extends Pick<CoreKeyspacePorts, "getAlone" | "
   /** Returns the time in Unix ms, corrected for this node's clock skew against the other nodes. */
   wallMs(): number;
   status(): NodeStatus;
+  /** The number of a database's keys that this node stores. */
+  localKeyCount(database: number): number;
   /** Sends to a member or to this node, best effort. Returns false if the message cannot be sent. */
   tell(member: MemberId, message: RedisServerMessage): boolean;
   readonly view: ClusterView;
@@ -149,6 +154,7 @@ export class RedisServerHandle {
     const firstRound = Math.max(1, Math.floor(ports.wallMs()));
     this.#keyspace = new CoreKeyspace({
       ...{ feed, getAlone, withoutMetadata, nowMs, metrics, view, read, write, timeoutMs, clientId },
+      hasDatabases: ports.hasDatabases,
       random: Math.random,
       soon: () => this.#turnSoon(),
     });
@@ -351,6 +357,7 @@ export class RedisServerHandle {
   #services(): Services {
     const { credentials, gate, isCluster, valueBytesMax, memoryBytes, connectionsMax } = this.#options;
     const { wallMs, status, hashes, logger, onDenied } = this.#ports;
+    const sweep = new KeyScan(this.#keyspace, hashes, isCluster ? () => this.#map.ownSlots() : undefined);
     return {
       keyspace: this.#keyspace,
       edits: new EditQueue(),
@@ -358,8 +365,11 @@ export class RedisServerHandle {
       listeners: this.#listeners,
       scripts: this.#scripts,
       scriptCache: new ScriptCache(),
+      scriptLog: new ScriptLog(logger, this.#ports.nowMs),
       tracker: this.#tracker,
-      sweep: new KeyScan(this.#keyspace, hashes, isCluster ? () => this.#map.ownSlots() : undefined),
+      sweep,
+      databases: new Databases(this.#keyspace, sweep),
+      localKeyCount: this.#ports.localKeyCount,
       map: this.#map,
       counters: this.#counters,
       isSecured: credentials.isSecured,

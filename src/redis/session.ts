@@ -40,8 +40,8 @@ export interface Session {
   protocol: Protocol;
   /** The authenticated user and its grants; `undefined` before authentication. */
   access: Access | undefined;
-  /** The index passed to SELECT. Only database 0 exists: with any other index, key commands are refused. */
-  database: bigint;
+  /** The index passed to SELECT. If that database does not exist, key commands are refused. */
+  database: number;
   name: string;
   libraryName: string;
   libraryVersion: string;

@@ -117,7 +117,7 @@ export class NodeComponents {
     this.#rotation = rotation;
     this.#clientRouter = new ClientRouter({ driver, clients, dashboard, snapshots, redis });
     this.#peerRouter = new PeerRouter(options.name, { driver, peers, dashboard, rotation, watchers, redis });
-    this.#redis = this.#newRedisServer(setup);
+    this.#redis = this.#newRedisServer(setup, () => store);
   }
 
   /** Starts the timers and accepts connections. */
@@ -376,11 +376,11 @@ export class NodeComponents {
     if (this.isReady) this.#throttling.review(monotonicMs());
   }
 
-  #newRedisServer(setup: ShellSetup): RedisServerHandle | undefined {
+  #newRedisServer(setup: ShellSetup, store: () => Store | undefined): RedisServerHandle | undefined {
     const { redis, options, credentials, hashes, logger } = setup;
     if (redis === undefined) return undefined;
     return newRedisServer(redis, options, {
-      ...{ credentials, hashes, logger },
+      ...{ credentials, hashes, logger, store },
       core: this.#core,
       driver: this.#driver,
       gate: this.#endpoint.gate,

@@ -6,6 +6,7 @@ import type { Address } from "../base/address.ts";
 import type { Entry, ReadMode } from "../core/messages/values.ts";
 import { NOT_ALONE } from "../core/read/reads.ts";
 import type { Now } from "../core/state-machine.ts";
+import type { Store } from "../core/store/store.ts";
 import { readNow } from "../io/clock.ts";
 import { queueMicrotask } from "../io/timers.ts";
 import type { RedisServerHandle, RedisServerOptions, RedisServerPorts } from "../redis/redis-server.ts";
@@ -30,13 +31,15 @@ export interface RedisWiring
   readonly credentials: Credentials;
   readonly core: NodeMachine;
   readonly driver: Driver;
+  /** Returns the node's store; `undefined` if a test has replaced the core. */
+  store(): Store | undefined;
 }
 
 /** Returns a Redis server that handles the listener's connections. */
 export function newRedisServer(
   redis: ListeningRedisServer,
   nodeOptions: ResolvedNodeOptions,
-  { core, driver, credentials, gate, ...ports }: RedisWiring,
+  { core, driver, credentials, gate, store, ...ports }: RedisWiring,
 ): RedisServerHandle {
   const { redisCluster, valueBytesMax, memoryBytes, connectionsMax } = nodeOptions;
   const { read, write, replication } = nodeOptions;
@@ -54,6 +57,8 @@ export function newRedisServer(
     nowMs: () => readNow().monoMs,
     wallMs: () => core.wallMs(readNow()),
     view: core.view,
+    hasDatabases: () => store()?.invalidations.hasDatabases ?? false,
+    localKeyCount: (database) => store()?.countIn(database) ?? 0,
   });
 }
 

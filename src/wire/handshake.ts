@@ -32,6 +32,7 @@ import type { ErrorCode } from "../base/errors.ts";
 import { SLOT_COUNT } from "../base/ids.ts";
 import {
   ABOUT,
+  DATABASES,
   DEPARTED,
   DIRECT,
   EXACT,
@@ -123,6 +124,7 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   LOCK_QUEUES,
   INVALIDATE_UP_TO,
   RECOVERY,
+  DATABASES,
 ]);
 
 /** The message kinds that a receiver understands only if it has the capability. */
@@ -146,6 +148,7 @@ const KINDS_BY_CAPABILITY: Readonly<Record<string, readonly Message["kind"][]>> 
   [PURGES]: ["purged", "purgeAck", "absenceQuery", "absenceReply", "used", "idle", "pinnedRoom", "use"],
   [SAFETY]: ["safetyQuery", "safetyReply"],
   [RECOVERY]: ["recover", "stopping", "forget"],
+  [DATABASES]: ["countDatabase"],
 };
 const CAPABILITY_BY_KIND = new Map(
   Object.entries(KINDS_BY_CAPABILITY).flatMap(([name, kinds]) => kinds.map((kind) => [kind, name] as const)),
@@ -154,7 +157,7 @@ const CAPABILITY_BY_KIND = new Map(
 /** The capability that a receiver needs for this message; `undefined` if every version understands it. */
 export function capabilityFor(message: Message): string | undefined {
   if (message.kind !== "forward") return CAPABILITY_BY_KIND.get(message.kind);
-  if (message.request.kind !== "write") return undefined;
+  if (message.request.kind !== "write") return CAPABILITY_BY_KIND.get(message.request.kind);
   const { change } = message.request;
   const isRedisOnly = change.type === "put" || (change.type === "increment" && change.integersOnly === true);
   return capabilityOfChange(change) ?? (isRedisOnly ? REDIS_SERVER : undefined);

@@ -9,6 +9,7 @@
 // (`test/wire/later-builds.test.ts`). The first release does not skip them, and no version accepts a new enum
 // value in an existing field. Such changes must be negotiated as a capability (`handshake.ts`).
 
+import { DATABASE_COUNT } from "../base/database-keys.ts";
 import { SLOT_COUNT } from "../base/ids.ts";
 import { DEPARTED_MAX } from "../core/membership/departed-members.ts";
 import type { Forwarded, ForwardedRequest } from "../core/messages/forwarding.ts";
@@ -207,6 +208,11 @@ const REQUESTS: Schemas<ClientRequest> = {
   }),
   clear: schema("clear", 4, { id, slots: slotList, ...operation, notAfter, begunAt: millis }),
   count: schema("count", 5, { id, slots: slotList }),
+  countDatabase: schema("countDatabase", 125, {
+    id,
+    slots: slotList,
+    database: integer(1, DATABASE_COUNT - 1),
+  }),
   command: schema("command", 6, {
     id,
     command: oneOf<"leave" | "evict">({ leave: 0, evict: 1 }),
@@ -316,7 +322,7 @@ const PEER: Schemas<PeerMessage> = {
   }),
   forward: schema("forward", 23, {
     id,
-    request: nested<ForwardedRequest>(["get", "write", "scan", "count"]),
+    request: nested<ForwardedRequest>(["get", "write", "scan", "count", "countDatabase"]),
   }),
   forwarded: schema("forwarded", 24, {
     id,

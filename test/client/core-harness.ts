@@ -368,6 +368,7 @@ export function usualAnswer(request: Request): ClientReply {
     case "invalidateAll":
       return { kind: "cleared", id };
     case "count":
+    case "countDatabase":
       return { kind: "counted", id, count: 1 };
     case "command":
     case "place":

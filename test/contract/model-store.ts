@@ -1,6 +1,7 @@
 // The obvious store: a list that is searched from front to back, without a budget. What an engine holds after
 // any sequence of calls must be what this one holds, as long as the engine's budget is not reached.
 
+import { databaseOf } from "../../src/base/database-keys.ts";
 import type { Hashes } from "../../src/base/hash.ts";
 import type { Slot } from "../../src/base/ids.ts";
 import type { SlotDigest } from "../../src/core/messages/replicas.ts";
@@ -121,6 +122,11 @@ export class ModelStore implements BasicStore {
 
   count(slot: Slot): number {
     return this.entries(slot).filter((entry) => entry.value !== undefined).length;
+  }
+
+  countIn(database: number, slot?: Slot): number {
+    const entries = this.#items.filter((item) => item.slot === (slot ?? item.slot)).map((item) => item.entry);
+    return entries.filter(({ key, value }) => value !== undefined && databaseOf(key) === database).length;
   }
 
   /** Summed anew from all entries, in arithmetic that cannot round. */

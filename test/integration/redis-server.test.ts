@@ -111,8 +111,8 @@ describe("The Redis server", () => {
     expect(await node.cache().get("bytes")).toEqual(bytes);
     redis.write(encode([Buffer.from("GET"), bytes]));
     expect(await redis.reply()).toBe("-ERR keys must be valid UTF-8\r\n");
-    redis.write(encode([Buffer.from("GET"), Buffer.alloc(1_025, 97)]));
-    expect(await redis.reply()).toMatch(/^-ERR keys must have from 1 to 1024 bytes/);
+    redis.write(encode([Buffer.from("GET"), Buffer.alloc(61_441, 97)]));
+    expect(await redis.reply()).toMatch(/^-ERR keys must have from 1 to 61440 bytes/);
   });
 
   test("answers WRONGTYPE for values that only the SDK knows", async () => {

@@ -1,4 +1,4 @@
-// What real clients notice when they ask for an unsupported feature: another database, or keyspace events.
+// What real clients notice when they ask for an unsupported feature: database 16, or keyspace events.
 // A client must neither continue in the wrong database nor wait without an error.
 
 import { Redis as IoRedis5 } from "ioredis5";
@@ -35,10 +35,10 @@ afterEach(async () => {
 });
 afterAll(stopNodes);
 
-describe("A client that asks for database 1", () => {
+describe("A client that asks for database 16", () => {
   test.each(IOREDIS)("reads and writes nothing with %s", async (_name, Redis) => {
     await node.cache().set("kept", "v");
-    const client = new Redis({ host, port, db: 1 });
+    const client = new Redis({ host, port, db: 16 });
     undo.push(() => client.disconnect());
     client.on("error", () => {});
 
@@ -60,7 +60,7 @@ describe("A client that asks for database 1", () => {
   });
 
   test.each(NODE_REDIS)("is told so with %s as it connects", async (_name, createClient) => {
-    const client = createClient({ socket: { host, port, reconnectStrategy: false }, database: 1 });
+    const client = createClient({ socket: { host, port, reconnectStrategy: false }, database: 16 });
     undo.push(() => client.isOpen && client.destroy());
     client.on("error", () => {});
 
@@ -70,11 +70,11 @@ describe("A client that asks for database 1", () => {
   test("runs no transaction that selects it, and is in database 0 again after RESET", async () => {
     const redis = await dial(node);
 
-    for (const line of ["multi", "select 1", "set moved 1"]) await redis.ask(line);
+    for (const line of ["multi", "select 16", "set moved 1"]) await redis.ask(line);
     expect(await redis.ask("exec")).toMatch(/^-EXECABORT/);
     expect(await redis.ask("exists moved")).toBe(":0\r\n");
-    await redis.ask("select 7");
-    expect(await redis.ask("client info")).toMatch(/ db=7 /);
+    await redis.ask("select 70");
+    expect(await redis.ask("client info")).toMatch(/ db=70 /);
     expect(await redis.ask("exists moved")).toMatch(/^-ERR DB index is out of range/);
     await redis.ask("reset");
     expect(await redis.ask("exists moved")).toBe(":0\r\n");

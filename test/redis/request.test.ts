@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { COMMANDS } from "../../src/redis/protocol/command-table.ts";
 import { hashOfName, Request } from "../../src/redis/protocol/request.ts";
-import { keyOf } from "../../src/redis/protocol/values.ts";
+import { keyOfClient } from "../../src/redis/protocol/values.ts";
 
 function failure(run: () => unknown): unknown {
   try {
@@ -29,7 +29,7 @@ describe("Request", () => {
     );
   });
 
-  test("takes for a key what keyOf takes, and refuses what it refuses", () => {
+  test("takes for a key what keyOfClient takes, and refuses what it refuses", () => {
     const bytes = fc.oneof(
       fc.string({ maxLength: 20 }).map((text) => Buffer.from(text)),
       fc.string({ unit: "binary", maxLength: 300 }).map((text) => Buffer.from(text)),
@@ -39,7 +39,7 @@ describe("Request", () => {
     fc.assert(
       fc.property(bytes, (key) => {
         const request = Request.of([Buffer.from("MGET"), key, key]);
-        const expected = failure(() => keyOf(key));
+        const expected = failure(() => keyOfClient(key, 0));
 
         expect(failure(() => request.key(1))).toBe(expected);
         expect(failure(() => request.key(2))).toBe(expected);

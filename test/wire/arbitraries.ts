@@ -162,6 +162,12 @@ const scan = fc.record({
   isAlone: fc.boolean(),
 });
 const countRequest = fc.record({ kind: kind("count"), id, slots: slots(1_024) });
+const countDatabase = fc.record({
+  kind: kind("countDatabase"),
+  id,
+  slots: slots(1_024),
+  database: fc.integer({ min: 1, max: 15 }),
+});
 const scanned = fc.record({
   kind: kind("scanned"),
   id,
@@ -263,6 +269,7 @@ export const MESSAGE_ARBITRARIES = {
     begunAt: millis,
   }),
   count: countRequest,
+  countDatabase,
   command: fc.record({
     kind: kind("command"),
     id,
@@ -354,7 +361,11 @@ export const MESSAGE_ARBITRARIES = {
     newest: count,
     known: count,
   }),
-  forward: fc.record({ kind: kind("forward"), id, request: fc.oneof(get, write, scan, countRequest) }),
+  forward: fc.record({
+    kind: kind("forward"),
+    id,
+    request: fc.oneof(get, write, scan, countRequest, countDatabase),
+  }),
   forwarded: fc.record({
     kind: kind("forwarded"),
     id,
@@ -588,6 +599,7 @@ export const clientRequestArbitrary: fc.Arbitrary<ClientRequest> = fc.oneof(
   all.scan,
   all.clear,
   all.count,
+  all.countDatabase,
   all.command,
   all.place,
   all.snapshot,

@@ -182,6 +182,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     begunAt: millis,
   },
   count: { id: uint32, slots: slots(1024) },
+  countDatabase: { id: uint32, slots: slots(1024), database: isInteger(1, 15) },
   command: { id: uint32, command: among("leave", "evict"), member: shortName },
   snapshot: { id: uint32 },
   recover: { id: uint32 },
@@ -257,7 +258,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     newest: count,
     known: count,
   },
-  forward: { id: uint32, request: nested("get", "write", "scan", "count") },
+  forward: { id: uint32, request: nested("get", "write", "scan", "count", "countDatabase") },
   forwarded: { id: uint32, reply: nested("got", "written", "failed", "scanned", "counted") },
   pull: {
     id: uint32,

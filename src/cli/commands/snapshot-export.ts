@@ -1,15 +1,18 @@
 // `ringhold snapshot export FILE`: writes all entries as JSON Lines, for inspection, editing or migration.
 
 import type { Command } from "commander";
+import { isReservedKey } from "../../base/database-keys.ts";
+import type { ClientDriver } from "../../client/driver.ts";
 import type { Cache } from "../../index.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
 import { inOrder } from "../import-export/concurrent-map.ts";
 import { isLockEntry } from "../import-export/detect-lock-entries.ts";
 import { writeExport } from "../import-export/export-target.ts";
+import type { LineEntry } from "../import-export/jsonl-format.ts";
 import { option } from "../options.ts";
-import { printMessage } from "../output/output.ts";
+import { printMessage, printNote } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
-import { clientCommand, withoutUndefined } from "./client-command.ts";
+import { clientCommand } from "./client-command.ts";
 
 /** Timeout for each exported entry. It is long because a read may queue behind reads of large values. */
 const READ_MS_MAX = 30_000;
@@ -40,9 +43,9 @@ async function exportTo(file: string, options: ExportOptions): Promise<void> {
   const isShown = !(file === "-" && process.stdout.isTTY);
   let count = 0;
   await writeExport(file, (write) =>
-    withCache(options, async (cache) => {
+    withCache(options, async (cache, driver) => {
       let batch = "";
-      for await (const line of exportedLines(cache, options)) {
+      for await (const line of exportedLines(cache, driver, options)) {
         if (line === undefined) continue;
         count++;
         if (isShown) progress.show(() => `${count} entries`);
@@ -58,15 +61,26 @@ async function exportTo(file: string, options: ExportOptions): Promise<void> {
 }
 
 /** Yields one line per key, or `undefined` for a lock or a key that was removed after it was listed. */
-async function* exportedLines(cache: Cache, { prefix }: ExportOptions): AsyncGenerator<string | undefined> {
+async function* exportedLines(
+  cache: Cache,
+  driver: ClientDriver,
+  { prefix = "" }: ExportOptions,
+): AsyncGenerator<string | undefined> {
   const { lineOf } = await import("../import-export/jsonl-format.ts");
+  const { RedisEntries } = await import("../import-export/redis-entries.ts");
+  const redis = new RedisEntries(driver);
+  if (!redis.mayListDatabases) printNote("only database 0 is exported: the user may not read all keys");
+  const read = async (key: string): Promise<LineEntry | undefined> => {
+    if (isReservedKey(key)) return redis.read(key);
+    const found = await cache.getEntry(key, { timeout: READ_MS_MAX });
+    return found === undefined ? undefined : { key, ...found };
+  };
   let recentBytes = FIRST_ENTRY_BYTES;
-  yield* inOrder(withoutRepeats(cache.keys(withoutUndefined({ prefix }))), {
+  yield* inOrder(withoutRepeats(redis.storedKeys(prefix)), {
     bytesOf: () => Math.ceil(recentBytes),
     call: async (key) => {
-      const found = await cache.getEntry(key, { timeout: READ_MS_MAX });
-      const entry = found === undefined ? undefined : { key, ...found };
-      if (entry === undefined || isLockEntry(entry)) return undefined;
+      const entry = await read(key);
+      if (entry === undefined || !entry.key.startsWith(prefix) || isLockEntry(entry)) return undefined;
       const line = lineOf(entry);
       recentBytes = Math.max(line.length, recentBytes * SIZE_DECAY);
       return line;

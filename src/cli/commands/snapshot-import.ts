@@ -30,12 +30,14 @@ export function importCommand(): Command {
 
 async function importFrom(file: string, options: ImportOptions): Promise<void> {
   const { importEntries } = await import("../import-export/entry-import.ts");
+  const { RedisEntries } = await import("../import-export/redis-entries.ts");
   const report = new ImportReport(options.skip);
   await ImportSource.read(file, (source) =>
-    withCache(options, (cache) =>
+    withCache(options, (cache, driver) =>
       withCleanUp(
         async () => {
-          for await (const outcome of importEntries(cache, source.chunks(), options))
+          const target = { cache, redis: new RedisEntries(driver) };
+          for await (const outcome of importEntries(target, source.chunks(), options))
             report.add(outcome, source.share);
         },
         () => report.stopped(),

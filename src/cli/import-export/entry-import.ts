@@ -8,6 +8,7 @@ import { isLockEntry } from "./detect-lock-entries.ts";
 import type { ExpiryOptions } from "./entry-expiry.ts";
 import { type LineEntry, parseLine } from "./jsonl-format.ts";
 import { type TextLine, textLines } from "./line-splitter.ts";
+import type { RedisEntries } from "./redis-entries.ts";
 
 /** Timeout for each imported entry. It is long because a write may queue behind writes of large values. */
 const WRITE_MS_MAX = 30_000;
@@ -15,6 +16,12 @@ const WRITE_MS_MAX = 30_000;
 export interface ImportPlan extends Pick<ExpiryOptions, "ttlUnit" | "timeZone"> {
   /** Number of lines to skip at the start. */
   readonly skip: number;
+}
+
+/** Where an import stores the SDK's entries, and those that only Redis clients see. */
+export interface ImportTarget {
+  readonly cache: Cache;
+  readonly redis: Pick<RedisEntries, "write">;
 }
 
 export interface LineOutcome {
@@ -30,11 +37,11 @@ export interface LineOutcome {
  * @throws {CacheError} if the cluster fails
  */
 export function importEntries(
-  cache: Cache,
+  target: ImportTarget,
   chunks: AsyncIterable<Buffer>,
   { skip, ttlUnit, timeZone }: ImportPlan,
 ): AsyncGenerator<LineOutcome> {
-  const store = inOrderOfKey((entry) => storeEntry(cache, entry));
+  const store = inOrderOfKey((entry) => storeEntry(target, entry));
   const call = async (line: TextLine): Promise<LineOutcome> => {
     const { number } = line;
     if (number <= skip || ("text" in line && line.text.trim() === ""))
@@ -69,11 +76,15 @@ function inOrderOfKey(store: Store): Store {
   };
 }
 
-async function storeEntry(cache: Cache, entry: LineEntry): Promise<LineOutcome["kind"]> {
+async function storeEntry({ cache, redis }: ImportTarget, entry: LineEntry): Promise<LineOutcome["kind"]> {
   if (isLockEntry(entry)) return "lock";
   const { key, value, expiresAt, tags, pinned } = entry;
   const ttl = expiresAt === undefined ? undefined : Math.ceil(expiresAt - wallMs());
   if (ttl !== undefined && ttl <= 0) return "expired";
+  if (entry.database !== undefined) {
+    await redis.write(entry, ttl ?? 0);
+    return "stored";
+  }
   await cache.set(key, value, {
     timeout: WRITE_MS_MAX,
     ...(ttl === undefined ? {} : { ttl }),

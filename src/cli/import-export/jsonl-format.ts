@@ -9,9 +9,14 @@
 // `packed` has two formats. Format 1 is V8's serialization, which every release reads. It drops the
 // properties of errors, so a value that it would change is written in the cache's own msgpack encoding, and
 // its line says `"packedFormat":2`.
+//
+// An entry that only Redis clients see has `redisKey` and `database` in place of `key`. An earlier release
+// then rejects its line, where it would ignore a new field and store the entry in database 0.
 
 import { isDeepStrictEqual } from "node:util";
 import { deserialize, serialize } from "node:v8";
+import { DATABASE_COUNT } from "../../base/database-keys.ts";
+import { isWellFormed } from "../../client/values/validate-value.ts";
 import { decodeValue, encodeValue } from "../../client/values/value-codec.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import { escapeControls } from "../output/escape-controls.ts";
@@ -30,6 +35,8 @@ const KNOWN_NAMES: ReadonlySet<string> = new Set([
 /** A cache entry as read from, or written to, one line of an export file. */
 export interface LineEntry {
   readonly key: string;
+  /** The database of an entry that only Redis clients see; `undefined` for the SDK's entries. */
+  readonly database?: number | undefined;
   readonly value: unknown;
   /** Unix time in milliseconds; `undefined` if the entry never expires. */
   readonly expiresAt?: number | undefined;
@@ -40,9 +47,10 @@ export interface LineEntry {
 type Fields = Readonly<Record<string, unknown>>;
 
 /** Formats the entry as one line of JSON, escaping every character that could be read as a line break. */
-export function lineOf({ key, value, expiresAt, tags, pinned }: LineEntry): string {
+export function lineOf({ key, database, value, expiresAt, tags, pinned }: LineEntry): string {
   const until = expiresAt === undefined ? undefined : new Date(expiresAt).toISOString();
-  return escapeControls(JSON.stringify({ key, ...contentOf(value), expiresAt: until, tags, pinned }));
+  const name = database === undefined ? { key } : { database, redisKey: key };
+  return escapeControls(JSON.stringify({ ...name, ...contentOf(value), expiresAt: until, tags, pinned }));
 }
 
 function contentOf(value: unknown): object {
@@ -84,6 +92,28 @@ export function parseLine(line: string, options: ExpiryOptions = {}): LineEntry 
   const raw = parseJson(line, "the line");
   if (typeof raw !== "object" || raw === null) throw new Error("the line is not a JSON object");
   const fields = raw as Fields;
+  return "redisKey" in fields && !("key" in fields)
+    ? redisEntryIn(fields, options)
+    : entryIn(fields, options);
+}
+
+function redisEntryIn({ redisKey, database = 0, ...others }: Fields, options: ExpiryOptions): LineEntry {
+  if (typeof redisKey !== "string" || redisKey === "" || !isWellFormed(redisKey))
+    throw new Error('"redisKey" must be a non-empty string of valid Unicode');
+  if (
+    typeof database !== "number" ||
+    !Number.isInteger(database) ||
+    database < 0 ||
+    database >= DATABASE_COUNT
+  )
+    throw new Error(`"database" must be an integer from 0 to ${DATABASE_COUNT - 1}`);
+  const entry = entryIn({ ...others, key: redisKey }, options);
+  if (entry.tags !== undefined || entry.pinned === true)
+    throw new Error('a line with "redisKey" cannot have "tags" or "pinned"');
+  return { ...entry, database };
+}
+
+function entryIn(fields: Fields, options: ExpiryOptions): LineEntry {
   const { key } = fields;
   const tags = fields.tags ?? undefined;
   const pinned = fields.pinned ?? undefined;

@@ -1,6 +1,7 @@
 // Option types and argument validation. Arguments are checked before anything is sent, so a call with a bad
 // argument changes nothing. Each error names the argument, the expected value and the received one.
 
+import { databaseOf, isReservedKey } from "../../base/database-keys.ts";
 import { nearestName } from "../../base/did-you-mean.ts";
 import { CacheError } from "../../base/errors.ts";
 import { parseDurationMs } from "../../base/units.ts";
@@ -164,6 +165,8 @@ export const OPTION_NAMES = {
   election: ["as", "lease"],
 } as const satisfies Record<string, readonly string[]>;
 
+const NOT_RESERVED = "outside the forms that are reserved for Redis databases and long keys";
+
 /** @throws {CacheError} ERR_INVALID_ARGUMENT unless `key` is a string of 1 to 1,024 bytes in UTF-8 */
 export function checkKey(key: unknown): asserts key is string {
   if (typeof key !== "string") throw invalidArgument("key", "a string", key);
@@ -172,6 +175,7 @@ export function checkKey(key: unknown): asserts key is string {
     throw invalidArgument("key", `at most ${KEY_BYTES_MAX} bytes in UTF-8`, Buffer.byteLength(key));
   }
   if (!isWellFormed(key)) throw invalidArgument("key", "valid Unicode, without half a surrogate pair", key);
+  if (isReservedKey(key)) throw invalidArgument("key", NOT_RESERVED, key);
 }
 
 /** Returns the keys as an array. @throws {CacheError} ERR_INVALID_ARGUMENT naming a bad key's index */
@@ -267,6 +271,7 @@ export function checkPrefix(prefix: unknown): string {
   const isGood =
     typeof prefix === "string" && hasUtf8LengthWithin(prefix, KEY_BYTES_MAX) && isWellFormed(prefix);
   if (!isGood) throw invalidArgument("prefix", `a string of at most ${KEY_BYTES_MAX} bytes in UTF-8`, prefix);
+  if (databaseOf(prefix) !== 0) throw invalidArgument("prefix", NOT_RESERVED, prefix);
   return prefix;
 }
 

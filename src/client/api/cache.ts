@@ -1,6 +1,7 @@
 // The public `Cache` API. Each method validates its arguments, makes one or more calls through the driver,
 // and decodes the replies. Routing, failover and deadlines are in `client-core.ts`.
 
+import { isReservedKey } from "../../base/database-keys.ts";
 import { type Applied, CacheError } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
@@ -176,10 +177,15 @@ export async function connect(target: string | ConnectTarget, options: CacheOpti
 
 /** {@link connect} with a custom dialler, for tests. */
 export async function connectWith(target: unknown, options: unknown = {}, dial?: Dial): Promise<Cache> {
+  return new Cache(await connectDriver(target, options, dial));
+}
+
+/** Connects as {@link connect} does, and returns the driver for a {@link Cache}. */
+export async function connectDriver(target: unknown, options: unknown, dial?: Dial): Promise<ClientDriver> {
   const resolved = resolveClientOptions(target, options);
   const driver = new ClientDriver(resolved, await loadHashes(), dial);
   if (resolved.isLazy) driver.firstConnection.connectInBackground();
-  if (resolved.isLazy || (await driver.ready(resolved.connectTimeoutMs))) return new Cache(driver);
+  if (resolved.isLazy || (await driver.ready(resolved.connectTimeoutMs))) return driver;
   const error = driver.connectError();
   await driver.close();
   throw error;
@@ -677,6 +683,7 @@ export class Cache {
     for (const part of listablePrefixes(this.#caller(), prefix)) {
       for await (const page of scanKeys(this.#driver, { prefix: part, timeoutMs, signal })) {
         for (const key of page) {
+          if (isReservedKey(key)) continue;
           yield key.slice(this.#prefix.length);
           signal?.throwIfAborted();
         }

@@ -1,8 +1,19 @@
 // Entry point for bulk removal: clearing whole slots, and invalidation by tag or prefix.
+//
+// A cleared slot loses the entries of every numbered database, but a client clears only database 0. So once
+// another database is in use, a client's clear becomes an invalidation of the prefix "", which covers just
+// database 0. Deciding this here also protects the other databases from clients of earlier releases.
 
+import { isDatabasePrefix } from "../../base/database-keys.ts";
+import { DATABASES } from "../capabilities.ts";
 import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
-import type { ClearRequest, InvalidateRequest, InvalidateUpToRequest } from "../messages/requests.ts";
-import { isFromAhead } from "../quorum/deadlines.ts";
+import type {
+  ClearRequest,
+  InvalidateRequest,
+  InvalidateUpToRequest,
+  LocalClearRequest,
+} from "../messages/requests.ts";
+import { isFromAhead, isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
@@ -20,18 +31,37 @@ export class BulkRemovals {
     this.#context = requestContext.context;
   }
 
-  clear(request: ClearRequest, replyTo: ReplyTo, now: Now): void {
+  clear(request: LocalClearRequest, replyTo: ReplyTo, now: Now): void {
     const timeoutMessage = "Not enough replicas cleared the slots in time";
     if (isFromAhead(request.begunAt, now)) {
       const message = "Clear deadline may have expired: its start time is ahead of this node's clock";
       this.#requestContext.replies.fail(replyTo, "ERR_TIMEOUT", message, { elsewhere: true });
       return;
     }
-    this.#run(replyTo, now, timeoutMessage, (...plan) => new ClearTask(this.#context, request, ...plan));
+    const { store, view } = this.#context;
+    // An older member would apply the invalidation to all databases, or not at all.
+    if (store.invalidations.hasDatabases && !request.isEveryDatabase && view.allSupport(DATABASES))
+      this.#clearDatabaseZero(request, replyTo, now);
+    else this.#run(replyTo, now, timeoutMessage, (...plan) => new ClearTask(this.#context, request, ...plan));
+  }
+
+  #clearDatabaseZero({ id, notAfter }: ClearRequest, replyTo: ReplyTo, now: Now): void {
+    const timeoutMessage = "Not enough nodes cleared the keys in time";
+    // After the deadline the client has retried elsewhere, so clearing could erase newer writes.
+    if (isTooLate(notAfter, now)) {
+      this.#requestContext.replies.fail(replyTo, "ERR_TIMEOUT", timeoutMessage, { elsewhere: true });
+      return;
+    }
+    const request: InvalidateRequest = { kind: "invalidateAll", id, tags: [], prefixes: [""], notAfter };
+    this.#run(replyTo, now, timeoutMessage, (deadlineMs, done) => {
+      return new InvalidateTask(this.#context, request, Math.min(deadlineMs, notAfter || deadlineMs), done);
+    });
   }
 
   invalidate(request: InvalidateRequest | InvalidateUpToRequest, replyTo: ReplyTo, now: Now): void {
-    const older = this.#requestContext.olderMembers("invalidate");
+    const older = request.prefixes.some(isDatabasePrefix)
+      ? this.#requestContext.olderMembers("use numbered databases or long keys", DATABASES)
+      : this.#requestContext.olderMembers("invalidate");
     if (older !== undefined) {
       this.#requestContext.replies.fail(replyTo, older.code, older.message, older);
       return;

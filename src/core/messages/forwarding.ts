@@ -2,7 +2,13 @@
 // connection. Each has an `id` that is unique among the sender's requests in flight.
 
 import type { CountReply, Failure, GetReply, ScanReply, WriteReply } from "./replies.ts";
-import type { CountRequest, GetRequest, ScanRequest, WriteRequest } from "./requests.ts";
+import type {
+  CountDatabaseRequest,
+  CountRequest,
+  GetRequest,
+  ScanRequest,
+  WriteRequest,
+} from "./requests.ts";
 
 /** A client's request, forwarded once to a node that can coordinate it. Answered with {@link Forwarded}. */
 export interface Forward {
@@ -12,7 +18,7 @@ export interface Forward {
 }
 
 /** The requests that can be forwarded: single-key requests, and slot queries that need a replica. */
-export type ForwardedRequest = GetRequest | WriteRequest | ScanRequest | CountRequest;
+export type ForwardedRequest = GetRequest | WriteRequest | ScanRequest | CountRequest | CountDatabaseRequest;
 
 export interface Forwarded {
   readonly kind: "forwarded";

@@ -52,7 +52,10 @@ export interface ScanRequest {
   readonly isAlone: boolean;
 }
 
-/** Deletes all entries in the slots that were written before the request arrived. Retries are idempotent. */
+/**
+ * Deletes the entries of database 0 in the slots that were written before the request arrived. Retries are
+ * idempotent. Once other databases are in use, it deletes those of all slots (`bulk-removals.ts`).
+ */
 export interface ClearRequest {
   readonly kind: "clear";
   readonly id: number;
@@ -64,11 +67,22 @@ export interface ClearRequest {
   readonly begunAt: number;
 }
 
-/** Counts the values that this node stores in the given slots. */
+/** A clear by this node's Redis server, which may include all databases. It never travels on a link. */
+export interface LocalClearRequest extends ClearRequest {
+  readonly isEveryDatabase?: boolean;
+}
+
+/** Counts the values of database 0 that this node stores in the given slots. */
 export interface CountRequest {
   readonly kind: "count";
   readonly id: number;
   readonly slots: readonly Slot[];
+}
+
+/** Like {@link CountRequest}, for a database from 1 to 15. Needs the capability `databases`. */
+export interface CountDatabaseRequest extends Omit<CountRequest, "kind"> {
+  readonly kind: "countDatabase";
+  readonly database: number;
 }
 
 /** An operator's command: `leave` the ring after handing over all slots, or `evict` the given `member`. */
@@ -234,6 +248,7 @@ export type ClientRequest =
   | ScanRequest
   | ClearRequest
   | CountRequest
+  | CountDatabaseRequest
   | CommandRequest
   | PlaceRequest
   | SnapshotRequest

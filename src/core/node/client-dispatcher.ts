@@ -147,6 +147,7 @@ export class ClientDispatcher {
         coordinator.reads.scan(request, replyTo, now);
         return;
       case "count":
+      case "countDatabase":
         coordinator.reads.count(request, replyTo);
         return;
       case "clear":
@@ -206,7 +207,8 @@ export class ClientDispatcher {
   /** Forwards a client's read, write, scan or count to another node. Ignores other request kinds. */
   forward({ client, request }: Extract<Input, { kind: "client" }>, to: MemberId, now: Now): void {
     const { kind } = request;
-    if (kind !== "get" && kind !== "write" && kind !== "scan" && kind !== "count") return;
+    const isSlotQuery = kind === "scan" || kind === "count" || kind === "countDatabase";
+    if (kind !== "get" && kind !== "write" && !isSlotQuery) return;
     this.#parts.coordinator.ask(request, { type: "client", client, id: request.id }, to, now);
   }
 

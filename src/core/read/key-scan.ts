@@ -1,5 +1,7 @@
-// Key scans over whole slots, which one replica answers from its own copy.
+// Key scans over whole slots, which one replica answers from its own copy. A scan covers one database: that
+// of its prefix (`base/database-keys.ts`).
 
+import { databaseOf } from "../../base/database-keys.ts";
 import type { Slot } from "../../base/ids.ts";
 import type { ScanReply } from "../messages/replies.ts";
 import type { ScanRequest } from "../messages/requests.ts";
@@ -28,14 +30,17 @@ export function scanSlots(
   let slotsDone = 0;
   let after = "";
   let heads = 0;
+  const database = databaseOf(request.prefix);
+  const isWanted = (key: string): boolean => key.startsWith(request.prefix) && databaseOf(key) === database;
   for (const [index, slot] of request.slots.entries()) {
     if (!mayAnswer(slot) || heads >= SCAN_HEADS_MAX) break;
     const cursor = index === 0 ? request.after : "";
     const found: string[] = [];
-    for (const head of store.heads(slot)) {
+    const isEmpty = database !== 0 && store.countIn(database, slot) === 0;
+    for (const head of isEmpty ? [] : store.heads(slot)) {
       heads++;
       const isLiveNow = head.size !== undefined && !isExpired(head, wallMs) && !isRecordKey(head.key);
-      if (isLiveNow && head.key > cursor && head.key.startsWith(request.prefix)) found.push(head.key);
+      if (isLiveNow && head.key > cursor && isWanted(head.key)) found.push(head.key);
     }
     found.sort();
     let taken = 0;

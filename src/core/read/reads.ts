@@ -10,7 +10,13 @@ import type { Slot } from "../../base/ids.ts";
 import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
 import { isLoadPlaceholder } from "../entry-metadata.ts";
 import type { GetReply } from "../messages/replies.ts";
-import type { CountRequest, GetRequest, ScanRequest, Want } from "../messages/requests.ts";
+import type {
+  CountDatabaseRequest,
+  CountRequest,
+  GetRequest,
+  ScanRequest,
+  Want,
+} from "../messages/requests.ts";
 import type { Entry, ReadScope } from "../messages/values.ts";
 import { SuspectKeys } from "../purge/read-repair-queue.ts";
 import { isTooLate } from "../quorum/deadlines.ts";
@@ -228,8 +234,9 @@ export class Reads {
   }
 
   /** Counts the local live entries of the slots, whether or not this node is in sync for them. */
-  count({ slots }: CountRequest, replyTo: ReplyTo): void {
-    const count = slots.reduce((sum, slot) => sum + this.#context.store.count(slot), 0);
+  count(request: CountRequest | CountDatabaseRequest, replyTo: ReplyTo): void {
+    const database = request.kind === "count" ? 0 : request.database;
+    const count = request.slots.reduce((sum, slot) => sum + this.#context.store.countIn(database, slot), 0);
     this.#requestContext.replies.send(replyTo, { kind: "counted", id: replyTo.id, count });
   }
 

@@ -7,14 +7,25 @@
 // A rule cannot be dropped, because a matching entry may still exist somewhere. When the table is full, rules
 // are widened instead: the oldest tag rules become "every tagged entry up to this version", and the oldest
 // prefixes become a shorter one. That invalidates too much, but never too little.
+//
+// A numbered database (`base/database-keys.ts`) has one rule, that of its prefix, which is never widened. All
+// other rules apply only to database 0, so the prefix "" flushes that database.
 
+import { DATABASE_COUNT, databaseOf, databasePrefix, isDatabasePrefix } from "../../base/database-keys.ts";
 import { hasMetadata, tagHashesOf } from "../entry-metadata.ts";
 import type { ValueFormat } from "../messages/values.ts";
+import { isRecordKey } from "./entry.ts";
 
 /** The most tag rules, and the most prefix rules: about 3 MB. Beyond it, the oldest rules are merged. */
 const RULES_MAX = 32_768;
 /** The share of tag rules, oldest first, that is merged into the catch-all rule when the table is full. */
 const WIDENED_SHARE = 1 / 4;
+
+/**
+ * The version of a rule that marks a numbered database as in use. It is older than any entry, so it
+ * invalidates nothing, but reaches every node and snapshot as other rules do.
+ */
+export const IN_USE_VERSION = 1;
 
 /** A batch of rules, as nodes exchange them. Each invalidates a tag (by hash) or a prefix up to a version. */
 export interface InvalidationRules {
@@ -34,10 +45,11 @@ interface Rule {
 export class Invalidations {
   readonly #tags = new Map<number, Rule>();
   readonly #prefixes = new Map<string, Rule>();
-  /** The number of prefix rules for each prefix length. */
+  /** The number of prefix rules of database 0 for each prefix length. */
   readonly #lengths = new Map<number, number>();
   #tagged: Rule = { version: 0, seq: 0 };
   #seq = 0;
+  #hasDatabases = false;
   readonly #rulesMax: number;
 
   constructor(rulesMax = RULES_MAX) {
@@ -49,8 +61,23 @@ export class Invalidations {
     return this.#seq;
   }
 
+  /** Whether a database other than 0 has ever been used in this cluster. */
+  get hasDatabases(): boolean {
+    return this.#hasDatabases;
+  }
+
+  /** Whether any rule could apply to the key. Much cheaper than {@link Invalidations.versionFor}. */
+  mayCover(key: string): boolean {
+    if (this.#seq === 0) return false;
+    return this.#lengths.size + this.#tags.size + this.#tagged.version > 0 || databaseOf(key) !== 0;
+  }
+
   /** The version up to which the entry is invalidated; 0 for none. `value` needs only its metadata header. */
   versionFor(key: string, format: ValueFormat, value: Uint8Array | undefined): number {
+    const database = databaseOf(key);
+    if (database !== 0) return this.#prefixes.get(databasePrefix(database))?.version ?? 0;
+    // A transaction's record may decide keys of any database.
+    if (isRecordKey(key)) return 0;
     let version = 0;
     for (const length of this.#lengths.keys()) {
       if (length > key.length) continue;
@@ -75,7 +102,8 @@ export class Invalidations {
     for (const [prefix, version] of prefixes) this.#addPrefix(prefix, version);
     if (taggedVersion > this.#tagged.version) this.#tagged = { version: taggedVersion, seq: ++this.#seq };
     if (this.#tags.size > this.#rulesMax) this.#widenTags();
-    while (this.#prefixes.size > this.#rulesMax) this.#widenPrefix();
+    const prefixesMax = this.#rulesMax + (this.#hasDatabases ? DATABASE_COUNT : 0);
+    while (this.#prefixes.size > prefixesMax) this.#widenPrefix();
     return this.#seq > before;
   }
 
@@ -106,7 +134,9 @@ export class Invalidations {
     if (before !== undefined && version <= before.version) return;
     this.#prefixes.delete(prefix);
     this.#prefixes.set(prefix, { version, seq: ++this.#seq });
-    if (before === undefined) this.#lengths.set(prefix.length, (this.#lengths.get(prefix.length) ?? 0) + 1);
+    if (isDatabasePrefix(prefix)) this.#hasDatabases = true;
+    else if (before === undefined)
+      this.#lengths.set(prefix.length, (this.#lengths.get(prefix.length) ?? 0) + 1);
   }
 
   #widenTags(): void {
@@ -121,12 +151,16 @@ export class Invalidations {
 
   /** Merges the two oldest prefix invalidation rules into one rule for their common prefix. */
   #widenPrefix(): void {
-    const [oldest, secondOldest] = this.#prefixes;
+    const [oldest, secondOldest] = this.#widenable();
     const [[one, rule], [other, otherRule]] = [oldest!, secondOldest!]; // the table is over its limit
     let length = 0;
     while (length < one.length && one[length] === other[length]) length++;
     for (const prefix of [one, other]) this.#removePrefix(prefix);
     this.#addPrefix(one.slice(0, length), Math.max(rule.version, otherRule.version));
+  }
+
+  *#widenable(): Generator<readonly [string, Rule]> {
+    for (const pair of this.#prefixes) if (!isDatabasePrefix(pair[0])) yield pair;
   }
 
   #removePrefix(prefix: string): void {

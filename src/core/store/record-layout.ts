@@ -25,6 +25,7 @@
 // as much as the rest of a read.
 
 import { assert } from "../../base/assert.ts";
+import { DATABASE_COUNT } from "../../base/database-keys.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
 import type { Entry, ValueFormat } from "../messages/values.ts";
 import type { PackedEntry } from "./packed-entry.ts";
@@ -64,6 +65,8 @@ const HIGH_REST = 0x7ff;
 
 /** "\0tx:", the key prefix of transaction records, as the first word of a key. */
 const TRANSACTION_RECORD_KEY = 0x3a78_7400;
+/** "\0db:", with which the keys of numbered databases begin, as the first word of a key. */
+const DATABASE_KEY = 0x3a62_6400;
 
 /** An entry's numeric fields. */
 type Stamp = Omit<Entry, "key" | "value">;
@@ -286,6 +289,18 @@ export function keyAt(words: Int32Array, at: number): number {
 /** Whether the entry is an internal transaction record rather than a user's value. */
 export function isTransactionRecordAt(words: Int32Array, at: number): boolean {
   return words[keyAt(words, at)] === TRANSACTION_RECORD_KEY;
+}
+
+/** The entry's numbered database: `databaseOf` its key, without decoding the key. */
+export function databaseAt(words: Int32Array, at: number): number {
+  const first = keyAt(words, at);
+  if (words[first] !== DATABASE_KEY || keyBytesAt(words, at) < 7) return 0;
+  // Two digits and a colon follow.
+  const next = words[first + 1]!;
+  const tens = (next & 0xff) - 0x30;
+  const ones = ((next >> 8) & 0xff) - 0x30;
+  const isNumber = tens >= 0 && ones >= 0 && ones <= 9 && ((next >> 16) & 0xff) === 0x3a;
+  return isNumber && 10 * tens + ones < DATABASE_COUNT ? 10 * tens + ones : 0;
 }
 
 /** The index of the word at which an unchunked value begins. */

@@ -10,6 +10,7 @@
 import { assert } from "../../base/assert.ts";
 import { METADATA_BYTES_MAX } from "../entry-metadata.ts";
 import type { Entry } from "../messages/values.ts";
+import { DatabaseCounts } from "./database-counts.ts";
 import { compareVersions, type EntryVersion, isPrepared, isSameVersion, tombstoneOf } from "./entry.ts";
 import type { KeyBuffer } from "./key-buffer.ts";
 import { copyValue, type PackedEntry } from "./packed-entry.ts";
@@ -23,6 +24,7 @@ import {
   chunkReferencesAt,
   chunkSize,
   DEAD,
+  databaseAt,
   dueAt,
   entrySize,
   formatAt,
@@ -81,6 +83,8 @@ export class RecordTable {
   readonly log: Log;
   readonly index: SlotIndex;
   readonly ledger = new SlotCounters();
+  /** `undefined` as long as every value is in database 0, so that `ledger` has the counts. */
+  #databases: DatabaseCounts | undefined;
   readonly #pool: SegmentPool;
   readonly lender = new ValueBuffers();
   readonly #inlineBytesMax: number;
@@ -306,7 +310,9 @@ export class RecordTable {
     if (!isLarge && value !== undefined)
       this.log.bytesOf(ref).set(value, (keyWord + ((key.length + 3) >> 2)) * 4);
     if (put.dueMs !== 0) this.log.noteDue(this.log.segmentOf(ref), put.dueMs);
-    this.ledger.add(slot, hash, entry, value !== undefined && !isTransactionRecordAt(words, at));
+    const isValue = value !== undefined && !isTransactionRecordAt(words, at);
+    if (isValue) this.#countValue(slot, words, at);
+    this.ledger.add(slot, hash, entry, isValue);
     if (replaced === 0) this.index.insert(slot, hash, ref);
     else if (!isInPlace) {
       this.index.replace(slot, hash, replaced, ref);
@@ -333,8 +339,46 @@ export class RecordTable {
     key.copyTo(words, keyWord);
     copyValue(entry, this.#pool.viewAt(ref), (keyWord + ((key.length + 3) >> 2)) * 4);
     if (place.dueMs !== 0) this.log.noteDue(this.log.segmentOf(ref), place.dueMs);
-    this.ledger.add(slot, hash, entry, !isTransactionRecordAt(words, at));
+    const isValue = !isTransactionRecordAt(words, at);
+    if (isValue) this.#countValue(slot, words, at);
+    this.ledger.add(slot, hash, entry, isValue);
     this.index.insert(slot, hash, ref);
+  }
+
+  /** Counts a new value for its database. Call it before the ledger counts the value. */
+  #countValue(slot: number, words: Int32Array, at: number): void {
+    const database = databaseAt(words, at);
+    const counts = database === 0 ? this.#databases : this.#databaseCounts();
+    counts?.add(slot, database, versionAt(words, at));
+  }
+
+  #databaseCounts(): DatabaseCounts {
+    this.#databases ??= new DatabaseCounts((slot) => this.ledger.valuesIn(slot));
+    return this.#databases;
+  }
+
+  /** The number of a database's values, in the slot or else in all. */
+  valuesOf(database: number, slot: number | undefined): number {
+    const counts = this.#databases;
+    if (counts !== undefined)
+      return slot === undefined ? counts.total(database) : counts.inSlot(slot, database);
+    if (database !== 0) return 0;
+    return slot === undefined ? this.ledger.values : this.ledger.valuesIn(slot);
+  }
+
+  /** Stops counting the database's values up to `version`. Visits only slots that have newer records. */
+  noteFlushed(database: number, version: number): void {
+    this.#databaseCounts().flush(database, version, (slot) => {
+      if (this.ledger.newest(slot) <= version) return 0;
+      let count = 0;
+      for (const ref of this.index.refs(slot)) {
+        const words = this.log.wordsOf(ref);
+        const at = this.log.wordOf(ref);
+        const isValue = (words[at]! & TOMBSTONE) === 0 && !isTransactionRecordAt(words, at);
+        if (isValue && databaseAt(words, at) === database && versionAt(words, at) > version) count++;
+      }
+      return count;
+    });
   }
 
   /** Whether the record can be overwritten in place. That is safe because readers only get copies. */
@@ -380,6 +424,7 @@ export class RecordTable {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
     const isValue = (words[at]! & TOMBSTONE) === 0 && !isTransactionRecordAt(words, at);
+    if (isValue) this.#databases?.subtract(slotAt(words, at), databaseAt(words, at), versionAt(words, at));
     this.ledger.subtract(slotAt(words, at), hashAt(words, at), this.versionOf(ref), isValue);
   }
 
@@ -441,6 +486,7 @@ export class RecordTable {
   maybeOrphanSlot(slot: number): boolean {
     if (!this.ledger.canOrphan(slot)) return false;
     this.ledger.orphan(slot);
+    this.#databases?.dropSlot(slot);
     this.index.dropSlot(slot);
     return true;
   }

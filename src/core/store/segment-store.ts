@@ -16,6 +16,7 @@
 //    version older than some of its entries.
 
 import { assert } from "../../base/assert.ts";
+import { databaseOf, isDatabasePrefix } from "../../base/database-keys.ts";
 import { invalidOption } from "../../base/errors.ts";
 import type { Hashes } from "../../base/hash.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
@@ -478,6 +479,10 @@ export class SegmentStore implements Store {
     return this.#recordTable.ledger.valuesIn(slot);
   }
 
+  countIn(database: number, slot?: Slot): number {
+    return this.#recordTable.valuesOf(database, slot);
+  }
+
   digest(slot: Slot): SlotDigest {
     return this.#recordTable.ledger.digest(slot);
   }
@@ -491,6 +496,9 @@ export class SegmentStore implements Store {
   invalidate(rules: InvalidationRules): boolean {
     this.#foundSlot = NO_SLOT;
     if (!this.invalidations.add(rules)) return false;
+    for (const [prefix, version] of rules.prefixes)
+      if (prefix === "" || isDatabasePrefix(prefix))
+        this.#recordTable.noteFlushed(databaseOf(prefix), version);
     this.#sweeper.invalidated();
     for (let slot = 0; slot < SLOT_COUNT; slot++) {
       if (this.#watch.watches(slot as Slot)) this.#watch.cleared(slot as Slot);
@@ -557,11 +565,11 @@ export class SegmentStore implements Store {
   #isInvalidated(slot: Slot, { key, version, format, value }: Entry): boolean {
     const made = dataVersionOf({ format, value, version });
     if (made < version && made <= this.#recordTable.ledger.cleared(slot)) return true;
-    return this.invalidations.seq > 0 && this.invalidations.versionFor(key, format, value) >= made;
+    return this.invalidations.mayCover(key) && this.invalidations.versionFor(key, format, value) >= made;
   }
 
   #isRecordInvalidated(ref: number, key: string): boolean {
-    if (this.invalidations.seq === 0 || this.#recordTable.isTombstone(ref)) return false;
+    if (!this.invalidations.mayCover(key) || this.#recordTable.isTombstone(ref)) return false;
     const { format, value } = this.#recordTable.valuePrefixOf(ref);
     return this.invalidations.versionFor(key, format, value) >= this.#madeAt(ref);
   }

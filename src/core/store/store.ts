@@ -224,6 +224,8 @@ export interface Store {
   heads(slot: Slot): Iterable<EntryHead>;
   /** The number of values in the slot. */
   count(slot: Slot): number;
+  /** The number of values of one numbered database, in the slot or else in all. Constant cost. */
+  countIn(database: number, slot?: Slot): number;
   /** An order-independent digest of the slot's keys and versions, for anti-entropy. Constant cost. */
   digest(slot: Slot): SlotDigest;
   /** Removes the slot's entries and forgets its purged versions, when this node stops being its replica. */
@@ -236,7 +238,7 @@ export interface Store {
    */
   sweep(wallMs: number, budget: number): number;
   /** A read-only view of the invalidation rules; {@link Store.invalidate} adds to them. */
-  readonly invalidations: Pick<Invalidations, "versionFor" | "since" | "seq">;
+  readonly invalidations: Pick<Invalidations, "versionFor" | "since" | "seq" | "hasDatabases">;
   /** Adds invalidation rules, at a cost independent of the entries matched. Returns whether any was new. */
   invalidate(rules: InvalidationRules): boolean;
   /**

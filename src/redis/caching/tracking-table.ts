@@ -36,6 +36,8 @@ export type OnStale = (reader: number, key: string) => void;
 /** Records which clients have read each key, and reports their reads as stale when the key changes. */
 export class ReadTable {
   readonly #byKey = new Map<string, Map<number, Read>>();
+  /** The whole key for each shortened key in the table (`long-keys.ts`). */
+  readonly #longKeys = new Map<string, string>();
   readonly #onStale: OnStale;
   readonly #readsMax: number;
   #reads = 0;
@@ -55,12 +57,13 @@ export class ReadTable {
   }
 
   /** Registers the start of a read. Pass the result to {@link ReadTable.end}. */
-  begin(reader: number, key: string): Read {
+  begin(reader: number, key: string, wholeKey: string = key): Read {
     let readers = this.#byKey.get(key);
     if (readers === undefined) {
       readers = new Map();
       this.#byKey.set(key, readers);
-      this.#keyUnits += key.length;
+      if (wholeKey !== key) this.#longKeys.set(key, wholeKey);
+      this.#keyUnits += wholeKey.length;
     }
     const known = readers.get(reader);
     if (known !== undefined) {
@@ -81,10 +84,7 @@ export class ReadTable {
     read.version = Math.min(read.version, version);
     if (!isCovered) read.changed = Number.POSITIVE_INFINITY;
     if (--read.inFlight > 0) return;
-    if (read.changed > read.version) {
-      this.#remove(key, reader);
-      this.#onStale(reader, key);
-    }
+    if (read.changed > read.version) this.#onStale(reader, this.#remove(key, reader));
     read.changed = 0;
   }
 
@@ -101,8 +101,8 @@ export class ReadTable {
     for (const [reader, read] of [...readers]) {
       if (read.inFlight > 0) read.changed = Math.max(read.changed, newest);
       else if (newest > read.version) {
-        this.#remove(key, reader);
-        if (reader !== except) this.#onStale(reader, key);
+        const wholeKey = this.#remove(key, reader);
+        if (reader !== except) this.#onStale(reader, wholeKey);
       }
     }
   }
@@ -110,24 +110,26 @@ export class ReadTable {
   /** Empties the table without notifying any reader. */
   clear(): void {
     this.#byKey.clear();
+    this.#longKeys.clear();
     this.#reads = 0;
     this.#keyUnits = 0;
   }
 
-  #remove(key: string, reader: number): void {
+  /** Removes a read, and returns its whole key. */
+  #remove(key: string, reader: number): string {
+    const wholeKey = this.#longKeys.get(key) ?? key;
     const readers = this.#byKey.get(key);
-    if (readers?.delete(reader) !== true) return;
+    if (readers?.delete(reader) !== true) return wholeKey;
     this.#reads--;
-    if (readers.size > 0) return;
+    if (readers.size > 0) return wholeKey;
     this.#byKey.delete(key);
-    this.#keyUnits -= key.length;
+    this.#longKeys.delete(key);
+    this.#keyUnits -= wholeKey.length;
+    return wholeKey;
   }
 
   #dropOldest(): void {
     const [key, readers] = this.#byKey.entries().next().value!; // a limit is exceeded, so there is a key
-    for (const reader of [...readers.keys()]) {
-      this.#remove(key, reader);
-      this.#onStale(reader, key);
-    }
+    for (const reader of [...readers.keys()]) this.#onStale(reader, this.#remove(key, reader));
   }
 }

@@ -7,16 +7,19 @@
 // may have been missed, the client is told to flush its cache (`null` in place of keys). Spurious
 // invalidations are possible.
 //
-// A client tracks either the keys it has read, or (BCAST) every key that begins with one of its prefixes.
+// A client tracks either the keys it has read, or (BCAST) every key that begins with one of its prefixes. As
+// in Redis, BCAST covers all databases: the tracking connection is often not the one that reads.
 
+import { isShortenedKey, parseStoredKey } from "../../base/database-keys.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import type { ChangedKey } from "../../core/messages/redis-server.ts";
 import type { Want } from "../../core/messages/requests.ts";
 import type { Change, ReadMode } from "../../core/messages/values.ts";
 import { clearTimeout, queueMicrotask, setTimeout } from "../../io/timers.ts";
 import type { Answer, CoreKeyspace, Keyspace, Waiter } from "../keyspace.ts";
+import { storedKeyOf } from "../long-keys.ts";
 import { PushReply, type Reply } from "../protocol/reply.ts";
-import { keyBytes } from "../protocol/values.ts";
+import { byteText, keyBytes } from "../protocol/values.ts";
 import { isSubscriber, type Session, type Tracking } from "../session.ts";
 import type { SlotWatch } from "./slot-subscriptions.ts";
 import { ReadTable } from "./tracking-table.ts";
@@ -115,10 +118,11 @@ export class Tracker {
   }
 
   /** Runs a read for a tracking client, and invalidates the key once it has a newer version than was read. */
-  read(session: Session, key: string, read: (ended: (version: number) => void) => void): void {
+  read(session: Session, qualified: string, read: (ended: (version: number) => void) => void): void {
+    const key = storedKeyOf(qualified);
     const slot = slotOfKey(key);
     const begin = (isCovered: boolean): void => {
-      const begun = this.#table.begin(session.id, key);
+      const begun = this.#table.begin(session.id, key, qualified);
       read((version) => this.#table.end(session.id, key, { read: begun, version, isCovered }));
     };
     if (this.watch.isWatched(slot)) begin(true);
@@ -140,10 +144,14 @@ export class Tracker {
   }
 
   #broadcast(key: string, except: number | undefined): void {
-    const text = keyBytes(key).toString("latin1");
+    const parsed = parseStoredKey(key);
+    const text = byteText(parsed.key);
+    // Of a shortened key only the beginning is known, so a longer prefix may match too.
+    const matches = (prefix: string): boolean =>
+      text.startsWith(prefix) || (parsed.isShortened && prefix.startsWith(text));
     for (const session of this.#broadcasts) {
       if (session.id === except) continue;
-      if (session.tracking?.prefixes.some((prefix) => text.startsWith(prefix))) this.#note(session.id, key);
+      if (session.tracking?.prefixes.some(matches)) this.#note(session.id, key);
     }
   }
 
@@ -160,6 +168,11 @@ export class Tracker {
     for (const [id, keys] of stale) {
       const session = this.#sessions.get(id);
       if (session === undefined) continue;
+      // A change notification does not have the whole of a long key, so the client must flush its cache.
+      if ([...keys].some(isShortenedKey)) {
+        this.#push(session, null);
+        continue;
+      }
       const all = [...keys].map(keyBytes);
       for (let from = 0; from < all.length; from += KEYS_PER_PUSH)
         this.#push(session, all.slice(from, from + KEYS_PER_PUSH));

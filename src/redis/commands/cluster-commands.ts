@@ -8,7 +8,7 @@ import type { Context, Handler } from "../command-context.ts";
 import { CommandError } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { MapReply, type Reply, VerbatimReply } from "../protocol/reply.ts";
-import { keyBytes, keyOf } from "../protocol/values.ts";
+import { keyBytes, keyOfClient } from "../protocol/values.ts";
 
 /** Keys that one CLUSTER GETKEYSINSLOT may ask for. */
 const SLOT_KEYS_MAX = 10_000;
@@ -25,7 +25,7 @@ const keysInSlot: Handler = async (call, { services }) => {
   const slot = slotArgument(call);
   const count = Number(parseInt64(call.word(3)) ?? -1n);
   if (count < 0 || count > SLOT_KEYS_MAX) throw new CommandError("ERR Invalid number of keys");
-  return (await services.sweep.keysInSlot(slot, count)).map(keyBytes);
+  return (await services.databases.keysInSlot(slot, count)).map(keyBytes);
 };
 
 function slotArgument(call: Call): number {
@@ -83,7 +83,7 @@ function info({ services: { map, keyspace } }: Context): string {
 
 export const CLUSTER_COMMANDS: Readonly<Record<string, Handler>> = {
   // Depends only on the key, so it also works in standalone mode.
-  "cluster|keyslot": (call) => slotOfKey(keyOf(call.args[2]!)),
+  "cluster|keyslot": (call) => slotOfKey(keyOfClient(call.args[2]!, 0)),
   "cluster|slots": inCluster((_call, { services }) => slots(services.map.nodes())),
   "cluster|shards": inCluster((_call, { services }) => services.map.nodes().map(shard)),
   "cluster|nodes": inCluster((_call, context) => new VerbatimReply(nodes(context))),

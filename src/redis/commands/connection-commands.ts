@@ -3,7 +3,7 @@
 import { OPEN_ACCESS } from "../../io/link.ts";
 import type { Call } from "../command-call.ts";
 import type { Context, Handler } from "../command-context.ts";
-import { CommandError, NO_SUCH_DATABASE, SYNTAX_ERROR } from "../protocol/errors.ts";
+import { CommandError, SYNTAX_ERROR, selectError } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { MapReply, OK, PONG, PushReply, type Reply, Simple, VerbatimReply } from "../protocol/reply.ts";
 import { REDIS_VERSION } from "../protocol/version.ts";
@@ -215,15 +215,17 @@ const ping: Handler = (call, { session }) => {
 };
 
 /**
- * SELECT. Only database 0 exists, but the connection remembers any other index, and refuses key commands
- * until the client selects 0 again. Otherwise a client that ignores the error would stay on database 0, where
- * its FLUSHDB would delete every other client's keys.
+ * SELECT. The connection remembers even an index that is refused, and then refuses key commands. Otherwise a
+ * client that ignores the error would stay on database 0, where its FLUSHDB would delete every other client's
+ * keys.
  */
 const select: Handler = (call, { session, services }) => {
   const index = call.integer(1);
-  session.database = index;
-  if (index === 0n) return OK;
-  throw new CommandError(services.isCluster ? "ERR SELECT is not allowed in cluster mode" : NO_SUCH_DATABASE);
+  session.database = Number(index);
+  const error = selectError(session.database, services.isCluster);
+  if (error !== undefined) throw new CommandError(error);
+  services.databases.check(session.database);
+  return OK;
 };
 
 const quit: Handler = (_call, { session }) => {
@@ -236,7 +238,7 @@ const reset: Handler = (_call, { session, services }) => {
   services.tracker.turnOff(session);
   endTransaction(session);
   session.protocol = 2;
-  session.database = 0n;
+  session.database = 0;
   session.name = "";
   session.replies = "on";
   session.access = services.isSecured ? undefined : OPEN_ACCESS;

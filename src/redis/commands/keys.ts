@@ -1,6 +1,7 @@
-// Generic key commands, for any type of value: DEL, EXISTS, the EXPIRE and TTL families, TYPE, OBJECT, COPY
-// and RENAME.
+// Generic key commands, for any type of value: DEL, EXISTS, the EXPIRE and TTL families, TYPE, OBJECT, COPY,
+// MOVE and RENAME.
 
+import { DATABASE_COUNT } from "../../base/database-keys.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import { asMaybeApplied, type Call, callAll } from "../command-call.ts";
@@ -10,12 +11,12 @@ import { CommandError, errorOf, NO_SUCH_DATABASE, SYNTAX_ERROR } from "../protoc
 import { type ExpiryUnit, instantOf } from "../protocol/expiry.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { ErrorReply, OK, type Reply, Simple } from "../protocol/reply.ts";
-import { keyOf, typeName } from "../protocol/values.ts";
+import { keyOfClient, typeName } from "../protocol/values.ts";
 import { editAnyType, type StoredEntry } from "./read-modify-write.ts";
 
 /** DEL. A key that is repeated in the request is deleted and counted once. */
 const del: KeyHandler = (call) => {
-  const keys = [...new Set(call.args.slice(1).map(keyOf))];
+  const keys = [...new Set(call.keys(1))];
   const start = (key: string, waiter: Waiter) => call.keyspace.write(key, { type: "delete" }, waiter);
   const isDeleted = (answer: Answer) => answer.kind === "written" && answer.outcome === true;
   return callAll(call, keys, start, (answers) => answers.filter(isDeleted).length);
@@ -25,7 +26,7 @@ const del: KeyHandler = (call) => {
 const exists: KeyHandler = (call) => {
   const start = (key: string, waiter: Waiter) => call.keyspace.get(key, "exists", waiter);
   const isFound = (answer: Answer) => answer.kind === "got" && answer.found;
-  return callAll(call, call.args.slice(1).map(keyOf), start, (answers) => answers.filter(isFound).length);
+  return callAll(call, call.keys(1), start, (answers) => answers.filter(isFound).length);
 };
 
 type ExpireFlags = Readonly<Record<"nx" | "xx" | "gt" | "lt", boolean>>;
@@ -126,17 +127,20 @@ const memoryUsage: KeyHandler = (call) => {
   );
 };
 
-/** COPY and RENAME: reads the source, writes the target, deletes a renamed source. Not atomic by itself. */
-function copyTo(kind: "copy" | "rename" | "renamenx"): KeyHandler {
-  return (call) => {
+type CopyKind = "copy" | "move" | "rename" | "renamenx";
+
+/** Reads the source, writes the target and, except for COPY, deletes the source. Not atomic by itself. */
+function copyTo(kind: CopyKind): KeyHandler {
+  return (call, { services }) => {
     const source = call.key(1);
-    const target = call.key(2);
-    const isReplacing = kind === "rename" || copyReplaces(call);
+    const { target, isReplacing } = copyTarget(kind, call, services);
+    const isRename = kind === "rename" || kind === "renamenx";
+    if (source === target && !isRename) return SAME_KEY;
     const { keyspace } = call;
     const settle = (found: Answer): void => {
       if (found.kind === "failed") call.done(errorOf(found, true));
-      else if (found.kind !== "got" || !found.found) call.done(kind === "copy" ? 0 : NO_SUCH_KEY);
-      else if (source === target) call.done(kind === "copy" ? SAME_KEY : kind === "rename" ? OK : 0);
+      else if (found.kind !== "got" || !found.found) call.done(isRename ? NO_SUCH_KEY : 0);
+      else if (source === target) call.done(kind === "rename" ? OK : 0);
       else {
         const { format, expiresAt } = found;
         const value = Uint8Array.prototype.slice.call(found.value);
@@ -163,16 +167,32 @@ function copyTo(kind: "copy" | "rename" | "renamenx"): KeyHandler {
 const NO_SUCH_KEY = new ErrorReply("ERR no such key");
 const SAME_KEY = new ErrorReply("ERR source and destination objects are the same");
 
-function copyReplaces(call: Call): boolean {
-  let isReplacing = false;
+function copyTarget(
+  kind: CopyKind,
+  call: Call,
+  { isCluster }: { readonly isCluster: boolean },
+): { readonly target: string; readonly isReplacing: boolean } {
+  if (kind === "move") {
+    if (isCluster) throw new CommandError("ERR MOVE is not allowed in cluster mode");
+    return { target: keyOfClient(call.request.at(1), databaseArgument(call, 2)), isReplacing: false };
+  }
+  let isReplacing = kind === "rename";
+  let { database } = call.request;
   for (let index = 3; index < call.count; index++) {
     const word = call.option(index);
     if (word === "replace") isReplacing = true;
-    else if (word === "db" && call.args[index + 1] !== undefined) {
-      if (call.word(++index) !== "0") throw new CommandError(NO_SUCH_DATABASE);
-    } else throw new CommandError(SYNTAX_ERROR);
+    else if (word === "db" && index + 1 < call.count) database = databaseArgument(call, ++index);
+    else throw new CommandError(SYNTAX_ERROR);
   }
-  return isReplacing;
+  if (isCluster && database !== 0)
+    throw new CommandError("ERR Copying to another database is not allowed in cluster mode");
+  return { target: keyOfClient(call.request.at(2), database), isReplacing };
+}
+
+function databaseArgument(call: Call, index: number): number {
+  const database = call.integer(index);
+  if (database < 0n || database >= DATABASE_COUNT) throw new CommandError(NO_SUCH_DATABASE);
+  return Number(database);
 }
 
 export const KEY_COMMANDS: Readonly<Record<string, KeyHandler>> = {
@@ -186,6 +206,7 @@ export const KEY_COMMANDS: Readonly<Record<string, KeyHandler>> = {
   expiretime: ttl(1000, false),
   pexpiretime: ttl(1, false),
   copy: copyTo("copy"),
+  move: copyTo("move"),
   rename: copyTo("rename"),
   renamenx: copyTo("renamenx"),
   "object|encoding": object(encodingOf),

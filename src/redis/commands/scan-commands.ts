@@ -1,6 +1,7 @@
 // The commands that list keys: SCAN, KEYS, RANDOMKEY. Keys that the user may not see are omitted.
 
 import { hasGrantedPrefix } from "../../base/acl-grants.ts";
+import { clientKeyOf } from "../../base/database-keys.ts";
 import { ask, type Call } from "../command-call.ts";
 import type { Handler } from "../command-context.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
@@ -30,10 +31,14 @@ const scan: Handler = async (call, { services, session }) => {
   }
   const prefix = pattern === undefined ? "" : keyPrefix(globPrefix(pattern));
   const matches = globOf(pattern ?? "*");
-  const page = await services.sweep.page(Number(cursor), Math.min(COUNT_MAX, count), prefix);
-  const matching = page.keys.filter(
-    (key) => hasGrantedPrefix(session.access?.grants, key) && matches(byteText(key)),
-  );
+  const page = await services.databases.page(Number(cursor), Math.min(COUNT_MAX, count), {
+    database: call.request.database,
+    prefix,
+  });
+  const matching = page.keys.filter((qualified) => {
+    const key = clientKeyOf(qualified);
+    return hasGrantedPrefix(session.access?.grants, key) && matches(byteText(key));
+  });
   const keys = wantedType === undefined ? matching : await keysOfType(call, matching, wantedType);
   return [String(page.cursor), keys.map(keyBytes)];
 };
@@ -70,8 +75,11 @@ const keys: Handler = async (call, { services, session }) => {
   const list = new ReplyList();
   let cursor = 0;
   do {
-    const page = await services.sweep.page(cursor, COUNT_MAX, prefix);
-    for (const key of page.keys) {
+    const page = await services.databases.page(cursor, COUNT_MAX, {
+      database: call.request.database,
+      prefix,
+    });
+    for (const key of page.keys.map(clientKeyOf)) {
       if (found.has(key) || !hasGrantedPrefix(session.access?.grants, key) || !matches(byteText(key)))
         continue;
       found.add(key);
@@ -83,8 +91,8 @@ const keys: Handler = async (call, { services, session }) => {
   return list.items;
 };
 
-const randomkey: Handler = async (_call, { services }) => {
-  const key = await services.sweep.randomKey();
+const randomkey: Handler = async (call, { services }) => {
+  const key = await services.databases.randomKey(call.request.database);
   return key === undefined ? null : keyBytes(key);
 };
 

@@ -10,7 +10,6 @@ import { ask, type Call } from "../command-call.ts";
 import type { Context, Handler } from "../command-context.ts";
 import { CommandError, errorOf } from "../protocol/errors.ts";
 import { ErrorReply, OK, RawReply, type Reply } from "../protocol/reply.ts";
-import { keyOf } from "../protocol/values.ts";
 import type { Script } from "../scripts/script-cache.ts";
 import { errorLine } from "../scripts/status-and-error-replies.ts";
 import type { ScriptRun } from "../scripts/worker-messages.ts";
@@ -24,6 +23,9 @@ interface Evaluation {
   readonly script: Script;
   readonly isReadOnly: boolean;
   readonly keys: readonly Buffer[];
+  /** The same keys, qualified with `database`. */
+  readonly names: readonly string[];
+  readonly database: number;
   readonly args: readonly Buffer[];
 }
 
@@ -32,11 +34,11 @@ function evaluate(findScript: (call: Call, context: Context) => Script, isReadOn
     const keyCount = keyCountOf(call);
     const script = findScript(call, context);
     const keys = call.args.slice(3, 3 + keyCount);
+    const names = call.keys(3, 3 + keyCount);
     const evaluation = {
-      ...{ script, keys, args: call.args.slice(3 + keyCount) },
+      ...{ script, keys, names, database: call.request.database, args: call.args.slice(3 + keyCount) },
       isReadOnly: isReadOnly || isMarkedReadOnly(script.source),
     };
-    const names = keys.map(keyOf);
     if (context.services.isCluster && new Set(names.map(slotOfKey)).size > 1)
       throw new CommandError("CROSSSLOT Keys in request don't hash to the same slot");
     if (call.keyspace instanceof KeyView) return runOn(call.keyspace, context, evaluation);
@@ -87,7 +89,7 @@ async function runOn(view: KeyView, context: Context, evaluation: Evaluation): P
   const { script, isReadOnly } = evaluation;
   const entries = new Map<string, GetReply>();
   const receivers = new Map<string, number>();
-  const problem = await read(view, evaluation.keys.map(keyOf), entries);
+  const problem = await read(view, evaluation.names, entries);
   if (problem !== undefined) return problem;
   const run: ScriptRun = {
     keys: evaluation.keys.map((key) => key.toString("latin1")),
@@ -95,9 +97,13 @@ async function runOn(view: KeyView, context: Context, evaluation: Evaluation): P
     ...{ entries, receivers, isReadOnly, nowMs: services.wallMs(), valueBytesMax: services.valueBytesMax },
     seed: Math.floor(Math.random() * 2 ** 31),
     ...{ access: session.access, protocol: session.protocol },
+    ...{ database: evaluation.database, isCluster: services.isCluster },
   };
   for (let round = 0; round < DISCOVERIES_MAX; round++) {
     const result = await services.scripts.run({ ...script, run });
+    // A run that lacked a key is repeated, and so are its messages.
+    if (result.logged !== undefined && result.kind !== "missing")
+      services.scriptLog.write(script.sha, result.logged);
     if (result.kind === "failed") return errorLine(result.text);
     if (result.kind === "done") {
       for (const [key, entry] of result.writeSet) {

@@ -1,6 +1,7 @@
 // Server management commands: INFO, CONFIG, TIME, WAIT, DBSIZE, FLUSHALL.
 
 import { mayUse } from "../../base/acl-grants.ts";
+import { DATABASE_COUNT } from "../../base/database-keys.ts";
 import { type Context, type Handler, newCounters, type Services } from "../command-context.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, matchesGlob } from "../protocol/glob.ts";
@@ -71,8 +72,16 @@ function infoSections({ services }: Context): Readonly<Record<string, Section>> 
       ["master_repl_offset", 0],
     ],
     cluster: [["cluster_enabled", services.isCluster ? 1 : 0]],
-    keyspace: store.entries === 0 ? [] : [["db0", `keys=${store.entries},expires=0,avg_ttl=0`]],
+    keyspace: keyspaceSection(services),
   };
+}
+
+/** A line for each database of which this node stores keys. */
+function keyspaceSection(services: Services): Section {
+  const counts = Array.from({ length: DATABASE_COUNT }, (_, database) => services.localKeyCount(database));
+  return counts.flatMap((keys, database) =>
+    keys === 0 ? [] : [[`db${database}`, `keys=${keys},expires=0,avg_ttl=0`] as const],
+  );
 }
 
 /** The INFO sections for non-admin users: what clients need to connect, and no cluster or client details. */
@@ -104,7 +113,7 @@ const info: Handler = (call, context) => {
 function configValues(services: Services): Readonly<Record<string, string>> {
   return {
     appendonly: "no",
-    databases: "1",
+    databases: String(services.isCluster ? 1 : DATABASE_COUNT),
     "cluster-enabled": services.isCluster ? "yes" : "no",
     maxclients: String(services.connectionsMax),
     maxmemory: String(services.memoryBytes),
@@ -132,7 +141,8 @@ const resetStat: Handler = (_call, { services: { counters } }) => {
 const flush: Handler = async (call, { services }) => {
   const mode = call.count > 1 ? call.option(1) : "sync";
   if (call.count > 2 || (mode !== "sync" && mode !== "async")) throw new CommandError(SYNTAX_ERROR);
-  await services.sweep.clear();
+  if (call.spec.name === "flushall") await services.sweep.clear({ isEveryDatabase: true });
+  else await services.databases.flush(call.request.database);
   return OK;
 };
 
@@ -155,7 +165,7 @@ export const SERVER_COMMANDS: Readonly<Record<string, Handler>> = {
   "config|resetstat": resetStat,
   "config|set": () =>
     new ErrorReply("ERR CONFIG SET is not supported: a node is configured by its own options"),
-  dbsize: (_call, { services }) => services.sweep.count(),
+  dbsize: (call, { services }) => services.databases.count(call.request.database),
   flushall: flush,
   flushdb: flush,
   // Redis Functions are not supported, so FUNCTION FLUSH has nothing to delete.

@@ -5,6 +5,7 @@ import { type Change, VALUE_FORMAT } from "../../core/messages/values.ts";
 import { type Call, callAll, failureOf, forAll } from "../command-call.ts";
 import type { KeyHandler } from "../command-context.ts";
 import type { Answer, Waiter } from "../keyspace.ts";
+import { isLongKey } from "../long-keys.ts";
 import {
   CommandError,
   errorOf,
@@ -17,7 +18,7 @@ import {
 import { deadlineOf, type ExpiryUnit, expiryUnit } from "../protocol/expiry.ts";
 import { addDecimals, formatDecimal, isInt64, parseDecimal, parseInt64 } from "../protocol/numbers.ts";
 import { bytesOf, ErrorReply, OK, REPLY_BYTES_MAX, type Reply } from "../protocol/reply.ts";
-import { formatOf, keyOf, NO_BYTES, stringOf } from "../protocol/values.ts";
+import { formatOf, NO_BYTES, stringOf } from "../protocol/values.ts";
 import { edit, editAnyType, keepingTtl, type StoredEntry } from "./read-modify-write.ts";
 
 function setOf(value: Uint8Array, ttlMs = 0, condition: "none" | "absent" | "present" = "none"): Change {
@@ -155,7 +156,7 @@ function getexDeadline(call: Call, nowMs: number): number | undefined {
 }
 
 const mget: KeyHandler = (call) => {
-  const keys = call.args.slice(1).map(keyOf);
+  const keys = call.keys(1);
   let bytes = 0;
   const settle = (answer: Answer, waiter: Waiter): void => {
     if (answer.kind === "got") bytes += bytesOf(answer.value);
@@ -180,8 +181,7 @@ function pairs(call: Call): [string, Buffer][] {
   if (call.count % 2 === 0)
     throw new CommandError(`ERR wrong number of arguments for '${call.spec.name}' command`);
   const found = new Map<string, Buffer>();
-  for (let index = 1; index < call.count; index += 2)
-    found.set(keyOf(call.args[index]!), call.args[index + 1]!);
+  for (let index = 1; index < call.count; index += 2) found.set(call.key(index), call.args[index + 1]!);
   return [...found];
 }
 
@@ -220,7 +220,7 @@ function add(by: (call: Call) => bigint): KeyHandler {
     const key = call.key(1);
     const increment = by(call);
     const asEdit = () => edit(call, context, key, (stored) => decideAdd(stored, increment));
-    if (!Number.isSafeInteger(Number(increment))) return asEdit();
+    if (!Number.isSafeInteger(Number(increment)) || isLongKey(key)) return asEdit();
     const change = { type: "increment", by: Number(increment), ttlMs: 0, integersOnly: true } as const;
     call.keyspace.write(key, change, {
       settle: (answer) => {

@@ -18,7 +18,6 @@ import type { Keyspace } from "../keyspace.ts";
 import { type CommandSpec, isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { CommandError, errorOf } from "../protocol/errors.ts";
 import { bytesOf, ErrorReply, NULL_ARRAY, OK, REPLY_BYTES_MAX, type Reply } from "../protocol/reply.ts";
-import { keyIn, keyOf } from "../protocol/values.ts";
 import { endTransaction, type Queued } from "../session.ts";
 
 /** A transaction whose commands complete synchronously yields to the event loop after this long. */
@@ -27,7 +26,7 @@ const BLOCKING_MS_MAX = 5;
 const WATCHED_MAX = 1_000;
 
 /** Commands with side effects outside the keyspace, which cannot be rolled back. */
-const SIDE_EFFECT_COMMANDS: ReadonlySet<string> = new Set(["publish", "client", "config"]);
+const SIDE_EFFECT_COMMANDS: ReadonlySet<string> = new Set(["publish", "client", "config", "select"]);
 
 /** The error that replaces EXEC's remaining replies once their total is too large. The commands still run. */
 const TOO_LARGE = new ErrorReply(
@@ -50,7 +49,7 @@ const discard: Handler = (_call, { session }) => {
 
 const watch: Handler = async (call, { session, services }) => {
   if (session.queue !== undefined) throw new CommandError("ERR WATCH inside MULTI is not allowed");
-  const keys = call.args.slice(1).map(keyOf);
+  const keys = call.keys(1);
   if (session.watched.size + keys.length > WATCHED_MAX)
     throw new CommandError(`ERR a connection may watch at most ${WATCHED_MAX} keys`);
   const versions = await versionsOf(services.keyspace, keys);
@@ -78,19 +77,31 @@ export function transactionCommands(
     const watched = new Map(session.watched);
     endTransaction(session);
     if (isQueueBroken) return new ErrorReply("EXECABORT Transaction discarded because of previous errors.");
+    assignDatabases(queue, session.database);
     return runTransaction({ queue, watched, keyspace: call.keyspace, context, handlerOf });
   };
   return { multi, discard, watch, unwatch, exec };
 }
 
+/**
+ * Gives each queued command the database that is selected when it runs. The connection checked each SELECT.
+ */
+function assignDatabases(queue: readonly Queued[], first: number): void {
+  let database = first;
+  for (const { spec, request } of queue) {
+    if (spec.name === "select") database = Number(request.text(1));
+    request.database = database;
+  }
+}
+
 /** Multi-key commands that must change all their keys or none. */
-export const ATOMIC_COMMANDS: readonly string[] = ["msetnx", "rename", "renamenx"];
+export const ATOMIC_COMMANDS: readonly string[] = ["move", "msetnx", "rename", "renamenx"];
 
 /** Wraps a handler in a transaction, if the cluster can commit its keys atomically. */
 export function inTransaction(handler: Handler): Handler {
   return async (call, context) => {
     const { keyspace, spec, request } = call;
-    const writes = [...new Set(keyIndexes(spec, request).map((index) => keyOf(request.at(index))))];
+    const writes = [...new Set(keyIndexes(spec, request).map((index) => request.key(index)))];
     const runOn = (view: Keyspace, frozen: Context) => runOne({ spec, request }, handler, view, frozen);
     if (keyspace.isPrivateView || !canWriteSeveral(context.services, writes.length))
       return runOn(keyspace, context);
@@ -151,7 +162,17 @@ function keyArguments(commands: readonly Queued[]): readonly Buffer[] {
 
 /** The commands' distinct keys. An invalid key is skipped: its command fails as it would outside MULTI. */
 function keysOf(commands: readonly Queued[]): readonly string[] {
-  return [...new Set(keyArguments(commands).flatMap((bytes) => keyIn(bytes) ?? []))];
+  const keys = new Set<string>();
+  for (const { spec, request } of commands) {
+    for (const index of keyIndexes(spec, request)) {
+      try {
+        keys.add(request.key(index));
+      } catch (error) {
+        if (!(error instanceof CommandError)) throw error;
+      }
+    }
+  }
+  return [...keys];
 }
 
 /** Counts the distinct slots of the keys that the transaction reads, writes or watches. */

@@ -121,6 +121,7 @@ memory|-2||0 0 0|||server|4.0.0|A container for memory diagnostics commands
 memory help|2|loading stale|0 0 0|||server|4.0.0|Show helpful text about the different subcommands
 memory usage|-3|readonly|2 2 1|RO||server|4.0.0|Estimate the memory usage of a key
 mget|-2|readonly fast|1 -1 1|RO access|request_policy:multi_shard|string|1.0.0|Get the values of all the given keys
+move|3|write fast|1 1 1|RW access update||generic|1.0.0|Move a key to another database
 mset|-3|write denyoom|1 -1 2|OW update|request_policy:multi_shard response_policy:all_succeeded|string|1.0.1|Set multiple keys to multiple values
 msetnx|-3|write denyoom|1 -1 2|OW insert|request_policy:multi_shard response_policy:agg_min|string|1.0.1|Set multiple keys to multiple values, only if none of the keys exist
 multi|1|noscript loading stale fast allow_busy|0 0 0|||transactions|1.2.0|Mark the start of a transaction block

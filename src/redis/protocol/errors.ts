@@ -1,5 +1,6 @@
 // Error replies in Redis' wording. Clients and test suites match on the first word; the rest is for people.
 
+import { DATABASE_COUNT } from "../../base/database-keys.ts";
 import type { Failure } from "../../core/messages/replies.ts";
 import { COMMANDS } from "./command-table.ts";
 import { ErrorReply } from "./reply.ts";
@@ -14,9 +15,15 @@ export const WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong k
 export const NO_SUCH_DATABASE = "ERR DB index is out of range";
 export const TOO_LONG = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
 
-/** The error for a key command on a connection that has selected a database other than 0. */
-export function inNoDatabase(index: bigint): ErrorReply {
-  return new ErrorReply(`${NO_SUCH_DATABASE}: this connection selected ${index}, and there is only 0`);
+/** The error for selecting a database that does not exist; `undefined` if it exists. */
+export function selectError(index: number, isCluster: boolean): string | undefined {
+  if (isCluster && index !== 0) return "ERR SELECT is not allowed in cluster mode";
+  return index >= 0 && index < DATABASE_COUNT ? undefined : NO_SUCH_DATABASE;
+}
+
+/** The error for a key command on a connection that has selected a database that does not exist. */
+export function inNoDatabase(index: number): ErrorReply {
+  return new ErrorReply(`${NO_SUCH_DATABASE}: this connection selected ${index}, which does not exist`);
 }
 
 /** Converts a {@link CommandError} into its error reply. Rethrows any other error, which is a bug. */

@@ -3,13 +3,16 @@
 //
 // The bytes must not change while the request lives.
 
+import { databasePrefix } from "../../base/database-keys.ts";
 import { CommandError } from "./errors.ts";
-import { keyOf } from "./values.ts";
+import { keyOfClient } from "./values.ts";
 
 /** Gives access to a request's arguments as bytes, text or keys. */
 export class Request {
   /** Number of arguments, including the command name. */
   readonly length: number;
+  /** The database of the request's keys. It is set before the request runs. */
+  database = 0;
   readonly #buffer: Buffer;
   readonly #start: number;
   /** Alternating start and end offsets of the arguments, relative to `#start`. */
@@ -65,16 +68,17 @@ export class Request {
     return this.#firstKey;
   }
 
-  /** Decodes an argument as a key. @throws {CommandError} if it is empty, too long or not UTF-8 */
+  /** Decodes an argument as a key, qualified with its database. @throws {CommandError} if it is invalid */
   key(index: number): string {
     const from = this.#from(index);
     const to = this.#to(index);
     let bits = 0;
     for (let at = from; at < to; at++) bits |= this.#buffer[at]!;
     // Fast path: a short, non-empty ASCII key needs no further validation.
-    const isPlain = bits < 0x80 && to - from <= PLAIN_MAX && to > from;
-    if (!isPlain) return keyOf(this.at(index));
-    return index === 1 ? this.firstKeyText : this.#buffer.toString("latin1", from, to);
+    const isPlain = bits < 0x80 && to - from <= PLAIN_MAX && to > from && this.#buffer[from] !== 0;
+    if (!isPlain) return keyOfClient(this.at(index), this.database);
+    const key = index === 1 ? this.firstKeyText : this.#buffer.toString("latin1", from, to);
+    return this.database === 0 ? key : databasePrefix(this.database) + key;
   }
 
   /** Case-insensitive hash of the command name, for looking up the command without creating a string. */

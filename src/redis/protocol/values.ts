@@ -1,12 +1,13 @@
-// Conversion between the bytes of Redis clients and the core's keys and values. A cache key is UTF-8 text of
-// 1 to 1,024 bytes; other keys are refused, never altered. A value may be any bytes. It is stored as text if
+// Conversion between the bytes of Redis clients and the core's keys and values. A key is UTF-8 text of
+// 1 byte to 60 KiB; other keys are refused, never altered. A value may be any bytes. It is stored as text if
 // it is valid UTF-8, so that SDK clients read a string, and as bytes otherwise. A number stored by an SDK
 // client reads as its decimal text.
 
 import { isUtf8 } from "node:buffer";
+import { clientKeyOf, databaseOf, databasePrefix } from "../../base/database-keys.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
-import { KEY_BYTES_MAX } from "../../wire/limits.ts";
+import { LONG_KEY_BYTES_MAX } from "../long-keys.ts";
 import { CommandError, WRONG_TYPE } from "./errors.ts";
 
 export const NO_BYTES: Uint8Array = new Uint8Array(0);
@@ -22,37 +23,29 @@ export const NOT_FOUND: GetReply = Object.freeze({
   expiresAt: 0,
 });
 
-/** Decodes an argument as a key. @throws {CommandError} if it is empty, too long or not UTF-8 */
-export function keyOf(bytes: Buffer): string {
+/**
+ * Decodes a client's key, and qualifies it with its database. Commands use `Call.key`, which knows the
+ * database. @throws {CommandError} if the key is empty, too long, not UTF-8 or reserved
+ */
+export function keyOfClient(bytes: Buffer, database: number): string {
   const { length } = bytes;
-  if (length === 0 || length > KEY_BYTES_MAX) {
-    throw new CommandError(`ERR keys must have from 1 to ${KEY_BYTES_MAX} bytes, received ${length}`);
-  }
-  for (let index = 0; index < length; index++) {
-    if (bytes[index]! < 0x80) continue;
-    if (!isUtf8(bytes)) throw new CommandError("ERR keys must be valid UTF-8");
-    return bytes.toString("utf8");
-  }
-  return bytes.toString("latin1");
+  if (length === 0 || length > LONG_KEY_BYTES_MAX)
+    throw new CommandError(`ERR keys must have from 1 to ${LONG_KEY_BYTES_MAX} bytes, received ${length}`);
+  if (!isUtf8(bytes)) throw new CommandError("ERR keys must be valid UTF-8");
+  const key = databasePrefix(database) + bytes.toString("utf8");
+  if (databaseOf(key) === database) return key;
+  throw new CommandError("ERR keys that begin with \\x00db:NN: are reserved for the other databases");
 }
 
-/** Decodes an argument as a key, or returns `undefined` if it is not a valid key. */
-export function keyIn(bytes: Buffer): string | undefined {
-  try {
-    return keyOf(bytes);
-  } catch {
-    return undefined;
-  }
-}
-
+/** The bytes by which clients know a qualified key. */
 export function keyBytes(key: string): Buffer {
-  return Buffer.from(key);
+  return Buffer.from(clientKeyOf(key));
 }
 
 /** A key's bytes as Latin-1 text, so that patterns compare bytes as Redis does. */
 export function byteText(key: string): string {
   for (let index = 0; index < key.length; index++)
-    if (key.charCodeAt(index) >= 0x80) return keyBytes(key).toString("latin1");
+    if (key.charCodeAt(index) >= 0x80) return Buffer.from(key).toString("latin1");
   return key;
 }
 

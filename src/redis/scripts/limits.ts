@@ -4,6 +4,9 @@
 export const SCRIPT_BYTES_MAX = 64 * 1024 * 1024;
 /** Limit on the Lua instructions of one script. Reaching it takes a few tenths of a second. */
 export const SCRIPT_STEPS_MAX = 50_000_000;
+/** Limits on the `redis.log` messages of one run, and on each one's bytes. The rest is dropped. */
+export const LOGGED_MAX = 16;
+export const LOGGED_BYTES_MAX = 1_000;
 
 /** The error of a script that was stopped. In Redis, only SCRIPT KILL stops a script, hence the wording. */
 export const KILLED = "Script killed by user with SCRIPT KILL.";

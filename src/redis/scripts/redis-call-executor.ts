@@ -9,7 +9,8 @@ import { KEY_COMMANDS } from "../commands/keys.ts";
 import { EditQueue } from "../commands/read-modify-write.ts";
 import { STRING_COMMANDS } from "../commands/strings.ts";
 import { COMMANDS, type CommandSpec, fitsArity, isWrite, specOf } from "../protocol/command-table.ts";
-import { NO_SUCH_DATABASE, replyToError } from "../protocol/errors.ts";
+import { NOT_AN_INTEGER, replyToError, selectError } from "../protocol/errors.ts";
+import { parseInt64 } from "../protocol/numbers.ts";
 import { ErrorReply, OK, PONG, type Reply, ReplyWriter, timeReply } from "../protocol/reply.ts";
 import { Request } from "../protocol/request.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
@@ -38,9 +39,12 @@ export class Run {
   readonly #missingKeys = new Set<string>();
   readonly #missingChannels = new Set<string>();
   readonly #published: Published[] = [];
+  /** The selected database. As in Redis, a script's SELECT does not affect its connection. */
+  #database: number;
 
   constructor(run: ScriptRun) {
     this.#run = run;
+    this.#database = run.database;
     const { nowMs, valueBytesMax, entries } = run;
     this.#view = new KeyView({
       ...{ nowMs, valueBytesMax, isSynchronous: true },
@@ -102,12 +106,20 @@ export class Run {
       case "time":
         return timeReply(this.#run.nowMs);
       case "select":
-        return request.text(1) === "0" ? OK : new ErrorReply(NO_SUCH_DATABASE);
+        return this.#select(request.text(1));
       case "publish":
         return this.#publish(request.at(1), request.at(2));
       default:
         return this.#onKeys(spec, request);
     }
+  }
+
+  #select(text: string): Reply {
+    const index = parseInt64(text);
+    const error = index === undefined ? NOT_AN_INTEGER : selectError(Number(index), this.#run.isCluster);
+    if (error !== undefined) return new ErrorReply(error);
+    this.#database = Number(index);
+    return OK;
   }
 
   #publish(channel: Uint8Array, payload: Uint8Array): number {
@@ -119,9 +131,16 @@ export class Run {
   }
 
   #onKeys(spec: CommandSpec, request: Request): Reply {
+    request.database = this.#database;
     const call = new Call(spec, request, this.#view, { callDone: () => {} });
-    const { nowMs, valueBytesMax } = this.#run;
-    const services = { wallMs: () => nowMs, valueBytesMax, counters: newCounters(), edits: new EditQueue() };
+    const { nowMs, valueBytesMax, isCluster } = this.#run;
+    const services = {
+      wallMs: () => nowMs,
+      valueBytesMax,
+      isCluster,
+      counters: newCounters(),
+      edits: new EditQueue(),
+    };
     try {
       const result = HANDLERS[spec.name]!(call, { services });
       if (result !== undefined) call.done(result);

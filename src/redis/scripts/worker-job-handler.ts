@@ -6,7 +6,7 @@ import { BIT } from "./bit-library.ts";
 import { errorTable } from "./conversions.ts";
 import { WIDE_INTEGERS } from "./int64-wrappers.ts";
 import { fromJson, toJson } from "./json.ts";
-import { KILLED, SCRIPT_BYTES_MAX, SCRIPT_STEPS_MAX } from "./limits.ts";
+import { KILLED, LOGGED_BYTES_MAX, LOGGED_MAX, SCRIPT_BYTES_MAX, SCRIPT_STEPS_MAX } from "./limits.ts";
 import { LUA_NULL, Lua, LuaError, LuaStopped, type LuaValue } from "./lua.ts";
 import { type Libraries, LuaBroken } from "./lua-stack.ts";
 import { unpackAll, unpackLimit, unpackOne } from "./msgpack-decoder.ts";
@@ -16,10 +16,13 @@ import { Run } from "./redis-call-executor.ts";
 import { BOOT } from "./sandbox.ts";
 import { untilZero } from "./status-and-error-replies.ts";
 import { STRUCT } from "./struct-library.ts";
-import type { ScriptJob, ScriptResult } from "./worker-messages.ts";
+import type { Logged, ScriptJob, ScriptResult } from "./worker-messages.ts";
 
 /** The VM's memory never shrinks, so a VM that has grown beyond this is replaced. */
 const VM_BYTES_MAX = 32 * 1024 * 1024;
+/** Levels of `redis.log`. */
+const LOG_NOTICE = 2;
+const LOG_WARNING = 3;
 
 const LIBRARIES: Libraries = {
   ...WIDE_INTEGERS,
@@ -32,8 +35,19 @@ const LIBRARIES: Libraries = {
 export class ScriptHost {
   #lua: Lua | undefined;
   #run: Run | undefined;
+  #messages: Logged["messages"][number][] = [];
+  #dropped = 0;
 
-  take({ id, sha, source, run }: ScriptJob): ScriptResult {
+  take(job: ScriptJob): ScriptResult {
+    const result = this.#execute(job);
+    if (this.#messages.length === 0) return result;
+    const logged = { messages: this.#messages, dropped: this.#dropped };
+    this.#messages = [];
+    this.#dropped = 0;
+    return { ...result, logged };
+  }
+
+  #execute({ id, sha, source, run }: ScriptJob): ScriptResult {
     const lua = this.#vm();
     this.#run = run === undefined ? undefined : new Run(run);
     try {
@@ -55,6 +69,18 @@ export class ScriptHost {
         withPosition(`OOM ${error.message}: a script may use ${SCRIPT_BYTES_MAX} bytes`, sha, 1),
       );
     }
+  }
+
+  /** Keeps a message of `redis.log`. Like Redis by default, it ignores the levels below LOG_NOTICE. */
+  #log([level, ...parts]: readonly LuaValue[]): void {
+    if (level !== LOG_NOTICE && level !== LOG_WARNING) return;
+    if (this.#messages.length >= LOGGED_MAX) {
+      this.#dropped++;
+      return;
+    }
+    const bytes = parts.map((part) => textOf(part).slice(0, LOGGED_BYTES_MAX)).join(" ");
+    const text = Buffer.from(bytes.slice(0, LOGGED_BYTES_MAX), "latin1").toString();
+    this.#messages.push({ severity: level === LOG_NOTICE ? "notice" : "warning", text });
   }
 
   #vm(): Lua {
@@ -86,7 +112,7 @@ export class ScriptHost {
         if (args.length !== 1) throw new LuaError(errorTable("ERR wrong number of arguments"));
         return createHash("sha1").update(textOf(args[0]), "latin1").digest("hex");
       case "log":
-        // `redis.log` is accepted, and its output is discarded.
+        this.#log(args);
         return undefined;
       case "setresp":
         if (args[0] !== 2 && args[0] !== 3)

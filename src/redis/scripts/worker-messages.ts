@@ -31,6 +31,9 @@ export interface ScriptRun {
   readonly isReadOnly: boolean;
   readonly access: Access | undefined;
   readonly protocol: Protocol;
+  /** The database in which the script starts. */
+  readonly database: number;
+  readonly isCluster: boolean;
 }
 
 /** A message to publish after the script's writes are committed. */
@@ -39,7 +42,13 @@ export interface Published {
   readonly payload: Uint8Array;
 }
 
-export type ScriptResult = { readonly id: number } & (
+/** The messages of `redis.log` in one run, and the number of those beyond the limit. */
+export interface Logged {
+  readonly messages: readonly { readonly severity: "notice" | "warning"; readonly text: string }[];
+  readonly dropped: number;
+}
+
+export type ScriptResult = { readonly id: number; readonly logged?: Logged } & (
   | {
       readonly kind: "done";
       /** The serialized reply. */

@@ -2,6 +2,7 @@
 // until it has enough keys or its time is up. The result says if some slots could not be listed.
 
 import { batchesOf } from "../../base/batch-by-destination.ts";
+import { isReservedKey } from "../../base/database-keys.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { SearchReport } from "../../dashboard/report.ts";
@@ -40,7 +41,7 @@ export class KeySearch {
     this.#ports = ports;
   }
 
-  /** Lists keys that begin with `prefix`. The caller checks the user's permissions. */
+  /** Lists the SDK's keys that begin with `prefix`. The caller checks the user's permissions. */
   async find(prefix: string): Promise<SearchReport> {
     if (this.#running >= SEARCHES_MAX)
       return { keys: [], hasMore: false, problem: "Too many searches are running: try again in a moment" };
@@ -65,7 +66,7 @@ export class KeySearch {
       const limit = FOUND_KEYS_MAX + 1;
       const answer = failed.has(member) ? undefined : await scan(member, { slots, after, prefix, limit });
       if (answer?.kind === "scanned") {
-        for (const key of answer.keys) found.add(key);
+        for (const key of answer.keys) if (!isReservedKey(key)) found.add(key);
         slotsDone += answer.slotsDone;
         const left = slots.slice(answer.slotsDone);
         if (left.length > 0) batches.push({ member, slots: left, after: answer.after });

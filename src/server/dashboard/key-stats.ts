@@ -1,6 +1,7 @@
 // Estimates key counts and sizes by prefix, by sampling some of the slots that this node owns (large slots
 // only in part). Each node reports its own slots, so the reports add up to the cluster's total.
 
+import { describeKey } from "../../base/database-keys.ts";
 import type { Slot } from "../../base/ids.ts";
 import type { Store } from "../../core/store/store.ts";
 import type { PrefixShare } from "../../dashboard/report.ts";
@@ -34,10 +35,11 @@ export function sampleKeyStats(
     // The number of keys that each sampled key represents.
     const weight = Math.max(1, store.count(slot) / KEYS_MAX);
     let left = KEYS_MAX;
-    for (const { key, size } of store.heads(slot)) {
+    for (const { key: stored, size } of store.heads(slot)) {
       if (left-- === 0) break;
       keys++;
       if (size === undefined) continue;
+      const key = describeKey(stored);
       const prefix = prefixOf(key);
       const known = byPrefix.get(prefix) ?? { keys: 0, bytes: 0 };
       byPrefix.set(prefix, { keys: known.keys + weight, bytes: known.bytes + weight * size });

@@ -12,7 +12,7 @@ import type { Access, Link, LinkHandlers } from "../../io/link.ts";
 import type { RequestKind, RequestMetrics } from "../observability/request-metrics.ts";
 import { denialReason, filterScanReply } from "../security/authorization.ts";
 import type { PublishEffect } from "../state-machine-driver.ts";
-import { downgradeFor } from "./message-downgrade.ts";
+import { downgradeFor, downgradeScan } from "./message-downgrade.ts";
 import { failuresOf, notApplied } from "./rejection-replies.ts";
 
 export interface ClientLinksPorts {
@@ -289,7 +289,7 @@ export class ClientLinks {
 
 /** Filters a reply by the user's ACL, or downgrades it for an older client. */
 function asSeenBy(link: Link, message: ClientReply): ClientReply {
-  if (message.kind === "scanned") return filterScanReply(message, link.remote.access);
+  if (message.kind === "scanned") return downgradeScan(link, filterScanReply(message, link.remote.access));
   return downgradeFor(link, message);
 }
 
@@ -309,6 +309,7 @@ const REQUEST_OF = {
 function kindOf(request: ClientRequest): RequestKind {
   if (request.kind === "replicate") return "write";
   if (request.kind === "recover") return "command";
+  if (request.kind === "countDatabase") return "count";
   if (request.kind === "queue") return "await";
   if (request.kind === "invalidateUpTo") return "invalidateAll";
   return request.kind === "ping" ? "get" : request.kind;

@@ -1,10 +1,11 @@
 // Backward compatibility: strips entry metadata (such as tags) from messages to older nodes and clients,
 // which would take it for part of the value.
 
-import { LOADS } from "../../core/capabilities.ts";
+import { isReservedKey } from "../../base/database-keys.ts";
+import { DATABASES, LOADS } from "../../core/capabilities.ts";
 import { asHeldWithoutMetadata, bareValue, freshUntil, hasMetadata } from "../../core/entry-metadata.ts";
 import type { Message } from "../../core/messages/message.ts";
-import type { GetReply } from "../../core/messages/replies.ts";
+import type { GetReply, ScanReply } from "../../core/messages/replies.ts";
 import type { Entry } from "../../core/messages/values.ts";
 import type { Link } from "../../io/link.ts";
 
@@ -12,6 +13,12 @@ import type { Link } from "../../io/link.ts";
 export function downgradeFor<M extends Message>({ remote }: Link, message: M): M {
   if (!carriesMetadata(message) || remote.capabilities.includes(LOADS)) return message;
   return withoutMetadata(message) as M;
+}
+
+/** Omits the Redis server's reserved keys for an older client, which would list them as they are stored. */
+export function downgradeScan({ remote }: Link, reply: ScanReply): ScanReply {
+  if (remote.capabilities.includes(DATABASES)) return reply;
+  return { ...reply, keys: reply.keys.filter((key) => !isReservedKey(key)) };
 }
 
 function carriesMetadata(message: Message): boolean {

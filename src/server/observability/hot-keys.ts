@@ -4,6 +4,7 @@
 // the smallest. With k counters, a key with more than 1/k of the samples is always tracked, and no count is
 // too low.
 
+import { describeKey } from "../../base/database-keys.ts";
 import type { MetricWriter } from "./prometheus.ts";
 
 /** One in this many reads is sampled. Must be a power of two. */
@@ -43,7 +44,7 @@ export class HotKeys {
   /** The hottest keys, each with its share of all reads from 0 to 1, the largest first. */
   top(): readonly (readonly [key: string, share: number])[] {
     return [...this.#counts]
-      .map(([key, count]) => [key, count / this.#samples] as const)
+      .map(([key, count]) => [describeKey(key), count / this.#samples] as const)
       .filter(([, share]) => share >= SHARE_MIN)
       .sort((a, b) => b[1] - a[1])
       .slice(0, SHOWN);

@@ -44,6 +44,7 @@ export function denialReason(request: ClientRequest, access: Access): string | u
       // The change feed reveals hashes of all changed keys, so it needs read permission on all keys.
       return mayUseAllKeys(grants, "read") ? undefined : denied(access, "follow the changes of all keys");
     case "count":
+    case "countDatabase":
       return mayUseAllKeys(grants, "read") ? undefined : denied(access, "count all keys");
     case "clear":
       return mayUseAllKeys(grants, "delete") ? undefined : denied(access, "delete all keys");

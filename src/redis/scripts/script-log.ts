@@ -1,0 +1,39 @@
+// Passes the messages of `redis.log` to the node's log, at a bounded rate: any client can run a script.
+
+import type { Logger } from "../server-dependencies.ts";
+import type { Logged } from "./worker-messages.ts";
+
+/** Lines per period, over all scripts. Further messages are counted, and the next line reports the count. */
+const LINES_MAX = 100;
+const PERIOD_MS = 10_000;
+
+/** Logs the messages of script runs. */
+export class ScriptLog {
+  readonly #logger: Logger;
+  readonly #nowMs: () => number;
+  #periodEndMs = Number.NEGATIVE_INFINITY;
+  #lines = 0;
+  #dropped = 0;
+
+  constructor(logger: Logger, nowMs: () => number) {
+    this.#logger = logger;
+    this.#nowMs = nowMs;
+  }
+
+  /** @param script The script's SHA-1. */
+  write(script: string, { messages, dropped }: Logged): void {
+    const nowMs = this.#nowMs();
+    if (nowMs >= this.#periodEndMs) {
+      this.#periodEndMs = nowMs + PERIOD_MS;
+      this.#lines = 0;
+    }
+    const shown = messages.slice(0, LINES_MAX - this.#lines);
+    this.#lines += shown.length;
+    this.#dropped += dropped + messages.length - shown.length;
+    for (const { severity, text } of shown) {
+      const facts = { script, severity, text, ...(this.#dropped > 0 ? { dropped: this.#dropped } : {}) };
+      this.#logger.info(facts, "script message");
+      this.#dropped = 0;
+    }
+  }
+}
