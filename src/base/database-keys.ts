@@ -5,7 +5,7 @@
 //   database 1 to 15    "\0db:01:" and the key
 //   over 1,024 bytes    the first 256 characters of the above, "\0#" and its SHA-256. The entry's metadata
 //   has
-//                       the whole key (`redis/long-keys.ts`)
+//                       the whole key (`io/long-keys.ts`)
 //
 // A *qualified key* has its database's prefix and is not shortened yet. The prefix has no braces, so it
 // preserves hash tags. Snapshots contain stored keys, so these forms are frozen.
@@ -32,7 +32,7 @@ export interface DatabaseKey {
   readonly database: number;
   /** The client's key; only its beginning if `isShortened`. */
   readonly key: string;
-  /** Whether the key is too long to be stored as it is. `longKeyIn` (`redis/long-keys.ts`) has all of it. */
+  /** Whether the key is too long to be stored as it is. `longKeyIn` (`io/long-keys.ts`) has all of it. */
   readonly isShortened: boolean;
 }
 

@@ -65,7 +65,7 @@ export interface Metadata {
   readonly isEvictionExempt?: boolean;
   /** Whether a caller pinned the value, which also exempts it from eviction. @default false */
   readonly isPinned?: boolean;
-  /** The whole key in UTF-8, for an entry under a shortened key (`redis/long-keys.ts`). */
+  /** The whole key in UTF-8, for an entry under a shortened key (`io/long-keys.ts`). */
   readonly longKey?: Uint8Array;
 }
 

@@ -2,10 +2,10 @@
 // from here, because `Request.key` qualifies each key with its database.
 
 import { databaseOf, databasePrefix, headOfKey, isShortenedKey } from "../base/database-keys.ts";
+import { longKeyIn } from "../io/long-keys.ts";
 import { ask, askAll, failureOf } from "./command-call.ts";
 import type { KeyScan, Page } from "./key-scan.ts";
 import type { Answer, CoreKeyspace } from "./keyspace.ts";
-import { longKeyIn } from "./long-keys.ts";
 import { CommandError, errorOf } from "./protocol/errors.ts";
 import { REPLY_BYTES_MAX } from "./protocol/reply.ts";
 import { NO_BYTES } from "./protocol/values.ts";

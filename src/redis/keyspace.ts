@@ -28,9 +28,9 @@ import type { Change, Entry, ReadMode, WriteMode } from "../core/messages/values
 import { NOT_ALONE } from "../core/read/reads.ts";
 import type { Input } from "../core/state-machine.ts";
 import { IN_USE_VERSION } from "../core/store/invalidation-rules.ts";
+import { isLongKey, storedChangeOf, storedKeyOf } from "../io/long-keys.ts";
 import { clearTimeout, setTimeout } from "../io/timers.ts";
 import { REDIS_CLIENT_HANDLE } from "./internal-client-id.ts";
-import { isLongKey, storedChangeOf, storedKeyOf } from "./long-keys.ts";
 import { localFailure } from "./protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "./protocol/values.ts";
 import type { RequestMetrics } from "./server-dependencies.ts";

@@ -37,18 +37,18 @@ function texts(count: number, from = 0): readonly string[] {
 /** What stands for a request of these words. */
 function callOf(...words: readonly string[]): Call {
   const args = words.map((word) => Buffer.from(word));
-  return { args, word: (index: number) => words[index] } as unknown as Call;
+  return { args, request: { database: 0 }, word: (index: number) => words[index] } as unknown as Call;
 }
 
 test("KEYS reads no further once its reply is over 64 MiB", async () => {
   let pages = 0;
-  const sweep = {
+  const databases = {
     page: (cursor: number) => {
       pages++;
       return Promise.resolve({ keys: texts(1_000, cursor), cursor: cursor + 1_000 });
     },
   };
-  const context = { services: { sweep }, session: {} } as unknown as Context;
+  const context = { services: { databases }, session: {} } as unknown as Context;
 
   await expect(LISTING_COMMANDS.keys!(callOf("keys", "*"), context)).rejects.toThrow(
     /^ERR the reply is over/,

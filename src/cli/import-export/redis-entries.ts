@@ -16,8 +16,7 @@ import type { CallLimits, ClientDriver } from "../../client/driver.ts";
 import { decodeValue, encodeValue } from "../../client/values/value-codec.ts";
 import { bareValue } from "../../core/entry-metadata.ts";
 import { IN_USE_VERSION } from "../../core/store/invalidation-rules.ts";
-import { longKeyIn, storedChangeOf, storedKeyOf } from "../../redis/long-keys.ts";
-import { keyOfClient } from "../../redis/protocol/values.ts";
+import { LONG_KEY_BYTES_MAX, longKeyIn, storedChangeOf, storedKeyOf } from "../../io/long-keys.ts";
 import type { LineEntry } from "./jsonl-format.ts";
 
 /** Timeout for each entry. It is long because a call may queue behind those of large values. */
@@ -72,7 +71,10 @@ export class RedisEntries {
    * @throws {Error} for a key that the Redis server would refuse
    */
   async write({ key, database = 0, value }: LineEntry, ttlMs: number): Promise<void> {
-    const qualified = keyOfClient(Buffer.from(key), database);
+    const qualified = databasePrefix(database) + key;
+    if (databaseOf(qualified) !== database) throw new Error('"redisKey" is reserved for another database');
+    if (Buffer.byteLength(key) > LONG_KEY_BYTES_MAX)
+      throw new Error(`"redisKey" must have at most ${LONG_KEY_BYTES_MAX} bytes`);
     const { format, bytes } = encodeValue(value, Number.POSITIVE_INFINITY);
     const set = { type: "set", value: bytes, format, ttlMs, condition: "none", ifVersion: 0 } as const;
     const change = storedChangeOf(qualified, set)!; // every `set` has a stored form

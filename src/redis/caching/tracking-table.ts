@@ -36,7 +36,7 @@ export type OnStale = (reader: number, key: string) => void;
 /** Records which clients have read each key, and reports their reads as stale when the key changes. */
 export class ReadTable {
   readonly #byKey = new Map<string, Map<number, Read>>();
-  /** The whole key for each shortened key in the table (`long-keys.ts`). */
+  /** The whole key for each shortened key in the table (`io/long-keys.ts`). */
   readonly #longKeys = new Map<string, string>();
   readonly #onStale: OnStale;
   readonly #readsMax: number;

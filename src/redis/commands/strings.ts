@@ -2,10 +2,10 @@
 // that computes on the current value, such as APPEND, is a read-modify-write (read-modify-write.ts).
 
 import { type Change, VALUE_FORMAT } from "../../core/messages/values.ts";
+import { isLongKey } from "../../io/long-keys.ts";
 import { type Call, callAll, failureOf, forAll } from "../command-call.ts";
 import type { KeyHandler } from "../command-context.ts";
 import type { Answer, Waiter } from "../keyspace.ts";
-import { isLongKey } from "../long-keys.ts";
 import {
   CommandError,
   errorOf,

@@ -9,7 +9,7 @@ import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import { Invalidations } from "../../../src/core/store/invalidation-rules.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
-import { storedKeyOf } from "../../../src/redis/long-keys.ts";
+import { storedKeyOf } from "../../../src/io/long-keys.ts";
 import { sampleKeyStats } from "../../../src/server/dashboard/key-stats.ts";
 
 const SLOTS = [0, 1] as Slot[];

@@ -1,6 +1,6 @@
-// Keys above the core's limit of 1,024 bytes. Commands use the whole key. Where an operation enters the core,
-// the key is shortened with its SHA-256 (`base/database-keys.ts`), and the whole key is added to the entry's
-// metadata, from which listings and exports read it.
+// Redis keys above the core's limit of 1,024 bytes. Commands use the whole key. Where an operation enters the
+// core, the key is shortened with its SHA-256 (`base/database-keys.ts`), and the whole key is added to the
+// entry's metadata, from which listings and exports read it.
 //
 // A separate entry for the whole key could be evicted without the value, or the value without it.
 
