@@ -8,7 +8,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi 
 import type { EmbeddedNode } from "../../src/index.ts";
 import { storedKeyOf } from "../../src/io/long-keys.ts";
 import { userEntry } from "../../src/server/security/users.ts";
-import { listed } from "../support/listed.ts";
+import { expectListed, listed } from "../support/listed.ts";
 import type { RawRedis } from "../support/raw-redis.ts";
 import { closeDialled, dial, start, startThree, stopNodes } from "../support/redis-nodes.ts";
 import { bulkStrings, scanAll, send } from "../support/redis-words.ts";
@@ -65,7 +65,7 @@ describe("With keys in several databases", () => {
     const cache = nodes[1]!.cache();
 
     expect(await cache.get("a")).toBe("0");
-    expect(await listed(cache.keys())).toEqual(["a"]);
+    await expectListed(() => cache.keys(), ["a"]);
     expect(await listed(cache.keys({ prefix: "\0" }))).toEqual([]);
     expect(await cache.size()).toBe(2);
   });
@@ -169,10 +169,8 @@ describe("With keys in several databases", () => {
 
     await send(await inDatabase(nodes[0]!, 15), ["mget", ...Array.from({ length: 640 }, () => "a")]);
 
-    expect(await (await fetch(`${address}/page/search?prefix=`)).json()).toEqual({
-      keys: ["a"],
-      hasMore: false,
-    });
+    const search = async () => (await fetch(`${address}/page/search?prefix=`)).json();
+    await vi.waitFor(async () => expect(await search()).toEqual({ keys: ["a"], hasMore: false }));
     expect(await (await fetch(`${address}/metrics`)).text()).toContain('key="(db 15) a"');
   });
 });

@@ -1,4 +1,5 @@
 // Numbered databases and long keys beside nodes, clients and imports of 0.2.0, which know neither.
+// @module-tag soak
 
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
