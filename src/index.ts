@@ -26,6 +26,15 @@ export {
   type ManyEntries,
 } from "./client/api/cache.ts";
 export type { CacheOptions, ClientSecret, ConnectTarget } from "./client/api/options.ts";
+export type { CollectionOptions } from "./client/collections/collection-key.ts";
+export type { Hash } from "./client/collections/hash.ts";
+export type { MemberSet } from "./client/collections/member-set.ts";
+export type {
+  RankOptions,
+  ScoredMember,
+  ScoreRangeOptions,
+  SortedSet,
+} from "./client/collections/sorted-set.ts";
 export type { CacheStats } from "./client/load/load-stats.ts";
 export type { LoadContext } from "./client/load/loader-types.ts";
 export { type LoadOptions, loaded } from "./client/load/options.ts";
@@ -33,6 +42,7 @@ export type { Election, Leader } from "./client/locks/election.ts";
 export type { Lock } from "./client/locks/lock.ts";
 export type { ReadFrom } from "./client/state-machine-types.ts";
 export type { Transaction } from "./client/transactions/transaction.ts";
+export type { CollectionValue, Member } from "./client/values/collection-value.ts";
 export type { NodeEvent } from "./core/events.ts";
 export type { Liveness, RingState } from "./core/messages/members.ts";
 export type { ReadMode, WriteMode } from "./core/messages/values.ts";

@@ -19,6 +19,7 @@ export const ERROR_CODES = [
   "ERR_LOCKED",
   "ERR_CONFLICT",
   "ERR_FULL",
+  "ERR_WRONG_TYPE",
 ] as const;
 
 export type ErrorCode = (typeof ERROR_CODES)[number];

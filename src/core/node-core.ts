@@ -17,6 +17,7 @@ import type { ClusterView } from "./cluster/cluster-view.ts";
 import { HybridClock, stampOf } from "./cluster/hybrid-clock.ts";
 import { Outbox } from "./cluster/outbox.ts";
 import { SlotStates } from "./cluster/slot-states.ts";
+import { LargeCollections } from "./collections/large-collections.ts";
 import { Coordinator } from "./coordinator/coordinator.ts";
 import { isPinned } from "./entry-metadata.ts";
 import { AccessReports } from "./eviction/key-access-reports.ts";
@@ -119,6 +120,7 @@ export class NodeCore implements Machine<Input, Effect> {
   readonly #loads: LoadLeases;
   readonly #legacyLockWaiters: LegacyLockWaiters;
   readonly #lockQueues: LockQueues;
+  readonly #largeCollections = new LargeCollections();
   readonly #invalidationSync: InvalidationSync;
   readonly #peers: PeerDispatcher;
   readonly #bootstrap: Bootstrap;
@@ -209,6 +211,7 @@ export class NodeCore implements Machine<Input, Effect> {
     const onStored = (entry: Entry, at: Now) => {
       outbox.hasWritten = true;
       this.#loads.stored(entry.key, entry.version, at);
+      this.#largeCollections.stored(entry, at.monoMs);
       legacyLockWaiters.stored(entry);
       lockQueues.stored(entry.key, at);
       if (isPrepared(entry)) transactions.prepared(entry, at);
@@ -472,6 +475,7 @@ export class NodeCore implements Machine<Input, Effect> {
       pending: this.#coordinator.pending,
       clockSkewMs: this.#clockWatch.skewMs,
       store: this.#store.stats(),
+      largeCollections: this.#largeCollections.recent(now.monoMs),
     });
   }
 

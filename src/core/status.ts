@@ -4,6 +4,7 @@
 import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import { CLUSTER_CAPABILITIES } from "./capabilities.ts";
 import type { SlotStates } from "./cluster/slot-states.ts";
+import type { LargeCollection } from "./collections/large-collections.ts";
 import { isInRing, type MemberRecord } from "./messages/members.ts";
 import type { TopologyMember } from "./messages/replies.ts";
 import type { NodeCoreOptions, RecoverMode } from "./options.ts";
@@ -63,6 +64,8 @@ export interface NodeStatus {
   readonly pending: number;
   readonly clockSkewMs: number;
   readonly store: StoreStats;
+  /** The collections above 128 KiB that this node stored in the last minute. Missing if there are none. */
+  readonly largeCollections?: readonly LargeCollection[];
   /** Client calls in the last few seconds, added by the server. Missing in the first release. */
   readonly traffic?: TrafficStatus;
   /** Added by the server, only if the node requires a secret for authentication. */
@@ -138,6 +141,7 @@ export interface StatusInput {
   readonly pending: number;
   readonly clockSkewMs: number;
   readonly store: StoreStats;
+  readonly largeCollections?: readonly LargeCollection[];
 }
 
 export function nodeStatus(input: StatusInput): NodeStatus {
@@ -171,6 +175,7 @@ export function nodeStatus(input: StatusInput): NodeStatus {
     pending: input.pending,
     clockSkewMs: Math.round(input.clockSkewMs),
     store: input.store,
+    ...(input.largeCollections?.length ? { largeCollections: input.largeCollections } : {}),
   };
 }
 

@@ -25,6 +25,13 @@ const KEY_CLASSES: Readonly<Record<string, readonly CommandClass[]>> = {
   renamenx: ["read", "write", "delete"],
   // SETBIT returns the previous bit, so it also needs the `read` permission.
   setbit: ["read", "write"],
+  // These return members, or copy them to another key.
+  ...Object.fromEntries(
+    [
+      ...["spop", "smove", "zpopmin", "zpopmax", "zmpop", "zrangestore"],
+      ...["sunionstore", "sinterstore", "sdiffstore", "zunionstore", "zinterstore", "zdiffstore"],
+    ].map((name) => [name, ["read", "write"] as const]),
+  ),
   watch: ["read"],
   // Each command inside a script is checked separately.
   ...{ eval: [], evalsha: [], eval_ro: [], evalsha_ro: [] },

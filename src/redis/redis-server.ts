@@ -30,6 +30,7 @@ import { clearTimeout, setImmediate, setTimeout } from "../io/timers.ts";
 import { SlotWatch } from "./caching/slot-subscriptions.ts";
 import { Tracker } from "./caching/tracking.ts";
 import { ClusterMap } from "./cluster-map.ts";
+import { COLLECTION_HANDLERS } from "./collections/collection-handlers.ts";
 import { type Handler, newCounters, type Services } from "./command-context.ts";
 import { BIT_COMMANDS } from "./commands/bit-commands.ts";
 import { CLUSTER_COMMANDS } from "./commands/cluster-commands.ts";
@@ -384,6 +385,7 @@ function commandTable(): ReadonlyMap<string, Command> {
     ...STRING_COMMANDS,
     ...BIT_COMMANDS,
     ...KEY_COMMANDS,
+    ...COLLECTION_HANDLERS,
     ...LISTING_COMMANDS,
     ...CONNECTION_COMMANDS,
     ...SCRIPT_COMMANDS,

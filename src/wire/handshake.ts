@@ -32,6 +32,7 @@ import type { ErrorCode } from "../base/errors.ts";
 import { SLOT_COUNT } from "../base/ids.ts";
 import {
   ABOUT,
+  COLLECTIONS,
   DEPARTED,
   DIRECT,
   EXACT,
@@ -115,6 +116,7 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   ABOUT,
   TURNS,
   DIRECT,
+  COLLECTIONS,
   DEPARTED,
   ONE_LINK,
   TOPOLOGY_NEWS,

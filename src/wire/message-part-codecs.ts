@@ -26,6 +26,7 @@ import type { TopologyMember } from "../core/messages/replies.ts";
 import type { Want } from "../core/messages/requests.ts";
 import type {
   Change,
+  CollectionEdit,
   Condition,
   Entry,
   ReadMode,
@@ -117,6 +118,7 @@ const knownErrorCode = oneOf<ErrorCode>({
   ERR_LOCKED: 13,
   ERR_CONFLICT: 14,
   ERR_FULL: 15,
+  ERR_WRONG_TYPE: 16,
 });
 /** An unknown code from a later version decodes as ERR_PROTOCOL; the message still says what went wrong. */
 export const errorCode: Constant<ErrorCode> = {
@@ -165,6 +167,15 @@ const changeTaggedIncrement = struct<{ by: number; ttlMs: number; isPinned: bool
   terms: bytes,
 });
 
+const changeEdit = struct<Omit<CollectionEdit, "type">>({
+  operation: oneOf<CollectionEdit["operation"]>({ put: 0, remove: 1, increment: 2, incrementInteger: 3 }),
+  members: bytes,
+  by: finite,
+  ttlMs: millis,
+  terms: value,
+});
+const changeReserve = struct<{ holdMs: number }>({ holdMs: millis });
+
 const transactionItem = struct<TransactionItem>({ key, ...putFields, isRead: bool });
 const transactionItems = list(transactionItem, TRANSACTION_KEYS_MAX);
 
@@ -176,6 +187,8 @@ export const change: Field<Change> = {
     if (value.type === "touch") return [2, changeTouch.pack(value)];
     if (value.type === "put") return [4, changePut.pack(value)];
     if (value.type === "commit") return [6, transactionItems.pack(value.items)];
+    if (value.type === "edit") return [10, changeEdit.pack(value)];
+    if (value.type === "reserve") return [11, changeReserve.pack(value)];
     const { terms } = value;
     if (terms !== undefined)
       return [9, changeTaggedIncrement.pack({ ...value, isPinned: value.isPinned === true, terms })];
@@ -196,6 +209,8 @@ export const change: Field<Change> = {
       return { type: "increment", ...rest, ...(isPinned ? { isPinned } : {}) };
     }
     if (raw[0] === 6) return { type: "commit", items: transactionItems.parse(raw[1]) };
+    if (raw[0] === 10) return { type: "edit", ...changeEdit.parse(raw[1]) };
+    if (raw[0] === 11) return { type: "reserve", ...changeReserve.parse(raw[1]) };
     check(raw[0] === 1 && raw[1] === null, "a known change");
     return { type: "delete" };
   },
@@ -203,6 +218,7 @@ export const change: Field<Change> = {
     if (value.type === "set") changeSet.weigh?.(value, cost);
     else if (value.type === "put") changePut.weigh?.(value, cost);
     else if (value.type === "commit") transactionItems.weigh?.(value.items, cost);
+    else if (value.type === "edit") changeEdit.weigh?.(value, cost);
     else if (value.type === "increment" && value.terms !== undefined) bytes.weigh?.(value.terms, cost);
     // Other kinds of write have no variable-size fields, so a message's fixed size estimate covers them.
   },

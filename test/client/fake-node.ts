@@ -269,7 +269,7 @@ export class FakeCluster {
       });
       return { kind: "written", id, outcome: sum };
     }
-    if (change.type === "commit") return { kind: "written", id, outcome: false };
+    if (change.type !== "set" && change.type !== "put") return { kind: "written", id, outcome: false };
     const holds =
       change.condition === "none" ||
       (change.condition === "absent" && held === undefined) ||

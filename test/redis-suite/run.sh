@@ -2,7 +2,7 @@
 # Runs Redis' own test suite (BSD-3, from Debian's source package, kept outside of this repository) against a node's Redis door, in
 # external mode, and prints per unit how many tests passed and which did not. Needs tclsh, apt-get with a way to Debian, and a built dist.
 #
-# usage: test/redis-suite/run.sh [--plain] [UNIT ...]      (default: unit/type/string unit/expire unit/type/incr)
+# usage: test/redis-suite/run.sh [--plain] [UNIT ...]      (default: unit/type/{string,incr,hash,set,zset} unit/expire)
 # Seven tests of these units begin with a key that holds a list or a set, which the door has no commands for. Such keys are stored through the
 # SDK, as arrays, by a proxy (fixtures.ts) that passes every other request on as it is. With --plain there is no proxy, and those tests fail.
 # Where the suite cannot be fetched it says so and exits with 77.
@@ -11,7 +11,7 @@ root=$(cd "$(dirname "$0")/../.." && pwd)
 fixtures=1
 [ "${1:-}" != --plain ] || { fixtures=; shift; }
 units=("$@")
-[ ${#units[@]} -gt 0 ] || units=(unit/type/string unit/expire unit/type/incr)
+[ ${#units[@]} -gt 0 ] || units=(unit/type/{string,incr,hash,set,zset} unit/expire)
 work=${REDIS_SUITE_DIR:-${TMPDIR:-/tmp}/ringhold-redis-suite}
 mkdir -p "$work"
 

@@ -6,7 +6,7 @@ import type { ErrorCode } from "../../src/base/errors.ts";
 import type { LockAnswer, LockRequest } from "../../src/client/locks/lock-machine.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";
-import type { ReadMode, WriteMode } from "../../src/core/messages/values.ts";
+import type { Change, ReadMode, WriteMode } from "../../src/core/messages/values.ts";
 import type { Now } from "../../src/core/state-machine.ts";
 
 /** One call of an application. Values are texts. */
@@ -83,7 +83,14 @@ export interface LockOperation {
   readonly request: LockRequest;
 }
 
-export type SpecialOperation = LoadOperation | CommitOperation | LockOperation;
+/** Any write, as it is sent (`collection-callers.ts`). */
+export interface WriteOperation {
+  readonly f: "write";
+  readonly key: string;
+  readonly change: Change;
+}
+
+export type SpecialOperation = WriteOperation | LoadOperation | CommitOperation | LockOperation;
 
 /**
  * How a call ended. `value` for a get (undefined: absent), `outcome` for a write and a count, `keys` for a
@@ -98,6 +105,8 @@ export type Settled =
       /** Of a get that wants it; 0 when nothing is there. */
       readonly version?: number;
       readonly claim?: Claim;
+      /** The bytes of a hash, set or sorted set that a get has found. */
+      readonly collection?: Uint8Array;
       /** Of what a machine that wants a lock has asked. */
       readonly lock?: LockAnswer;
     }

@@ -11,6 +11,7 @@ import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import { isPrepared, isRecordKey } from "../../src/core/store/entry.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import type { ClientEffect, ClientInput, ClientMachine } from "./client-adapter.ts";
+import { COLLECTION_MUTANTS } from "./collection-mutants.ts";
 import type { NodeFactory, NodePorts } from "./node-process.ts";
 import { PURGE_MUTANTS } from "./purge-mutants.ts";
 import { RECOVERY_MUTANTS } from "./recovery-mutants.ts";
@@ -606,6 +607,7 @@ export const CONTROLS: readonly Control[] = [
     scenario: "mixed-versions",
     catches: ["applied once", "no acknowledged write lost", "linearizable"],
   },
+  ...COLLECTION_MUTANTS,
   ...PURGE_MUTANTS,
   ...RECOVERY_MUTANTS,
 ];

@@ -8,6 +8,7 @@ import { answerIn, lockRequest } from "../../src/client/locks/lock-requests.ts";
 import type { DistanceOf } from "../../src/client/requests/router.ts";
 import type { ClientTiming } from "../../src/client/requests/timeouts-and-limits.ts";
 import type { CallReply, CallRequest } from "../../src/client/state-machine-types.ts";
+import { collectionKindOf } from "../../src/core/collections/collection-format.ts";
 import { asPinned, bareValue, withMetadata } from "../../src/core/entry-metadata.ts";
 import { type TransactionItem, VALUE_FORMAT } from "../../src/core/messages/values.ts";
 import { NodeCore } from "../../src/core/node-core.ts";
@@ -244,6 +245,8 @@ export class CoreClient implements ClientMachine {
         const put = { type: "put", value: bytes, format: VALUE_FORMAT.msgpack, expiresAt } as const;
         return { kind: "write", key, change: { ...put, condition: "version", ifVersion } };
       }
+      case "write":
+        return { kind: "write", key, change: operation.change, write: "quorum" };
       case "lock":
         return lockRequest(key, operation.request, this.#hashes);
       case "commit":
@@ -317,7 +320,9 @@ export class CoreClient implements ClientMachine {
     }
     if (result.kind === "got") {
       const value = result.found ? this.#decoder.decode(bareValue(result).value) : undefined;
-      return { ok: true, value, outcome: undefined, version: result.version };
+      const bare = bareValue(result);
+      const collection = collectionKindOf(bare) && { collection: Uint8Array.from(bare.value) };
+      return { ok: true, value, outcome: undefined, version: result.version, ...collection };
     }
     if (result.kind === "claimed") {
       const { status, version, address } = result;

@@ -78,6 +78,15 @@ const changeArbitrary: fc.Arbitrary<Change> = fc.oneof(
   fc.record(set),
   fc.record({ ...set, wantsVersion: fc.constant(true as const) }),
   fc.constant({ type: "delete" as const }),
+  fc.record({ type: fc.constant("reserve" as const), holdMs: millis }),
+  fc.record({
+    type: fc.constant("edit" as const),
+    operation: fc.constantFrom("put", "remove", "increment", "incrementInteger"),
+    members: bytes,
+    by: finite,
+    ttlMs: millis,
+    terms: fc.option(bytes, { nil: undefined }),
+  }),
   fc.record({ type: fc.constant("touch" as const), ttlMs: millis }),
   fc.record({ type: fc.constant("increment" as const), by: finite, ttlMs: millis }),
   fc.record({

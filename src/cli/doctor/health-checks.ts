@@ -10,6 +10,7 @@ import {
   throttledShare,
 } from "../../core/status.ts";
 import { hasLeftRing } from "../output/members-table.ts";
+import { checkCollections } from "./collection-check.ts";
 import type { Finding } from "./finding.ts";
 import { checkOutage } from "./outage-check.ts";
 import { checkPlacement } from "./placement-checks.ts";
@@ -47,6 +48,7 @@ export function diagnose(before: Sample, now: Sample): readonly Finding[] {
       members.filter(({ ringState }) => isInRing(ringState)),
     ),
     ...checkSettings(statuses),
+    ...checkCollections(before.answers, now.answers, now.atMs - before.atMs),
     ...statuses.flatMap(checkSnapshots),
     ...statuses.flatMap((status) => checkClockAndLag(status, now.lagMs.get(status.id) ?? 0)),
     ...statuses.flatMap((status) => checkThrottling(before.answers.get(status.id), status)),

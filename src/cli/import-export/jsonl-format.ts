@@ -4,7 +4,7 @@
 //
 // JSON cannot represent every cached value. Bytes are written as base64 in `bytes` instead of `value`. Values
 // that would not survive a JSON round trip (a Map, a Date, an integer beyond 2^53) go into `packed`, which
-// only Ringhold reads.
+// only Ringhold reads. `collection-fields.ts` describes the fields for hashes, sets and sorted sets.
 //
 // `packed` has two formats. Format 1 is V8's serialization, which every release reads. It drops the
 // properties of errors, so a value that it would change is written in the cache's own msgpack encoding, and
@@ -12,15 +12,18 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { deserialize, serialize } from "node:v8";
+import { CollectionValue } from "../../client/values/collection-value.ts";
 import { decodeValue, encodeValue } from "../../client/values/value-codec.ts";
+import { COLLECTION_KINDS } from "../../core/collections/collection-format.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import { escapeControls } from "../output/escape-controls.ts";
 import { parseJson } from "../parse-value.ts";
+import { collectionContent, collectionIn } from "./collection-fields.ts";
 import { type ExpiryOptions, expiryOf, isLifetimeField, shown } from "./entry-expiry.ts";
 
 /** Values larger than this as JSON or V8 serialization are written as msgpack, to fit in one import line. */
 const READABLE_MAX = 32 * 1024 * 1024;
-const CONTENT_NAMES = ["value", "bytes", "packed"] as const;
+const CONTENT_NAMES = ["value", "bytes", "packed", ...COLLECTION_KINDS] as const;
 /** Fields that are imported without a warning. `found` and `version` come from `ringhold get --json`. */
 const KNOWN_NAMES: ReadonlySet<string> = new Set([
   ...CONTENT_NAMES,
@@ -47,12 +50,25 @@ export function lineOf({ key, value, expiresAt, tags, pinned }: LineEntry): stri
 
 function contentOf(value: unknown): object {
   if (value instanceof Uint8Array) return { bytes: base64Of(value) };
+  if (value instanceof CollectionValue) return contentOfCollection(value);
   if (isPlain(value)) return { value };
   const own = encodedOf(value);
   const packed = serialize(value);
   const isFaithful =
     packed.length <= READABLE_MAX && Buffer.compare(encodedOf(deserialize(packed)), own) === 0;
   return isFaithful ? { packed: base64Of(packed) } : { packed: base64Of(own), packedFormat: 2 };
+}
+
+function contentOfCollection(collection: CollectionValue): object {
+  const { type, entries } = collection;
+  const content = collectionContent(collection);
+  const own = encodedOf(collection);
+  // A JSON object also reorders fields whose names are integers.
+  const isFaithful =
+    entries.every(([member]) => typeof member === "string") &&
+    isPlain(content) &&
+    encodedOf(collectionIn(type, content)).equals(own);
+  return isFaithful ? { [type]: content } : { packed: base64Of(own), packedFormat: 2 };
 }
 
 function isPlain(value: unknown): boolean {
@@ -103,9 +119,12 @@ export function parseLine(line: string, options: ExpiryOptions = {}): LineEntry 
 function valueIn(fields: Fields): unknown {
   const [name, second] = CONTENT_NAMES.filter((each) => each in fields);
   if (name === undefined || second !== undefined)
-    throw new Error('the line must have exactly one of "value", "bytes" and "packed"');
+    throw new Error(
+      'the line must have exactly one of "value", "bytes", "packed", "hash", "set" and "sortedSet"',
+    );
   const content = fields[name];
   if (name === "value") return content;
+  if (name !== "bytes" && name !== "packed") return collectionIn(name, content);
   if (typeof content !== "string" || !isBase64(content)) throw new Error(`"${name}" is not valid base64`);
   const bytes = Buffer.from(content, "base64");
   return name === "bytes" ? new Uint8Array(bytes) : unpack(bytes, fields.packedFormat ?? 1);

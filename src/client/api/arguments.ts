@@ -161,6 +161,7 @@ export const OPTION_NAMES = {
   transactionSet: KEEP_NAMES,
   transactionIncrement: ["ttl", "pinned"],
   lock: [...CALL_NAMES, "wait", "lease"],
+  collection: ["ttl", "tags", "pinned"],
   election: ["as", "lease"],
 } as const satisfies Record<string, readonly string[]>;
 

@@ -4,6 +4,7 @@
 import { type Applied, CacheError } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
+import type { CollectionKind } from "../../core/collections/collection-format.ts";
 import { freshUntil, hasMetadata, isPinned, tagsOf } from "../../core/entry-metadata.ts";
 import { isInRing, type Liveness, type RingState } from "../../core/messages/members.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
@@ -16,10 +17,14 @@ import { RULES_MAX } from "../../wire/limits.ts";
 import type { BulkLimits } from "../bulk/bulk-concurrency.ts";
 import { clearAll, readMany, writeMany } from "../bulk/bulk-operations.ts";
 import { scanKeys, sweepSlots } from "../bulk/scatter-gather.ts";
+import { CollectionKey, type CollectionOptions } from "../collections/collection-key.ts";
+import { Hash } from "../collections/hash.ts";
+import { MemberSet } from "../collections/member-set.ts";
+import { SortedSet } from "../collections/sorted-set.ts";
 import type { Dial } from "../connections/connections.ts";
 import { amended, closedError } from "../driver/call-errors.ts";
 import { type CallLimits, ClientDriver } from "../driver.ts";
-import { counterMetadata, encodeKept } from "../load/encode-with-metadata.ts";
+import { collectionMetadata, counterMetadata, encodeKept } from "../load/encode-with-metadata.ts";
 import type { CacheStats } from "../load/load-stats.ts";
 import type { LoadContext } from "../load/loader-types.ts";
 import { checkTags, type KeepPlan, type LoadOptions, resolveKeep, resolveLoad } from "../load/options.ts";
@@ -31,6 +36,8 @@ import { resolveCandidate, resolveLock } from "../locks/options.ts";
 import type { CallReply, CallRequest, GetOptions } from "../state-machine-types.ts";
 import { type RunPorts, runTransaction } from "../transactions/run-transaction.ts";
 import type { Transaction } from "../transactions/transaction.ts";
+import type { Member } from "../values/collection-value.ts";
+import { encodeField } from "../values/value-codec.ts";
 import {
   decodedValue,
   OutcomeWaiter,
@@ -583,6 +590,47 @@ export class Cache {
   }
 
   /**
+   * Returns the hash under a key: fields with values, which Redis clients see too. Nothing is sent until one
+   * of its methods is called. The options apply when a change creates the key.
+   *
+   * @example
+   * ```ts
+   * const user = cache.hash<{ name: string; visits: number }>("user:1", "1h");
+   * await user.set("name", "Ada");
+   * await user.increment("visits");
+   * ```
+   */
+  hash<T extends object = Record<string, unknown>>(key: string, options?: CollectionOptions | Ttl): Hash<T> {
+    return new Hash(this.#collection("hash", key, options));
+  }
+
+  /**
+   * Returns the set under a key. Options as for {@link Cache.hash}.
+   *
+   * @example
+   * ```ts
+   * await cache.setOf("online").add(["ada", "bob"]);
+   * ```
+   */
+  setOf<M extends Member = string>(key: string, options?: CollectionOptions | Ttl): MemberSet<M> {
+    return new MemberSet(this.#collection("set", key, options));
+  }
+
+  /**
+   * Returns the sorted set under a key: members that are ordered by score. Options as for {@link Cache.hash}.
+   *
+   * @example
+   * ```ts
+   * const scores = cache.sortedSet("scores");
+   * await scores.increment("ada", 5);
+   * const topTen = await scores.range(0, 9, { reverse: true });
+   * ```
+   */
+  sortedSet<M extends Member = string>(key: string, options?: CollectionOptions | Ttl): SortedSet<M> {
+    return new SortedSet(this.#collection("sortedSet", key, options));
+  }
+
+  /**
    * Returns the values of many keys in order, with `undefined` for misses. Rejects if any key cannot be read.
    * A `timeout` set on the call or the client covers the whole call. Without one, an idle timeout applies:
    * the call fails after one second without progress.
@@ -847,6 +895,24 @@ export class Cache {
       write: async (step) =>
         outcomeIn(await this.#driver.call(this.#writeRequest(key, step, given), limits)) === true,
     };
+  }
+
+  #collection(kind: CollectionKind, key: string, options: unknown): CollectionKey {
+    const name = this.#fullKey(key);
+    const keep = resolveKeep(
+      checkTtlOptions<CollectionOptions & CallOptions>(options, OPTION_NAMES.collection),
+      this.#keep,
+    );
+    const bytesMax = (): number => this.#driver.core.view.valueBytesMax;
+    return new CollectionKey(kind, {
+      ttlMs: keep.ttlMs,
+      terms: collectionMetadata(keep, this.#driver.hashes),
+      read: (given) => this.#read(key, "value", given),
+      write: (edit, given) => this.#write(name, edit, given),
+      decode: this.#readThrough.decode,
+      encode: (value) => encodeField(value, bytesMax()),
+      bytesMax,
+    });
   }
 
   #lockKey(name: unknown): string {

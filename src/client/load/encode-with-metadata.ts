@@ -52,6 +52,14 @@ export function encodeKept(
   return { format: 0, bytes, ttlMs: ttlMs === 0 ? 0 : ttlMs + staleMs };
 }
 
+/**
+ * A new collection's tags and pinning, encoded as the metadata of an empty value; `undefined` for neither.
+ */
+export function collectionMetadata({ tags, isPinned }: KeepPlan, hashes: Hashes): Uint8Array | undefined {
+  if (tags.length === 0 && !isPinned) return undefined;
+  return encodeKept("", { ...NO_KEEP, tags, isPinned }, { hashes, bytesMax: 0 }).bytes;
+}
+
 /** A counter's tags, encoded as the metadata of an empty value; `undefined` for none. */
 export function counterMetadata({ tags }: KeepPlan, hashes: Hashes): Uint8Array | undefined {
   if (tags.length === 0) return undefined;

@@ -7,8 +7,10 @@
 import { types } from "node:util";
 import { CacheError } from "../../base/errors.ts";
 import { formatBytes } from "../../base/units.ts";
+import { collectionKindOf, fieldPayload } from "../../core/collections/collection-format.ts";
 import { bareValue, hasMetadata } from "../../core/entry-metadata.ts";
 import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
+import { CollectionValue, decodeCollection, encodeCollection } from "./collection-value.ts";
 import { NOT_PLAIN, PlainReader } from "./fast-msgpack-decoder.ts";
 import { PlainWriter } from "./fast-msgpack-encoder.ts";
 import { packGeneral, undecodable, unpackGeneral } from "./full-msgpack-codec.ts";
@@ -39,9 +41,18 @@ const DECIMAL = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/;
  * @throws {CacheError} ERR_INVALID_ARGUMENT for an unstorable value; ERR_TOO_LARGE beyond `bytesMax`
  */
 export function encodeValue(value: unknown, bytesMax: number, useRecords = false): EncodedValue {
-  const encoded = encode(value, bytesMax, useRecords);
+  const encoded =
+    value instanceof CollectionValue
+      ? { format: VALUE_FORMAT.msgpack, bytes: encodeCollection(value, (one) => encodeField(one, bytesMax)) }
+      : encode(value, bytesMax, useRecords);
   if (encoded.bytes.length > bytesMax) throw tooLarge(encoded.bytes.length, bytesMax);
   return encoded;
+}
+
+/** Serialises a value as the payload of a hash field. */
+export function encodeField(value: unknown, bytesMax: number): Uint8Array {
+  const { format, bytes } = encode(value, bytesMax, false);
+  return fieldPayload(format, bytes);
 }
 
 function encode(value: unknown, bytesMax: number, useRecords: boolean): EncodedValue {
@@ -101,6 +112,11 @@ export function decodeValue(format: ValueFormat, bytes: Uint8Array): unknown {
     const bare = bareValue({ format, value: bytes });
     return decodeValue(bare.format, bare.value);
   }
+  const kind = format === VALUE_FORMAT.msgpack ? collectionKindOf({ format, value: bytes }) : undefined;
+  return kind === undefined ? decodeSingle(format, bytes) : decodeCollection(kind, bytes, decodeSingle);
+}
+
+function decodeSingle(format: ValueFormat, bytes: Uint8Array): unknown {
   switch (format) {
     case VALUE_FORMAT.bytes:
       return new Uint8Array(bytes);

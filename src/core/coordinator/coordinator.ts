@@ -170,6 +170,7 @@ export class Coordinator {
   tick(now: Now): void {
     this.#tasks.tick(now);
     this.#forwards.tick(now);
+    this.#writes.tick(now);
   }
 
   /**
@@ -183,6 +184,6 @@ export class Coordinator {
   }
 
   deadline(): number {
-    return this.#tasks.deadline();
+    return Math.min(this.#tasks.deadline(), this.#writes.deadline());
   }
 }

@@ -1,6 +1,6 @@
 // Write routing: which node coordinates a write, and which path it takes (docs/replication.md, "Write
-// paths"). A conditional write depends on the current value: delete, touch, increment, or a set with a
-// condition.
+// paths"). A conditional write depends on the current value: delete, touch, increment, an edit of a
+// collection, or a set with a condition.
 //
 //   path                 used for                                               code in `core/`
 //   1 direct (fast path) first attempt of a small plain set; the client         write/fast-path-handler.ts
@@ -29,10 +29,11 @@
 import type { ErrorCode } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { EXACT, PURGES, TRANSACTIONS, TURNS } from "../capabilities.ts";
+import { COLLECTIONS, EXACT, PURGES, TRANSACTIONS, TURNS } from "../capabilities.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import { wallMsOf } from "../cluster/hybrid-clock.ts";
 import { hasMetadata } from "../entry-metadata.ts";
+import { PinnedCollections } from "../eviction/pinned-collection-size.ts";
 import { isPinning, pinnedGrowth } from "../eviction/pinned-write-size.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import { isTaggedIncrement, type TransactionItem } from "../messages/values.ts";
@@ -87,6 +88,7 @@ export class WriteRouter {
   readonly #requestContext: RequestContext;
   readonly #parts: WriteRouterParts;
   readonly #queues: KeyQueues;
+  readonly #pinnedCollections: PinnedCollections;
   /** In-flight writes by operation ID, so that retries that arrive at the same node can join them. */
   readonly #running = new RunningWrites();
   readonly #uncertain = new Set<string>();
@@ -98,7 +100,11 @@ export class WriteRouter {
     this.#context = parts.requestContext.context;
     this.#requestContext = parts.requestContext;
     this.#parts = parts;
-    this.#queues = new KeyQueues(this.#context, (slot) => this.#isActingPrimary(slot));
+    this.#pinnedCollections = new PinnedCollections(this.#context.store);
+    this.#queues = new KeyQueues(this.#context, {
+      isUsualProposer: (slot) => this.#isActingPrimary(slot),
+      valueBytesMax: () => this.#requestContext.state.valueBytesMax,
+    });
   }
 
   /**
@@ -107,6 +113,11 @@ export class WriteRouter {
    * @param isForwarded Whether another node forwarded it. It is then never forwarded again.
    */
   write(request: WriteRequest, replyTo: ReplyTo, isForwarded: boolean, now: Now): void {
+    // Only Paxos records the result of a collection's edit for a retry, and mode `async` does not use it.
+    if (request.write === "async" && request.change.type === "edit") {
+      this.write({ ...request, write: "quorum" }, replyTo, isForwarded, now);
+      return;
+    }
     const { view, outbox } = this.#context;
     const { replies, state } = this.#requestContext;
     const slot = slotOfKey(request.key);
@@ -148,6 +159,8 @@ export class WriteRouter {
       const message = `${what} ${size} bytes, more than the ${valueBytesMax} allowed`;
       return { code: "ERR_TOO_LARGE", message, elsewhere: false };
     }
+    if ((change.type === "edit" || change.type === "reserve") && !this.#context.view.allSupport(COLLECTIONS))
+      return this.#requestContext.olderMembers("change hashes, sets and sorted sets", COLLECTIONS);
     if (change.type === "commit") return this.#requestContext.olderMembers("run transactions", TRANSACTIONS);
     if (change.type === "set" && change.condition === "absent") {
       const clearedVersion = this.#context.store.clearedVersion(slotOfKey(request.key));
@@ -257,7 +270,11 @@ export class WriteRouter {
     const { store, quota } = this.#context;
     const { request, slot } = running;
     this.#requestContext.pending++;
-    const bytes = pinnedGrowth(request.key, request.change, () => store.peek(slot, request.key));
+    const { key, change } = request;
+    const bytes =
+      change.type === "edit"
+        ? this.#pinnedCollections.growth(slot, key, change)
+        : pinnedGrowth(key, change, () => store.peek(slot, key));
     if (bytes <= 0) {
       this.#dispatch(running, now);
       return;
@@ -278,7 +295,8 @@ export class WriteRouter {
   #dispatch(running: OwnWrite, now: Now): void {
     const { change, key, write } = running.request;
     if (change.type === "commit") this.#commit(running, change.items, now);
-    else if (this.#usesPaxos(running)) this.#queues.add(key, running);
+    else if (change.type === "reserve") this.#queues.reserve(running, change.holdMs, now);
+    else if (change.type === "edit" || this.#usesPaxos(running)) this.#queues.add(key, running);
     else if (needsCurrent(change)) this.#queues.add(key, (done, at) => this.#begin(running, done, at));
     else this.#begin(running, write === "quorum" ? this.#queues.holdForBlindWrite(key) : undefined, now);
   }
@@ -308,6 +326,14 @@ export class WriteRouter {
 
   flush(now: Now): void {
     this.#queues.flush(now);
+  }
+
+  tick(now: Now): void {
+    this.#queues.tick(now);
+  }
+
+  deadline(): number {
+    return this.#queues.deadline();
   }
 
   /** Whether Paxos writes of the key are queued or in flight. */

@@ -1,7 +1,7 @@
 // Computes how many bytes a write adds to a replica's pinned (never evicted) entries, for `pinned-quota.ts`.
 
 import { isPinned } from "../entry-metadata.ts";
-import type { Change, Content, Entry } from "../messages/values.ts";
+import { type Change, type Content, type Entry, VALUE_FORMAT } from "../messages/values.ts";
 import { readPrepared } from "../replica/write-intents.ts";
 import { isPrepared } from "../store/entry.ts";
 
@@ -13,6 +13,7 @@ const COUNTER_BYTES = 64;
 /** Whether the write explicitly asks to pin its entry, which protects the entry from eviction. */
 export function isPinning(change: Change): boolean {
   if (change.type === "commit") return change.items.some(isPinned);
+  if (change.type === "edit") return isPinned({ format: VALUE_FORMAT.msgpack, value: change.terms });
   if (change.type === "increment") return change.isPinned === true;
   return (change.type === "set" || change.type === "put") && isPinned(contentOf(change));
 }

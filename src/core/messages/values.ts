@@ -76,8 +76,28 @@ export type Change =
       readonly condition: Condition;
       readonly ifVersion: number;
     }
+  | CollectionEdit
+  /**
+   * Waits for the key's earlier writes, then delays later ones for up to `holdMs`, until the same client's
+   * next `put`. This lets a compare-and-set succeed on a busy key. With `holdMs` 0, it ends the reservation.
+   */
+  | { readonly type: "reserve"; readonly holdMs: number }
   /** Commits a transaction: changes all its keys or none. Sent to the key of the transaction's record. */
   | { readonly type: "commit"; readonly items: readonly TransactionItem[] };
+
+/** A change of a hash, set or sorted set (`collections/collection-edits.ts`). */
+export interface CollectionEdit {
+  readonly type: "edit";
+  /** `incrementInteger` refuses to add to a field that does not hold a safe integer. */
+  readonly operation: "put" | "remove" | "increment" | "incrementInteger";
+  /** The kind of collection and the members to change, in the format of a collection. */
+  readonly members: Uint8Array;
+  /** The amount of an increment; otherwise 0. */
+  readonly by: number;
+  /** The TTL of a newly created collection. `terms` is its metadata, as the header of an empty value. */
+  readonly ttlMs: number;
+  readonly terms: Uint8Array | undefined;
+}
 
 /** An entry's value, format and expiry, without its key and version. */
 export type Content = Pick<Entry, "expiresAt" | "format" | "value">;

@@ -52,6 +52,7 @@ export function currentFor<Held extends Current>(
 /** The total size of the values in a write, in bytes. */
 export function changeBytes(change: Change): number {
   if (change.type === "commit") return change.items.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
+  if (change.type === "edit") return change.members.length;
   return "value" in change ? (change.value?.length ?? 0) : 0;
 }
 
@@ -100,7 +101,10 @@ export function decide(change: Change, current: Current | undefined, wallMs: num
       return { type: "write", outcome: true, ...edited, expiresAt: keptUntil };
     }
     case "commit":
-      // Multi-key transactions are handled elsewhere, in `transactions/commit-coordinator.ts`.
+    case "edit":
+    case "reserve":
+      // Handled in `transactions/commit-coordinator.ts`, `collections/collection-edits.ts` and
+      // `write/key-queues.ts`.
       return KEEP;
     default:
       return assertNever(change);
@@ -108,7 +112,7 @@ export function decide(change: Change, current: Current | undefined, wallMs: num
 }
 
 /** The expiry time; 0 for no TTL. Capped at the largest safe integer, which is the limit on the wire. */
-function instantAfter(ttlMs: number, wallMs: number): number {
+export function instantAfter(ttlMs: number, wallMs: number): number {
   return ttlMs === 0 ? 0 : Math.min(Number.MAX_SAFE_INTEGER, Math.ceil(wallMs + ttlMs));
 }
 
@@ -181,6 +185,6 @@ export function rememberedOf(entry: Entry): number {
 /** Rebuilds the reply to a retried write from the results that replicas recorded. A 0 means no result. */
 export function outcomeOf(change: Change, remembered: readonly number[]): Outcome {
   const number = remembered.find((each) => each !== 0) ?? 0;
-  if (change.type === "increment") return number;
+  if (change.type === "increment" || change.type === "edit") return number;
   return change.type !== "delete" || number !== FOUND_NOTHING;
 }

@@ -2,6 +2,7 @@
 // change are in `replica/compute-write-effect.ts`.
 
 import type { ErrorCode } from "../../base/errors.ts";
+import { BatchEditor } from "../collections/collection-edits.ts";
 import type { DecidedOperation } from "../messages/replicas.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { Change, Entry, Outcome } from "../messages/values.ts";
@@ -34,6 +35,8 @@ export interface AppliedBatch {
 
 export interface DecisionInputs {
   readonly wallMs: number;
+  /** The size that a collection may reach. */
+  readonly valueBytesMax: number;
   /**
    * Whether a delete that finds nothing still writes a tombstone, because another replica may hold the value.
    */
@@ -50,12 +53,13 @@ export interface DecisionInputs {
 export function applyBatch(
   requests: readonly WriteRequest[],
   held: Entry | undefined,
-  { wallMs, alwaysWritesTombstone, isInvalidated }: DecisionInputs,
+  { wallMs, valueBytesMax, alwaysWritesTombstone, isInvalidated }: DecisionInputs,
 ): AppliedBatch {
   const outcomes: ChangeOutcome[] = [];
   const operations: DecidedOperation[] = [];
   let latest: Current | undefined = held;
   let content: Content | undefined;
+  let editor: BatchEditor | undefined;
   for (const request of requests) {
     const { key, change } = request;
     const current = isInvalidated(change) ? undefined : currentFor(change, latest, wallMs);
@@ -63,7 +67,11 @@ export function applyBatch(
     // in flight could store its value.
     const needsTombstone =
       change.type === "delete" && (alwaysWritesTombstone || (latest !== undefined && isKept(latest, wallMs)));
-    const decision = tombstoneIf(needsTombstone, decide(change, current, wallMs));
+    if (change.type === "edit") editor ??= new BatchEditor(valueBytesMax);
+    const decision =
+      change.type === "edit"
+        ? editor!.decide(change, current, wallMs)
+        : tombstoneIf(needsTombstone, decide(change, current, wallMs));
     outcomes.push(outcomeOf(decision));
     if (decision.type !== "write") continue;
     const { value, format, expiresAt } = decision;
@@ -72,6 +80,7 @@ export function applyBatch(
     const { opClient, opSeq, attempt } = request;
     operations.push({ opClient, opSeq, attempt, number: numberOf(decision, content) });
   }
+  if (editor !== undefined) content &&= { ...content, value: editor.finish(content.value) };
   return { outcomes, content, operations };
 }
 
@@ -91,7 +100,6 @@ function tombstoneIf(needsTombstone: boolean, decision: Decision): Decision {
 
 /** Encodes a write's result as the number that replicas keep to answer retries, like `rememberedOf`. */
 function numberOf({ outcome }: Extract<Decision, { type: "write" }>, { value, format }: Content): number {
-  if (value === undefined) return format;
   if (typeof outcome === "number") return outcome;
-  return 0;
+  return value === undefined ? format : 0;
 }

@@ -1,14 +1,21 @@
 // Per-key write queues of a coordinator. While one Paxos batch is in flight, later changes queue up and form
 // the next batch, so each waits for two round trips at most, however many clients change the key. A
 // conditional write without Paxos takes its turn in the same queue, alone.
+//
+// A compare-and-set from another node would never succeed on a key that changes in every round. Its client
+// can therefore reserve the key: when the reservation reaches the front, the queue pauses until that client's
+// `put` arrives. A reservation only affects the order of writes. The version check keeps the `put` safe.
 
 import type { Slot } from "../../base/ids.ts";
+import { isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { Now } from "../state-machine.ts";
 import { type Change, isPreparing, mayBeDone, Proposer } from "./paxos-proposer.ts";
 
 /** The most writes in one Paxos batch: the wire limit (`DECIDED_OPERATIONS_MAX`). The rest stay queued. */
 const BATCH_CHANGES_MAX = 1_024;
+/** The longest reservation, and so the longest time for which a client that has crashed delays a key. */
+export const RESERVATION_MS_MAX = 200;
 
 export interface QueuedChange extends Change {
   readonly slot: Slot;
@@ -25,19 +32,26 @@ interface Queue {
   isBusy: boolean;
 }
 
+export interface KeyQueuesPorts {
+  /** Whether this node normally runs Paxos for the slot, and so may skip the prepare phase. */
+  isUsualProposer(slot: Slot): boolean;
+  valueBytesMax(): number;
+}
+
 /** Serialises each key's writes: one Paxos batch, or one write without Paxos, runs at a time. */
 export class KeyQueues {
   readonly #context: TaskContext;
-  readonly #isUsualProposer: (slot: Slot) => boolean;
+  readonly #ports: KeyQueuesPorts;
   readonly #queues = new Map<string, Queue>();
   readonly #blindWriteCounts = new Map<string, number>();
   /** Keys whose next batch may be ready to start. */
   #due = new Set<string>();
+  /** The reserved keys. Each has a queue. */
+  readonly #reservations = new Map<string, { readonly opClient: number; readonly untilMs: number }>();
 
-  /** @param isUsualProposer Whether this node normally runs Paxos for the slot, and so may skip "prepare". */
-  constructor(context: TaskContext, isUsualProposer: (slot: Slot) => boolean) {
+  constructor(context: TaskContext, ports: KeyQueuesPorts) {
     this.#context = context;
-    this.#isUsualProposer = isUsualProposer;
+    this.#ports = ports;
   }
 
   /** Whether writes of the key are queued, or have left the queue and are in flight. */
@@ -68,6 +82,60 @@ export class KeyQueues {
     };
   }
 
+  /** Queues a reservation and answers it when it begins. With `holdMs` 0, ends the client's reservation. */
+  reserve(change: QueuedChange, holdMs: number, now: Now): void {
+    const { key, opClient, write } = change.request;
+    // Writes in mode `async` bypass Paxos, so the queue would not recognize the client's `put`.
+    if (holdMs === 0 || write === "async") {
+      if (this.#reservations.get(key)?.opClient === opClient) this.#release(key);
+      change.answer({ status: "ok", outcome: false }, now);
+      return;
+    }
+    this.add(key, (done, at) => {
+      const outcome = !isTooLate(change.notAfter, at);
+      const untilMs = at.monoMs + Math.min(holdMs, RESERVATION_MS_MAX);
+      if (outcome) this.#reservations.set(key, { opClient, untilMs });
+      change.answer({ status: "ok", outcome }, at);
+      done();
+    });
+  }
+
+  /** Ends the reservations that have expired. */
+  tick(now: Now): void {
+    for (const [key, { untilMs }] of this.#reservations) if (untilMs <= now.monoMs) this.#release(key);
+  }
+
+  /** When the oldest reservation expires. */
+  deadline(): number {
+    if (this.#reservations.size === 0) return Number.POSITIVE_INFINITY;
+    return this.#reservations.values().next().value!.untilMs;
+  }
+
+  #release(key: string): void {
+    this.#reservations.delete(key);
+    this.#due.add(key);
+  }
+
+  /**
+   * Whether the key's queue must wait for the client that reserved it. That client's `put` ends the
+   * reservation and moves to the front. So does the prepare of any transaction, which does not name its
+   * client.
+   */
+  #isReserved(key: string, { waiting }: Queue): boolean {
+    const reservation = this.#reservations.get(key);
+    if (reservation === undefined) return false;
+    const index = waiting.findIndex(
+      (write) =>
+        typeof write === "object" &&
+        write.request.change.type === "put" &&
+        (write.request.opClient === reservation.opClient || isPreparing(write)),
+    );
+    if (index < 0) return true;
+    waiting.unshift(...waiting.splice(index, 1));
+    this.#reservations.delete(key);
+    return false;
+  }
+
   /** Starts the ready batches. Called after a whole frame is handled, so that its writes share a batch. */
   flush(now: Now): void {
     while (this.#due.size > 0) {
@@ -80,6 +148,7 @@ export class KeyQueues {
   #startNext(key: string, now: Now): void {
     const queue = this.#queues.get(key);
     if (queue === undefined || queue.isBusy || this.#blindWriteCounts.has(key)) return;
+    if (this.#reservations.size > 0 && this.#isReserved(key, queue)) return;
     const next = queue.again.shift() ?? this.#takeNext(queue);
     if (next === undefined) {
       this.#queues.delete(key);
@@ -101,7 +170,8 @@ export class KeyQueues {
       slot,
       write: request.write,
       deadlineMs: changes.reduce((latest, change) => Math.max(latest, change.deadlineMs), 0),
-      isUsualProposer: this.#isUsualProposer(slot),
+      valueBytesMax: this.#ports.valueBytesMax(),
+      isUsualProposer: this.#ports.isUsualProposer(slot),
       hasWaiters: () => queue.waiting.length > 0,
     };
     return new Proposer(this.#context, plan, changes, (again) => {

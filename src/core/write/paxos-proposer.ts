@@ -73,6 +73,7 @@ export interface ProposerPlan {
   readonly slot: Slot;
   readonly write: WriteMode;
   readonly deadlineMs: number;
+  readonly valueBytesMax: number;
   /**
    * Whether this node normally runs Paxos for the slot, and so may skip the prepare phase. If several nodes
    * skipped it, they would keep rejecting each other's writes.
@@ -178,6 +179,7 @@ export class Proposer implements WriteRoundOwner {
     const requests = this.#changes.map(({ request }) => request);
     return applyBatch(requests, held, {
       wallMs: now.wallMs,
+      valueBytesMax: this.#plan.valueBytesMax,
       alwaysWritesTombstone: this.#alwaysWritesTombstone,
       isInvalidated: (change) => {
         if (change.type !== "put" || change.condition !== "version" || !isFromLoader(change)) return false;
@@ -397,11 +399,14 @@ export class Proposer implements WriteRoundOwner {
 
   /**
    * The operation ID to store with the new entry. A single write keeps its client's ID; a batch of several
-   * writes has an ID of its own, with a new attempt number for each proposal.
+   * writes has an ID of its own, with a new attempt number for each proposal. An edit of a collection always
+   * counts as a batch: its result cannot be read from the entry, so it must travel in the list of operations.
    */
   #writer(outcomes: Outcomes): Pick<Entry, "opClient" | "opSeq" | "opAttempt"> {
     const [change] = this.#changes;
-    if (this.#batchOperation === undefined && change !== undefined && this.#changes.length === 1) {
+    const isSingle =
+      change !== undefined && this.#changes.length === 1 && change.request.change.type !== "edit";
+    if (this.#batchOperation === undefined && isSingle) {
       const { opClient, opSeq, attempt: opAttempt } = change.request;
       return { opClient, opSeq, opAttempt };
     }

@@ -1,6 +1,8 @@
 // Formats a stored value for display. The browser decodes msgpack, because nodes treat values as opaque.
 
 import { addExtension, Unpackr } from "msgpackr/unpack-no-eval";
+import { type CollectionKind, RecordReader } from "../../core/collections/collection-format.ts";
+import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import type { KeyReport } from "../report.ts";
 
 const INDENT = 2;
@@ -22,10 +24,32 @@ export function textOfValue({ format, value, bytes = 0 }: KeyReport): string {
   if (format === "text" || format === "number") return new TextDecoder().decode(raw);
   if (format === "bytes") return hexOf(raw);
   try {
+    if (format !== undefined && format !== "msgpack") return textOfCollection(format, raw);
     return JSON.stringify(plain(unpackr.unpack(raw)), undefined, INDENT) ?? "undefined";
   } catch {
     return hexOf(raw);
   }
+}
+
+/** Lists one member per line, with its value or score. */
+function textOfCollection(kind: CollectionKind, raw: Uint8Array): string {
+  const reader = new RecordReader(raw);
+  const starts = reader.validStarts(kind);
+  if (starts === undefined) return hexOf(raw);
+  const lineAt = (start: number): string => {
+    const member = JSON.stringify(new TextDecoder().decode(reader.member(start)));
+    if (kind === "set") return member;
+    return `${member}: ${kind === "hash" ? textOfField(reader.payload(start)) : reader.score(start)}`;
+  };
+  return Array.from(starts, lineAt).join("\n");
+}
+
+function textOfField(payload: Uint8Array): string {
+  const value = payload.subarray(1);
+  if (payload[0] === VALUE_FORMAT.bytes) return hexOf(value);
+  if (payload[0] === VALUE_FORMAT.msgpack) return JSON.stringify(plain(unpackr.unpack(value)));
+  const text = new TextDecoder().decode(value);
+  return payload[0] === VALUE_FORMAT.text ? JSON.stringify(text) : text;
 }
 
 function mapOf(entries: readonly unknown[]): Map<unknown, unknown> {

@@ -1,6 +1,6 @@
 // Optimistic concurrency control for transactions and scripts. The commands run on a private view of the keys
 // (`transaction-view.ts`), and the write set is committed only if the keys still have the versions that were
-// read. Otherwise the whole run is retried.
+// read. Otherwise `group-commit.ts` retries the whole run.
 //
 // Written and watched keys are committed as one transaction. Keys that were only read are validated just
 // before the commit instead, so that a widely read key does not serialize all transactions. A run can write
@@ -14,7 +14,6 @@ import { TRANSACTIONS } from "../../core/capabilities.ts";
 import type { Failure } from "../../core/messages/replies.ts";
 import type { Change, TransactionItem } from "../../core/messages/values.ts";
 import { recordKeyOf } from "../../core/replica/write-intents.ts";
-import { sleep } from "../../io/timers.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { ask, askAll } from "../command-call.ts";
 import type { Context, Services } from "../command-context.ts";
@@ -22,9 +21,6 @@ import type { Keyspace } from "../keyspace.ts";
 import { NO_BYTES } from "../protocol/values.ts";
 import { KeyView, type PendingWrite } from "./transaction-view.ts";
 
-/** Attempts before a run gives up because of conflicting writes. */
-const ROUNDS_MAX = 64;
-const PAUSE_MS_MAX = 32;
 /**
  * Retries after which a read-only transaction no longer checks that its keys are unchanged. It then returns
  * values that were read a few milliseconds apart, instead of retrying forever.
@@ -56,26 +52,8 @@ export type Outcome<T> =
   | { readonly kind: "busy" }
   | { readonly kind: "failed"; readonly failure: Failure };
 
-/** Runs commands on a private view and commits their writes atomically, retrying on conflict. */
-export async function runAtomically<T>(atomic: AtomicRun<T>): Promise<Outcome<T>> {
-  const { edits } = atomic.context.services;
-  // Lock the keys in sorted order to avoid deadlock.
-  const keys = [...new Set(atomic.writes)].sort();
-  for (const key of keys) await new Promise<void>((resolve) => edits.enter(key, resolve));
-  try {
-    for (let round = 0; round < ROUNDS_MAX; round++) {
-      const outcome = await attempt(atomic, round);
-      if (outcome !== undefined) return outcome;
-      await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** round));
-    }
-    return { kind: "busy" };
-  } finally {
-    for (const key of keys) edits.leave(key);
-  }
-}
-
 /** Runs the commands once and tries to commit. Returns `undefined` if a conflict requires a retry. */
-async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<Outcome<T> | undefined> {
+export async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<Outcome<T> | undefined> {
   const { keyspace, context, watched } = atomic;
   const { services } = context;
   const nowMs = services.wallMs();

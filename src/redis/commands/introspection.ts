@@ -19,12 +19,26 @@ import { Request } from "../protocol/request.ts";
 
 /** Redis' ACL categories, in Redis' order. */
 const CATEGORIES = [
-  ...["@keyspace", "@read", "@write", "@string", "@bitmap", "@pubsub", "@admin", "@fast", "@slow"],
+  ...[
+    "@keyspace",
+    "@read",
+    "@write",
+    "@set",
+    "@sortedset",
+    "@hash",
+    "@string",
+    "@bitmap",
+    "@pubsub",
+    "@admin",
+    "@fast",
+    "@slow",
+  ],
   ...["@dangerous", "@connection", "@transaction", "@scripting"],
 ];
 /** The ACL category of each command group. `OF_COMMAND` lists the exceptions. */
 const OF_GROUP: Readonly<Record<string, string>> = {
   ...{ string: "@string", bitmap: "@bitmap", generic: "@keyspace", connection: "@connection" },
+  ...{ hash: "@hash", set: "@set", "sorted-set": "@sortedset" },
   ...{ transactions: "@transaction", scripting: "@scripting" },
 };
 const OF_COMMAND: Readonly<Record<string, string>> = {
@@ -65,14 +79,16 @@ function infoOf(spec: CommandSpec): Reply {
 /** Builds a key specification for COMMAND INFO: for all keys, or for key `index` if their flags differ. */
 function keySpec(spec: CommandSpec, access: string, index: number): Reply {
   const { firstKey, lastKey, keyStep, keyAccess } = spec;
+  const isLast = index === keyAccess.length - 1;
+  const keyCountAt = isLast ? spec.keyCountAt : 0;
   const isOne = keyAccess.length > 1;
   const first = isOne ? firstKey + index : firstKey;
-  const last = isOne ? 0 : lastKey < 0 ? lastKey : lastKey - firstKey;
-  const begin = new MapReply(["type", "index", "spec", new MapReply(["index", spec.keyCountAt || first])]);
+  const last = isLast && lastKey < 0 ? lastKey : isOne ? 0 : lastKey - firstKey;
+  const begin = new MapReply(["type", "index", "spec", new MapReply(["index", keyCountAt || first])]);
   const counted = new MapReply(["keynumidx", 0, "firstkey", 1, "keystep", 1]);
   const range = new MapReply(["lastkey", last, "keystep", isOne ? 1 : keyStep, "limit", 0]);
   const find = new MapReply(
-    spec.keyCountAt > 0 ? ["type", "keynum", "spec", counted] : ["type", "range", "spec", range],
+    keyCountAt > 0 ? ["type", "keynum", "spec", counted] : ["type", "range", "spec", range],
   );
   return new MapReply(["flags", words(access.split(" ")), "begin_search", begin, "find_keys", find]);
 }

@@ -1,11 +1,12 @@
 // Generic key commands, for any type of value: DEL, EXISTS, the EXPIRE and TTL families, TYPE, OBJECT, COPY
 // and RENAME.
 
-import type { GetReply } from "../../core/messages/replies.ts";
+import { collectionKindOf } from "../../core/collections/collection-format.ts";
+import type { Failure, GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import { asMaybeApplied, type Call, callAll } from "../command-call.ts";
 import type { KeyHandler } from "../command-context.ts";
-import type { Answer, Waiter } from "../keyspace.ts";
+import type { Answer, Keyspace, Waiter } from "../keyspace.ts";
 import { CommandError, errorOf, NO_SUCH_DATABASE, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { type ExpiryUnit, instantOf } from "../protocol/expiry.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
@@ -96,8 +97,25 @@ function ttl(unitMs: 1 | 1000, isRelative: boolean): KeyHandler {
     });
 }
 
-const type: KeyHandler = (call) =>
-  call.get(call.key(1), "exists", (reply) => new Simple(reply.found ? typeName(reply.format) : "none"));
+const type: KeyHandler = (call) => {
+  readType(call.keyspace, call.key(1), (name) =>
+    call.done(typeof name === "string" ? new Simple(name) : errorOf(name, false)),
+  );
+  return undefined;
+};
+
+/** Finds a key's type. Reads the value only if it may be a collection, whose kind is in its first bytes. */
+export function readType(keyspace: Keyspace, key: string, done: (name: string | Failure) => void): void {
+  const settle = (answer: Answer): void =>
+    done(answer.kind === "got" ? typeName(answer) : (answer as Failure));
+  keyspace.get(key, "exists", {
+    settle(answer) {
+      const isPacked = answer.kind === "got" && answer.found && answer.format === VALUE_FORMAT.msgpack;
+      if (isPacked) keyspace.get(key, "value", { settle });
+      else settle(answer);
+    },
+  });
+}
 
 /** An OBJECT subcommand. `describe` computes the reply for an existing key. */
 function object(describe: (reply: GetReply) => Reply): KeyHandler {
@@ -105,7 +123,8 @@ function object(describe: (reply: GetReply) => Reply): KeyHandler {
 }
 
 function encodingOf(reply: GetReply): string {
-  if (reply.format === VALUE_FORMAT.msgpack) return "raw";
+  if (reply.format === VALUE_FORMAT.msgpack)
+    return collectionKindOf(reply) === undefined ? "raw" : "listpack";
   const isShort = reply.value.length <= 20;
   if (isShort && parseInt64(String.fromCharCode(...reply.value)) !== undefined) return "int";
   return reply.value.length <= 44 ? "embstr" : "raw";
@@ -132,11 +151,12 @@ function copyTo(kind: "copy" | "rename" | "renamenx"): KeyHandler {
     const source = call.key(1);
     const target = call.key(2);
     const isReplacing = kind === "rename" || copyReplaces(call);
+    if (kind === "copy" && source === target) return SAME_KEY;
     const { keyspace } = call;
     const settle = (found: Answer): void => {
       if (found.kind === "failed") call.done(errorOf(found, true));
       else if (found.kind !== "got" || !found.found) call.done(kind === "copy" ? 0 : NO_SUCH_KEY);
-      else if (source === target) call.done(kind === "copy" ? SAME_KEY : kind === "rename" ? OK : 0);
+      else if (source === target) call.done(kind === "rename" ? OK : 0);
       else {
         const { format, expiresAt } = found;
         const value = Uint8Array.prototype.slice.call(found.value);

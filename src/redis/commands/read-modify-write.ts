@@ -8,6 +8,7 @@
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Change, Entry } from "../../core/messages/values.ts";
 import { queueMicrotask, setTimeout } from "../../io/timers.ts";
+import { release, reserve } from "../atomic/key-reservations.ts";
 import type { Call } from "../command-call.ts";
 import type { Answer } from "../keyspace.ts";
 import { errorOf, replyToError } from "../protocol/errors.ts";
@@ -41,6 +42,8 @@ const PAUSE_MS_MAX = 32;
 
 /** A per-key FIFO lock for read-modify-writes. The connections' limits on in-flight calls bound its size. */
 export class EditQueue {
+  /** The transactions and scripts that wait for the same keys. Only `atomic/group-commit.ts` uses this. */
+  readonly groups = new Map<string, unknown[]>();
   readonly #queues = new Map<string, (() => void)[]>();
 
   /** Runs `start` after the key's earlier edits have ended. Each edit must call `leave` exactly once. */
@@ -93,6 +96,8 @@ class EditTask {
   /** The per-key lock; `undefined` in a transaction's private view, where no write can conflict. */
   readonly #queue: EditQueue | undefined;
   #rounds = 0;
+  /** The key, while it is reserved and no write has ended the reservation. */
+  #reserved: readonly string[] = [];
 
   constructor(call: Call, { services }: EditContext, plan: EditPlan) {
     this.#call = call;
@@ -132,6 +137,7 @@ class EditTask {
   }
 
   #write(reply: GetReply, entry: NewEntry, answer: Reply): void {
+    this.#reserved = [];
     const isDelete = entry.value === undefined;
     const change: Change = {
       type: "put",
@@ -153,11 +159,17 @@ class EditTask {
   #retry(): void {
     if (++this.#rounds >= ROUNDS_MAX)
       this.#end(new ErrorReply(`BUSY Concurrent writes to the key caused ${ROUNDS_MAX} conflicts: retry`));
-    else if (this.#rounds < ROUNDS_WITHOUT_BACKOFF) queueMicrotask(() => this.#read());
+    else void reserve(this.#call.keyspace, [this.#plan.key]).then((keys) => this.#readAgain(keys));
+  }
+
+  #readAgain(reserved: readonly string[]): void {
+    this.#reserved = reserved;
+    if (reserved.length > 0 || this.#rounds < ROUNDS_WITHOUT_BACKOFF) this.#read();
     else setTimeout(() => this.#read(), Math.random() * Math.min(PAUSE_MS_MAX, 2 ** this.#rounds));
   }
 
   #end(reply: Reply): void {
+    release(this.#call.keyspace, this.#reserved);
     this.#queue?.leave(this.#plan.key);
     this.#call.done(reply);
   }

@@ -1,13 +1,14 @@
 // The commands that list keys: SCAN, KEYS, RANDOMKEY. Keys that the user may not see are omitted.
 
 import { hasGrantedPrefix } from "../../base/acl-grants.ts";
-import { ask, type Call } from "../command-call.ts";
+import type { Call } from "../command-call.ts";
 import type { Handler } from "../command-context.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, globOf, globPrefix } from "../protocol/glob.ts";
 import { ErrorReply } from "../protocol/reply.ts";
 import { ReplyList } from "../protocol/reply-list.ts";
-import { byteText, keyBytes, keyPrefix, typeName } from "../protocol/values.ts";
+import { byteText, keyBytes, keyPrefix } from "../protocol/values.ts";
+import { readType } from "./keys.ts";
 
 const COUNT_DEFAULT = 10;
 /** Upper limit on the COUNT option of SCAN. A larger COUNT is reduced to this value. */
@@ -50,13 +51,10 @@ function countOf(count: bigint): number {
 }
 
 async function keysOfType(call: Call, keys: readonly string[], wantedType: string): Promise<string[]> {
-  const answers = await Promise.all(
-    keys.map((key) => ask((waiter) => call.keyspace.get(key, "exists", waiter))),
+  const types = await Promise.all(
+    keys.map((key) => new Promise((resolve) => readType(call.keyspace, key, resolve))),
   );
-  return keys.filter((_key, index) => {
-    const answer = answers[index]!;
-    return answer.kind === "got" && answer.found && typeName(answer.format) === wantedType;
-  });
+  return keys.filter((_key, index) => types[index] === wantedType && wantedType !== "none");
 }
 
 /** Keys in one KEYS reply. More are refused, because they would stall the node for all clients. */

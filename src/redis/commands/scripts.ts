@@ -4,7 +4,7 @@
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
-import { runAtomically } from "../atomic/optimistic-commit.ts";
+import { runAtomically } from "../atomic/group-commit.ts";
 import { KeyView } from "../atomic/transaction-view.ts";
 import { ask, type Call } from "../command-call.ts";
 import type { Context, Handler } from "../command-context.ts";

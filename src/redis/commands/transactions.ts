@@ -11,7 +11,8 @@
 import { slotOfKey } from "../../base/hash.ts";
 import { readNow } from "../../io/clock.ts";
 import { setImmediate } from "../../io/timers.ts";
-import { canWriteSeveral, runAtomically, versionsOf } from "../atomic/optimistic-commit.ts";
+import { runAtomically } from "../atomic/group-commit.ts";
+import { canWriteSeveral, versionsOf } from "../atomic/optimistic-commit.ts";
 import { Call, type CallListener } from "../command-call.ts";
 import type { Context, Handler } from "../command-context.ts";
 import type { Keyspace } from "../keyspace.ts";
@@ -102,7 +103,7 @@ export function inTransaction(handler: Handler): Handler {
 }
 
 /** Runs one queued command. Copies the reply's bytes, whose buffer may be reused before EXEC replies. */
-function runOne(
+export function runOne(
   { spec, request }: Queued,
   handler: Handler,
   keyspace: Keyspace,

@@ -2,6 +2,8 @@
 // replies to COMMAND and COMMAND DOCS, the checks before a command runs, and which commands of a connection
 // may run concurrently. Names, numbers and summaries are those of Redis 7.0, with additions from 7.2.
 
+import { COLLECTION_LINES } from "./collection-command-lines.ts";
+
 /** The specification of a command or subcommand. A subcommand such as OBJECT ENCODING has its own. */
 export interface CommandSpec {
   /** The lower-case name. A subcommand's name has both words, as in `object|encoding`. */
@@ -40,7 +42,7 @@ export interface Arguments {
 }
 
 // One command per line, with these columns: name and subcommand | arity | flags | key positions (first, last,
-// step, or the index of `numkeys`) | key access flags | tips | group | since | summary
+// step, and the index of `numkeys`) | key access flags | tips | group | since | summary
 const LINES = `
 append|3|write denyoom fast|1 1 1|RW insert||string|2.0.0|Append a value to a key
 asking|1|fast|0 0 0|||cluster|3.0.0|Sent by cluster clients after an -ASK redirect
@@ -185,8 +187,9 @@ function parseLine(line: string): CommandSpec {
   const columns = line.split("|");
   const [names = "", arity = "", flagText = "", keys = "", access = "", tips = ""] = columns;
   const [group = "", since = "", summary = ""] = columns.slice(6);
-  const keyCountAt = keys.startsWith("numkeys") ? Number(keys.slice("numkeys ".length)) : 0;
-  const [firstKey = 0, lastKey = 0, keyStep = 0] = keyCountAt > 0 ? [] : keys.split(" ").map(Number);
+  const [range = "", countAt = "0"] = keys.split("numkeys");
+  const keyCountAt = Number(countAt);
+  const [firstKey = 0, lastKey = 0, keyStep = 0] = range.split(" ").map(Number);
   const flags = wordsOf(flagText);
   return {
     name: names.replace(" ", "|"),
@@ -199,7 +202,7 @@ function parseLine(line: string): CommandSpec {
     ...{ group, since, summary },
     subcommands: NO_SUBCOMMANDS,
     isReadOnly: flags.includes("readonly"),
-    hasOneKey: firstKey === 1 && lastKey === 1,
+    hasOneKey: firstKey === 1 && lastKey === 1 && keyCountAt === 0,
   };
 }
 
@@ -208,7 +211,7 @@ function wordsOf(text: string): readonly string[] {
 }
 
 /** The top-level commands by name. Each holds its own subcommands. */
-export const COMMANDS: ReadonlyMap<string, CommandSpec> = commandsIn(LINES);
+export const COMMANDS: ReadonlyMap<string, CommandSpec> = commandsIn(LINES + COLLECTION_LINES.trimStart());
 
 function commandsIn(text: string): ReadonlyMap<string, CommandSpec> {
   const commands = new Map<string, CommandSpec>();
@@ -247,7 +250,9 @@ export function keyIndexes(spec: CommandSpec, request: Arguments): number[] {
     // An invalid key count yields no keys. The command itself reports the error.
     const keys = /^\d{1,9}$/.test(request.text(keyCountAt)) ? Number(request.text(keyCountAt)) : 0;
     const isThere = keyCountAt + keys < count;
-    return isThere ? Array.from({ length: keys }, (_, index) => keyCountAt + 1 + index) : [];
+    const counted = isThere ? Array.from({ length: keys }, (_, index) => keyCountAt + 1 + index) : [];
+    // A command such as ZUNIONSTORE also has a key before the count.
+    return firstKey === 0 ? counted : [firstKey, ...counted];
   }
   const indexes: number[] = [];
   if (firstKey === 0) return indexes;

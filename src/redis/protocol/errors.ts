@@ -44,6 +44,8 @@ export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
       return new ErrorReply(`BUSY ${failure.message}${appliedNote}`);
     case "ERR_TOO_LARGE":
       return new ErrorReply(`${TOO_LONG}${appliedNote}`);
+    case "ERR_WRONG_TYPE":
+      return new ErrorReply(WRONG_TYPE);
     case "ERR_NOT_A_NUMBER":
       return new ErrorReply(NOT_AN_INTEGER);
     default:

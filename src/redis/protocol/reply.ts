@@ -33,6 +33,18 @@ export class SetReply {
   }
 }
 
+/** Alternating members and values: an array of two-element arrays in RESP3, a flat array in RESP2. */
+export class PairsReply {
+  readonly items: readonly Reply[];
+  constructor(items: readonly Reply[]) {
+    this.items = items;
+  }
+
+  get pairs(): readonly Reply[] {
+    return Array.from({ length: this.items.length / 2 }, (_, at) => this.items.slice(2 * at, 2 * at + 2));
+  }
+}
+
 /** An out-of-band message: a push in RESP3, an array in RESP2. */
 export class PushReply {
   readonly items: readonly Reply[];
@@ -92,6 +104,7 @@ export type Reply =
   | ErrorReply
   | MapReply
   | SetReply
+  | PairsReply
   | PushReply
   | ManyReplies
   | VerbatimReply
@@ -132,6 +145,7 @@ function partsOf(reply: Reply): readonly Reply[] {
   if (Array.isArray(reply)) return reply as readonly Reply[];
   if (reply instanceof MapReply || reply instanceof SetReply || reply instanceof PushReply)
     return reply.items;
+  if (reply instanceof PairsReply) return reply.items;
   return reply instanceof ManyReplies ? reply.replies : [];
 }
 
@@ -193,8 +207,9 @@ export class ReplyWriter {
     else if (reply instanceof MapReply && protocol === 3)
       this.#aggregate(PERCENT, reply.items, protocol, reply.items.length / 2);
     else if (reply instanceof SetReply && protocol === 3) this.#aggregate(TILDE, reply.items, protocol);
+    else if (reply instanceof PairsReply && protocol === 3) this.#aggregate(STAR, reply.pairs, protocol);
     else if (reply instanceof PushReply && protocol === 3) this.#aggregate(GREATER, reply.items, protocol);
-    else this.#aggregate(STAR, (reply as MapReply | SetReply | PushReply).items, protocol);
+    else this.#aggregate(STAR, (reply as MapReply | SetReply | PairsReply | PushReply).items, protocol);
   }
 
   #aggregate(type: number, items: readonly Reply[], protocol: Protocol, count = items.length): void {

@@ -4,6 +4,7 @@
 // client reads as its decimal text.
 
 import { isUtf8 } from "node:buffer";
+import { collectionKindOf } from "../../core/collections/collection-format.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
@@ -73,7 +74,9 @@ export function stringOf(reply: GetReply): Uint8Array | undefined {
   return reply.value;
 }
 
-/** The TYPE command's name for a value format. Objects that SDK clients stored have the type `object`. */
-export function typeName(format: ValueFormat): string {
-  return format === VALUE_FORMAT.msgpack ? "object" : "string";
+/** The TYPE command's name for a value. Objects that SDK clients stored have the type `object`. */
+export function typeName(reply: GetReply): string {
+  if (!reply.found) return "none";
+  const kind = collectionKindOf(reply) ?? (reply.format === VALUE_FORMAT.msgpack ? "object" : "string");
+  return kind === "sortedSet" ? "zset" : kind;
 }

@@ -4,6 +4,8 @@ import {
   DoubleReply,
   ErrorReply,
   MapReply,
+  NULL_ARRAY,
+  PairsReply,
   type Protocol,
   RawReply,
   type Reply,
@@ -27,16 +29,20 @@ export function utf8Bytes(text: string): string {
 
 /** Converts a command's reply into the Lua value that `redis.call` returns. */
 export function valueOfReply(reply: Reply, protocol: 2 | 3): LuaValue {
-  if (reply === null) return protocol === 3 ? undefined : false;
+  if (reply === null || reply === NULL_ARRAY) return protocol === 3 ? undefined : false;
   if (reply instanceof Uint8Array) return Buffer.from(reply).toString("latin1");
   if (typeof reply === "string") return utf8Bytes(reply);
   if (typeof reply === "number" || typeof reply === "bigint") return Number(reply);
   if (reply instanceof Simple) return new Map([["ok", reply.text]]);
   if (reply instanceof ErrorReply) return errorTable(utf8Bytes(reply.text));
   if (Array.isArray(reply)) return reply.map((item: Reply) => valueOfReply(item, protocol));
-  // The only remaining reply type is the map that LCS returns. In RESP2 it becomes a flat array.
-  const items = (reply as MapReply).items.map((item) => valueOfReply(item, protocol));
+  if (reply instanceof DoubleReply)
+    return protocol === 2 ? reply.text : new Map([["double", Number(reply.text.replace("inf", "Infinity"))]]);
+  if (reply instanceof PairsReply && protocol === 3) return valueOfReply(reply.pairs, protocol);
+  // The remaining reply types are maps, sets and pairs. In RESP2 they become flat arrays.
+  const items = (reply as MapReply | SetReply | PairsReply).items.map((item) => valueOfReply(item, protocol));
   if (protocol === 2) return items;
+  if (reply instanceof SetReply) return new Map([["set", new Map(items.map((item) => [item, true]))]]);
   const pairs = items.flatMap((key, at) => (at % 2 === 0 ? [[key, items[at + 1]] as const] : []));
   return new Map([["map", new Map(pairs)]]);
 }

@@ -2,6 +2,8 @@
 
 import { KeyView } from "../atomic/transaction-view.ts";
 import { checkAccess } from "../authorization.ts";
+import { keyHandlerOf } from "../collections/collection-command.ts";
+import { COLLECTION_COMMANDS } from "../collections/collection-commands.ts";
 import { Call } from "../command-call.ts";
 import { type KeyHandler, newCounters } from "../command-context.ts";
 import { BIT_COMMANDS } from "../commands/bit-commands.ts";
@@ -22,6 +24,9 @@ const HANDLERS: Readonly<Record<string, KeyHandler>> = {
   ...STRING_COMMANDS,
   ...BIT_COMMANDS,
   ...KEY_COMMANDS,
+  ...Object.fromEntries(
+    Object.entries(COLLECTION_COMMANDS).map(([name, each]) => [name, keyHandlerOf(each)]),
+  ),
 };
 const WRONG_ARGUMENT = "ERR Lua redis lib command arguments must be strings or integers";
 /** The error for a command that scripts may not call. */

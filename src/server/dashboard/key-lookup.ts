@@ -3,6 +3,7 @@
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
+import { collectionKindOf } from "../../core/collections/collection-format.ts";
 import { bareValue, freshUntil, hasMetadata, tagsOf } from "../../core/entry-metadata.ts";
 import type { ClientReply, GetReply, ScanReply } from "../../core/messages/replies.ts";
 import type { ClientRequest, ScanRequest } from "../../core/messages/requests.ts";
@@ -128,7 +129,7 @@ export class KeyLookup {
       tags: hasMetadata(reply.format, reply.value)
         ? tagsOf(reply.value).map((tag) => Buffer.from(tag).toString())
         : [],
-      format: FORMATS[format],
+      format: collectionKindOf({ format, value }) ?? FORMATS[format],
       bytes: value.length,
       ...(isShown ? { value: Buffer.from(value).toString("base64") } : {}),
     };

@@ -6,7 +6,12 @@ import { applyBatch } from "../../../src/core/write/apply-batch.ts";
 import { entry, version, WALL_MS } from "../fixture.ts";
 import { setTo } from "../trio.ts";
 
-const AT = { wallMs: WALL_MS, alwaysWritesTombstone: false, isInvalidated: () => false } as const;
+const AT = {
+  wallMs: WALL_MS,
+  valueBytesMax: 1_024,
+  alwaysWritesTombstone: false,
+  isInvalidated: () => false,
+} as const;
 const text = (value: Uint8Array | undefined) => value && new TextDecoder().decode(value);
 const increment: Change = { type: "increment", by: 1, ttlMs: 0 };
 

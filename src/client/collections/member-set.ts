@@ -1,0 +1,44 @@
+// The public API of a set: distinct members under one key.
+
+import type { ReadOptions, WriteOptions } from "../api/arguments.ts";
+import { decodeMember, type Member } from "../values/collection-value.ts";
+import { bareRecords, type CollectionKey } from "./collection-key.ts";
+
+/**
+ * A set, from {@link Cache.setOf}. Every change is atomic and is applied once. Calls reject with
+ * ERR_WRONG_TYPE if the key holds something else.
+ */
+export class MemberSet<M extends Member = string> {
+  readonly #key: CollectionKey;
+
+  /** @internal */
+  constructor(key: CollectionKey) {
+    this.#key = key;
+  }
+
+  /** Adds members, and returns how many of them are new. */
+  async add(members: M | readonly M[] | ReadonlySet<M>, options?: WriteOptions): Promise<number> {
+    return this.#key.edit("put", bareRecords(members), options);
+  }
+
+  /** Removes members, and returns how many existed. Removing the last member deletes the key. */
+  delete(members: M | readonly M[] | ReadonlySet<M>, options?: WriteOptions): Promise<number> {
+    return this.#key.remove(members, options);
+  }
+
+  /** Returns whether the set contains the member. */
+  async has(member: M, options?: ReadOptions): Promise<boolean> {
+    return (await this.#key.find(member, options)).rank >= 0;
+  }
+
+  /** Returns all members, in the order in which they were added. */
+  async members(options?: ReadOptions): Promise<M[]> {
+    const { reader, starts } = await this.#key.read(options);
+    return Array.from(starts, (start) => decodeMember(reader.member(start)) as M);
+  }
+
+  /** Returns the number of members. */
+  async size(options?: ReadOptions): Promise<number> {
+    return (await this.#key.read(options)).starts.length;
+  }
+}

@@ -1,0 +1,44 @@
+// Counts the writes of large collections on this replica, for `ringhold doctor`. Every change replicates the
+// whole collection, so one that is both large and busy takes bandwidth and CPU time from all other keys.
+
+import { bareValue } from "../entry-metadata.ts";
+import type { Entry } from "../messages/values.ts";
+import { collectionKindOf } from "./collection-format.ts";
+
+/** Collections above this size are counted. */
+export const LARGE_COLLECTION_BYTES = 128 * 1024;
+/** The most keys tracked. Beyond it, the key that was written longest ago is dropped. */
+const KEYS_MAX = 32;
+/** A key is reported for this long after its last write. */
+const REPORTED_MS = 60_000;
+
+export interface LargeCollection {
+  readonly key: string;
+  readonly bytes: number;
+  /** Versions of the key that this node has stored since it began to track the key. */
+  readonly writesTotal: number;
+}
+
+export class LargeCollections {
+  /** The tracked keys, the one that was written longest ago first. */
+  readonly #keys = new Map<string, { readonly status: LargeCollection; readonly atMs: number }>();
+
+  stored(entry: Entry, monoMs: number): void {
+    if ((entry.value?.length ?? 0) <= LARGE_COLLECTION_BYTES) return;
+    const content = bareValue(entry);
+    const bytes = content.value?.length ?? 0;
+    if (bytes <= LARGE_COLLECTION_BYTES || collectionKindOf(content) === undefined) return;
+    const { key } = entry;
+    const writesTotal = (this.#keys.get(key)?.status.writesTotal ?? 0) + 1;
+    this.#keys.delete(key);
+    this.#keys.set(key, { status: { key, bytes, writesTotal }, atMs: monoMs });
+    if (this.#keys.size > KEYS_MAX) this.#keys.delete(this.#keys.keys().next().value!);
+  }
+
+  /** The large collections that were written recently. */
+  recent(monoMs: number): readonly LargeCollection[] {
+    return [...this.#keys.values()].flatMap(({ status, atMs }) =>
+      monoMs - atMs < REPORTED_MS ? status : [],
+    );
+  }
+}

@@ -1,0 +1,132 @@
+// Runs transactions and scripts, and retries them after a conflict (`optimistic-commit.ts` makes one
+// attempt). Two things keep a busy key fast. The runs that wait on this node for the same keys execute one
+// after another on one private view, and are committed together. After a conflict with another node, the keys
+// are reserved before each attempt (`key-reservations.ts`).
+
+import { monotonicMs } from "../../io/clock.ts";
+import { sleep } from "../../io/timers.ts";
+import type { Context } from "../command-context.ts";
+import { release, reserve } from "./key-reservations.ts";
+import { type AtomicRun, attempt, type Outcome } from "./optimistic-commit.ts";
+import type { KeyView } from "./transaction-view.ts";
+
+/** Attempts before a run gives up because of conflicting writes. */
+const ROUNDS_MAX = 64;
+const PAUSE_MS_MAX = 32;
+/** The most runs in one commit, and the time after which no further run joins it. The rest wait. */
+const BATCH_MAX = 256;
+const BATCH_MS_MAX = 5;
+
+/** A transaction or script that waits to run. */
+interface Job {
+  readonly atomic: AtomicRun<unknown>;
+  resolve(outcome: Outcome<unknown>): void;
+  reject(error: unknown): void;
+}
+
+/** Runs commands on a private view and commits their writes atomically, retrying on conflict. */
+export function runAtomically<T>(atomic: AtomicRun<T>): Promise<Outcome<T>> {
+  const { edits, keyspace } = atomic.context.services;
+  // Lock the keys in sorted order to avoid deadlock.
+  const keys = [...new Set(atomic.writes)].sort();
+  // A connection with WATCH or client-side caching needs a view of its own.
+  const mayShare = keys.length > 0 && atomic.watched.size === 0 && atomic.keyspace === keyspace;
+  const groups = mayShare ? (edits.groups as Map<string, Job[]>) : undefined;
+  const name = JSON.stringify(keys);
+  return new Promise((resolve, reject) => {
+    const job = { atomic, resolve, reject } as Job;
+    const waiting = groups?.get(name);
+    if (waiting !== undefined) {
+      waiting.push(job);
+      return;
+    }
+    const jobs = [job];
+    groups?.set(name, jobs);
+    void new GroupCommit(keys, jobs).drain(() => groups?.delete(name));
+  });
+}
+
+/** Runs the jobs that wait for the same keys. Several share one view and one commit. */
+class GroupCommit {
+  readonly #keys: readonly string[];
+  /** The jobs that have no outcome yet. Others are appended while earlier ones run. */
+  readonly #jobs: Job[];
+  #batchMax = BATCH_MAX;
+  /** How many jobs, from the first, the latest attempt has run. */
+  #count = 1;
+  /** The keys that the latest attempt tried to write. */
+  #written: readonly string[] = [];
+  /** The keys to reserve before each attempt, once an attempt has conflicted. */
+  #contended: readonly string[] = [];
+
+  constructor(keys: readonly string[], jobs: Job[]) {
+    this.#keys = keys;
+    this.#jobs = jobs;
+  }
+
+  /** Runs batches until no job is left, then calls `done` at once, before another job can be appended. */
+  async drain(done: () => void): Promise<void> {
+    const { edits } = this.#jobs[0]!.atomic.context.services;
+    while (this.#jobs.length > 0) {
+      for (const key of this.#keys) await new Promise<void>((resolve) => edits.enter(key, resolve));
+      try {
+        this.#settle(await this.#commitBatch());
+      } catch (error) {
+        for (const job of this.#jobs.splice(0, this.#count)) job.reject(error);
+      }
+      for (const key of this.#keys) edits.leave(key);
+    }
+    done();
+  }
+
+  async #commitBatch(): Promise<Outcome<readonly unknown[]>> {
+    const { atomic } = this.#jobs[0]!;
+    const { keyspace } = atomic.context.services;
+    for (let round = 0; round < ROUNDS_MAX; round++) {
+      const reserved = this.#contended.length === 0 ? [] : await reserve(keyspace, this.#contended);
+      if (round > 0 && reserved.length === 0)
+        await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** (round - 1)));
+      const outcome = await attempt({ ...atomic, run: (view, context) => this.#run(view, context) }, round);
+      // The commit of a key has ended its reservation.
+      const committed = outcome?.kind === "done" ? this.#written : [];
+      release(
+        keyspace,
+        reserved.filter((key) => !committed.includes(key)),
+      );
+      if (outcome !== undefined) return outcome;
+      this.#contended = this.#written;
+    }
+    return { kind: "busy" };
+  }
+
+  /** Runs jobs on the view, until the batch is full or its time is up. */
+  async #run(view: KeyView, { services }: Context): Promise<readonly unknown[]> {
+    // A job that arrives later must not see values that were read before it arrived.
+    const jobs = this.#jobs.slice(0, this.#batchMax);
+    const results: unknown[] = [];
+    let endMs = Number.POSITIVE_INFINITY;
+    for (const { atomic } of jobs) {
+      this.#count = results.length + 1;
+      results.push(await atomic.run(view, { ...atomic.context, services }));
+      if (view.failure !== undefined || jobs.length === 1) break;
+      endMs = Math.min(endMs, monotonicMs() + BATCH_MS_MAX);
+      if (monotonicMs() > endMs) break;
+    }
+    // If a read failed, the other jobs would each wait for the same failure.
+    if (view.failure !== undefined) this.#count = jobs.length;
+    this.#written = [...view.writeSet.keys()];
+    return results;
+  }
+
+  #settle(outcome: Outcome<readonly unknown[]>): void {
+    const isTooLarge =
+      outcome.kind === "several" || (outcome.kind === "failed" && outcome.failure.code === "ERR_TOO_LARGE");
+    if (isTooLarge && this.#count > 1) {
+      // Nothing was written. The jobs may fit into a commit one by one.
+      this.#batchMax = 1;
+      return;
+    }
+    for (const [index, job] of this.#jobs.splice(0, this.#count).entries())
+      job.resolve(outcome.kind === "done" ? { kind: "done", result: outcome.result[index] } : outcome);
+  }
+}

@@ -1,0 +1,167 @@
+// The common frame of hash, set and sorted set commands. A command is a function on open collections, and
+// this file reads its keys and writes what it changed. A command runs in one of three ways:
+// 1. A read of one key is an ordinary read.
+// 2. A change that the core implements, such as HSET, is sent to the key's coordinator in one request.
+// 3. Any other command runs as a transaction on a private view of its keys, as it does in MULTI or a script.
+
+import { Collection } from "../../core/collections/collection.ts";
+import { applyEdit, excessOf } from "../../core/collections/collection-edits.ts";
+import {
+  type CollectionKind,
+  type MemberRecord,
+  packRecords,
+} from "../../core/collections/collection-format.ts";
+import type { GetReply } from "../../core/messages/replies.ts";
+import type { Change, CollectionEdit } from "../../core/messages/values.ts";
+import { type Call, callAll, failureOf, forAll } from "../command-call.ts";
+import type { KeyHandler } from "../command-context.ts";
+import type { Answer } from "../keyspace.ts";
+import { isWrite, keyIndexes } from "../protocol/command-table.ts";
+import { CommandError, errorOf, replyToError, WRONG_TYPE } from "../protocol/errors.ts";
+import type { Reply } from "../protocol/reply.ts";
+
+/** The most members of all collections that one command reads. Combining more would stall the node. */
+const OPENED_MEMBERS_MAX = 262_144;
+
+/** A command's edit for the core, and the conversion of the edit's result into the reply. */
+export interface NativeEdit {
+  readonly edit: CollectionEdit;
+  reply(result: number): Reply;
+}
+
+export interface CollectionCommand {
+  /** Returns the request as an edit of its first key; `undefined` if it has options that the core lacks. */
+  native?(call: Call): NativeEdit | undefined;
+  /** Runs the command on its keys. Throws a `CommandError` before it has saved anything. */
+  run(call: Call, keys: CommandKeys): Reply;
+}
+
+export type CollectionCommands = Readonly<Record<string, CollectionCommand>>;
+
+/** The keys of one command, by the position of their argument. */
+export class CommandKeys {
+  /** The writes that the command has made, by key. */
+  readonly writes = new Map<string, Change>();
+  readonly bytesMax: number;
+  readonly #call: Call;
+  readonly #entries: ReadonlyMap<string, GetReply>;
+  readonly #opened = new Map<string, Collection>();
+  #openedMembers = 0;
+
+  constructor(call: Call, entries: ReadonlyMap<string, GetReply>, bytesMax: number) {
+    this.#call = call;
+    this.#entries = entries;
+    this.bytesMax = bytesMax;
+  }
+
+  /**
+   * Returns the key's collection, or an empty one of the first kind if the key is absent.
+   * @throws {CommandError} WRONGTYPE if the key holds none of these kinds
+   */
+  open(index: number, ...kinds: readonly [CollectionKind, ...CollectionKind[]]): Collection {
+    const key = this.#call.key(index);
+    const entry = this.#entries.get(key)!; // all key arguments were read
+    const collection =
+      this.#opened.get(key) ?? (entry.found ? Collection.open(entry) : Collection.empty(kinds[0]));
+    if (collection === undefined || !kinds.includes(collection.kind)) throw new CommandError(WRONG_TYPE);
+    this.#opened.set(key, collection);
+    // An empty collection counts too, because an intersection looks up each member in every key.
+    this.#openedMembers += Math.max(1, collection.size);
+    if (this.#openedMembers > OPENED_MEMBERS_MAX)
+      throw new CommandError(`ERR the keys of one command may have ${OPENED_MEMBERS_MAX} members in total`);
+    return collection;
+  }
+
+  /** Writes the key's changed collection, and keeps its expiry. An empty collection deletes the key. */
+  save(index: number, collection: Collection): void {
+    this.#write(index, collection, this.#entries.get(this.#call.key(index))!.expiresAt);
+  }
+
+  /** Overwrites the key, whatever it holds, and removes its expiry. Returns the number of members. */
+  replace(index: number, collection: Collection): number {
+    if (collection.size > 0 || this.#entries.get(this.#call.key(index))!.found)
+      this.#write(index, collection, 0);
+    return collection.size;
+  }
+
+  #write(index: number, collection: Collection, expiresAt: number): void {
+    const excess = excessOf(collection, this.bytesMax);
+    if (excess !== undefined) throw new CommandError(`ERR ${excess.message}`);
+    const put = { type: "put", ...collection.encode(), expiresAt, condition: "none", ifVersion: 0 } as const;
+    this.writes.set(this.#call.key(index), put);
+  }
+}
+
+/**
+ * Returns the handler that runs a command on its call's keyspace. For a write, that must be a private view.
+ */
+export function keyHandlerOf(command: CollectionCommand): KeyHandler {
+  return (call, { services }) => {
+    const names = [...new Set(keyIndexes(call.spec, call.request).map((index) => call.key(index)))];
+    const run = (answers: readonly Answer[]): void => {
+      const failure = failureOf(answers);
+      if (failure !== undefined) {
+        call.done(errorOf(failure, isWrite(call.spec)));
+        return;
+      }
+      const entries = new Map(names.map((key, index) => [key, answers[index] as GetReply]));
+      for (const { value } of entries.values()) call.valueBytes += value.length;
+      runAndWrite(command, call, new CommandKeys(call, entries, services.valueBytesMax));
+    };
+    // A single answer is used at once, so its value need not be copied.
+    if (names.length === 1) call.keyspace.get(names[0]!, "entry", { settle: (answer) => run([answer]) });
+    else forAll(call, names, (key, waiter) => call.keyspace.get(key, "entry", waiter), run);
+    return undefined;
+  };
+}
+
+function runAndWrite(command: CollectionCommand, call: Call, keys: CommandKeys): void {
+  try {
+    const reply = command.run(call, keys);
+    if (keys.writes.size === 0) call.done(reply);
+    else
+      callAll(
+        call,
+        [...keys.writes],
+        ([key, put], waiter) => call.keyspace.write(key, put, waiter),
+        () => reply,
+      );
+  } catch (error) {
+    call.done(replyToError(error));
+  }
+}
+
+/** Builds a command that only reads the collection under its first key. */
+export function reading(
+  kind: CollectionKind,
+  read: (collection: Collection, call: Call) => Reply,
+): CollectionCommand {
+  return { run: (call, keys) => read(keys.open(1, kind), call) };
+}
+
+/** Builds a command that is always one edit of the core. */
+export function editing(kind: CollectionKind, native: (call: Call) => NativeEdit): CollectionCommand {
+  const run = (call: Call, keys: CommandKeys): Reply => {
+    const { edit, reply } = native(call);
+    const collection = keys.open(1, kind);
+    const result = applyEdit(collection, edit, keys.bytesMax);
+    if (typeof result === "object") throw new CommandError(`ERR ${result.message}`);
+    if (result !== false) keys.save(1, collection);
+    return reply(Number(result));
+  };
+  return { native, run };
+}
+
+/** Builds an edit whose reply is its result. */
+export function nativeEdit(
+  kind: CollectionKind,
+  operation: CollectionEdit["operation"],
+  records: readonly MemberRecord[],
+  by = 0,
+): NativeEdit {
+  const members = packRecords(kind, records);
+  return {
+    edit: { type: "edit", operation, members, by, ttlMs: 0, terms: undefined },
+    reply: (result) => result,
+  };
+}

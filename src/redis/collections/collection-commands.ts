@@ -1,0 +1,16 @@
+// All hash, set and sorted set commands by name, for client connections and for scripts.
+
+import type { CollectionCommands } from "./collection-command.ts";
+import { HASH_COMMANDS } from "./hash-commands.ts";
+import { SET_COMMANDS } from "./set-commands.ts";
+import { SET_OPERATION_COMMANDS } from "./set-operation-commands.ts";
+import { SORTED_SET_COMMANDS } from "./sorted-set-commands.ts";
+import { RANGE_COMMANDS } from "./sorted-set-range-commands.ts";
+
+export const COLLECTION_COMMANDS: CollectionCommands = {
+  ...HASH_COMMANDS,
+  ...SET_COMMANDS,
+  ...SORTED_SET_COMMANDS,
+  ...RANGE_COMMANDS,
+  ...SET_OPERATION_COMMANDS,
+};

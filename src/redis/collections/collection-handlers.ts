@@ -1,0 +1,59 @@
+// The handlers of all hash, set and sorted set commands for client connections. They choose among the three
+// ways to run a command that `collection-command.ts` describes.
+
+import type { Failure } from "../../core/messages/replies.ts";
+import { runAtomically } from "../atomic/group-commit.ts";
+import { ask, type Call } from "../command-call.ts";
+import type { Context, Handler } from "../command-context.ts";
+import { runOne } from "../commands/transactions.ts";
+import { isWrite, keyIndexes } from "../protocol/command-table.ts";
+import { errorOf } from "../protocol/errors.ts";
+import { ErrorReply, type Reply } from "../protocol/reply.ts";
+import { type CollectionCommand, keyHandlerOf } from "./collection-command.ts";
+import { COLLECTION_COMMANDS } from "./collection-commands.ts";
+
+export const COLLECTION_HANDLERS: Readonly<Record<string, Handler>> = Object.fromEntries(
+  Object.entries(COLLECTION_COMMANDS).map(([name, command]) => [name, handlerOf(command)]),
+);
+
+function handlerOf(command: CollectionCommand): Handler {
+  const onKeyspace = keyHandlerOf(command);
+  const write = async (call: Call, context: Context): Promise<Reply> => {
+    const native = command.native?.(call);
+    if (native !== undefined) {
+      const key = call.key(1);
+      const answer = await ask((waiter) => call.keyspace.write(key, native.edit, waiter));
+      if (answer.kind === "written") return native.reply(Number(answer.outcome));
+      if (answer.kind === "failed" && !needsTransaction(answer)) return writeError(answer);
+    }
+    return runAsTransaction(onKeyspace, call, context);
+  };
+  return (call, context) =>
+    call.keyspace.isPrivateView || (call.spec.isReadOnly && call.spec.hasOneKey)
+      ? onKeyspace(call, context)
+      : write(call, context);
+}
+
+/** Whether the core declined the edit: a number is beyond its range, or a node runs an earlier release. */
+function needsTransaction({ code, applied }: Failure): boolean {
+  return code === "ERR_NOT_A_NUMBER" || (code === "ERR_UNSUPPORTED" && applied === "no");
+}
+
+function writeError(failure: Failure): ErrorReply {
+  return failure.code === "ERR_TOO_LARGE" ? new ErrorReply(`ERR ${failure.message}`) : errorOf(failure, true);
+}
+
+async function runAsTransaction(handler: Handler, call: Call, context: Context): Promise<Reply> {
+  const { keyspace, spec, request } = call;
+  const keys = keyIndexes(spec, request).map((index) => call.key(index));
+  // A command such as SUNIONSTORE writes only its first key.
+  const writes = !isWrite(spec) ? [] : spec.name.endsWith("store") ? keys.slice(0, 1) : keys;
+  const outcome = await runAtomically({
+    ...{ keyspace, context, watched: new Map(), writes },
+    run: (view, frozen) => runOne({ spec, request }, handler, view, frozen),
+  });
+  if (outcome.kind === "done") return outcome.result;
+  if (outcome.kind === "failed") return errorOf(outcome.failure, isWrite(spec));
+  if (outcome.kind === "several") return new ErrorReply("ERR some nodes are too old for multi-key writes");
+  return new ErrorReply("BUSY The command conflicted with concurrent writes on every attempt: retry");
+}

@@ -1,0 +1,128 @@
+// The hash commands. A field's value has a format like any other value, so the SDK reads a Redis client's
+// text as a string, and a Redis client reads the SDK's numbers as decimal text.
+
+import { asciiBytes } from "../../base/ascii.ts";
+import { type Collection, textOf } from "../../core/collections/collection.ts";
+import { fieldPayload, type MemberRecord, NO_PAYLOAD } from "../../core/collections/collection-format.ts";
+import { VALUE_FORMAT } from "../../core/messages/values.ts";
+import type { Call } from "../command-call.ts";
+import { CommandError, NOT_A_FLOAT, wrongArity } from "../protocol/errors.ts";
+import { addDecimals, formatDecimal, isInt64, parseDecimal, parseInt64 } from "../protocol/numbers.ts";
+import { MapReply, OK } from "../protocol/reply.ts";
+import { formatOf } from "../protocol/values.ts";
+import {
+  type CollectionCommand,
+  type CollectionCommands,
+  editing,
+  type NativeEdit,
+  nativeEdit,
+  reading,
+} from "./collection-command.ts";
+import {
+  listOf,
+  lookUpAll,
+  memberAt,
+  randomCommand,
+  ranksBetween,
+  removeCommand,
+  scanCommand,
+  valueAt,
+} from "./member-commands.ts";
+
+/** Longer text is no number. */
+const NUMBER_BYTES_MAX = 256;
+
+function putFields(call: Call): NativeEdit {
+  if (call.count % 2 === 1) throw new CommandError(wrongArity(call.spec.name).text);
+  const { args } = call;
+  const records: MemberRecord[] = [];
+  for (let index = 2; index < args.length; index += 2)
+    records.push([args[index]!, payloadOf(args[index + 1]!)]);
+  return nativeEdit("hash", "put", records);
+}
+
+function payloadOf(value: Uint8Array): Uint8Array {
+  return fieldPayload(formatOf(value), value);
+}
+
+const hsetnx: CollectionCommand = {
+  run(call, keys) {
+    const hash = keys.open(1, "hash");
+    if (hash.rankOf(call.args[2]!) >= 0) return 0;
+    hash.put(call.args[2]!, payloadOf(call.args[3]!));
+    keys.save(1, hash);
+    return 1;
+  },
+};
+
+const hincrby: CollectionCommand = {
+  native(call) {
+    const by = Number(call.integer(3));
+    if (!Number.isSafeInteger(by)) return undefined;
+    return nativeEdit("hash", "incrementInteger", [[call.args[2]!, NO_PAYLOAD]], by);
+  },
+  run(call, keys) {
+    const by = call.integer(3);
+    const hash = keys.open(1, "hash");
+    const current = parseInt64(numberText(hash, call.args[2]!));
+    if (current === undefined) throw new CommandError("ERR hash value is not an integer");
+    const sum = current + by;
+    if (!isInt64(sum)) throw new CommandError("ERR increment or decrement would overflow");
+    const format = Number.isSafeInteger(Number(sum)) ? VALUE_FORMAT.number : VALUE_FORMAT.text;
+    hash.put(call.args[2]!, fieldPayload(format, asciiBytes(String(sum))));
+    keys.save(1, hash);
+    return sum;
+  },
+};
+
+const hincrbyfloat: CollectionCommand = {
+  run(call, keys) {
+    const by = parseDecimal(call.word(3));
+    if (by === undefined) throw new CommandError(NOT_A_FLOAT);
+    if (by === "infinite") throw new CommandError("ERR value is NaN or Infinity");
+    const hash = keys.open(1, "hash");
+    const current = parseDecimal(numberText(hash, call.args[2]!));
+    if (current === undefined) throw new CommandError("ERR hash value is not a float");
+    if (current === "infinite") throw new CommandError("ERR increment would produce NaN or Infinity");
+    const sum = formatDecimal(addDecimals(current, by));
+    hash.put(call.args[2]!, fieldPayload(VALUE_FORMAT.text, asciiBytes(sum)));
+    keys.save(1, hash);
+    return sum;
+  },
+};
+
+/** A field's value as text to parse: "0" for an absent field, and "" for a value that cannot be a number. */
+function numberText(hash: Collection, field: Uint8Array): string {
+  const rank = hash.rankOf(field);
+  if (rank < 0) return "0";
+  const payload = hash.payload(rank);
+  const isText = payload[0] !== VALUE_FORMAT.msgpack && payload.length <= NUMBER_BYTES_MAX;
+  return isText ? textOf(payload.subarray(1)) : "";
+}
+
+function allRanks({ size }: Collection): number[] {
+  return ranksBetween(0, size);
+}
+
+export const HASH_COMMANDS: CollectionCommands = {
+  ...{ hsetnx, hincrby, hincrbyfloat },
+  hset: editing("hash", putFields),
+  hmset: editing("hash", (call) => ({ ...putFields(call), reply: () => OK })),
+  hdel: removeCommand("hash"),
+  hget: reading("hash", (hash, call) => valueAt(hash, hash.rankOf(call.args[2]!))),
+  hmget: reading("hash", (hash, call) => lookUpAll(hash, call, (rank) => valueAt(hash, rank))),
+  hexists: reading("hash", (hash, call) => Number(hash.rankOf(call.args[2]!) >= 0)),
+  hlen: reading("hash", ({ size }) => size),
+  hstrlen: reading("hash", (hash, call) => {
+    const rank = hash.rankOf(call.args[2]!);
+    return rank < 0 ? 0 : hash.payload(rank).length - 1;
+  }),
+  hkeys: reading("hash", (hash) => listOf(hash, allRanks(hash), false)),
+  hvals: reading("hash", (hash) => allRanks(hash).map((rank) => valueAt(hash, rank))),
+  hgetall: reading(
+    "hash",
+    (hash) => new MapReply(allRanks(hash).flatMap((rank) => [memberAt(hash, rank), valueAt(hash, rank)])),
+  ),
+  hrandfield: randomCommand("hash", "withvalues"),
+  hscan: scanCommand("hash"),
+};

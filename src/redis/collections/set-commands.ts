@@ -1,0 +1,74 @@
+// The set commands, except unions, intersections and differences (`set-operation-commands.ts`).
+
+import { NO_PAYLOAD } from "../../core/collections/collection-format.ts";
+import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
+import { SetReply } from "../protocol/reply.ts";
+import {
+  type CollectionCommand,
+  type CollectionCommands,
+  editing,
+  nativeEdit,
+  reading,
+} from "./collection-command.ts";
+import {
+  countAt,
+  lookUpAll,
+  memberAt,
+  randomCommand,
+  randomRank,
+  randomRanks,
+  ranksBetween,
+  removeCommand,
+  scanCommand,
+} from "./member-commands.ts";
+
+const sadd = editing("set", (call) =>
+  nativeEdit(
+    "set",
+    "put",
+    call.args.slice(2).map((member) => [member, NO_PAYLOAD]),
+  ),
+);
+
+const spop: CollectionCommand = {
+  run(call, keys) {
+    if (call.count > 3) throw new CommandError(SYNTAX_ERROR);
+    const count = call.count === 3 ? countAt(call, 2) : undefined;
+    const set = keys.open(1, "set");
+    if (set.size === 0 || count === 0) return count === undefined ? null : new SetReply([]);
+    const ranks = count === undefined ? [randomRank(set.size)] : randomRanks(set.size, count);
+    const members = ranks.map((rank) => memberAt(set, rank));
+    // Remove the highest rank first, so that the other ranks stay valid.
+    for (const rank of ranks.sort((a, b) => b - a)) set.removeRanks(rank, rank + 1);
+    keys.save(1, set);
+    return count === undefined ? members[0]! : new SetReply(members);
+  },
+};
+
+const smove: CollectionCommand = {
+  run(call, keys) {
+    const member = call.args[3]!;
+    const source = keys.open(1, "set");
+    if (source.size === 0) return 0;
+    const target = keys.open(2, "set");
+    if (source === target) return Number(source.rankOf(member) >= 0);
+    if (!source.remove(member)) return 0;
+    if (target.put(member, NO_PAYLOAD) === undefined) keys.save(2, target);
+    keys.save(1, source);
+    return 1;
+  },
+};
+
+export const SET_COMMANDS: CollectionCommands = {
+  ...{ sadd, spop, smove },
+  srem: removeCommand("set"),
+  scard: reading("set", ({ size }) => size),
+  sismember: reading("set", (set, call) => Number(set.rankOf(call.args[2]!) >= 0)),
+  smismember: reading("set", (set, call) => lookUpAll(set, call, (rank) => Number(rank >= 0))),
+  smembers: reading(
+    "set",
+    (set) => new SetReply(ranksBetween(0, set.size).map((rank) => memberAt(set, rank))),
+  ),
+  srandmember: randomCommand("set"),
+  sscan: scanCommand("set"),
+};

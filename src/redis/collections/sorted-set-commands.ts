@@ -1,0 +1,173 @@
+// The sorted set commands on single members, and those that pop members. `sorted-set-range-commands.ts` has
+// the commands on ranges.
+
+import type { Collection } from "../../core/collections/collection.ts";
+import { type MemberRecord, NO_PAYLOAD, scorePayload } from "../../core/collections/collection-format.ts";
+import type { Call } from "../command-call.ts";
+import { CommandError, SYNTAX_ERROR, wrongArity } from "../protocol/errors.ts";
+import { parseInt64 } from "../protocol/numbers.ts";
+import { NULL_ARRAY, PairsReply, type Reply } from "../protocol/reply.ts";
+import { requireScore, scoreReply } from "../protocol/scores.ts";
+import {
+  type CollectionCommand,
+  type CollectionCommands,
+  type NativeEdit,
+  nativeEdit,
+  reading,
+} from "./collection-command.ts";
+import {
+  countAt,
+  lookUpAll,
+  memberAt,
+  randomCommand,
+  ranksBetween,
+  removeCommand,
+  scanCommand,
+  valueAt,
+} from "./member-commands.ts";
+
+const ADD_FLAGS = ["nx", "xx", "gt", "lt", "ch", "incr"];
+
+/** The arguments of ZADD or ZINCRBY. */
+interface Addition {
+  readonly flags: ReadonlySet<string>;
+  readonly pairs: readonly (readonly [member: Uint8Array, score: number])[];
+}
+
+function additionOf(call: Call): Addition {
+  const flags = new Set(call.spec.name === "zincrby" ? ["incr"] : []);
+  let first = 2;
+  for (; first < call.count && ADD_FLAGS.includes(call.option(first)); first++) flags.add(call.option(first));
+  const count = (call.count - first) / 2;
+  if (count === 0 || !Number.isInteger(count)) throw new CommandError(SYNTAX_ERROR);
+  if (flags.has("nx") && flags.has("xx"))
+    throw new CommandError("ERR XX and NX options at the same time are not compatible");
+  if (["nx", "gt", "lt"].filter((flag) => flags.has(flag)).length > 1)
+    throw new CommandError("ERR GT, LT, and/or NX options at the same time are not compatible");
+  if (flags.has("incr") && count > 1)
+    throw new CommandError("ERR INCR option supports a single increment-element pair");
+  const pairs = Array.from({ length: count }, (_, index) => {
+    const at = first + 2 * index;
+    return [call.args[at + 1]!, requireScore(call.word(at))] as const;
+  });
+  return { flags, pairs };
+}
+
+const zadd: CollectionCommand = {
+  native(call): NativeEdit | undefined {
+    const { flags, pairs } = additionOf(call);
+    if (flags.size === 0) {
+      const records = pairs.map(([member, score]): MemberRecord => [member, scorePayload(score)]);
+      return nativeEdit("sortedSet", "put", records);
+    }
+    const [member, by] = pairs[0]!;
+    if (flags.size > 1 || !flags.has("incr") || !Number.isFinite(by)) return undefined;
+    return { ...nativeEdit("sortedSet", "increment", [[member, NO_PAYLOAD]], by), reply: scoreReply };
+  },
+  run(call, keys) {
+    const { flags, pairs } = additionOf(call);
+    const set = keys.open(1, "sortedSet");
+    const sizeBefore = set.size;
+    let changed = 0;
+    let lastScore: number | undefined;
+    for (const [member, given] of pairs) {
+      const rank = set.rankOf(member);
+      const old = rank < 0 ? undefined : set.score(rank);
+      lastScore = newScore(old, given, flags);
+      if (lastScore === undefined || lastScore === old) continue;
+      set.put(member, scorePayload(lastScore));
+      changed++;
+    }
+    if (changed > 0) keys.save(1, set);
+    if (flags.has("incr")) return lastScore === undefined ? null : scoreReply(lastScore);
+    return flags.has("ch") ? changed : set.size - sizeBefore;
+  },
+};
+
+/** The score that ZADD gives a member; `undefined` if a flag rules the change out. */
+function newScore(old: number | undefined, given: number, flags: ReadonlySet<string>): number | undefined {
+  if (old === undefined) return flags.has("xx") ? undefined : given;
+  if (flags.has("nx")) return undefined;
+  const score = flags.has("incr") ? old + given : given;
+  if (Number.isNaN(score)) throw new CommandError("ERR resulting score is not a number (NaN)");
+  return (flags.has("gt") && score <= old) || (flags.has("lt") && score >= old) ? undefined : score;
+}
+
+function rankCommand(isReverse: boolean): CollectionCommand {
+  return {
+    run(call, keys) {
+      if (call.count > 4) throw new CommandError(wrongArity(call.spec.name).text);
+      const withScore = call.count === 4;
+      if (withScore && call.option(3) !== "withscore") throw new CommandError(SYNTAX_ERROR);
+      const set = keys.open(1, "sortedSet");
+      const rank = set.rankOf(call.args[2]!);
+      if (rank < 0) return withScore ? NULL_ARRAY : null;
+      const position = isReverse ? set.size - 1 - rank : rank;
+      return withScore ? [position, valueAt(set, rank)] : position;
+    },
+  };
+}
+
+type End = "min" | "max";
+
+/** Removes up to `count` members from one end. Returns each with its score, the outermost first. */
+function pop(set: Collection, end: End, count: number): Reply[][] {
+  const from = end === "min" ? 0 : Math.max(0, set.size - count);
+  const to = Math.min(set.size, from + count);
+  const popped = ranksBetween(from, to).map((rank): Reply[] => [memberAt(set, rank), valueAt(set, rank)]);
+  set.removeRanks(from, to);
+  return end === "min" ? popped : popped.reverse();
+}
+
+function popCommand(end: End): CollectionCommand {
+  return {
+    run(call, keys) {
+      if (call.count > 3) throw new CommandError(SYNTAX_ERROR);
+      const count = call.count === 3 ? countAt(call, 2) : 1;
+      const set = keys.open(1, "sortedSet");
+      const items = pop(set, end, count).flat();
+      if (items.length > 0) keys.save(1, set);
+      return call.count === 3 ? new PairsReply(items) : items;
+    },
+  };
+}
+
+const zmpop: CollectionCommand = {
+  run(call, keys) {
+    const endAt = 2 + positiveAt(call, 1, "numkeys");
+    const end = call.option(endAt);
+    if (end !== "min" && end !== "max") throw new CommandError(SYNTAX_ERROR);
+    const hasCount = call.count > endAt + 2 && call.option(endAt + 1) === "count";
+    const count = hasCount ? positiveAt(call, endAt + 2, "count") : 1;
+    if (call.count !== endAt + (hasCount ? 3 : 1)) throw new CommandError(SYNTAX_ERROR);
+    for (let index = 2; index < endAt; index++) {
+      const set = keys.open(index, "sortedSet");
+      if (set.size === 0) continue;
+      const popped = pop(set, end, count);
+      keys.save(index, set);
+      return [Buffer.from(call.args[index]!), popped];
+    }
+    return NULL_ARRAY;
+  },
+};
+
+/** Parses an integer argument above 0. `name` is for the error. */
+export function positiveAt(call: Call, index: number, name: string): number {
+  const value = parseInt64(call.word(index)) ?? 0n;
+  if (value < 1n) throw new CommandError(`ERR ${name} should be greater than 0`);
+  return Number(value);
+}
+
+export const SORTED_SET_COMMANDS: CollectionCommands = {
+  ...{ zadd, zincrby: zadd, zmpop },
+  zrem: removeCommand("sortedSet"),
+  zcard: reading("sortedSet", ({ size }) => size),
+  zscore: reading("sortedSet", (set, call) => valueAt(set, set.rankOf(call.args[2]!))),
+  zmscore: reading("sortedSet", (set, call) => lookUpAll(set, call, (rank) => valueAt(set, rank))),
+  zrank: rankCommand(false),
+  zrevrank: rankCommand(true),
+  zpopmin: popCommand("min"),
+  zpopmax: popCommand("max"),
+  zrandmember: randomCommand("sortedSet", "withscores"),
+  zscan: scanCommand("sortedSet"),
+};

@@ -1,0 +1,45 @@
+// The scores of sorted sets as Redis parses and prints them. Since 7.2, Redis prints the shortest text that
+// parses to the same number; earlier versions print 17 digits.
+
+import { CommandError, NOT_A_FLOAT } from "./errors.ts";
+import { DoubleReply } from "./reply.ts";
+
+const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
+const INFINITY = /^[+-]?inf(?:inity)?$/i;
+/** Redis prints integers up to this size with all their digits. */
+const INTEGER_MAX = 2 ** 62;
+
+/** Parses one end of a range of scores. Unlike a score, it may be empty (0) or out of range. */
+export function parseScoreBound(text: string): number | undefined {
+  if (INFINITY.test(text)) return text.startsWith("-") ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+  return text === "" || DECIMAL.test(text) ? Number(text) : undefined;
+}
+
+/** Parses a score. -0 becomes 0. @throws {CommandError} for text that is no number or is out of range */
+export function requireScore(text: string, error: string = NOT_A_FLOAT): number {
+  const score = text === "" ? undefined : parseScoreBound(text);
+  if (score === undefined) throw new CommandError(error);
+  const isOutOfRange =
+    score === 0 ? /^[^e]*[1-9]/i.test(text) : !Number.isFinite(score) && !INFINITY.test(text);
+  if (isOutOfRange) throw new CommandError(error);
+  return score + 0;
+}
+
+export function scoreReply(score: number): DoubleReply {
+  return new DoubleReply(formatScore(score));
+}
+
+export function formatScore(score: number): string {
+  if (Number.isSafeInteger(score)) return String(score);
+  if (!Number.isFinite(score)) return score > 0 ? "inf" : "-inf";
+  if (Number.isInteger(score) && Math.abs(score) <= INTEGER_MAX) return String(BigInt(score));
+  if (score < 0) return `-${formatScore(-score)}`;
+  const scientific = score.toExponential();
+  const [mantissa = "", exponentText = ""] = scientific.split("e");
+  const digits = mantissa.replace(".", "");
+  const exponent = Number(exponentText);
+  // The score is `digits` times ten to this power.
+  const shift = exponent - digits.length + 1;
+  if (shift >= 0) return shift < 8 ? digits + "0".repeat(shift) : scientific;
+  return shift > -7 || Math.abs(exponent) < 4 ? String(score) : scientific;
+}

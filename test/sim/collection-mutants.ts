@@ -1,0 +1,73 @@
+// Mutants of hashes, sets and sorted sets. `controls.ts` lists them.
+
+import type { WriteRequest } from "../../src/core/messages/requests.ts";
+import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
+import type { Control } from "./controls.ts";
+import type { NodeFactory } from "./node-process.ts";
+import { WrappedNode } from "./wrapped-node.ts";
+
+/** Nodes that change the writes of collections that clients send. */
+function changingWrites(change: (request: WriteRequest) => WriteRequest): NodeFactory {
+  class Mutant extends WrappedNode {
+    override step(input: Input, now: Now): readonly Effect[] {
+      if (
+        input.kind !== "client" ||
+        input.request.kind !== "write" ||
+        !input.request.key.startsWith("collection-")
+      )
+        return super.step(input, now);
+      return super.step({ ...input, request: change(input.request) }, now);
+    }
+  }
+  return (...made) => new Mutant(...made);
+}
+
+/** Records 0 as the result of every operation in a batch that it receives from another node. */
+class ForgetfulReplica extends WrappedNode {
+  override step(input: Input, now: Now): readonly Effect[] {
+    if (
+      input.kind !== "peer" ||
+      input.message.kind !== "decide" ||
+      input.message.entry.key !== "collection-xown"
+    )
+      return super.step(input, now);
+    const operations = input.message.operations.map((operation) => ({ ...operation, number: 0 }));
+    return super.step({ ...input, message: { ...input.message, operations } }, now);
+  }
+}
+
+export const COLLECTION_MUTANTS: readonly Control[] = [
+  {
+    name: "repeated-edits",
+    title: "a retried increment of a member is applied as a new one",
+    overrides: {
+      createNode: changingWrites((request) =>
+        request.change.type === "edit" && request.change.operation === "increment"
+          ? { ...request, opClient: request.opClient + request.attempt, attempt: 1 }
+          : request,
+      ),
+    },
+    scenario: "collections",
+    catches: ["collections are linearizable"],
+  },
+  {
+    name: "blind-pops",
+    title: "a pop overwrites the set without checking its version",
+    overrides: {
+      createNode: changingWrites((request) =>
+        request.change.type === "put" && request.key === "collection-xqueue"
+          ? { ...request, change: { ...request.change, condition: "present" } }
+          : request,
+      ),
+    },
+    scenario: "collections",
+    catches: ["no member is popped twice"],
+  },
+  {
+    name: "forgotten-counts",
+    title: "replicas do not record how many members an edit added or removed",
+    overrides: { createNode: (...made) => new ForgetfulReplica(...made) },
+    scenario: "collections",
+    catches: ["a repeat answers the same count"],
+  },
+];

@@ -1,0 +1,37 @@
+// Hashes, sets and sorted sets on full stores, under the faults of a dense swarm.
+
+import { CollectionCallers } from "../collection-callers.ts";
+import { scheduleFaults } from "../faults.ts";
+import { finish } from "../judge.ts";
+import type { Scenario } from "../run-seed.ts";
+import { drawDensePlan } from "../swarm-plan.ts";
+
+export const collections: Scenario = {
+  name: "collections",
+  title:
+    "A swarm of edits and pops of hashes, sets and sorted sets on full stores: they are linearizable, and each is applied once.",
+  run(make, seed) {
+    const { nodes, network, replication, faults, durationMs } = drawDensePlan(seed);
+    const world = make({
+      isFull: true,
+      hasNearReaders: false,
+      network: { ...network, lossChance: 0 },
+      node: { replication },
+    });
+    world.bootCluster(nodes);
+    world.startClient("c1");
+    // The workload also starts the writes that keep the stores full.
+    world.startWorkload({ callers: 1, keys: 2, pauseMs: 400 });
+    const callers = new CollectionCallers(world);
+    world.network.profile = { ...world.network.profile, ...network };
+    const end = scheduleFaults(world, faults);
+    world.run(durationMs);
+    end();
+    callers.stop();
+    world.drainWorkloads();
+    // Long enough for the last calls to settle, and for every fault to end.
+    world.run(9_000);
+    callers.check();
+    finish(world);
+  },
+};
