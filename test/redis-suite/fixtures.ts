@@ -1,8 +1,9 @@
 // For `run.sh`: stands between Redis' suite and the door, and makes the keys "of another type" that some
 // tests begin with.
-// LPUSH, RPUSH, SADD, RPOP and LRANGE, which the door does not know, work on an array through the SDK; every
+// LPUSH, RPUSH, RPOP and LRANGE, which the door does not know, work on an array through the SDK; every
 // other request is passed on as it is. So the tests that want WRONGTYPE get a key whose value a Redis client
-// cannot read, as it can be here.
+// cannot read, as it can be here. The suite also configures when Redis switches a collection to another
+// encoding. A node has one encoding, so the proxy accepts those settings and ignores them.
 
 import { connect as connectTcp, createServer, type Socket } from "node:net";
 import { type Cache, connect } from "../../src/index.ts";
@@ -10,7 +11,8 @@ import { Request } from "../../src/redis/protocol/request.ts";
 import { RequestError, RequestParser } from "../../src/redis/protocol/request-parser.ts";
 import { replyEnd } from "./reply-end.ts";
 
-const FIXTURES = /^(lpush|rpush|sadd|rpop|lrange)$/i;
+const FIXTURES = /^(lpush|rpush|rpop|lrange)$/i;
+const ENCODING_SETTING = /^(?:hash|set|zset)-max-\w+-(?:entries|value)$/;
 const LIMITS = { argumentsMax: 65_536, argumentBytesMax: 2 ** 24, requestBytesMax: 2 ** 26 };
 
 class Passage {
@@ -53,6 +55,10 @@ class Passage {
     const [name, key, ...items] = request.map(String);
     if (name !== undefined && key !== undefined && FIXTURES.test(name)) {
       this.#client.write(await this.#onList(name.toLowerCase(), key, items));
+      return;
+    }
+    if (name?.toLowerCase() === "config" && ENCODING_SETTING.test(items[0] ?? "")) {
+      this.#client.write(key === "set" ? "+OK\r\n" : `*2\r\n+${items[0]}\r\n+128\r\n`);
       return;
     }
     const parts = request.flatMap((arg) => [Buffer.from(`$${arg.length}\r\n`), arg, Buffer.from("\r\n")]);

@@ -41,6 +41,7 @@ export const COLLECTION_MUTANTS: readonly Control[] = [
     name: "repeated-edits",
     title: "a retried increment of a member is applied as a new one",
     overrides: {
+      isFull: true,
       createNode: changingWrites((request) =>
         request.change.type === "edit" && request.change.operation === "increment"
           ? { ...request, opClient: request.opClient + request.attempt, attempt: 1 }
@@ -54,6 +55,7 @@ export const COLLECTION_MUTANTS: readonly Control[] = [
     name: "blind-pops",
     title: "a pop overwrites the set without checking its version",
     overrides: {
+      isFull: true,
       createNode: changingWrites((request) =>
         request.change.type === "put" && request.key === "collection-xqueue"
           ? { ...request, change: { ...request.change, condition: "present" } }
@@ -66,7 +68,7 @@ export const COLLECTION_MUTANTS: readonly Control[] = [
   {
     name: "forgotten-counts",
     title: "replicas do not record how many members an edit added or removed",
-    overrides: { createNode: (...made) => new ForgetfulReplica(...made) },
+    overrides: { isFull: true, createNode: (...made) => new ForgetfulReplica(...made) },
     scenario: "collections",
     catches: ["a repeat answers the same count"],
   },

@@ -23,6 +23,8 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "unasked-safez": 4,
   "forgets-leases": 2,
   "merge-keeps": 3,
+  "repeated-edits": 3,
+  "forgotten-counts": 3,
 };
 
 let hashes: Hashes;

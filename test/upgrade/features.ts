@@ -9,6 +9,7 @@ import type { Release } from "./released.ts";
 const CALLS = {
   "a pinned value": (cache: Cache) => cache.set("pinned", "value", { pinned: true }),
   "a pinned counter": (cache: Cache) => cache.increment("pinned counter", 1, { pinned: true }),
+  "a change of a hash": (cache: Cache) => cache.hash("hash").increment("changes"),
   "a value with tags": (cache: Cache) => cache.set("tagged", "value", { tags: ["group"] }),
   "an invalidation": (cache: Cache) => cache.invalidateTags(["group"]),
   "a transaction": (cache: Cache) =>
@@ -21,7 +22,7 @@ const CALLS = {
 /** Those of them that a release cannot do. */
 const NEWER_THAN: Record<Release, readonly string[]> = {
   "0.1.0": Object.keys(CALLS),
-  "0.2.0": ["a pinned value", "a pinned counter"],
+  "0.2.0": ["a pinned value", "a pinned counter", "a change of a hash"],
 };
 
 /** @param missing What the refusals name, by either of its names. */
@@ -41,6 +42,7 @@ export async function expectOff(cache: Cache, missing: RegExp, release: Release)
 export async function expectOn(cache: Cache): Promise<void> {
   await CALLS["a pinned value"](cache);
   await CALLS["a pinned counter"](cache);
+  await CALLS["a change of a hash"](cache);
   expect(await cache.getEntry("pinned")).toMatchObject({ value: "value", pinned: true });
   await CALLS["a value with tags"](cache);
   expect(await cache.get("tagged")).toBe("value");

@@ -66,8 +66,10 @@ test.each(BEFORE)(
     await replace("node-3", released);
     await expectOff(cache, ANY_NODE, release);
     expect(await cache.get("tagged")).toBe("value");
+    expect(await cache.hash("hash").getAll({ read: "quorum" })).toEqual({ changes: 1 });
     await replace("node-3", ROOT);
     await expectOn(cache);
+    expect(await cache.hash("hash").getAll()).toEqual({ changes: 2 });
     await look("at the end", "end");
 
     expect(problems).toEqual([]);
