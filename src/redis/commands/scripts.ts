@@ -62,7 +62,15 @@ function keyCountOf(call: Call): number {
   return Number(count);
 }
 
-const FLAGS = new Set(["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"]);
+/** Redis' flags, and `allow-key-locking`, which Upstash's libraries set. Only `no-writes` has an effect. */
+const FLAGS = new Set([
+  "no-writes",
+  "allow-oom",
+  "allow-stale",
+  "no-cluster",
+  "allow-cross-slot-keys",
+  "allow-key-locking",
+]);
 
 /**
  * Whether the script's shebang declares it read-only: `#!lua flags=no-writes`.
