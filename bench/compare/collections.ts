@@ -1,4 +1,4 @@
-// What does a change of a sorted set cost at 128, 2,048 and 32,768 members, and what does it do to other keys?
+// What does a change of a sorted set cost at three sizes, and what does it do to other keys?
 // One caller, then 64, send ZINCRBY to one key, while another connection times a GET of other keys every
 // millisecond: three nodes with three copies against one Valkey or Redis server. Members have 22 bytes.
 //

@@ -63,7 +63,7 @@ const CORE_ROWS: readonly (readonly string[])[] = [
   ["cluster"],
   ["purge"],
   ["replica"],
-  ["repair", "eviction"],
+  ["repair", "eviction", "collections"],
   ["quorum", "rebalance"],
   ["read"],
   ["write"],
