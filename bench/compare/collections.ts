@@ -31,7 +31,10 @@ async function measure(callers: readonly Client[], reader: Client, size: number)
   let [done, failed] = [0, 0];
   const change = async (client: Client): Promise<void> => {
     while (isRunning())
-      await client.call("zincrby", `set:${size}`, 1, memberOf((done * 7_919) % size)).then(() => done++, () => failed++);
+      await client.call("zincrby", `set:${size}`, 1, memberOf((done * 7_919) % size)).then(
+        () => done++,
+        () => failed++,
+      );
   };
   const changes = Promise.all(callers.map(change));
   const reads: Promise<number>[] = [];
@@ -47,17 +50,23 @@ async function measure(callers: readonly Client[], reader: Client, size: number)
 }
 
 async function run(name: string, addresses: readonly string[]): Promise<void> {
-  const clients = Array.from({ length: 65 }, (_, index) => new Redis(`redis://${addresses[index % addresses.length]}`));
+  const clients = Array.from(
+    { length: 65 },
+    (_, index) => new Redis(`redis://${addresses[index % addresses.length]}`),
+  );
   const [reader, ...callers] = clients as [Client, ...Client[]];
   for (const size of SIZES) {
     const pairs = Array.from({ length: size }, (_, index) => [index, memberOf(index)]).flat();
-    for (let at = 0; at < pairs.length; at += 8_192) await reader.call("zadd", `set:${size}`, ...pairs.slice(at, at + 8_192));
+    for (let at = 0; at < pairs.length; at += 8_192)
+      await reader.call("zadd", `set:${size}`, ...pairs.slice(at, at + 8_192));
   }
   await measure(callers, reader, SIZES[0]!); // warm-up
   console.log(`${name}\n     no changes            ${await measure([], reader, 0)}`);
   for (const size of SIZES)
     for (const count of [1, 64])
-      console.log(`${String(size).padStart(6)} members, ${String(count).padStart(2)} callers ${await measure(callers.slice(0, count), reader, size)}`);
+      console.log(
+        `${String(size).padStart(6)} members, ${String(count).padStart(2)} callers ${await measure(callers.slice(0, count), reader, size)}`,
+      );
   for (const client of clients) client.disconnect();
 }
 
@@ -66,7 +75,10 @@ const stateDirectory = mkdtempSync(join(tmpdir(), "ringhold-bench-"));
 const cluster = await LocalCluster.start({ stateDirectory, nodes: 3, basePort: 0, redisBasePort: 0 });
 try {
   await cluster.untilSafe();
-  await run("Ringhold, 3 nodes", cluster.nodes().map(({ redisAddress }) => redisAddress!));
+  await run(
+    "Ringhold, 3 nodes",
+    cluster.nodes().map(({ redisAddress }) => redisAddress!),
+  );
 } finally {
   await cluster.destroy();
 }

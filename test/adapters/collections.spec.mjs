@@ -66,13 +66,23 @@ const LIBRARIES = {
     const limiters = clients.map((client) => {
       const run = (name) => (script, keys, args) => client[name](script, keys.length, ...keys, ...args);
       const redis = { eval: run("eval"), evalsha: run("evalsha") };
-      return new Ratelimit({ redis, limiter: Ratelimit.tokenBucket(5, "1 h", 5), ephemeralCache: false, timeout: 0 });
+      return new Ratelimit({
+        redis,
+        limiter: Ratelimit.tokenBucket(5, "1 h", 5),
+        ephemeralCache: false,
+        timeout: 0,
+      });
     });
     expect(await countPassed(limiters, async (limiter) => (await limiter.limit(id)).success)).toBe(5);
   },
   async bottleneck(id) {
     const limiters = clients.map(
-      (client) => new Bottleneck({ id, maxConcurrent: 2, connection: new Bottleneck.IORedisConnection({ client: client.duplicate() }) }),
+      (client) =>
+        new Bottleneck({
+          id,
+          maxConcurrent: 2,
+          connection: new Bottleneck.IORedisConnection({ client: client.duplicate() }),
+        }),
     );
     let [running, most] = [0, 0];
     const job = async () => {
@@ -82,7 +92,8 @@ const LIBRARIES = {
     };
     expect(await countPassed(limiters, (limiter) => limiter.schedule(job))).toBe(12);
     expect(most).toBeLessThanOrEqual(2);
-    for (const limiter of limiters) await Promise.all([limiter.disconnect(), limiter.connection.disconnect()]);
+    for (const limiter of limiters)
+      await Promise.all([limiter.disconnect(), limiter.connection.disconnect()]);
   },
   async "async-cache-dedupe"(name) {
     let loads = 0;
@@ -100,7 +111,8 @@ const LIBRARIES = {
   async "@fortedigital/nextjs-cache-handler"(name) {
     const handler = createNextHandler({ client: nodeRedis, keyPrefix: `${name}:`, timeoutMs: 60_000 });
     const read = (key) => handler.get(key, { implicitTags: [] });
-    for (const tag of ["a", "b"]) await handler.set(tag, { value: null, tags: [tag], lastModified: 1, lifespan: null });
+    for (const tag of ["a", "b"])
+      await handler.set(tag, { value: null, tags: [tag], lastModified: 1, lifespan: null });
     await handler.revalidateTag("a");
     expect([await read("a"), await read("b")]).toMatchObject([null, { tags: ["b"] }]);
   },
@@ -108,7 +120,11 @@ const LIBRARIES = {
     // The library looks for the `connected` property of node-redis 3.
     const redisClient = Object.assign(clients[1], { connected: true });
     let calls = 0;
-    const app = express().get(`/${name}`, apicache.newInstance({ redisClient }).middleware("10 minutes"), (_, response) => response.json(++calls));
+    const app = express().get(
+      `/${name}`,
+      apicache.newInstance({ redisClient }).middleware("10 minutes"),
+      (_, response) => response.json(++calls),
+    );
     const server = app.listen(0, "127.0.0.1");
     await once(server, "listening");
     const get = async () => (await fetch(`http://127.0.0.1:${server.address().port}/${name}`)).json();
@@ -119,7 +135,11 @@ const LIBRARIES = {
   },
 };
 
-test.each(Object.keys(LIBRARIES))("%s keeps its promise across nodes", (name) => LIBRARIES[name]("healthy"), 120_000);
+test.each(Object.keys(LIBRARIES))(
+  "%s keeps its promise across nodes",
+  (name) => LIBRARIES[name]("healthy"),
+  120_000,
+);
 
 test("All keep their promises while a node is killed", async () => {
   let isKilled = false;

@@ -116,7 +116,7 @@ describe("Scripts", () => {
   });
 
   test.each([
-    ["'HSET', 'k', 'f', 1", "Unknown Redis command called from script: 'HSET'"],
+    ["'LPUSH', 'k', 1", "Unknown Redis command called from script: 'LPUSH'"],
     ["'object', 'nothing', 'k'", "Unknown Redis command called from script: 'object nothing'"],
     ["'a' .. string.char(13, 10) .. '+b'", "Unknown Redis command called from script: 'a  +b'"],
     ["string.rep('x', 1000)", `Unknown Redis command called from script: '${"x".repeat(128)}'`],
