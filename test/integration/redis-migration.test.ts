@@ -47,7 +47,8 @@ test.runIf(HAS_REDIS).each(["no", "yes"])(
     const keys = Array.from({ length: 50 }, (_, id) => `key${id}`);
     old.write(LARGE_SET);
     await old.reply();
-    await old.ask("rpush list a");
+    for (const line of ["rpush list a", "hset hash a 1", "sadd set a", "zadd sorted 1.5 a"])
+      await old.ask(line);
     for (const key of keys) await old.ask(`set ${key} ${key} ex 3600`);
     const node = await start(SMALL_VALUES);
     const [, recipe] = /## Migrating data from Redis.*?```sh\n(.*?)```/s.exec(
@@ -60,6 +61,11 @@ test.runIf(HAS_REDIS).each(["no", "yes"])(
 
     expect(stdout).toContain("errors: 2,");
     expect(await node.cache().getMany(keys)).toEqual(keys);
+    expect(await node.cache().getMany(["hash", "set", "sorted"])).toEqual([
+      { type: "hash", entries: [["a", "1"]] },
+      { type: "set", entries: [["a"]] },
+      { type: "sortedSet", entries: [["a", 1.5]] },
+    ]);
     expect((await node.cache().getEntry("key0"))?.expiresAt).toBeGreaterThan(0);
   },
 );
