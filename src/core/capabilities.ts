@@ -54,6 +54,8 @@ export const RECOVERY = "recovery";
 
 /** The node keeps the Redis server's numbered databases and long keys apart (`base/database-keys.ts`). */
 export const DATABASES = "databases";
+/** The node applies edits of hashes, sets and sorted sets (`collections/`), and accepts key reservations. */
+export const COLLECTIONS = "collections";
 
 /**
  * Announced by a node that loaded data from a snapshot at startup, which gives it priority to bootstrap a
@@ -69,4 +71,5 @@ export const CLUSTER_CAPABILITIES: readonly string[] = [
   PURGES,
   RECOVERY,
   DATABASES,
+  COLLECTIONS,
 ];

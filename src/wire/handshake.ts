@@ -33,6 +33,7 @@ import { SLOT_COUNT } from "../base/ids.ts";
 import {
   ABOUT,
   DATABASES,
+  COLLECTIONS,
   DEPARTED,
   DIRECT,
   EXACT,
@@ -116,6 +117,7 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   ABOUT,
   TURNS,
   DIRECT,
+  COLLECTIONS,
   DEPARTED,
   ONE_LINK,
   TOPOLOGY_NEWS,

@@ -2,11 +2,12 @@
 // MOVE and RENAME.
 
 import { DATABASE_COUNT } from "../../base/database-keys.ts";
-import type { GetReply } from "../../core/messages/replies.ts";
+import { collectionKindOf } from "../../core/collections/collection-format.ts";
+import type { Failure, GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import { asMaybeApplied, type Call, callAll } from "../command-call.ts";
 import type { KeyHandler } from "../command-context.ts";
-import type { Answer, Waiter } from "../keyspace.ts";
+import type { Answer, Keyspace, Waiter } from "../keyspace.ts";
 import { CommandError, errorOf, NO_SUCH_DATABASE, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { type ExpiryUnit, instantOf } from "../protocol/expiry.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
@@ -97,8 +98,25 @@ function ttl(unitMs: 1 | 1000, isRelative: boolean): KeyHandler {
     });
 }
 
-const type: KeyHandler = (call) =>
-  call.get(call.key(1), "exists", (reply) => new Simple(reply.found ? typeName(reply.format) : "none"));
+const type: KeyHandler = (call) => {
+  readType(call.keyspace, call.key(1), (name) =>
+    call.done(typeof name === "string" ? new Simple(name) : errorOf(name, false)),
+  );
+  return undefined;
+};
+
+/** Finds a key's type. Reads the value only if it may be a collection, whose kind is in its first bytes. */
+export function readType(keyspace: Keyspace, key: string, done: (name: string | Failure) => void): void {
+  const settle = (answer: Answer): void =>
+    done(answer.kind === "got" ? typeName(answer) : (answer as Failure));
+  keyspace.get(key, "exists", {
+    settle(answer) {
+      const isPacked = answer.kind === "got" && answer.found && answer.format === VALUE_FORMAT.msgpack;
+      if (isPacked) keyspace.get(key, "value", { settle });
+      else settle(answer);
+    },
+  });
+}
 
 /** An OBJECT subcommand. `describe` computes the reply for an existing key. */
 function object(describe: (reply: GetReply) => Reply): KeyHandler {
@@ -106,7 +124,8 @@ function object(describe: (reply: GetReply) => Reply): KeyHandler {
 }
 
 function encodingOf(reply: GetReply): string {
-  if (reply.format === VALUE_FORMAT.msgpack) return "raw";
+  if (reply.format === VALUE_FORMAT.msgpack)
+    return collectionKindOf(reply) === undefined ? "raw" : "listpack";
   const isShort = reply.value.length <= 20;
   if (isShort && parseInt64(String.fromCharCode(...reply.value)) !== undefined) return "int";
   return reply.value.length <= 44 ? "embstr" : "raw";

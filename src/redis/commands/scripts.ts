@@ -4,7 +4,7 @@
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
-import { runAtomically } from "../atomic/optimistic-commit.ts";
+import { runAtomically } from "../atomic/group-commit.ts";
 import { KeyView } from "../atomic/transaction-view.ts";
 import { ask, type Call } from "../command-call.ts";
 import type { Context, Handler } from "../command-context.ts";
@@ -64,7 +64,15 @@ function keyCountOf(call: Call): number {
   return Number(count);
 }
 
-const FLAGS = new Set(["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"]);
+/** Redis' flags, and `allow-key-locking`, which Upstash's libraries set. Only `no-writes` has an effect. */
+const FLAGS = new Set([
+  "no-writes",
+  "allow-oom",
+  "allow-stale",
+  "no-cluster",
+  "allow-cross-slot-keys",
+  "allow-key-locking",
+]);
 
 /**
  * Whether the script's shebang declares it read-only: `#!lua flags=no-writes`.
