@@ -26,6 +26,8 @@ export {
   type ManyEntries,
 } from "./client/api/cache.ts";
 export type { CacheOptions, ClientSecret, ConnectTarget } from "./client/api/options.ts";
+export type { EventStream } from "./client/events/event-stream.ts";
+export type { KeyEvent, SubscribeOptions } from "./client/events/event-streams.ts";
 export type { CacheStats } from "./client/load/load-stats.ts";
 export type { LoadContext } from "./client/load/loader-types.ts";
 export { type LoadOptions, loaded } from "./client/load/options.ts";

@@ -24,6 +24,7 @@ import { closedError } from "./driver/call-errors.ts";
 import { CoreRunner } from "./driver/core-runner.ts";
 import { connectError, FirstConnection } from "./driver/first-connection.ts";
 import { PendingCalls } from "./driver/pending-calls.ts";
+import type { StartGate } from "./events/start-gate.ts";
 import type { InvalidationPoller } from "./near/invalidation-poller.ts";
 import type { NearCache } from "./near/near-cache.ts";
 import { startNearCache } from "./near/near-cache-setup.ts";
@@ -246,6 +247,11 @@ export class ClientDriver {
       this.#calls.cancel([callId]);
       this.#calls.maybeIdle();
     };
+  }
+
+  /** Lets the gate delay calls from now on. */
+  useGate(gate: StartGate): void {
+    this.#stepper.gate = gate;
   }
 
   /** Registers a task that `close` runs and awaits. The task must mark its calls with `isSubCall`. */

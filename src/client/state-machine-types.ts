@@ -3,6 +3,7 @@
 
 import type { CacheError, ErrorCode } from "../base/errors.ts";
 import type { Slot } from "../base/ids.ts";
+import type { ChannelMessage, PollReply, PollRequest } from "../core/messages/feeds.ts";
 import type {
   AwaitReply,
   ClaimReply,
@@ -69,6 +70,9 @@ export type CallRequest =
   | ({ readonly kind: "invalidateAll" } & Pick<InvalidateRequest, "tags" | "prefixes">)
   | ({ readonly kind: "follow"; readonly target: string } & Omit<FollowRequest, "kind" | "id">)
   | ({ readonly target: string } & Omit<UseRequest, "id">)
+  | ({ readonly target: string } & Omit<PollRequest, "id">)
+  /** `key` is the channel, by which the message is routed. */
+  | ({ readonly kind: "post"; readonly key: string } & Omit<ChannelMessage, "channel">)
   | { readonly kind: "count"; readonly target: string; readonly slots: readonly Slot[] }
   | {
       readonly kind: "command";
@@ -86,6 +90,7 @@ export type CallReply =
   | CommandReply
   | FollowReply
   | QueueReply
+  | PollReply
   | AwaitReply
   | Claimed;
 

@@ -52,6 +52,9 @@ export const INVALIDATE_UP_TO = "invalidate-up-to";
  */
 export const RECOVERY = "recovery";
 
+/** The node serves key events, and pub/sub for SDK clients and for shard channels (`feeds/`). */
+export const EVENTS = "events";
+
 /**
  * Announced by a node that loaded data from a snapshot at startup, which gives it priority to bootstrap a
  * cluster. Unlike other capabilities, it describes the running process and not the build.
@@ -59,4 +62,4 @@ export const RECOVERY = "recovery";
 export const IS_WARM = "is-warm";
 
 /** The capabilities that stay off until every ring member has them. */
-export const CLUSTER_CAPABILITIES: readonly string[] = [LOADS, EXACT, TRANSACTIONS, PURGES, RECOVERY];
+export const CLUSTER_CAPABILITIES: readonly string[] = [LOADS, EXACT, TRANSACTIONS, PURGES, RECOVERY, EVENTS];

@@ -21,6 +21,9 @@ import { Coordinator } from "./coordinator/coordinator.ts";
 import { isPinned } from "./entry-metadata.ts";
 import { AccessReports } from "./eviction/key-access-reports.ts";
 import { PinnedQuota } from "./eviction/pinned-quota.ts";
+import { Channels, type Subscribers } from "./feeds/channels.ts";
+import { FeedTable } from "./feeds/feed-table.ts";
+import { KeyChanges } from "./feeds/key-changes.ts";
 import { InvalidationSync } from "./invalidation/invalidation-sync.ts";
 import { LoadLeases } from "./loading/load-leases.ts";
 import { LegacyLockWaiters } from "./locks/legacy-lock-waiters.ts";
@@ -116,6 +119,8 @@ export class NodeCore implements Machine<Input, Effect> {
   readonly #ringLifecycle: RingLifecycle;
   readonly #clients: ClientDispatcher;
   readonly #changes: ChangeLog | undefined;
+  readonly #feeds: FeedTable;
+  readonly #channels: Channels;
   readonly #loads: LoadLeases;
   readonly #legacyLockWaiters: LegacyLockWaiters;
   readonly #lockQueues: LockQueues;
@@ -271,8 +276,17 @@ export class NodeCore implements Machine<Input, Effect> {
       ringMemberIds: () => cluster.ringMemberIds(),
       answeredMs: (member) => heartbeats.answeredMs(member),
     });
+    const feeds = new FeedTable({
+      ...shared,
+      onWatching: (isWatching) => store.observe?.(isWatching ? keyChanges : undefined),
+    });
+    const keyChanges: KeyChanges = new KeyChanges({ ...shared, feeds });
+    const channels = new Channels({ ...shared, feeds, valueBytesMax: options.valueBytesMax });
+    this.#feeds = feeds;
+    this.#channels = channels;
     const coordinator = new Coordinator(
       {
+        keyChanges,
         ...{ ...shared, replica, acceptor, transactions, hints, quota, options: replication, origin },
         originOf,
         nextOperation: operationNames(origin, options.generation),
@@ -315,7 +329,7 @@ export class NodeCore implements Machine<Input, Effect> {
       find: (key, at, then) => coordinator.reads.find(key, at, then),
     });
     this.#changes = changes;
-    const services = { ...shared, cluster, heartbeats, coordinator, fill, uses };
+    const services = { ...shared, cluster, heartbeats, coordinator, fill, uses, feeds, channels };
     const waiters = { loads: this.#loads, legacyLockWaiters, lockQueues };
     const clients = new ClientDispatcher({
       ...services,
@@ -394,6 +408,11 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#clients.isServing(realNow);
   }
 
+  /** The SDK clients' channel subscriptions on this node. */
+  get subscribers(): Subscribers {
+    return this.#channels;
+  }
+
   get view(): ClusterView {
     return this.#cluster;
   }
@@ -427,6 +446,7 @@ export class NodeCore implements Machine<Input, Effect> {
     // After a client or peer message, check the ring lifecycle only if the state that it depends on changed.
     const isDue = isUpkeep(input) || this.#ringLifecycle.hasProgressed;
     if (isDue && !this.#recovery.isForgetPending) this.#ringLifecycle.advance(now);
+    this.#feeds.flush(now);
     return this.#outbox.take();
   }
 
@@ -435,6 +455,7 @@ export class NodeCore implements Machine<Input, Effect> {
       this.#peers.deadline(),
       this.#coordinator.deadline(),
       this.#fill.deadline(),
+      this.#feeds.deadline(),
       this.#housekeepingMs,
       this.#sweepMs,
     );
@@ -568,6 +589,9 @@ export class NodeCore implements Machine<Input, Effect> {
           this.#cluster.refresh(now);
         }
         break;
+      case "message":
+        this.#channels.deliver(input);
+        break;
       case "clientOpened":
         this.#clients.opened(input.client);
         break;
@@ -616,6 +640,7 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#peers.tick(now, realNow);
     this.#coordinator.tick(now);
     this.#fill.tick(now);
+    this.#feeds.tick(now);
     if (now.monoMs >= this.#sweepMs) this.#sweep(now);
     if (now.monoMs >= this.#housekeepingMs) this.#runHousekeeping(now);
   }
@@ -703,6 +728,7 @@ export class NodeCore implements Machine<Input, Effect> {
       if (ring.copies < previous.copies) this.#slots.flagShrunk();
     }
     this.#changes?.restart();
+    this.#feeds.ringChanged();
     this.#notices.ringChanged();
     this.#foreignSlots.restart();
     this.#fill.restart(previous, now);
@@ -737,6 +763,7 @@ export class NodeCore implements Machine<Input, Effect> {
 
 /** Whether the input concerns membership or time, as opposed to the high-rate data path. */
 function isUpkeep({ kind }: Input): boolean {
+  if (kind === "message") return false;
   return kind !== "client" && kind !== "clientBatch" && kind !== "peer" && kind !== "peerBatch";
 }
 

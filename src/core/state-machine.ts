@@ -17,6 +17,7 @@
 
 import type { MemberId } from "../base/ids.ts";
 import type { NodeEvent } from "./events.ts";
+import type { ChannelMessage } from "./messages/feeds.ts";
 import type { GossipMessage } from "./messages/members.ts";
 import type { PeerMessage } from "./messages/message.ts";
 import type { ClientReply, Topology, TopologyNews } from "./messages/replies.ts";
@@ -61,6 +62,8 @@ export type Input =
       /** The frame's queueing delay in milliseconds, as measured by the driver. @default 0 */
       readonly waitedMs?: number;
     }
+  /** A Redis client's pub/sub message, for the SDK clients that subscribe on this node. */
+  | ({ readonly kind: "message" } & ChannelMessage)
   | { readonly kind: "clientOpened"; readonly client: ClientHandle }
   | { readonly kind: "clientClosed"; readonly client: ClientHandle }
   /**
@@ -151,6 +154,8 @@ export type Effect =
     }
   /** Sends all clients the topology update `news`. Older clients get the whole `topology` instead. */
   | { readonly kind: "publish"; readonly topology: Topology; readonly news: Topology | TopologyNews }
+  /** An SDK client's pub/sub message, for the Redis clients that subscribe on this node. */
+  | ({ readonly kind: "message" } & Omit<ChannelMessage, "format">)
   /** The connection to this member is silent: close it at once and dial again. */
   | { readonly kind: "redial"; readonly member: MemberId; readonly path: "peer" | "gossip" }
   /** This node abandoned its cluster: close all peer connections and, if `hasClients`, client ones too. */

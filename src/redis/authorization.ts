@@ -8,6 +8,7 @@
 
 import { type CommandClass, type Grants, mayUse, mayUseAllKeys, mayUseKey } from "../base/acl-grants.ts";
 import type { Access } from "../io/link.ts";
+import { isNotificationChannel } from "./notification-channels.ts";
 import { type CommandSpec, isWrite, keyIndexes } from "./protocol/command-table.ts";
 import { globPrefix } from "./protocol/glob.ts";
 import { ErrorReply } from "./protocol/reply.ts";
@@ -45,7 +46,7 @@ const LISTING: ReadonlySet<string> = new Set(["keys", "scan"]);
 
 /** Admin-only commands on shared channels and scripts, in addition to those that Redis flags as `admin`. */
 const FOR_ADMINS: ReadonlySet<string> = new Set([
-  ...["pubsub|channels", "pubsub|numpat", "pubsub|numsub"],
+  ...["pubsub|channels", "pubsub|numpat", "pubsub|numsub", "pubsub|shardchannels", "pubsub|shardnumsub"],
   ...["script|flush", "script|kill"],
 ]);
 
@@ -67,6 +68,12 @@ function isGranted(spec: CommandSpec, request: Request, grants: Grants): boolean
   if (LISTING.has(name)) return mayUse(grants, "read");
   if (name === "client|tracking") return mayTrack(args, grants);
   if (flags.includes("admin") || FOR_ADMINS.has(name)) return mayUse(grants, "admin");
+  if (name === "subscribe" || name === "psubscribe") {
+    // Each keyspace notification is checked against the key that it names (keyspace-notifications.ts).
+    const mayHear = (channel: string): boolean =>
+      isNotificationChannel(channel) ? mayUse(grants, "read") : mayUseKey(grants, "read", channel);
+    return keysIn(spec, request).every(mayHear);
+  }
   const classes = classesOf(spec, args);
   return keysIn(spec, request).every((key) => classes.every((one) => mayUseKey(grants, one, key)));
 }
@@ -76,15 +83,15 @@ function classesOf(spec: CommandSpec, args: readonly Uint8Array[]): readonly Com
   if (named !== undefined) return named;
   if (spec.name === "set" && args.slice(3).some((arg) => text(arg).toLowerCase() === "get"))
     return ["read", "write"];
-  if (spec.name === "publish") return ["write"];
+  if (spec.name === "publish" || spec.name === "spublish") return ["write"];
   return isWrite(spec) ? ["write"] : ["read"];
 }
 
 /** The names to authorize: keys, channels, or the literal prefix of each channel pattern. */
 function keysIn(spec: CommandSpec, request: Request): readonly string[] {
   const args = request.all;
-  if (spec.name === "publish") return [text(args[1])];
-  if (spec.name === "subscribe") return args.slice(1).map(text);
+  if (spec.name === "publish" || spec.name === "spublish") return [text(args[1])];
+  if (spec.name === "subscribe" || spec.name === "ssubscribe") return args.slice(1).map(text);
   if (spec.name === "psubscribe") return args.slice(1).map((pattern) => globPrefix(text(pattern)));
   return keyIndexes(spec, request).map((index) => text(args[index]));
 }

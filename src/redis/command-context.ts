@@ -8,6 +8,7 @@ import type { Call } from "./command-call.ts";
 import type { EditQueue } from "./commands/read-modify-write.ts";
 import type { KeyScan } from "./key-scan.ts";
 import type { CoreKeyspace } from "./keyspace.ts";
+import type { KeyspaceNotifications } from "./keyspace-notifications.ts";
 import type { Reply } from "./protocol/reply.ts";
 import type { PubSub } from "./pub-sub.ts";
 import type { PubSubQueries } from "./pub-sub-queries.ts";
@@ -26,6 +27,7 @@ export interface Services {
   readonly edits: EditQueue;
   readonly pubSub: PubSub;
   readonly listeners: PubSubQueries;
+  readonly notifications: KeyspaceNotifications;
   readonly scripts: ScriptRunner;
   readonly scriptCache: ScriptCache;
   readonly tracker: Tracker;

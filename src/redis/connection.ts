@@ -89,6 +89,7 @@ export class Connection implements Session, CallListener {
   readonly watched = new Map<string, number>();
   readonly channels = new Set<string>();
   readonly patterns = new Set<string>();
+  readonly shardChannels = new Set<string>();
   patternsBytes = 0;
   replies: Session["replies"] = "on";
   tracking: Tracking | undefined;
@@ -442,10 +443,8 @@ const BARRIER: Command = { spec: NO_SPEC, handler: () => undefined, subcommands:
 
 /** Commands that run immediately inside MULTI instead of being queued. */
 const OUTSIDE_QUEUE = new Set(["exec", "discard", "multi", "watch", "reset", "quit"]);
-const NOT_IN_QUEUE = new Set(["subscribe", "psubscribe", "unsubscribe", "punsubscribe", "hello", "auth"]);
-const FOR_SUBSCRIBERS = new Set([
-  ...["subscribe", "psubscribe", "unsubscribe", "punsubscribe"],
-  ...["ping", "quit", "reset"],
-]);
+const SUBSCRIBING = ["subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe"];
+const NOT_IN_QUEUE = new Set([...SUBSCRIBING, "hello", "auth"]);
+const FOR_SUBSCRIBERS = new Set([...SUBSCRIBING, "ping", "quit", "reset"]);
 /** Commands that work before the node has joined the ring, in addition to those flagged `loading`. */
 const FOR_LOADING = new Set(["ping", "readonly", "readwrite", "asking", "cluster", "config", "client"]);

@@ -6,7 +6,7 @@
 // subscribers.
 
 import type { MemberId } from "../base/ids.ts";
-import type { ListenedTo, Listeners, Listening } from "../core/messages/redis-server.ts";
+import type { ListenedTo, Listeners, Listening, ShardListeners } from "../core/messages/redis-server.ts";
 import { clearTimeout, setTimeout } from "../io/timers.ts";
 import { LISTENED_MAX } from "../wire/limits.ts";
 import { CommandError } from "./protocol/errors.ts";
@@ -21,10 +21,11 @@ export interface ListenerPorts {
   /** Returns the reachable members other than this node. */
   others(): readonly MemberId[];
   /** Sends a message to a member. Returns false if the message cannot be sent. */
-  tell(member: MemberId, message: Listeners | Listening): boolean;
+  tell(member: MemberId, message: Question | Listening): boolean;
 }
 
-type Query = Pick<Listeners, "of" | "names">;
+type Question = Listeners | ShardListeners;
+type Query = Pick<Question, "kind" | "of" | "names">;
 
 /** Collects channel and subscriber counts from all nodes, and answers the same queries from them. */
 export class PubSubQueries {
@@ -38,23 +39,24 @@ export class PubSubQueries {
   }
 
   /** Returns the cluster-wide number of subscribers of each channel, in the order given. */
-  async countsOf(channels: readonly Uint8Array[]): Promise<readonly number[]> {
-    const counts = await this.#queryAll({ of: "names", names: channels });
+  async countsOf(channels: readonly Uint8Array[], isSharded: boolean): Promise<readonly number[]> {
+    const counts = await this.#queryAll({ kind: kindOf(isSharded), of: "names", names: channels });
     return channels.map((channel) => counts.get(channelText(channel)) ?? 0);
   }
 
   /** Channels that match the pattern and have at least one subscriber. */
-  async channels(pattern: Uint8Array): Promise<readonly string[]> {
-    return [...(await this.#queryAll({ of: "channels", names: [pattern] })).keys()];
+  async channels(pattern: Uint8Array, isSharded: boolean): Promise<readonly string[]> {
+    const counts = await this.#queryAll({ kind: kindOf(isSharded), of: "channels", names: [pattern] });
+    return [...counts.keys()];
   }
 
   /** Number of distinct patterns with at least one subscriber. */
   async patternCount(): Promise<number> {
-    return (await this.#queryAll({ of: "patterns", names: [] })).size;
+    return (await this.#queryAll({ kind: "listeners", of: "patterns", names: [] })).size;
   }
 
   /** Handles a query or an answer from another node. */
-  heard(member: MemberId, message: Listeners | Listening): void {
+  heard(member: MemberId, message: Question | Listening): void {
     if (message.kind === "listening") this.#asked.get(message.id)?.(message);
     else this.#ports.tell(member, this.#answerTo(message));
   }
@@ -87,28 +89,31 @@ export class PubSubQueries {
       };
       const timer = setTimeout(() => end(undefined), ANSWER_MS_MAX);
       this.#asked.set(id, end);
-      if (!this.#ports.tell(member, { kind: "listeners", id, ...query })) end(undefined);
+      if (!this.#ports.tell(member, { id, ...query })) end(undefined);
     });
   }
 
-  #answerTo(query: Listeners): Listening {
+  #answerTo(query: Question): Listening {
     const all = this.#listenedTo(query);
     const items = all.slice(0, LISTENED_MAX);
     return { kind: "listening", id: query.id, items, isWhole: items.length === all.length };
   }
 
   /** Answers a query from this node's own subscriptions. */
-  #listenedTo({ of, names }: Query): readonly ListenedTo[] {
+  #listenedTo({ kind, of, names }: Query): readonly ListenedTo[] {
     const { pubSub } = this.#ports;
     if (of === "patterns") return pubSub.patterns().map((name) => ({ name: channelBytes(name), count: 1 }));
-    if (of === "names")
-      return [...new Set(names.map(channelText))].map((name) => itemOf(name, pubSub.subscribersOf(name)));
+    const isSharded = kind === "shardListeners";
+    const itemOf = (name: string): ListenedTo => ({
+      name: channelBytes(name),
+      count: isSharded ? pubSub.shardSubscribersOf(name) : pubSub.subscribersOf(name),
+    });
+    if (of === "names") return [...new Set(names.map(channelText))].map(itemOf);
     const matches = globOf(channelText(names[0] ?? channelBytes("*")));
-    const matching = pubSub.channels().filter(matches);
-    return matching.map((name) => itemOf(name, pubSub.subscribersOf(name)));
+    return (isSharded ? pubSub.shardChannels() : pubSub.channels()).filter(matches).map(itemOf);
   }
 }
 
-function itemOf(name: string, count: number): ListenedTo {
-  return { name: channelBytes(name), count };
+function kindOf(isSharded: boolean): Question["kind"] {
+  return isSharded ? "shardListeners" : "listeners";
 }

@@ -1,9 +1,16 @@
 // Pub/Sub: this node's subscriptions, and the broadcast of messages to the other nodes. Delivery is at most
 // once, as in Redis: a message is neither stored nor resent, so a disconnected client or an unreachable node
 // misses it.
+//
+// Shard channels (SSUBSCRIBE) are a separate namespace without patterns. Their messages are broadcast too,
+// because a client may subscribe on any node.
 
+import type { Subscribers } from "../core/feeds/channels.ts";
+import type { Publish, ShardPublish } from "../core/messages/redis-server.ts";
+import { isNotificationChannel, isNotificationPattern } from "./notification-channels.ts";
 import { type Glob, globOf } from "./protocol/glob.ts";
 import { PushReply } from "./protocol/reply.ts";
+import { byteText } from "./protocol/values.ts";
 import type { Session } from "./session.ts";
 
 /** Limit on the channel and pattern subscriptions of one connection; more are refused. */
@@ -30,20 +37,53 @@ export class PubSub {
   readonly #patterns = new Map<string, Set<Session>>();
   /** The compiled matcher of each pattern. */
   readonly #globs = new Map<string, Glob>();
-  readonly #broadcast: (channel: Uint8Array, payload: Uint8Array) => void;
+  readonly #shardChannels = new Map<string, Set<Session>>();
+  /** The subscribed channels and patterns that ask for keyspace notifications. */
+  readonly #notifiedChannels = new Set<string>();
+  readonly #notifiedPatterns = new Set<string>();
+  readonly #broadcast: (message: Publish | ShardPublish) => void;
+  readonly #sdk: Subscribers | undefined;
 
-  /** @param broadcast Sends a message to all other nodes, best effort. */
-  constructor(broadcast: (channel: Uint8Array, payload: Uint8Array) => void) {
+  /**
+   * @param broadcast Sends a message to all other nodes and to this node's SDK clients, best effort.
+   * @param sdk The subscriptions of this node's SDK clients, which the counts include.
+   */
+  constructor(broadcast: (message: Publish | ShardPublish) => void, sdk?: Subscribers) {
     this.#broadcast = broadcast;
+    this.#sdk = sdk;
   }
 
   /** Publishes a message cluster-wide. Like Redis Cluster, returns the number of receivers on this node. */
-  publish(channel: Uint8Array, payload: Uint8Array): number {
-    this.#broadcast(channel, payload);
-    return this.deliver(channel, payload);
+  publish(channel: Uint8Array, payload: Uint8Array, isSharded = false): number {
+    this.#broadcast({ kind: isSharded ? "shardPublish" : "publish", channel, payload });
+    if (isSharded) return this.deliverSharded(channel, payload);
+    return this.deliver(channel, payload) + this.#sdkSubscribersOf(channel);
   }
 
-  /** Delivers a message to this node's subscribers, and returns their number. */
+  /** Delivers a message to this node's subscribers of a shard channel, and returns their number. */
+  deliverSharded(channel: Uint8Array, payload: Uint8Array): number {
+    const sessions = [...(this.#shardChannels.get(channelText(channel)) ?? [])];
+    for (const session of sessions) session.push(new PushReply(["smessage", channel, payload]));
+    return sessions.length;
+  }
+
+  get hasNotificationSubscribers(): boolean {
+    return this.#notifiedChannels.size + this.#notifiedPatterns.size > 0;
+  }
+
+  /** Delivers a keyspace notification to the subscribers on this node that asked for them and may see it. */
+  notify(channel: Uint8Array, payload: Uint8Array, maySee: (session: Session) => boolean): void {
+    const name = channelText(channel);
+    for (const session of this.#channels.get(name) ?? [])
+      if (maySee(session)) session.push(new PushReply(["message", channel, payload]));
+    for (const pattern of this.#notifiedPatterns) {
+      if (this.#globs.get(pattern)?.(name) !== true) continue;
+      const reply = new PushReply(["pmessage", channelBytes(pattern), channel, payload]);
+      for (const session of this.#patterns.get(pattern) ?? []) if (maySee(session)) session.push(reply);
+    }
+  }
+
+  /** Delivers a message to this node's Redis clients, and returns their number. */
   deliver(channel: Uint8Array, payload: Uint8Array): number {
     const name = channelText(channel);
     let receivers = 0;
@@ -62,7 +102,8 @@ export class PubSub {
   }
 
   /** Counts this node's channel and pattern subscriptions that a message on the channel would reach. */
-  receiversOf(channel: string): number {
+  receiversOf(channel: string, isSharded: boolean): number {
+    if (isSharded) return this.shardSubscribersOf(channel);
     const patterns = [...this.#patterns].filter(([pattern]) => this.#globs.get(pattern)?.(channel) === true);
     return this.subscribersOf(channel) + patterns.reduce((sum, [, sessions]) => sum + sessions.size, 0);
   }
@@ -70,11 +111,23 @@ export class PubSub {
   subscribe(session: Session, channel: string): void {
     session.channels.add(channel);
     join(this.#channels, channel, session);
+    if (isNotificationChannel(channel)) this.#notifiedChannels.add(channel);
   }
 
   unsubscribe(session: Session, channel: string): void {
     session.channels.delete(channel);
     part(this.#channels, channel, session);
+    if (!this.#channels.has(channel)) this.#notifiedChannels.delete(channel);
+  }
+
+  subscribeShard(session: Session, channel: string): void {
+    session.shardChannels.add(channel);
+    join(this.#shardChannels, channel, session);
+  }
+
+  unsubscribeShard(session: Session, channel: string): void {
+    session.shardChannels.delete(channel);
+    part(this.#shardChannels, channel, session);
   }
 
   subscribePattern(session: Session, pattern: string): void {
@@ -83,33 +136,50 @@ export class PubSub {
     session.patternsBytes += pattern.length;
     if (!this.#globs.has(pattern)) this.#globs.set(pattern, globOf(pattern));
     join(this.#patterns, pattern, session);
+    if (isNotificationPattern(pattern)) this.#notifiedPatterns.add(pattern);
   }
 
   unsubscribePattern(session: Session, pattern: string): void {
     if (!session.patterns.delete(pattern)) return;
     session.patternsBytes -= pattern.length;
     part(this.#patterns, pattern, session);
-    if (!this.#patterns.has(pattern)) this.#globs.delete(pattern);
+    if (this.#patterns.has(pattern)) return;
+    this.#globs.delete(pattern);
+    this.#notifiedPatterns.delete(pattern);
   }
 
   /** Removes all subscriptions of a connection that was closed or reset. */
   forget(session: Session): void {
     for (const channel of [...session.channels]) this.unsubscribe(session, channel);
     for (const pattern of [...session.patterns]) this.unsubscribePattern(session, pattern);
+    for (const channel of [...session.shardChannels]) this.unsubscribeShard(session, channel);
   }
 
   /** Channels with a subscriber on this node. */
   channels(): readonly string[] {
-    return [...this.#channels.keys()];
+    return [...new Set([...this.#channels.keys(), ...(this.#sdk?.channels() ?? []).map(byteText)])];
   }
 
   subscribersOf(channel: string): number {
-    return this.#channels.get(channel)?.size ?? 0;
+    return (this.#channels.get(channel)?.size ?? 0) + this.#sdkSubscribersOf(channelBytes(channel));
+  }
+
+  /** Shard channels with a subscriber on this node. */
+  shardChannels(): readonly string[] {
+    return [...this.#shardChannels.keys()];
+  }
+
+  shardSubscribersOf(channel: string): number {
+    return this.#shardChannels.get(channel)?.size ?? 0;
   }
 
   /** Patterns with a subscriber on this node. */
   patterns(): readonly string[] {
     return [...this.#patterns.keys()];
+  }
+
+  #sdkSubscribersOf(channel: Uint8Array): number {
+    return this.#sdk?.isEmpty === false ? this.#sdk.countOf(Buffer.from(channel).toString()) : 0;
   }
 }
 

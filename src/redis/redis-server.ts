@@ -19,7 +19,9 @@ import { type Address, formatAddress } from "../base/address.ts";
 import type { Hashes } from "../base/hash.ts";
 import type { MemberId } from "../base/ids.ts";
 import { type ClusterView, majorityOf } from "../core/cluster/cluster-view.ts";
-import type { RedisServerMessage } from "../core/messages/redis-server.ts";
+import type { Subscribers } from "../core/feeds/channels.ts";
+import type { PollRequest } from "../core/messages/feeds.ts";
+import type { Publish, RedisServerMessage, ShardPublish } from "../core/messages/redis-server.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
 import type { ReadMode, WriteMode } from "../core/messages/values.ts";
 import type { Input } from "../core/state-machine.ts";
@@ -47,6 +49,7 @@ import { type Command, Connection, type ConnectionPorts } from "./connection.ts"
 import { endSocket } from "./graceful-close.ts";
 import { KeyScan } from "./key-scan.ts";
 import { CoreKeyspace, type CoreKeyspacePorts } from "./keyspace.ts";
+import { KeyspaceNotifications } from "./keyspace-notifications.ts";
 import { COMMANDS, type CommandSpec } from "./protocol/command-table.ts";
 import { hashOfName, type Request } from "./protocol/request.ts";
 import { PubSub } from "./pub-sub.ts";
@@ -95,7 +98,9 @@ export interface RedisServerPorts extends Pick<CoreKeyspacePorts, "getAlone" | "
   wallMs(): number;
   status(): NodeStatus;
   /** Sends to a member or to this node, best effort. Returns false if the message cannot be sent. */
-  tell(member: MemberId, message: RedisServerMessage): boolean;
+  tell(member: MemberId, message: RedisServerMessage | PollRequest): boolean;
+  /** The SDK clients' channel subscriptions on this node. */
+  readonly subscribers: Subscribers | undefined;
   readonly view: ClusterView;
   readonly hashes: Hashes;
   readonly metrics: RequestMetrics;
@@ -125,6 +130,7 @@ export class RedisServerHandle {
   readonly #keyspace: CoreKeyspace;
   readonly #pubSub: PubSub;
   readonly #listeners: PubSubQueries;
+  readonly #notifications: KeyspaceNotifications;
   readonly #scripts: ScriptRunner;
   readonly #tracker: Tracker;
   readonly #map: ClusterMap;
@@ -152,10 +158,14 @@ export class RedisServerHandle {
       random: Math.random,
       soon: () => this.#turnSoon(),
     });
-    this.#pubSub = new PubSub((channel, payload) => this.#broadcast(channel, payload));
+    this.#pubSub = new PubSub((message) => this.#broadcast(message), ports.subscribers);
     // In cluster mode, clients query every node and add up the answers themselves.
     const others = () => (options.isCluster ? [] : this.#others());
     this.#listeners = new PubSubQueries({ pubSub: this.#pubSub, others, tell: ports.tell });
+    this.#notifications = new KeyspaceNotifications({
+      ...{ view, pubSub: this.#pubSub, send: ports.tell },
+      firstFeed: 1_000 * firstRound,
+    });
     this.#scripts = new ScriptRunner(nowMs);
     this.#tracker = new Tracker(
       { keyspace: this.#keyspace, session: (id) => this.#connections.get(id), clientId },
@@ -204,7 +214,13 @@ export class RedisServerHandle {
 
   /** Handles the core's reply to one of this server's operations. */
   reply(message: ClientReply): void {
-    this.#keyspace.reply(message);
+    if (message.kind === "polled") this.#notifications.heard(this.#ports.view.self, message);
+    else this.#keyspace.reply(message);
+  }
+
+  /** Delivers an SDK client's pub/sub message to this server's subscribers. */
+  deliver(channel: string, payload: Uint8Array): void {
+    this.#pubSub.deliver(Buffer.from(channel), payload);
   }
 
   /** Announces this server's address to a member that has just connected. */
@@ -215,6 +231,7 @@ export class RedisServerHandle {
 
   /** Handles a member's disconnection, in which its key change notifications may have been lost. */
   linkDown(member: MemberId): void {
+    this.#notifications.linkDown(member);
     this.#tracker.watch.linkChanged(member);
   }
 
@@ -230,9 +247,15 @@ export class RedisServerHandle {
   /** Handles a message from another node's Redis server, or from a member's store. */
   handleMessage(member: MemberId, message: Exclude<RedisServerMessage, { kind: "watch" }>): void {
     if (message.kind === "doorAddress") this.#map.setRedisServer(member, message.address);
-    else if (message.kind === "listeners" || message.kind === "listening")
+    else if (
+      message.kind === "listeners" ||
+      message.kind === "shardListeners" ||
+      message.kind === "listening"
+    )
       this.#listeners.heard(member, message);
     else if (message.kind === "publish") this.#pubSub.deliver(message.channel, message.payload);
+    else if (message.kind === "shardPublish") this.#pubSub.deliverSharded(message.channel, message.payload);
+    else if (message.kind === "polled") this.#notifications.heard(member, message);
     else this.#tracker.watch.heard(member, message);
   }
 
@@ -261,6 +284,7 @@ export class RedisServerHandle {
     this.drain();
     this.#keyspace.close();
     this.#scripts.close();
+    this.#notifications.stop();
     for (const connection of [...this.#connections.values()]) connection.destroy();
     this.#tracker.close();
   }
@@ -330,8 +354,11 @@ export class RedisServerHandle {
     for (const connection of held) connection.wake();
   }
 
-  #broadcast(channel: Uint8Array, payload: Uint8Array): void {
-    for (const member of this.#others()) this.#ports.tell(member, { kind: "publish", channel, payload });
+  /** Sends a message to the other nodes, and to the SDK clients of this node. */
+  #broadcast(message: Publish | ShardPublish): void {
+    const { tell, view } = this.#ports;
+    for (const member of this.#others()) tell(member, message);
+    if (message.kind === "publish") tell(view.self, message);
   }
 
   /** Returns the reachable members other than this node. */
@@ -356,6 +383,7 @@ export class RedisServerHandle {
       edits: new EditQueue(),
       pubSub: this.#pubSub,
       listeners: this.#listeners,
+      notifications: this.#notifications,
       scripts: this.#scripts,
       scriptCache: new ScriptCache(),
       tracker: this.#tracker,

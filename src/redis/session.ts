@@ -54,6 +54,7 @@ export interface Session {
   readonly watched: Map<string, number>;
   readonly channels: Set<string>;
   readonly patterns: Set<string>;
+  readonly shardChannels: Set<string>;
   /** Total size of `patterns`, maintained by `PubSub`. */
   patternsBytes: number;
   /**
@@ -76,8 +77,8 @@ export function isSubscriber(session: Session): boolean {
   return session.protocol === 2 && subscriptionCount(session) > 0;
 }
 
-export function subscriptionCount({ channels, patterns }: Session): number {
-  return channels.size + patterns.size;
+export function subscriptionCount({ channels, patterns, shardChannels }: Session): number {
+  return channels.size + patterns.size + shardChannels.size;
 }
 
 /** Leaves MULTI: drops the queued commands and the watched keys. */

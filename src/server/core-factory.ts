@@ -31,6 +31,7 @@ export interface NodeMachine extends Machine<Input, Effect> {
   safety: NodeCore["safety"];
   giveBack?(value: Uint8Array): void;
   readonly lineage?: NodeCore["lineage"];
+  readonly subscribers?: NodeCore["subscribers"];
   readonly mayExit?: boolean;
   wouldJoin?(genesisId: string, now: Now): boolean;
   isServing?(now: Now): boolean;

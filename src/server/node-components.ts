@@ -116,7 +116,8 @@ export class NodeComponents {
     const rotation = new CredentialRotation(options.name, credentials, rotationPorts);
     this.#rotation = rotation;
     this.#clientRouter = new ClientRouter({ driver, clients, dashboard, snapshots, redis });
-    this.#peerRouter = new PeerRouter(options.name, { driver, peers, dashboard, rotation, watchers, redis });
+    const peerPorts = { driver, peers, dashboard, rotation, watchers, redis };
+    this.#peerRouter = new PeerRouter(options.name, { ...peerPorts, subscribers: this.#core.subscribers });
     this.#redis = this.#newRedisServer(setup);
   }
 
@@ -351,6 +352,7 @@ export class NodeComponents {
       look: (at) => void this.#seedDiscovery.look(at),
       reply: (client, message, atMs, isPart) => this.#clientRouter.reply(client, message, atMs, isPart),
       publish: (effect) => this.#clientRouter.publish(effect),
+      onMessage: (channel, payload) => this.#redis?.deliver(channel, payload),
       onEvent: (event) => {
         this.#events.record(event, event.type === "waitingForSeeds" ? this.#seedReasons() : undefined);
         this.#dashboard.own.note(event);

@@ -54,6 +54,7 @@ export function newRedisServer(
     nowMs: () => readNow().monoMs,
     wallMs: () => core.wallMs(readNow()),
     view: core.view,
+    subscribers: core.subscribers,
   });
 }
 

@@ -39,6 +39,8 @@ export interface DriverPorts {
   /** Sends a reply to a client. `isPart` is true if another node records the metrics for this call. */
   reply(client: ClientHandle, message: ClientReply, nowMs: number, isPart?: boolean): void;
   publish(effect: PublishEffect): void;
+  /** Delivers an SDK client's pub/sub message to the Redis clients of this node. */
+  onMessage?(channel: string, payload: Uint8Array): void;
   onEvent(event: NodeEvent): void;
   onReleased(): void;
   /** Called every {@link HEARTBEAT_MS}, with the event loop lag. */
@@ -145,6 +147,7 @@ export class Driver {
     if (effect.kind === "send") ports.send(effect);
     else if (effect.kind === "reply") ports.reply(effect.client, effect.message, now.monoMs, effect.isPart);
     else if (effect.kind === "publish") ports.publish(effect);
+    else if (effect.kind === "message") ports.onMessage?.(effect.channel, effect.payload);
     else if (effect.kind === "redial") ports.redial(effect.member, effect.path);
     else if (effect.kind === "unlink") ports.unlink(effect.hasClients === true);
     else if (effect.kind === "look") ports.look(effect.at);

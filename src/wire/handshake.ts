@@ -34,6 +34,7 @@ import {
   ABOUT,
   DEPARTED,
   DIRECT,
+  EVENTS,
   EXACT,
   FOLLOW,
   INVALIDATE_UP_TO,
@@ -123,6 +124,7 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   LOCK_QUEUES,
   INVALIDATE_UP_TO,
   RECOVERY,
+  EVENTS,
 ]);
 
 /** The message kinds that a receiver understands only if it has the capability. */
@@ -145,6 +147,7 @@ const KINDS_BY_CAPABILITY: Readonly<Record<string, readonly Message["kind"][]>> 
   [TOPOLOGY_NEWS]: ["topologyNews"],
   [PURGES]: ["purged", "purgeAck", "absenceQuery", "absenceReply", "used", "idle", "pinnedRoom", "use"],
   [SAFETY]: ["safetyQuery", "safetyReply"],
+  [EVENTS]: ["poll", "polled", "post", "relay", "shardPublish", "shardListeners"],
   [RECOVERY]: ["recover", "stopping", "forget"],
 };
 const CAPABILITY_BY_KIND = new Map(

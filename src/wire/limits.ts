@@ -44,6 +44,8 @@ export const RULES_MAX = 1_000;
 export const CHANGED_KEYS_MAX = 1_000;
 /** Maximum changed keys in one reply to a near cache's poll. */
 export const FOLLOWED_MAX = 16_384;
+/** Maximum key events or channel messages in one reply to a poll. */
+export const FEED_ITEMS_MAX = 1_000;
 /** Maximum writes that a client may report to a replica, in one message, as missing on other replicas. */
 export const LACKING_MAX = 1_024;
 /** Maximum pub/sub channels or patterns in one message between Redis servers. */

@@ -11,6 +11,7 @@
 
 import { SLOT_COUNT } from "../base/ids.ts";
 import { DEPARTED_MAX } from "../core/membership/departed-members.ts";
+import type { FeedItem, FeedPlan, PollReply, PollRequest } from "../core/messages/feeds.ts";
 import type { Forwarded, ForwardedRequest } from "../core/messages/forwarding.ts";
 import type { GossipMessage } from "../core/messages/members.ts";
 import type { Message, Path, PeerMessage } from "../core/messages/message.ts";
@@ -51,6 +52,7 @@ import {
   CHANGED_KEYS_MAX,
   DECIDED_OPERATIONS_MAX,
   FAILURE_TEXT_MAX,
+  FEED_ITEMS_MAX,
   FINGERPRINTS_MAX,
   FOLLOWED_MAX,
   LACKING_MAX,
@@ -173,6 +175,26 @@ const readReply = {
   known: optional(known),
 };
 
+const relay = { channel: key, format, payload: bytes, opClient: count, opSeq: count };
+const listeners = {
+  id,
+  of: oneOf<Listeners["of"]>({ names: 0, channels: 1, patterns: 2 }),
+  names: list(bytes, LISTENED_MAX),
+};
+const feedPlan = struct<FeedPlan>({
+  type: oneOf<FeedPlan["type"]>({ key: 0, prefix: 1, keyspace: 2, channel: 3 }),
+  name: keyPart,
+  ringId,
+  skipped: list(memberId, MEMBERS_MAX),
+});
+const feedItem = struct<FeedItem>({
+  type: oneOf<FeedItem["type"]>({ set: 0, delete: 1, expire: 2, evict: 3, message: 4, gap: 5 }),
+  key: keyPart,
+  version: count,
+  format,
+  payload: bytes,
+});
+
 const replicate = schema("replicate", 19, { id, ringId, purpose, entry, over: count, notAfter });
 const replicated = schema("replicated", 20, {
   id,
@@ -225,6 +247,15 @@ const REQUESTS: Schemas<ClientRequest> = {
   follow: schema("follow", 80, { id, ringId: ringIdOrNone, term: uint32, next: count }),
   replicate,
   confirm: schema("confirm", 95, { id, upTo: count, lacking: list(count, LACKING_MAX), namedBefore: count }),
+  poll: schema("poll", 113, {
+    id,
+    action: oneOf<PollRequest["action"]>({ open: 0, read: 1, close: 2 }),
+    feed: count,
+    plan: optional(feedPlan),
+    seq: count,
+    waitMs: millis,
+  }),
+  post: schema("post", 115, { id, ...relay }),
   use: schema("use", 76, { id, keys: bytes }, ({ keys }) => isPackedList(keys, PACKED_KEY_BYTES)),
 };
 
@@ -279,6 +310,11 @@ const REPLIES: Schemas<ClientReply> = {
   queued: schema("queued", 93, {
     id,
     status: oneOf<"free" | "first" | "behind">({ free: 0, first: 1, behind: 2 }),
+  }),
+  polled: schema("polled", 114, {
+    id,
+    status: oneOf<PollReply["status"]>({ ok: 0, lost: 1, unsupported: 2, full: 3 }),
+    items: list(feedItem, FEED_ITEMS_MAX),
   }),
   followed: schema("followed", 81, {
     id,
@@ -347,11 +383,12 @@ const PEER: Schemas<PeerMessage> = {
   catchUpReply: schema("catchUpReply", 28, { id, isDrained: bool, slots: slots(SLOT_COUNT) }),
   doorAddress: schema("doorAddress", 37, { address }),
   publish: schema("publish", 38, { channel: bytes, payload: bytes }),
-  listeners: schema("listeners", 45, {
-    id,
-    of: oneOf<Listeners["of"]>({ names: 0, channels: 1, patterns: 2 }),
-    names: list(bytes, LISTENED_MAX),
-  }),
+  listeners: schema("listeners", 45, listeners),
+  poll: REQUESTS.poll,
+  polled: REPLIES.polled,
+  relay: schema("relay", 117, relay),
+  shardPublish: schema("shardPublish", 118, { channel: bytes, payload: bytes }),
+  shardListeners: schema("shardListeners", 119, listeners),
   listening: schema("listening", 46, { id, items: list(listenedTo, LISTENED_MAX), isWhole: bool }),
   watch: schema("watch", 40, { id, round: count, isAll: bool, slots: slotList }),
   watching: schema("watching", 41, { id, round: count, seq: count }),

@@ -365,8 +365,11 @@ export function usualAnswer(request: Request): ClientReply {
     case "release":
     case "confirm":
     case "use":
+    case "post":
     case "invalidateAll":
       return { kind: "cleared", id };
+    case "poll":
+      return { kind: "polled", id, status: "ok", items: [] };
     case "count":
       return { kind: "counted", id, count: 1 };
     case "command":

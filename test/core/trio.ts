@@ -59,6 +59,7 @@ export class Trio {
     this.coordinator = new Coordinator(
       {
         ...a,
+        keyChanges: { acknowledged: () => {} },
         origin: 1,
         originOf: (member) => (member === SELF ? 1 : member.charCodeAt(0)),
         nextOperation: () => ({ opClient: 1, opSeq: BATCH_SEQ_MIN + ++this.#lastSeq }),

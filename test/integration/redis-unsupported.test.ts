@@ -1,4 +1,4 @@
-// What real clients notice when they ask for an unsupported feature: another database, or keyspace events.
+// What real clients notice when they ask for an unsupported feature: another database.
 // A client must neither continue in the wrong database nor wait without an error.
 
 import { Redis as IoRedis5 } from "ioredis5";
@@ -78,33 +78,5 @@ describe("A client that asks for database 1", () => {
     expect(await redis.ask("exists moved")).toMatch(/^-ERR DB index is out of range/);
     await redis.ask("reset");
     expect(await redis.ask("exists moved")).toBe(":0\r\n");
-  });
-});
-
-describe("A client that waits for keys to expire", () => {
-  test.each(IOREDIS)("is refused with %s", async (_name, Redis) => {
-    const client = new Redis({ host, port });
-    undo.push(() => client.disconnect());
-
-    await expect(client.subscribe("__keyevent@0__:expired")).rejects.toThrow(/keyspace events/);
-    await expect(client.psubscribe("__keyevent@*__:*")).rejects.toThrow(/keyspace events/);
-    expect(await client.subscribe("news")).toBe(1);
-  });
-
-  test.each(NODE_REDIS)("is refused with %s", async (_name, createClient) => {
-    const client = createClient({ socket: { host, port } });
-    undo.push(() => client.destroy());
-    client.on("error", () => {});
-    await client.connect();
-
-    await expect(client.pSubscribe("__key*__:*", () => {})).rejects.toThrow(/keyspace events/);
-    expect(String(await client.ping())).toBe("PONG");
-  });
-
-  test("may listen to everything else, and to channels of like names", async () => {
-    const redis = await dial(node);
-
-    for (const line of ["psubscribe *", "subscribe __keyboard", "psubscribe __k*", "subscribe __keyspace"])
-      expect(await redis.ask(line)).toMatch(/^\*3/);
   });
 });

@@ -15,6 +15,7 @@ import type { NodeFactory, NodePorts } from "./node-process.ts";
 import { PURGE_MUTANTS } from "./purge-mutants.ts";
 import { RECOVERY_MUTANTS } from "./recovery-mutants.ts";
 import { createClientWith, createCoreClient, createDirectClient } from "./subjects.ts";
+import { WATCH_MUTANTS } from "./watch-mutants.ts";
 import type { ClientFactory, WorldOptions } from "./world.ts";
 import { WrappedNode } from "./wrapped-node.ts";
 
@@ -608,6 +609,7 @@ export const CONTROLS: readonly Control[] = [
   },
   ...PURGE_MUTANTS,
   ...RECOVERY_MUTANTS,
+  ...WATCH_MUTANTS,
 ];
 
 /** @throws {Error} naming the controls there are */

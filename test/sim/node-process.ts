@@ -463,7 +463,7 @@ export class NodeProcess implements Endpoint {
       } else if (effect.kind === "redial") {
         flush();
         this.#channels.redial(effect.member, effect.path);
-      } else {
+      } else if (effect.kind === "released") {
         flush();
         this.#released();
       }

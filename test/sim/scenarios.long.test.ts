@@ -20,6 +20,7 @@ const OTHERWISE_UNTESTED = [
   "lost-majority",
   "split-brain",
   "nearest",
+  "watch",
 ];
 const SWARM_SEEDS = [3, 4, 5, 6, 7, 8];
 

@@ -18,6 +18,7 @@ const LONG: readonly string[] = [
     "lost-majority",
     "split-brain",
     "nearest",
+    "watch",
   ],
 ];
 

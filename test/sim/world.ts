@@ -176,6 +176,10 @@ export class World implements NodeObserver {
     return this.queue.nowMs;
   }
 
+  get hashes(): Hashes {
+    return this.#options.hashes;
+  }
+
   get replicas(): number {
     return this.#options.node?.replicas ?? 3;
   }

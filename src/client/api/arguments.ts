@@ -158,6 +158,7 @@ export const OPTION_NAMES = {
   setMany: [...WRITE_NAMES, ...KEEP_NAMES],
   getOrSet: [...CALL_NAMES, ...KEEP_NAMES, "loadTimeout", "emptyFor", "near", "onError"],
   keys: [...CALL_NAMES, "prefix"],
+  subscribe: [...CALL_NAMES, "onGap"],
   transactionSet: KEEP_NAMES,
   transactionIncrement: ["ttl", "pinned"],
   lock: [...CALL_NAMES, "wait", "lease"],

@@ -19,6 +19,8 @@ import { scanKeys, sweepSlots } from "../bulk/scatter-gather.ts";
 import type { Dial } from "../connections/connections.ts";
 import { amended, closedError } from "../driver/call-errors.ts";
 import { type CallLimits, ClientDriver } from "../driver.ts";
+import type { EventStream } from "../events/event-stream.ts";
+import { EventStreams, type KeyEvent, type SubscribeOptions } from "../events/event-streams.ts";
 import { counterMetadata, encodeKept } from "../load/encode-with-metadata.ts";
 import type { CacheStats } from "../load/load-stats.ts";
 import type { LoadContext } from "../load/loader-types.ts";
@@ -31,6 +33,7 @@ import { resolveCandidate, resolveLock } from "../locks/options.ts";
 import type { CallReply, CallRequest, GetOptions } from "../state-machine-types.ts";
 import { type RunPorts, runTransaction } from "../transactions/run-transaction.ts";
 import type { Transaction } from "../transactions/transaction.ts";
+import { encodeValue } from "../values/value-codec.ts";
 import {
   decodedValue,
   OutcomeWaiter,
@@ -99,6 +102,8 @@ interface Shared {
   readonly source: ReadThrough;
   readonly locks: Locks;
   readonly transactions: CallerQueues;
+  /** Created by the first `watch` or `subscribe`. */
+  streams?: EventStreams;
 }
 
 /** A value with its metadata. */
@@ -730,6 +735,80 @@ export class Cache {
   }
 
   /**
+   * Reports the changes of a key, or of all keys with a prefix, made through any client or node. Each change
+   * comes at least once and in order for its key, or a `gap` event says that changes may have been missed.
+   *
+   * @throws {CacheError} ERR_INVALID_ARGUMENT and ERR_CLOSED at once. In the loop: ERR_FORBIDDEN;
+   * ERR_UNSUPPORTED until all nodes are upgraded; ERR_OVERLOADED beyond 4,096 watches and subscriptions
+   * @example
+   * ```ts
+   * const events = cache.watch({ prefix: "user:" });
+   * await cache.set("user:1", "Ada");
+   * for await (const { type, key } of events) {
+   *   console.log(type, key);
+   *   break;
+   * }
+   * ```
+   */
+  watch(target: string | { readonly prefix: string }, options?: CallOptions): EventStream<KeyEvent> {
+    const isKey = typeof target !== "object" || target === null;
+    const name = isKey
+      ? this.#fullKey(target)
+      : checkPrefix(this.#prefix + checkPrefix(checkOptions<KeysOptions>(target, ["prefix"]).prefix));
+    const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
+    return this.#streams().open({ type: isKey ? "key" : "prefix", name }, given, ({ type, key }) => ({
+      type: type === "evict" ? "expire" : (type as KeyEvent["type"]),
+      key: (type === "gap" ? name : key).slice(this.#prefix.length),
+    }));
+  }
+
+  /**
+   * Sends a message to the channel's current subscribers, both SDK and Redis clients, at most once. A message
+   * may be any value that `set` accepts.
+   *
+   * @throws {CacheError} ERR_TOO_LARGE beyond the limit for values; ERR_UNSUPPORTED until all nodes are
+   * upgraded
+   * @example
+   * ```ts
+   * await cache.publish("news", "hello");
+   * ```
+   */
+  async publish(channel: string, message: unknown, options?: CallOptions): Promise<void> {
+    const key = this.#fullKey(channel);
+    const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
+    const { format, bytes: payload } = encodeValue(message, this.#driver.core.view.valueBytesMax);
+    await this.#driver.call({ kind: "post", key, format, payload }, this.#limits(given));
+  }
+
+  /**
+   * Yields the messages that SDK or Redis clients publish on a channel. If its node fails, the subscription
+   * moves to another; messages published meanwhile are lost.
+   *
+   * @throws {CacheError} as {@link Cache.watch} does
+   * @example
+   * ```ts
+   * const messages = cache.subscribe<string>("news");
+   * await cache.publish("news", "hello");
+   * for await (const message of messages) {
+   *   console.log(message);
+   *   break;
+   * }
+   * ```
+   */
+  subscribe<T = unknown>(channel: string, options?: SubscribeOptions): EventStream<T> {
+    const name = this.#fullKey(channel);
+    const given = checkOptions<SubscribeOptions>(options, OPTION_NAMES.subscribe);
+    const { onGap } = given;
+    if (onGap !== undefined && typeof onGap !== "function")
+      throw invalidArgument("onGap", "a function", onGap);
+    return this.#streams().open({ type: "channel", name }, given, ({ type, format, payload }) => {
+      if (type !== "gap") return this.#readThrough.decode(format, payload) as T;
+      onGap?.();
+      return undefined;
+    });
+  }
+
+  /**
    * Returns a key's slot and its replicas, the owner first. Uses the client's copy of the ring; nothing is
    * sent.
    *
@@ -847,6 +926,12 @@ export class Cache {
       write: async (step) =>
         outcomeIn(await this.#driver.call(this.#writeRequest(key, step, given), limits)) === true,
     };
+  }
+
+  #streams(): EventStreams {
+    this.#checkOpen();
+    this.#shared.streams ??= new EventStreams(this.#driver);
+    return this.#shared.streams;
   }
 
   #lockKey(name: unknown): string {

@@ -170,5 +170,6 @@ export class NodeLink {
 /** Returns the approximate size of a request on the wire, for flow control. */
 export function requestBytes(request: CallRequest): number {
   if (request.kind === "write") return changeBytes(request.change);
+  if (request.kind === "post") return request.payload.length;
   return "slots" in request ? request.slots.length * 2 : 0;
 }

@@ -13,6 +13,7 @@ import { readNow } from "../../io/clock.ts";
 import type { TickScheduler } from "../../io/tick-scheduler.ts";
 import type { ClientCore } from "../client-core.ts";
 import type { Connections } from "../connections/connections.ts";
+import type { StartGate } from "../events/start-gate.ts";
 import type { ClientEffect, ClientInput } from "../state-machine-types.ts";
 import type { FirstConnection } from "./first-connection.ts";
 import type { PendingCalls } from "./pending-calls.ts";
@@ -30,6 +31,8 @@ export interface StepperPorts {
 }
 
 export class CoreRunner {
+  /** Set by the first `watch` or `subscribe`. */
+  gate: StartGate | undefined;
   readonly #core: ClientCore;
   readonly #ports: StepperPorts;
   readonly #inputs: ClientInput[] = [];
@@ -72,7 +75,8 @@ export class CoreRunner {
     try {
       let input: ClientInput | undefined = first;
       while (input !== undefined) {
-        for (const effect of this.#core.step(input, now)) this.#carryOut(effect);
+        if (this.gate?.holds(input, now.monoMs) !== true)
+          for (const effect of this.#core.step(input, now)) this.#carryOut(effect);
         input = this.#inputs.shift();
         if (input !== undefined) now = readNow();
       }

@@ -297,11 +297,12 @@ export function isConditionalWrite(request: CallRequest): boolean {
 }
 
 function isLongPoll(request: CallRequest): boolean {
+  if (request.kind === "poll") return true;
   return (request.kind === "queue" || request.kind === "claim") && request.waitMs > 0;
 }
 
 /** Extra time for requests that the node may hold while it waits for another client. */
 function waitingMs(request: CallRequest): number {
-  if (request.kind === "queue" || request.kind === "claim") return request.waitMs + PLACEHOLDER_MS;
+  if ("waitMs" in request) return request.waitMs + PLACEHOLDER_MS;
   return request.kind === "write" && request.change.type === "commit" ? COMMIT_MS : 0;
 }

@@ -13,7 +13,7 @@ import {
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import type { Alarmed } from "../../base/timer-wheel.ts";
-import { FOLLOW, INVALIDATE_UP_TO, LOADS, LOCK_QUEUES, PURGES } from "../../core/capabilities.ts";
+import { EVENTS, FOLLOW, INVALIDATE_UP_TO, LOADS, LOCK_QUEUES, PURGES } from "../../core/capabilities.ts";
 import { capabilityOfChange } from "../../core/capability-required-by-write.ts";
 import { hasMetadata } from "../../core/entry-metadata.ts";
 import type { ClientReply, Failure } from "../../core/messages/replies.ts";
@@ -245,6 +245,7 @@ const WRITES: ReadonlySet<CallRequest["kind"]> = new Set([
   "clear",
   "command",
   "release",
+  "post",
   "invalidateAll",
   "invalidateUpTo",
 ]);
@@ -258,6 +259,9 @@ export function capabilityOf(request: CallRequest): string | undefined {
       return LOADS;
     case "follow":
       return FOLLOW;
+    case "poll":
+    case "post":
+      return EVENTS;
     case "use":
       return PURGES;
     case "queue":
@@ -324,6 +328,14 @@ export function buildRequest(
       return { id, notAfter, ...request };
     case "use":
       return { kind: "use", id, keys: request.keys };
+    case "poll": {
+      const { target: _, ...poll } = request;
+      return { ...poll, id };
+    }
+    case "post": {
+      const { key: channel, format, payload } = request;
+      return { kind: "post", id, channel, format, payload, opClient, opSeq };
+    }
     case "follow": {
       const { ringId, term, next } = request;
       return { kind: "follow", id, ringId, term, next };
@@ -349,6 +361,8 @@ const REPLY_KINDS = {
   release: "cleared",
   invalidateAll: "cleared",
   use: "cleared",
+  poll: "polled",
+  post: "cleared",
 } as const satisfies Record<CallRequest["kind"], ClientReply["kind"]>;
 
 /** Whether the message is the kind of answer that the request asks for. */

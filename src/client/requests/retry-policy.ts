@@ -103,8 +103,10 @@ export class RetryPolicy {
       this.#settle(call, new CacheError("ERR_UNSUPPORTED", message, applied), now, out);
       return;
     }
-    // A request that gives up the right to load a key skips the queue, because other clients wait for it.
-    if (call.request.kind !== "release" && !link.hasRoom(link.weightOf(call.request))) {
+    // A request that gives up the right to load a key skips the queue, because other clients wait for it. So
+    // does a poll, because events must keep flowing while the client is busy.
+    const mayQueue = call.request.kind !== "release" && call.request.kind !== "poll";
+    if (mayQueue && !link.hasRoom(link.weightOf(call.request))) {
       const mayBeShed = call.phase === "waiting" && !call.neverShed;
       if (mayBeShed && this.#parts.queues.isBacklogged(link, call.deadlineMs, now.monoMs)) {
         this.#settle(call, call.overloaded(link.address, RETRY_AFTER_MS), now, out);

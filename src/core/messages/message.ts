@@ -3,6 +3,7 @@
 // on their types.
 
 import type { PurgeMessage } from "./eviction-notices.ts";
+import type { PollRequest, Relay } from "./feeds.ts";
 import type { Forward, Forwarded } from "./forwarding.ts";
 import type { GossipMessage } from "./members.ts";
 import type {
@@ -31,6 +32,8 @@ export type PeerMessage =
   | SafetyReply
   | Stopping
   | Forget
+  | PollRequest
+  | Relay
   | RedisServerMessage
   | Secrets
   | About

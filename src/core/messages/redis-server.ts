@@ -1,6 +1,7 @@
 // Messages between the Redis (RESP) servers of different nodes. They never reach the core state machine.
 
 import type { Slot } from "../../base/ids.ts";
+import type { PollReply } from "./feeds.ts";
 
 /** The `host:port` of the sender's Redis server, "" for none. Sent once per connection. */
 export interface DoorAddress {
@@ -13,6 +14,16 @@ export interface Publish {
   readonly kind: "publish";
   readonly channel: Uint8Array;
   readonly payload: Uint8Array;
+}
+
+/** Like {@link Publish}, for a shard channel (SPUBLISH). */
+export interface ShardPublish extends Omit<Publish, "kind"> {
+  readonly kind: "shardPublish";
+}
+
+/** Like {@link Listeners}, for shard channels. */
+export interface ShardListeners extends Omit<Listeners, "kind"> {
+  readonly kind: "shardListeners";
 }
 
 /** Asks for a node's pub/sub subscriptions: Redis clients ask one node about the whole cluster. */
@@ -90,4 +101,14 @@ export interface ChangedKey {
 }
 
 /** Messages between Redis servers. Sent only to nodes that support them (see `wire/handshake.ts`). */
-export type RedisServerMessage = DoorAddress | Publish | Listeners | Listening | Watch | Watching | Changed;
+export type RedisServerMessage =
+  | DoorAddress
+  | Publish
+  | ShardPublish
+  | Listeners
+  | ShardListeners
+  | Listening
+  | Watch
+  | Watching
+  | Changed
+  | PollReply;

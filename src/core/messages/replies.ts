@@ -2,6 +2,7 @@
 
 import type { ErrorCode } from "../../base/errors.ts";
 import type { MemberId, RingId } from "../../base/ids.ts";
+import type { PollReply } from "./feeds.ts";
 import type { MemberRecord } from "./members.ts";
 import type { ReplicateReply } from "./replicas.ts";
 import type { Outcome, ReadMode, ValueFormat, WriteMode } from "./values.ts";
@@ -182,6 +183,7 @@ export type ClientReply =
   | FollowReply
   | AwaitReply
   | QueueReply
+  | PollReply
   | ReplicateReply
   | Failure
   | Overloaded

@@ -2,6 +2,7 @@
 // deadline in the receiver's monotonic clock, past which it must not start the work; 0 for none.
 
 import type { RingId, Slot } from "../../base/ids.ts";
+import type { PollRequest, PostRequest } from "./feeds.ts";
 import type { Replicate } from "./replicas.ts";
 import type { Change, ReadScope, WriteMode } from "./values.ts";
 
@@ -248,4 +249,6 @@ export type ClientRequest =
   | Replicate
   | ConfirmRequest
   | UseRequest
+  | PollRequest
+  | PostRequest
   | Ping;

@@ -8,6 +8,8 @@ import type { Outbox } from "../cluster/outbox.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
 import { isFromLoader } from "../entry-metadata.ts";
 import type { AccessReports } from "../eviction/key-access-reports.ts";
+import type { Channels } from "../feeds/channels.ts";
+import type { FeedTable } from "../feeds/feed-table.ts";
 import type { LoadLeases } from "../loading/load-leases.ts";
 import type { LegacyLockWaiters } from "../locks/legacy-lock-waiters.ts";
 import type { LockQueues } from "../locks/lock-queues.ts";
@@ -39,6 +41,8 @@ export interface ClientsParts {
   readonly legacyLockWaiters: LegacyLockWaiters;
   readonly lockQueues: LockQueues;
   readonly uses: AccessReports;
+  readonly feeds: FeedTable;
+  readonly channels: Channels;
   readonly changes: ChangeLog | undefined;
 }
 
@@ -53,6 +57,9 @@ const NEVER_SHED = new Set<RequestKind>([
   "release",
   "confirm",
   "use",
+  "poll",
+  // A message that is shed and retried would arrive after later ones.
+  "post",
 ]);
 
 /**
@@ -112,6 +119,7 @@ export class ClientDispatcher {
     this.#parts.loads.closed(client, now);
     this.#parts.legacyLockWaiters.closed(client);
     this.#parts.lockQueues.closed(client);
+    this.#parts.feeds.closed(client);
     this.#parts.coordinator.direct.closed(client, now);
   }
 
@@ -171,6 +179,12 @@ export class ClientDispatcher {
         return;
       case "follow":
         outbox.reply(client, this.#followed(request, now));
+        return;
+      case "poll":
+        this.#parts.feeds.poll(client, request, now);
+        return;
+      case "post":
+        this.#parts.channels.post(client, request);
         return;
       case "place":
         this.#parts.cluster.membership.requestPlacement(request, realNow, outbox.effects);

@@ -10,6 +10,8 @@ import type { SlotStates } from "../cluster/slot-states.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
 import type { AccessReports } from "../eviction/key-access-reports.ts";
 import type { PinnedQuota } from "../eviction/pinned-quota.ts";
+import type { Channels } from "../feeds/channels.ts";
+import type { FeedTable } from "../feeds/feed-table.ts";
 import { newestOf } from "../invalidation/invalidate-task.ts";
 import type { InvalidationSync } from "../invalidation/invalidation-sync.ts";
 import type { GossipMessage } from "../messages/members.ts";
@@ -54,6 +56,8 @@ export interface PeersParts {
   readonly purges: PurgeHistory;
   readonly notices: PurgeNotices;
   readonly uses: AccessReports;
+  readonly feeds: FeedTable;
+  readonly channels: Channels;
   readonly quota: PinnedQuota;
   readonly safety: SafetyCheck;
   readonly stop: GracefulStop;
@@ -288,6 +292,15 @@ export class PeerDispatcher {
       case "catchUpReply":
         catchUp.replied(from, message, now);
         return;
+      case "poll":
+        this.#parts.feeds.poll(from, message, now);
+        return;
+      case "relay":
+        this.#parts.channels.relayed(message);
+        return;
+      case "polled":
+      case "shardPublish":
+      case "shardListeners":
       case "doorAddress":
       case "publish":
       case "listeners":

@@ -10,6 +10,7 @@ import type { HybridClock } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { PinnedQuota } from "../eviction/pinned-quota.ts";
+import type { KeyChanges } from "../feeds/key-changes.ts";
 import type { AbsenceReply } from "../messages/eviction-notices.ts";
 import type {
   ClearReplicaReply,
@@ -54,6 +55,7 @@ export interface TaskContext {
   readonly hints: Hints;
   readonly purges: PurgeHistory;
   readonly quota: PinnedQuota;
+  readonly keyChanges: Pick<KeyChanges, "acknowledged">;
   readonly outbox: Outbox;
   readonly options: ReplicationOptions;
   /** This node's tie-breaker in the versions that it writes: a hash of its ID. */

@@ -131,10 +131,21 @@ export class WriteRound implements Task {
    */
   completed(entry: Entry, now: Now): void {
     this.#adopt(entry);
+    this.#acknowledge(now);
+    this.end(now);
+  }
+
+  /** Whether the member has confirmed that it stored the current version. */
+  hasStored(member: MemberId): boolean {
+    return this.#storedInSync.has(member) || this.#storedWarming.has(member);
+  }
+
+  #acknowledge(now: Now): void {
     this.#tellNewcomers();
     this.#isAcknowledged = true;
+    // The entry was set by `begin` or `completed`.
+    this.#context.keyChanges.acknowledged(this.#plan.slot, this.#entry!, this);
     this.#owner.acknowledged(now);
-    this.end(now);
   }
 
   #adopt(entry: Entry): void {
@@ -159,8 +170,7 @@ export class WriteRound implements Task {
     // A peer may hold a version that this node lacks: flag the slot for anti-entropy.
     const { view, slots } = this.#context;
     if (this.#mayHold.size > 0 && !this.#mayHold.has(view.self)) slots.flagForRepair(this.#plan.slot);
-    for (const member of this.#list)
-      if (!this.#storedInSync.has(member) && !this.#storedWarming.has(member)) this.#hint(member, now);
+    for (const member of this.#list) if (!this.hasStored(member)) this.#hint(member, now);
     this.#context.forget(this);
   }
 
@@ -294,9 +304,7 @@ export class WriteRound implements Task {
         this.#context.wake(this, this.#sentMs + FIRST_REPLICA_MS);
         return;
       }
-      this.#tellNewcomers();
-      this.#isAcknowledged = true;
-      this.#owner.acknowledged(now);
+      this.#acknowledge(now);
     }
     if (this.#isOver) return;
     if (this.#isAcknowledged && this.#waiting.size === 0) {
@@ -400,7 +408,7 @@ export class WriteRound implements Task {
    * and may have copied the slot from replicas that did not have the write yet.
    */
   memberRestarted(member: MemberId, now: Now): void {
-    if (this.#isAcknowledged || !(this.#storedInSync.has(member) || this.#storedWarming.has(member))) return;
+    if (this.#isAcknowledged || !this.hasStored(member)) return;
     this.#storedInSync.delete(member);
     this.#storedWarming.delete(member);
     this.#send(member, now);

@@ -153,6 +153,12 @@ export function settledEntry(entry: Entry, outcome: TransactionOutcome): Entry {
   return { ...entry, value, format, expiresAt, origin };
 }
 
+/** Whether the version is the committed form of the write intent, and the transaction wrote the key. */
+export function isCommittedWrite({ origin }: EntryVersion, prepared: Entry): boolean {
+  const isRead = ((prepared.value?.[7] ?? 0) & IS_READ) !== 0;
+  return !isRead && origin - prepared.origin === ORIGIN_STEPS.committed;
+}
+
 /** Whether the version belongs to the committed or rolled-back form of the write intent `prepared`. */
 export function isSettledFrom({ version, origin }: EntryVersion, prepared: EntryVersion): boolean {
   const steps = origin - prepared.origin;

@@ -39,6 +39,8 @@ export interface ReclaimerHandlers {
   onEvicted(ref: number): void;
   /** Called when a value was reinserted into the main queue and its use count fell to 0. */
   onIdle(ref: number): void;
+  /** Called before an entry's record moves to another segment. */
+  onMoving(ref: number): void;
   /** Drops a tombstone early. To keep the key deleted, the slot then rejects new keys up to that version. */
   dropTombstone(ref: number): void;
 }
@@ -162,7 +164,9 @@ export class Reclaimer {
     }
     const queue = log.queueOf(ref);
     const mayMove = this.#mayMove();
+    const isChunk = (words[at]! & CHUNK) !== 0;
     if (!this.#isEvicting) {
+      if (mayMove && !isChunk) this.#handlers.onMoving(ref);
       if (mayMove) this.#recordTable.move(ref, queue, this.#victim);
       else this.#victim = NONE;
       return;
@@ -171,7 +175,6 @@ export class Reclaimer {
       this.#handlers.dropTombstone(ref);
       return;
     }
-    const isChunk = (words[at]! & CHUNK) !== 0;
     const entry = isChunk ? this.#recordTable.ownerOf(ref) : ref;
     const entryWords = log.wordsOf(entry);
     const entryAt = log.wordOf(entry);
@@ -180,6 +183,7 @@ export class Reclaimer {
       this.evict(entry);
       return;
     }
+    if (!isChunk) this.#handlers.onMoving(ref);
     const moved = this.#recordTable.move(ref, MAIN, undefined);
     if (isChunk) return;
     setUsesAt(log.wordsOf(moved), log.wordOf(moved), uses - 1);

@@ -70,11 +70,13 @@ import {
   type EntrySink,
   type HashedVersion,
   headOf,
+  type KeyObserver,
   type MergeOptions,
   type MergeResult,
   NO_WATCH,
   type PurgeResult,
   RESERVED_SHARE_MAX,
+  type RemovalCause,
   type Store,
   type StoreListener,
   type StoreStats,
@@ -176,6 +178,7 @@ export class SegmentStore implements Store {
   readonly #watch: StoreWatch;
   readonly #hashes: Hashes;
   #listener = NO_LISTENER;
+  #observer: KeyObserver | undefined;
   /** The current reporting period. An entry's first read in each period is reported to the listener. */
   #reportEpoch = 1;
   readonly #pool: SegmentPool;
@@ -234,7 +237,7 @@ export class SegmentStore implements Store {
     this.#reclaimer = new Reclaimer(this.#recordTable, {
       onEvicted: (ref) => {
         this.#evictionsTotal++;
-        this.#notifyGone(ref);
+        this.#notifyGone(ref, "evict");
         this.#notePurged(this.#hashedVersionOf(ref));
       },
       onIdle: (ref) => {
@@ -242,6 +245,11 @@ export class SegmentStore implements Store {
         this.#listener.idle(slot, hash);
       },
       dropTombstone: (ref) => this.#dropTombstone(ref),
+      onMoving: (ref) => {
+        // The scan for invalidated values may miss a record that moves, and the observer would not be told.
+        if (this.#observer === undefined || !this.#sweeper.isScanning) return;
+        if (this.#isRecordInvalidated(ref, this.#recordTable.keyOf(ref))) this.#sweeper.invalidated();
+      },
     });
     this.#sweeper = new Sweeper(this.#recordTable, {
       onDue: (ref) => this.#onDue(ref),
@@ -282,6 +290,22 @@ export class SegmentStore implements Store {
   }
 
   merge(slot: Slot, entry: Entry, wallMs: number, options?: MergeOptions): MergeResult {
+    const observer = this.#observer;
+    if (observer === undefined || !observer.wants(slot, entry.key))
+      return this.#merge(slot, entry, wallMs, options);
+    const before = this.peek(slot, entry.key);
+    const result = this.#merge(slot, entry, wallMs, options);
+    if (result !== STORED || (before !== undefined && compareVersions(entry, before) === 0)) return result;
+    const isInvalidated = this.#isInvalidated(slot, entry);
+    observer.stored({ slot, entry, before, wallMs, isCold: options?.cold === true, isInvalidated });
+    return result;
+  }
+
+  observe(observer: KeyObserver | undefined): void {
+    this.#observer = observer;
+  }
+
+  #merge(slot: Slot, entry: Entry, wallMs: number, options: MergeOptions | undefined): MergeResult {
     this.#wallMs = wallMs;
     const held = this.#find(slot, entry.key);
     const { hash } = this.#key;
@@ -381,7 +405,7 @@ export class SegmentStore implements Store {
     if (ref === 0) return;
     this.#foundSlot = NO_SLOT;
     this.raiseFloor(slot, this.#recordTable.versionOf(ref).version);
-    this.#notifyGone(ref);
+    this.#notifyGone(ref, "delete");
     this.#recordTable.remove(ref);
   }
 
@@ -430,6 +454,7 @@ export class SegmentStore implements Store {
     else this.#removeUpTo(slot, version);
     ledger.raiseCleared(slot, version);
     if (this.#watch.watches(slot)) this.#watch.cleared(slot);
+    this.#observer?.cleared(slot);
     return before - ledger.valuesIn(slot);
   }
 
@@ -705,9 +730,13 @@ export class SegmentStore implements Store {
       : dataVersionOf({ version, ...this.#recordTable.valuePrefixOf(ref) });
   }
 
-  #notifyGone(ref: number): void {
+  #notifyGone(ref: number, cause: RemovalCause): void {
     const slot = slotAt(this.#log.wordsOf(ref), this.#log.wordOf(ref)) as Slot;
     if (this.#watch.watches(slot)) this.#watch.gone(slot, this.#recordTable.keyOf(ref));
+    if (this.#observer === undefined) return;
+    const key = this.#recordTable.keyOf(ref);
+    if (this.#observer.wants(slot, key))
+      this.#observer.removed(slot, this.#recordTable.entryOf(ref, key), cause);
   }
 
   /** Handles an expired value, or a tombstone past its TTL, that the sweeper found. */
@@ -720,7 +749,8 @@ export class SegmentStore implements Store {
   #expire(ref: number, wallMs: number): void {
     const recordTable = this.#recordTable;
     this.#expirationsTotal++;
-    this.#notifyGone(ref);
+    const dueMs = recordTable.dueOf(ref);
+    this.#notifyGone(ref, dueMs !== 0 && dueMs <= wallMs ? "expire" : "delete");
     const words = this.#log.wordsOf(ref);
     const at = this.#log.wordOf(ref);
     const slot = slotAt(words, at) as Slot;

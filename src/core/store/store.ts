@@ -141,6 +141,32 @@ export function watchBoth(one: StoreWatch, other: StoreWatch): StoreWatch {
   };
 }
 
+/** An entry that was stored, and what it replaced. */
+export interface StoredChange {
+  readonly slot: Slot;
+  readonly entry: Entry;
+  /** The key's previous entry, which may be a tombstone or an expired value. */
+  readonly before: Entry | undefined;
+  readonly wallMs: number;
+  /** See {@link MergeOptions.cold}. */
+  readonly isCold: boolean;
+  /** Whether an invalidation already covers the entry. */
+  readonly isInvalidated: boolean;
+}
+
+/** Why the store removed a value by itself. `delete`: it was invalidated, or found to be stale. */
+export type RemovalCause = "expire" | "evict" | "delete";
+
+/** Observes single keys, with their previous entries, for key events. Must not call back into the store. */
+export interface KeyObserver {
+  /** Whether the key is observed. The store checks this before it copies an entry for a notification. */
+  wants(slot: Slot, key: string): boolean;
+  stored(change: StoredChange): void;
+  removed(slot: Slot, entry: Entry, cause: RemovalCause): void;
+  /** Called when a clear has removed the slot's entries up to some version. */
+  cleared(slot: Slot): void;
+}
+
 /** Receives the entries of {@link Store.pack}. An argument is valid only during the call. */
 export interface EntrySink {
   /** Whether the receiver accepts no more entries. */
@@ -164,6 +190,9 @@ export interface Store {
 
   /** Sets the listener for eviction events, replacing any previous listener. */
   listen(listener: StoreListener): void;
+
+  /** Sets or removes the observer of keys. */
+  observe?(observer: KeyObserver | undefined): void;
 
   /** The 32-bit hash, signed, by which replicas name the key to each other. */
   hashOf(key: string): number;

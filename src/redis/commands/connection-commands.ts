@@ -194,6 +194,7 @@ function describe(session: Session, nowMs: number): string {
     db: session.database,
     sub: session.channels.size,
     psub: session.patterns.size,
+    ssub: session.shardChannels.size,
     multi: session.queue === undefined ? -1 : session.queue.length,
     cmd: session.lastCommand,
     user: userOf(session),

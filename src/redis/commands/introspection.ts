@@ -54,7 +54,8 @@ function words(texts: readonly string[]): SetReply {
   return new SetReply(texts.map((text) => new Simple(text)));
 }
 
-function infoOf(spec: CommandSpec): Reply {
+function infoOf(command: CommandSpec): Reply {
+  const spec = { ...command, ...command.channelPositions };
   const { name, arity, flags, firstKey, lastKey, keyStep, tips, subcommands } = spec;
   const subs = [...subcommands.values()].map(infoOf);
   const keys = spec.keyAccess.map((access, index) => keySpec(spec, access, index));

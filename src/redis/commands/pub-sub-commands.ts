@@ -1,38 +1,53 @@
 // The Pub/Sub commands. (Un)subscribe confirmations are push messages, one per channel, in order.
 
-import type { Handler } from "../command-context.ts";
+import { slotOfKey } from "../../base/hash.ts";
+import type { Call } from "../command-call.ts";
+import type { Context, Handler } from "../command-context.ts";
+import { isNotificationChannel, isNotificationPattern } from "../notification-channels.ts";
 import { CommandError } from "../protocol/errors.ts";
-import { checkPattern, globPrefix } from "../protocol/glob.ts";
+import { checkPattern } from "../protocol/glob.ts";
 import { ManyReplies, PushReply, type Reply } from "../protocol/reply.ts";
 import { ReplyList } from "../protocol/reply-list.ts";
 import { channelBytes, channelText, PATTERNS_BYTES_MAX, SUBSCRIPTIONS_MAX } from "../pub-sub.ts";
 import { type Session, subscriptionCount } from "../session.ts";
 
-function confirmation(kind: string, channel: string | null, session: Session): Reply {
-  return new PushReply([kind, channel === null ? null : channelBytes(channel), subscriptionCount(session)]);
-}
-
-/** Channel prefixes of Redis' keyspace notifications. */
-const KEY_EVENTS = ["__keyspace@", "__keyevent@"];
-
 /**
- * Keyspace notifications are not supported. Refusing the subscription keeps a client from waiting forever for
- * an expiry event. Patterns such as `__key*__:*` are refused too; `*` is allowed, since it also matches other
- * channels.
+ * For each subscribing command: the method of `PubSub` that it calls, and the names that want notifications.
  */
-function refuseKeyEvents(name: string, isPattern: boolean): void {
-  const start = isPattern ? globPrefix(name) : name;
-  const isMatch = (channel: string) =>
-    start.startsWith(channel) || (isPattern && start.startsWith("__key") && channel.startsWith(start));
-  if (KEY_EVENTS.some(isMatch))
-    throw new CommandError("ERR keyspace events are not supported: nothing would ever come on this channel");
+const SUBSCRIBING = {
+  subscribe: { method: "subscribe", wantsNotifications: isNotificationChannel },
+  psubscribe: { method: "subscribePattern", wantsNotifications: isNotificationPattern },
+  ssubscribe: { method: "subscribeShard", wantsNotifications: (): boolean => false },
+} as const;
+
+/** For each unsubscribing command: the method of `PubSub` that it calls, and the session's subscriptions. */
+const UNSUBSCRIBING = {
+  unsubscribe: { method: "unsubscribe", own: "channels" },
+  punsubscribe: { method: "unsubscribePattern", own: "patterns" },
+  sunsubscribe: { method: "unsubscribeShard", own: "shardChannels" },
+} as const;
+
+/** As in Redis, shard channels are counted apart from channels and patterns. */
+function confirmation(kind: string, channel: string | null, session: Session): Reply {
+  const { channels, patterns, shardChannels } = session;
+  const isSharded = kind === "ssubscribe" || kind === "sunsubscribe";
+  const count = isSharded ? shardChannels.size : channels.size + patterns.size;
+  return new PushReply([kind, channel === null ? null : channelBytes(channel), count]);
 }
 
-function subscribing(kind: "subscribe" | "psubscribe"): Handler {
-  return (call, { session, services: { pubSub } }) => {
+/** @throws {CommandError} in cluster mode, if the shard channels are in several slots */
+function checkOneSlot(call: Call, { services }: Context): void {
+  if (services.isCluster && new Set(call.args.slice(1).map((name) => slotOfKey(name.toString()))).size > 1)
+    throw new CommandError("CROSSSLOT Keys in request don't hash to the same slot");
+}
+
+function subscribing(kind: keyof typeof SUBSCRIBING): Handler {
+  const { method, wantsNotifications } = SUBSCRIBING[kind];
+  return (call, context) => {
+    const { session, services } = context;
     call.args.slice(1).forEach(checkPattern);
+    if (kind === "ssubscribe") checkOneSlot(call, context);
     const names = call.args.slice(1).map(channelText);
-    for (const name of names) refuseKeyEvents(name, kind === "psubscribe");
     if (subscriptionCount(session) + names.length > SUBSCRIPTIONS_MAX)
       throw new CommandError(`ERR a connection may have at most ${SUBSCRIPTIONS_MAX} subscriptions`);
     const bytes = names.reduce((sum, { length }) => sum + length, session.patternsBytes);
@@ -40,56 +55,76 @@ function subscribing(kind: "subscribe" | "psubscribe"): Handler {
       throw new CommandError(
         `ERR a connection's patterns may have at most ${PATTERNS_BYTES_MAX} bytes together`,
       );
-    const replies = names.map((name) => {
-      if (kind === "subscribe") pubSub.subscribe(session, name);
-      else pubSub.subscribePattern(session, name);
-      return confirmation(kind, name, session);
+    const subscribeAll = (): readonly Reply[] =>
+      names.map((name) => {
+        services.pubSub[method](session, name);
+        return confirmation(kind, name, session);
+      });
+    if (!names.some(wantsNotifications)) return new ManyReplies(subscribeAll());
+    // Confirm only when changes are being reported. The confirmations are pushed at once, so that no message
+    // overtakes them.
+    return services.notifications.start().then(() => {
+      const isConnected = services.session(session.id) !== undefined;
+      if (isConnected) for (const reply of subscribeAll()) session.push(reply);
+      return new ManyReplies([]);
     });
-    return new ManyReplies(replies);
   };
 }
 
-function unsubscribing(kind: "unsubscribe" | "punsubscribe"): Handler {
-  return (call, { session, services: { pubSub } }) => {
-    const own = kind === "unsubscribe" ? session.channels : session.patterns;
-    const names = call.count > 1 ? call.args.slice(1).map(channelText) : [...own];
+function unsubscribing(kind: keyof typeof UNSUBSCRIBING): Handler {
+  const { method, own } = UNSUBSCRIBING[kind];
+  return (call, context) => {
+    const { session, services } = context;
+    if (kind === "sunsubscribe") checkOneSlot(call, context);
+    const names = call.count > 1 ? call.args.slice(1).map(channelText) : [...session[own]];
     if (names.length === 0) return confirmation(kind, null, session);
     const replies = names.map((name) => {
-      if (kind === "unsubscribe") pubSub.unsubscribe(session, name);
-      else pubSub.unsubscribePattern(session, name);
+      services.pubSub[method](session, name);
       return confirmation(kind, name, session);
     });
     return new ManyReplies(replies);
   };
 }
 
-const publish: Handler = (call, { services }) => {
-  const channel = call.args[1]!;
-  checkPattern(channel);
-  return services.pubSub.publish(channel, call.args[2]!);
-};
+function publishing(isSharded: boolean): Handler {
+  return (call, { services }) => {
+    const channel = call.args[1]!;
+    checkPattern(channel);
+    return services.pubSub.publish(channel, call.args[2]!, isSharded);
+  };
+}
 
-const channels: Handler = async (call, { services }) => {
-  const pattern = call.args[2] ?? Buffer.from("*");
-  checkPattern(pattern);
-  const list = new ReplyList();
-  for (const channel of await services.listeners.channels(pattern)) list.add(channelBytes(channel));
-  return list.items;
-};
+function listingChannels(isSharded: boolean): Handler {
+  return async (call, { services }) => {
+    const pattern = call.args[2] ?? Buffer.from("*");
+    checkPattern(pattern);
+    const list = new ReplyList();
+    for (const channel of await services.listeners.channels(pattern, isSharded))
+      list.add(channelBytes(channel));
+    return list.items;
+  };
+}
 
-const numsub: Handler = async (call, { services }) => {
-  const names = call.args.slice(2);
-  const counts = await services.listeners.countsOf(names);
-  return names.flatMap((name, index) => [name, counts[index]!]);
-};
+function countingSubscribers(isSharded: boolean): Handler {
+  return async (call, { services }) => {
+    const names = call.args.slice(2);
+    const counts = await services.listeners.countsOf(names, isSharded);
+    return names.flatMap((name, index) => [name, counts[index]!]);
+  };
+}
 
 export const PUB_SUB_COMMANDS: Readonly<Record<string, Handler>> = {
   subscribe: subscribing("subscribe"),
   psubscribe: subscribing("psubscribe"),
+  ssubscribe: subscribing("ssubscribe"),
   unsubscribe: unsubscribing("unsubscribe"),
   punsubscribe: unsubscribing("punsubscribe"),
-  publish,
-  "pubsub|channels": channels,
+  sunsubscribe: unsubscribing("sunsubscribe"),
+  publish: publishing(false),
+  spublish: publishing(true),
+  "pubsub|channels": listingChannels(false),
+  "pubsub|shardchannels": listingChannels(true),
   "pubsub|numpat": (_call, { services }) => services.listeners.patternCount(),
-  "pubsub|numsub": numsub,
+  "pubsub|numsub": countingSubscribers(false),
+  "pubsub|shardnumsub": countingSubscribers(true),
 };

@@ -13,7 +13,7 @@ import { ErrorReply, OK, RawReply, type Reply } from "../protocol/reply.ts";
 import { keyOf } from "../protocol/values.ts";
 import type { Script } from "../scripts/script-cache.ts";
 import { errorLine } from "../scripts/status-and-error-replies.ts";
-import type { ScriptRun } from "../scripts/worker-messages.ts";
+import { parseReceiversKey, type ScriptRun } from "../scripts/worker-messages.ts";
 
 /** Limit on a script's reruns. It runs again each time that it reads a key not declared in KEYS. */
 const DISCOVERIES_MAX = 100;
@@ -104,11 +104,14 @@ async function runOn(view: KeyView, context: Context, evaluation: Evaluation): P
         const put = { type: "put", ...entry, condition: "none", ifVersion: 0 } as const;
         await ask((waiter) => view.write(key, put, waiter));
       }
-      for (const { channel, payload } of result.published)
-        view.whenDone(() => services.pubSub.publish(channel, payload));
+      for (const { channel, payload, isSharded } of result.published)
+        view.whenDone(() => services.pubSub.publish(channel, payload, isSharded));
       return new RawReply(result.reply);
     }
-    for (const channel of result.channels) receivers.set(channel, services.pubSub.receiversOf(channel));
+    for (const key of result.channels) {
+      const { channel, isSharded } = parseReceiversKey(key);
+      receivers.set(key, services.pubSub.receiversOf(channel, isSharded));
+    }
     const problem = await read(view, result.keys, entries);
     if (problem !== undefined) return problem;
   }

@@ -10,6 +10,8 @@ import { REDIS_VERSION } from "../protocol/version.ts";
 
 type Section = readonly (readonly [name: string, value: string | number])[];
 
+const NOTIFY_SETTING = "notify-keyspace-events";
+
 function infoSections({ services }: Context): Readonly<Record<string, Section>> {
   const status = services.status();
   const { store } = status;
@@ -60,6 +62,7 @@ function infoSections({ services }: Context): Readonly<Record<string, Section>> 
       ["keyspace_misses", counters.missesTotal],
       ["pubsub_channels", services.pubSub.channels().length],
       ["pubsub_patterns", services.pubSub.patterns().length],
+      ["pubsubshard_channels", services.pubSub.shardChannels().length],
       ["tracking_total_keys", caching.keys],
       ["tracking_total_items", caching.reads],
       ["tracking_total_prefixes", caching.prefixes],
@@ -100,7 +103,10 @@ const info: Handler = (call, context) => {
   return new VerbatimReply(texts.join("\r\n"));
 };
 
-/** The settings that CONFIG GET reports. They are read-only: a node is configured by its own options. */
+/**
+ * The settings that CONFIG GET reports. A node is configured by its own options, so CONFIG SET changes only
+ * one.
+ */
 function configValues(services: Services): Readonly<Record<string, string>> {
   return {
     appendonly: "no",
@@ -109,6 +115,7 @@ function configValues(services: Services): Readonly<Record<string, string>> {
     maxclients: String(services.connectionsMax),
     maxmemory: String(services.memoryBytes),
     "maxmemory-policy": "allkeys-lru",
+    [NOTIFY_SETTING]: services.notifications.flags.toString(),
     port: String(services.port),
     "proto-max-bulk-len": String(services.valueBytesMax),
     save: "",
@@ -122,6 +129,13 @@ const configGet: Handler = (call, { services }) => {
   const values = Object.entries(configValues(services));
   const matching = values.filter(([name]) => patterns.some((pattern) => matchesGlob(pattern, name)));
   return new MapReply(matching.flat());
+};
+
+const configSet: Handler = (call, { services }) => {
+  if (call.count !== 4 || call.option(2) !== NOTIFY_SETTING)
+    return new ErrorReply("ERR CONFIG SET is not supported: a node is configured by its own options");
+  services.notifications.flags.set(call.word(3));
+  return OK;
 };
 
 const resetStat: Handler = (_call, { services: { counters } }) => {
@@ -153,8 +167,7 @@ export const SERVER_COMMANDS: Readonly<Record<string, Handler>> = {
   time: (_call, { services }) => timeReply(services.wallMs()),
   "config|get": configGet,
   "config|resetstat": resetStat,
-  "config|set": () =>
-    new ErrorReply("ERR CONFIG SET is not supported: a node is configured by its own options"),
+  "config|set": configSet,
   dbsize: (_call, { services }) => services.sweep.count(),
   flushall: flush,
   flushdb: flush,

@@ -15,6 +15,10 @@ export interface CommandSpec {
   readonly firstKey: number;
   readonly lastKey: number;
   readonly keyStep: number;
+  /**
+   * The positions of shard channels, which COMMAND reports as keys so that cluster clients can route them.
+   */
+  readonly channelPositions?: Pick<CommandSpec, "firstKey" | "lastKey" | "keyStep">;
   /** Index of the `numkeys` argument, as in EVAL; 0 if the command has none. */
   readonly keyCountAt: number;
   /** Redis' key specification flags: one entry for all keys, or one per key. */
@@ -144,6 +148,8 @@ pubsub channels|-2|pubsub loading stale|0 0 0|||pubsub|2.8.0|List active channel
 pubsub help|2|loading stale|0 0 0|||pubsub|6.2.0|Show helpful text about the different subcommands
 pubsub numpat|2|pubsub loading stale|0 0 0|||pubsub|2.8.0|Get the count of unique patterns pattern subscriptions
 pubsub numsub|-2|pubsub loading stale|0 0 0|||pubsub|2.8.0|Get the count of subscribers for channels
+pubsub shardchannels|-2|pubsub loading stale|0 0 0|||pubsub|7.0.0|List active shard channels
+pubsub shardnumsub|-2|pubsub loading stale|0 0 0|||pubsub|7.0.0|Get the count of subscribers for shard channels
 punsubscribe|-1|pubsub noscript loading stale|0 0 0|||pubsub|2.0.0|Stop listening for messages posted to channels matching the given patterns
 quit|-1|noscript loading stale fast no_auth allow_busy|0 0 0|||connection|1.0.0|Close the connection
 randomkey|1|readonly|0 0 0||request_policy:all_shards nondeterministic_output|generic|1.0.0|Return a random key from the keyspace
@@ -165,9 +171,12 @@ setbit|4|write denyoom|1 1 1|RW access update||bitmap|2.2.0|Sets or clears the b
 setex|4|write denyoom|1 1 1|OW update||string|2.0.0|Set the value and expiration of a key
 setnx|3|write denyoom fast|1 1 1|OW insert||string|1.0.0|Set the value of a key, only if the key does not exist
 setrange|4|write denyoom|1 1 1|RW update||string|2.2.0|Overwrite part of a string at key starting at the specified offset
+spublish|3|pubsub loading stale fast|1 1 1|not_key||pubsub|7.0.0|Post a message to a shard channel
+ssubscribe|-2|pubsub noscript loading stale|1 -1 1|not_key||pubsub|7.0.0|Listen for messages published to the given shard channels
 strlen|2|readonly fast|1 1 1|RO||string|2.2.0|Get the length of the value stored in a key
 subscribe|-2|pubsub noscript loading stale|0 0 0|||pubsub|2.0.0|Listen for messages published to the given channels
 substr|4|readonly|1 1 1|RO access||string|1.0.0|Get a substring of the string stored at a key
+sunsubscribe|-1|pubsub noscript loading stale|1 -1 1|not_key||pubsub|7.0.0|Stop listening for messages posted to the given shard channels
 time|1|loading stale fast|0 0 0||nondeterministic_output|server|2.6.0|Return the current server time
 touch|-2|readonly fast|1 -1 1|RO|request_policy:multi_shard response_policy:agg_sum|generic|3.2.1|Alters the last access time of a key(s). Returns the number of existing keys specified.
 ttl|2|readonly fast|1 1 1|RO access|nondeterministic_output|generic|1.0.0|Get the time to live for a key in seconds
@@ -186,7 +195,9 @@ function parseLine(line: string): CommandSpec {
   const [names = "", arity = "", flagText = "", keys = "", access = "", tips = ""] = columns;
   const [group = "", since = "", summary = ""] = columns.slice(6);
   const keyCountAt = keys.startsWith("numkeys") ? Number(keys.slice("numkeys ".length)) : 0;
-  const [firstKey = 0, lastKey = 0, keyStep = 0] = keyCountAt > 0 ? [] : keys.split(" ").map(Number);
+  const positions = positionsIn(keyCountAt > 0 ? "" : keys);
+  const isOnChannels = access === "not_key";
+  const { firstKey, lastKey, keyStep } = isOnChannels ? positionsIn("") : positions;
   const flags = wordsOf(flagText);
   return {
     name: names.replace(" ", "|"),
@@ -194,6 +205,7 @@ function parseLine(line: string): CommandSpec {
     arity: Number(arity),
     flags,
     ...{ firstKey, lastKey, keyStep, keyCountAt },
+    ...(isOnChannels && { channelPositions: positions }),
     keyAccess: access === "" ? [] : access.split(","),
     tips: wordsOf(tips),
     ...{ group, since, summary },
@@ -201,6 +213,11 @@ function parseLine(line: string): CommandSpec {
     isReadOnly: flags.includes("readonly"),
     hasOneKey: firstKey === 1 && lastKey === 1,
   };
+}
+
+function positionsIn(text: string): Pick<CommandSpec, "firstKey" | "lastKey" | "keyStep"> {
+  const [firstKey = 0, lastKey = 0, keyStep = 0] = wordsOf(text).map(Number);
+  return { firstKey, lastKey, keyStep };
 }
 
 function wordsOf(text: string): readonly string[] {

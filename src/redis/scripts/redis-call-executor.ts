@@ -16,7 +16,7 @@ import { NOT_FOUND } from "../protocol/values.ts";
 import { errorTable, replyOf, utf8Bytes, valueOfReply } from "./conversions.ts";
 import type { LuaValue } from "./lua.ts";
 import { formatNumber } from "./number-format.ts";
-import type { Published, ScriptRun } from "./worker-messages.ts";
+import { type Published, receiversKey, type ScriptRun } from "./worker-messages.ts";
 
 const HANDLERS: Readonly<Record<string, KeyHandler>> = {
   ...STRING_COMMANDS,
@@ -87,7 +87,7 @@ export class Run {
     if (!fitsArity(spec, request.length)) return "ERR Wrong number of args calling Redis command from script";
     if (HANDLERS[spec.name] === undefined && !KEYLESS_COMMANDS.has(spec.name))
       return spec.flags.includes("noscript") ? NOT_ALLOWED : `${NOT_ALLOWED}: '${nameOf(request)}'`;
-    if (isReadOnly && (isWrite(spec) || spec.name === "publish"))
+    if (isReadOnly && (isWrite(spec) || spec.group === "pubsub"))
       return "ERR Write commands are not allowed from read-only scripts.";
     const refusal = access === undefined ? undefined : checkAccess(spec, request, access);
     return refusal === undefined ? undefined : utf8Bytes(refusal.text);
@@ -104,17 +104,18 @@ export class Run {
       case "select":
         return request.text(1) === "0" ? OK : new ErrorReply(NO_SUCH_DATABASE);
       case "publish":
-        return this.#publish(request.at(1), request.at(2));
+      case "spublish":
+        return this.#publish(request.at(1), request.at(2), spec.name === "spublish");
       default:
         return this.#onKeys(spec, request);
     }
   }
 
-  #publish(channel: Uint8Array, payload: Uint8Array): number {
-    const name = Buffer.from(channel).toString("latin1");
+  #publish(channel: Uint8Array, payload: Uint8Array, isSharded: boolean): number {
+    const name = receiversKey(Buffer.from(channel).toString("latin1"), isSharded);
     const receivers = this.#run.receivers.get(name);
     if (receivers === undefined) this.#missingChannels.add(name);
-    this.#published.push({ channel: copyBytes(channel), payload: copyBytes(payload) });
+    this.#published.push({ channel: copyBytes(channel), payload: copyBytes(payload), isSharded });
     return receivers ?? 0;
   }
 
@@ -133,7 +134,14 @@ export class Run {
   }
 }
 
-const KEYLESS_COMMANDS: ReadonlySet<string> = new Set(["echo", "ping", "time", "select", "publish"]);
+const KEYLESS_COMMANDS: ReadonlySet<string> = new Set([
+  "echo",
+  "ping",
+  "time",
+  "select",
+  "publish",
+  "spublish",
+]);
 
 /** Returns the command name, and any subcommand name, as the script spelled them. */
 function nameOf(request: Request): string {

@@ -22,7 +22,7 @@ export interface ScriptRun {
   readonly args: readonly string[];
   /** The entries fetched for the script so far. */
   readonly entries: ReadonlyMap<string, GetReply>;
-  /** Number of subscribers on this node for each channel looked up so far, which PUBLISH returns. */
+  /** Number of subscribers on this node for each channel looked up so far, by {@link receiversKey}. */
   readonly receivers: ReadonlyMap<string, number>;
   readonly nowMs: number;
   /** Random seed, so that a repeated run draws the same numbers. */
@@ -37,6 +37,17 @@ export interface ScriptRun {
 export interface Published {
   readonly channel: Uint8Array;
   readonly payload: Uint8Array;
+  readonly isSharded: boolean;
+}
+
+/** Names a channel or a shard channel in {@link ScriptRun.receivers}. */
+export function receiversKey(channel: string, isSharded: boolean): string {
+  return `${isSharded ? "s" : "c"}${channel}`;
+}
+
+/** The inverse of {@link receiversKey}. */
+export function parseReceiversKey(key: string): { readonly channel: string; readonly isSharded: boolean } {
+  return { channel: key.slice(1), isSharded: key.startsWith("s") };
 }
 
 export type ScriptResult = { readonly id: number } & (

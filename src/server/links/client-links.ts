@@ -31,7 +31,10 @@ export interface ClientLinksPorts {
 }
 
 /** Replies that are recorded in the request metrics. */
-type CountedReply = Exclude<ClientReply, { kind: "pong" | "topology" | "topologyNews" | "overloaded" }>;
+type CountedReply = Exclude<
+  ClientReply,
+  { kind: "pong" | "topology" | "topologyNews" | "overloaded" | "polled" }
+>;
 
 interface Arrival {
   readonly kind: RequestKind;
@@ -115,6 +118,8 @@ export class ClientLinks {
     }
     client.link.send(asSeenBy(client.link, message));
     if (message.kind === "pong" || message.kind === "topology" || message.kind === "topologyNews") return;
+    // Polls for events are not tracked as in flight: a node that stops must not wait for them.
+    if (message.kind === "polled") return;
     const arrival = this.#settle(handle, client, message.id);
     if (isPart) return;
     if (arrival !== undefined) {
@@ -210,11 +215,14 @@ export class ClientLinks {
     this.#noteUnanswered(handle, requests, batch);
   }
 
-  /** Rejects a batch that exceeds the connection's in-flight limit, except for pings and lease releases. */
+  /**
+   * Rejects a batch that exceeds the connection's in-flight limit, except for pings, polls and lease
+   * releases.
+   */
   #refuseExcess(handle: ClientHandle, client: Client, requests: readonly ClientRequest[]): void {
     const ids: number[] = [];
     for (const request of requests) {
-      if (request.kind === "ping" || request.kind === "release")
+      if (request.kind === "ping" || request.kind === "poll" || request.kind === "release")
         this.#ports.feed({ kind: "client", client: handle, request });
       else ids.push(request.id);
     }
@@ -231,7 +239,7 @@ export class ClientLinks {
     let count = -answered.length;
     let arrival: Arrival | undefined;
     for (const request of requests) {
-      if (request.kind === "ping") continue;
+      if (request.kind === "ping" || request.kind === "poll") continue;
       count++;
       if (isAnswered?.has(request.id) === true) continue;
       const kind = kindOf(request);

@@ -242,8 +242,13 @@ export function roughBytes(message: Message): number {
       return rest + (message.request.kind === "write" ? roughBytes(message.request) : 0);
     case "write":
       return rest + message.key.length + changeBytes(message.change);
+    case "polled":
+      return message.items.reduce((sum, { key, payload }) => sum + rest + key.length + payload.length, rest);
+    case "relay":
+    case "shardPublish":
     case "publish":
       return rest + message.channel.length + message.payload.length;
+    case "shardListeners":
     case "listeners":
       return message.names.reduce((sum, { length }) => sum + 16 + length, rest);
     case "listening":

@@ -22,6 +22,7 @@ import { CacheError } from "../../base/errors.ts";
 import { isMemberId, type MemberId } from "../../base/ids.ts";
 import { IS_WARM } from "../../core/capabilities.ts";
 import type { NodeEvent } from "../../core/events.ts";
+import type { PollRequest } from "../../core/messages/feeds.ts";
 import { isGossip } from "../../core/messages/members.ts";
 import type { Message, PeerMessage } from "../../core/messages/message.ts";
 import type { About, ReportMessage, Secrets } from "../../core/messages/node-info.ts";
@@ -99,7 +100,10 @@ export class PeerLinks {
   }
 
   /** Sends without dialling. Returns false if no link is open or the member does not support the message. */
-  tell(member: MemberId, message: RedisServerMessage | ReportMessage | Secrets | About): boolean {
+  tell(
+    member: MemberId,
+    message: RedisServerMessage | PollRequest | ReportMessage | Secrets | About,
+  ): boolean {
     const link = this.#members.peer.get(member)?.link;
     if (this.#isClosed || link === undefined || !mayReceive(link, message)) return false;
     link.send(message);
@@ -404,6 +408,9 @@ export function isForRedisServer(message: Message): message is RedisServerMessag
   return (
     kind === "doorAddress" ||
     kind === "publish" ||
+    kind === "shardPublish" ||
+    kind === "shardListeners" ||
+    kind === "polled" ||
     kind === "listeners" ||
     kind === "listening" ||
     kind === "changed" ||

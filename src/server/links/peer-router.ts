@@ -1,10 +1,15 @@
 // Routes messages from other nodes. Those for the Redis server, the dashboard and credential rotation go to
 // these components, build names are recorded here, and the rest goes to the core.
 
+import { isUtf8 } from "node:buffer";
 import type { MemberId } from "../../base/ids.ts";
-import type { RedisServerMessage } from "../../core/messages/redis-server.ts";
+import type { Subscribers } from "../../core/feeds/channels.ts";
+import type { PollRequest } from "../../core/messages/feeds.ts";
+import type { Publish, RedisServerMessage } from "../../core/messages/redis-server.ts";
+import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import type { Input } from "../../core/state-machine.ts";
 import type { MemberStatus } from "../../core/status.ts";
+import { REDIS_CLIENT_HANDLE } from "../../redis/internal-client-id.ts";
 import type { RedisServerHandle } from "../../redis/redis-server.ts";
 import type { DashboardApi } from "../dashboard/dashboard-api.ts";
 import { BUILD } from "../observability/build-name.ts";
@@ -19,6 +24,7 @@ export interface PeerRouterPorts {
   readonly dashboard: DashboardApi;
   readonly rotation: CredentialRotation;
   readonly watchers: SlotWatchers;
+  readonly subscribers: Subscribers | undefined;
   /** `undefined` when the Redis server is disabled. */
   redis(): RedisServerHandle | undefined;
 }
@@ -55,9 +61,11 @@ export class PeerRouter {
   }
 
   /** Sends a Redis server message to a member or to this node itself. Returns false if it cannot be sent. */
-  tell(member: MemberId, message: RedisServerMessage): boolean {
+  tell(member: MemberId, message: RedisServerMessage | PollRequest): boolean {
     if (member !== this.#self) return this.#ports.peers.tell(member, message);
-    this.#onRedisMessage(member, message);
+    if (message.kind === "poll")
+      this.#ports.driver.feed({ kind: "client", client: REDIS_CLIENT_HANDLE, request: message });
+    else this.#onRedisMessage(member, message);
     return true;
   }
 
@@ -83,6 +91,19 @@ export class PeerRouter {
 
   #onRedisMessage(from: MemberId, message: RedisServerMessage): void {
     if (message.kind === "watch") this.tell(from, this.#ports.watchers.take(from, message));
+    else if (message.kind === "publish") this.#onPublish(from, message);
     else this.#ports.redis()?.handleMessage(from, message);
+  }
+
+  /** Delivers a Redis client's message. This node's own Redis server has told its clients already. */
+  #onPublish(from: MemberId, message: Publish): void {
+    const { driver, redis, subscribers } = this.#ports;
+    const { channel: name, payload } = message;
+    if (from !== this.#self) redis()?.handleMessage(from, message);
+    if (subscribers === undefined || subscribers.isEmpty || !isUtf8(name)) return;
+    const channel = Buffer.from(name).toString();
+    if (subscribers.countOf(channel) === 0) return;
+    const format = isUtf8(payload) ? VALUE_FORMAT.text : VALUE_FORMAT.bytes;
+    driver.feed({ kind: "message", channel, format, payload });
   }
 }

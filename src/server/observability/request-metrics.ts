@@ -10,7 +10,7 @@ import type { MetricWriter } from "./prometheus.ts";
 export type RequestKind = Exclude<ClientRequest["kind"], "ping">;
 export type RequestOutcome = "ok" | ErrorCode;
 
-/** The kinds of request that have metrics. One-way notifications (`confirm` and `use`) have none. */
+/** The kinds of request that have metrics. One-way notifications (`confirm`, `use`) and polls have none. */
 const KINDS = [
   "get",
   "write",
@@ -25,6 +25,7 @@ const KINDS = [
   "invalidateAll",
   "follow",
   "await",
+  "post",
 ] as const satisfies RequestKind[];
 /** Request kinds that wait for another client, so that their latency says nothing about the node. */
 const WAITING: ReadonlySet<string> = new Set<RequestKind>(["claim", "await"]);

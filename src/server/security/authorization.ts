@@ -43,6 +43,19 @@ export function denialReason(request: ClientRequest, access: Access): string | u
     case "follow":
       // The change feed reveals hashes of all changed keys, so it needs read permission on all keys.
       return mayUseAllKeys(grants, "read") ? undefined : denied(access, "follow the changes of all keys");
+    case "post":
+      return onKey("write", request.channel, access);
+    case "poll": {
+      // Only opening a feed names a topic. A connection can read no feeds but its own.
+      const { plan } = request;
+      if (plan === undefined) return undefined;
+      if (mayUseKey(grants, "read", plan.type === "keyspace" ? "" : plan.name)) return undefined;
+      const what = { key: "watch", prefix: "watch keys that begin with", channel: "subscribe to" };
+      return denied(
+        access,
+        plan.type === "keyspace" ? "watch all keys" : `${what[plan.type]} ${show(plan.name)}`,
+      );
+    }
     case "count":
       return mayUseAllKeys(grants, "read") ? undefined : denied(access, "count all keys");
     case "clear":

@@ -22,6 +22,7 @@ import { ringChanges } from "./ring-changes.ts";
 import { asleep, sleep } from "./sleep.ts";
 import { changes, clearing, dense, forgetful, loading, locks, pressure, swarm, transfers } from "./swarm.ts";
 import { warm, warmResize, warmTransfers } from "./warm.ts";
+import { watch } from "./watch.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -58,6 +59,7 @@ export const SCENARIOS: readonly Scenario[] = [
   lostMajority,
   splitBrain,
   nearest,
+  watch,
   mixedVersions,
   clockOffset,
   clockOfPair,

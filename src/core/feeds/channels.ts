@@ -1,0 +1,100 @@
+// Pub/sub for SDK clients. The node that receives a message relays it to every reachable member, and each
+// node delivers it to its own subscribers: SDK clients by their feeds, and Redis clients by a `message`
+// effect. A message is neither stored nor sent again, so an unreachable node misses it.
+//
+// A client retries a message on another node if the first does not answer. Every node therefore remembers the
+// IDs of recent messages, and delivers each once.
+
+import { EVENTS } from "../capabilities.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import { type ChannelMessage, GAP, type PostRequest, type Relay } from "../messages/feeds.ts";
+import type { Failure } from "../messages/replies.ts";
+import { NOT_IN_RING } from "../quorum/request-context.ts";
+import type { ClientHandle } from "../state-machine.ts";
+import type { FeedTable } from "./feed-table.ts";
+
+/** A node remembers at least this many message IDs, and at most twice as many. */
+const RECENT_MAX = 32_768;
+
+export interface ChannelsParts {
+  readonly view: ClusterView;
+  readonly outbox: Outbox;
+  readonly feeds: FeedTable;
+  readonly valueBytesMax: number;
+}
+
+/** The SDK clients' subscriptions on one node. */
+export interface Subscribers {
+  readonly isEmpty: boolean;
+  channels(): readonly string[];
+  countOf(channel: string): number;
+}
+
+export class Channels implements Subscribers {
+  readonly #parts: ChannelsParts;
+  #recent = new Set<string>();
+  #older = new Set<string>();
+
+  constructor(parts: ChannelsParts) {
+    this.#parts = parts;
+  }
+
+  get isEmpty(): boolean {
+    return !this.#parts.feeds.index.hasChannels;
+  }
+
+  channels(): readonly string[] {
+    return this.#parts.feeds.index.channels();
+  }
+
+  countOf(channel: string): number {
+    return this.#parts.feeds.index.ofChannel(channel).size;
+  }
+
+  /** Publishes a client's message. */
+  post(client: ClientHandle, { id, ...post }: PostRequest): void {
+    const { view, outbox } = this.#parts;
+    const refusal = this.#refusalOf(post);
+    if (refusal !== undefined) {
+      outbox.reply(client, { kind: "failed", id, applied: "no", ...refusal });
+      return;
+    }
+    const relay: Relay = { ...post, kind: "relay" };
+    for (const { id: member } of view.ring?.members ?? [])
+      if (member !== view.self && view.isUsable(member)) outbox.peer(member, relay);
+    this.relayed(relay);
+    outbox.reply(client, { kind: "cleared", id });
+  }
+
+  /** Delivers an SDK client's message to all subscribers on this node, unless it was delivered before. */
+  relayed(relay: Relay): void {
+    const name = `${relay.opClient}:${relay.opSeq}`;
+    if (this.#recent.has(name) || this.#older.has(name)) return;
+    if (this.#recent.size >= RECENT_MAX) [this.#older, this.#recent] = [this.#recent, new Set()];
+    this.#recent.add(name);
+    this.deliver(relay);
+    this.#parts.outbox.effects.push({ kind: "message", channel: relay.channel, payload: relay.payload });
+  }
+
+  /** Delivers a message to the SDK clients that subscribe on this node. */
+  deliver({ channel, format, payload }: ChannelMessage): void {
+    const { feeds } = this.#parts;
+    const subscribers = feeds.index.ofChannel(channel);
+    if (subscribers.size === 0) return;
+    // Copy the payload, which would otherwise keep its whole network frame in memory.
+    feeds.push(subscribers, { ...GAP, type: "message", format, payload: new Uint8Array(payload) });
+  }
+
+  #refusalOf({ payload }: ChannelMessage): Pick<Failure, "code" | "message" | "elsewhere"> | undefined {
+    const { view, valueBytesMax } = this.#parts;
+    if (view.ring === undefined) return { code: "ERR_NO_QUORUM", message: NOT_IN_RING, elsewhere: true };
+    if (!view.allSupport(EVENTS)) {
+      const message = `Cannot publish until these nodes are upgraded: ${view.lacking(EVENTS).join(", ")}`;
+      return { code: "ERR_UNSUPPORTED", message, elsewhere: false };
+    }
+    if (payload.length <= valueBytesMax) return undefined;
+    const message = `A message must be at most ${valueBytesMax} bytes, received ${payload.length}`;
+    return { code: "ERR_TOO_LARGE", message, elsewhere: false };
+  }
+}

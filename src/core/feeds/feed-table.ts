@@ -1,0 +1,230 @@
+// The feeds of one node: a queue of key changes or channel messages for each reader, fetched by long polling.
+//
+// Invariants:
+// 1. A reader gets a feed's items in order. If any is dropped, the reader gets a `gap` item or `lost`
+//    instead.
+// 2. Nothing waits for a reader. The queue of a slow reader is replaced by a gap when it exceeds its own
+//    limit, or when all queues together exceed theirs and it is among the longest.
+// 3. A feed of key changes exists only under the ring that it was opened for.
+// 4. Without feeds there is no timer and no work.
+
+import type { MemberId } from "../../base/ids.ts";
+import { EVENTS } from "../capabilities.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import { type FeedItem, type FeedPlan, GAP, type PollReply, type PollRequest } from "../messages/feeds.ts";
+import type { ClientHandle, Now } from "../state-machine.ts";
+import { TopicIndex } from "./topic-index.ts";
+
+/** Feeds per connection; more are refused. Their polls then take half of a client's in-flight bytes. */
+export const FEEDS_MAX = 4_096;
+/** Limits on the queued items of one feed and of all feeds (invariant 2). One item always fits its feed. */
+export const FEED_BYTES_MAX = 16 * 1024 * 1024;
+export const ALL_FEEDS_BYTES_MAX = 64 * 1024 * 1024;
+/** The most items in one reply (the wire limit), and the size at which a reply takes no more. */
+const POLLED_ITEMS_MAX = 1_000;
+const POLLED_BYTES_MAX = 256 * 1024;
+/** The estimated memory of an item without its key and payload, and of a queue's reference to it. */
+const ITEM_BYTES = 128;
+const REFERENCE_BYTES = 8;
+/** A feed that has not been polled for this long is closed. Also the longest that a poll waits. */
+const IDLE_MS_MAX = 30_000;
+const REVIEW_MS = 500;
+
+/** A client connection, or a member whose Redis server reads. */
+export type Reader = ClientHandle | MemberId;
+
+/** An item that several queues may share. Its memory is counted once. */
+interface Queued {
+  readonly item: FeedItem;
+  readonly bytes: number;
+  queueCount: number;
+}
+
+/** Only {@link FeedTable} changes a feed. */
+export interface Feed {
+  readonly reader: Reader;
+  readonly number: number;
+  readonly plan: FeedPlan;
+  readonly queue: Queued[];
+  bytes: number;
+  /** How many reads were answered. */
+  seq: number;
+  /** The request ID of the read that is waiting for an item. */
+  waitingId: number | undefined;
+  /** When the waiting read is answered without items or, if none waits, when the feed is closed. */
+  dueMs: number;
+}
+
+export interface FeedTableParts {
+  readonly view: ClusterView;
+  readonly outbox: Outbox;
+  /** Called when the first feed of key changes opens, and when the last one closes. */
+  onWatching(isWatching: boolean): void;
+}
+
+/** Holds the feeds, queues their items, and answers polls. */
+export class FeedTable {
+  readonly index = new TopicIndex<Feed>();
+  readonly #parts: FeedTableParts;
+  readonly #byReader = new Map<Reader, Map<number, Feed>>();
+  /** The feeds that have both an item and a waiting read. */
+  readonly #ready = new Set<Feed>();
+  #bytes = 0;
+  #reviewMs = 0;
+
+  constructor(parts: FeedTableParts) {
+    this.#parts = parts;
+  }
+
+  /** The estimated memory of all queued items. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  poll(reader: Reader, request: PollRequest, now: Now): void {
+    const { id, action, seq, waitMs } = request;
+    const feed = this.#byReader.get(reader)?.get(request.feed);
+    if (action === "open") {
+      this.#reply(reader, id, feed === undefined ? this.#open(reader, request, now) : "ok");
+    } else if (action === "close") {
+      if (feed !== undefined) this.#close(feed);
+      this.#reply(reader, id, "ok");
+    } else if (feed === undefined || feed.seq !== seq) {
+      this.#reply(reader, id, "lost");
+    } else {
+      feed.waitingId = id;
+      feed.dueMs = now.monoMs + Math.min(waitMs, IDLE_MS_MAX);
+      if (feed.queue.length > 0) this.#ready.add(feed);
+    }
+  }
+
+  /** Queues the item for each of the feeds. {@link flush} sends it. */
+  push(feeds: Iterable<Feed>, item: FeedItem): void {
+    const queued = queuedOf(item);
+    for (const feed of feeds) {
+      if (item === GAP && feed.queue.at(-1)?.item === GAP) continue;
+      if (feed.bytes > 0 && feed.bytes + queued.bytes > FEED_BYTES_MAX) this.#overflow(feed);
+      this.#append(feed, queued);
+    }
+    if (this.#bytes > ALL_FEEDS_BYTES_MAX) this.#dropLongestQueues();
+  }
+
+  /** Answers the waiting reads that have items. Call it at the end of each step. */
+  flush(now: Now): void {
+    if (this.#ready.size === 0) return;
+    for (const feed of this.#ready) this.#answer(feed, now);
+    this.#ready.clear();
+  }
+
+  /** Closes the feeds of a client that has disconnected. */
+  closed(client: ClientHandle): void {
+    for (const feed of this.#byReader.get(client)?.values() ?? []) this.#close(feed);
+  }
+
+  /** Closes all feeds of key changes (invariant 3). */
+  ringChanged(): void {
+    for (const feed of this.index.watching) this.#close(feed);
+  }
+
+  deadline(): number {
+    return this.#byReader.size === 0 ? Number.POSITIVE_INFINITY : this.#reviewMs;
+  }
+
+  /**
+   * Answers the reads that have waited long enough, and closes idle feeds, or all if an older build is back.
+   */
+  tick(now: Now): void {
+    if (now.monoMs < this.deadline()) return;
+    this.#reviewMs = now.monoMs + REVIEW_MS;
+    const isSupported = this.#parts.view.allSupport(EVENTS);
+    for (const feed of this.#all()) {
+      if (isSupported && now.monoMs < feed.dueMs) continue;
+      if (isSupported && feed.waitingId !== undefined) this.#ready.add(feed);
+      else this.#close(feed);
+    }
+  }
+
+  #all(): readonly Feed[] {
+    return [...this.#byReader.values()].flatMap((feeds) => [...feeds.values()]);
+  }
+
+  #open(reader: Reader, { feed: number, plan }: PollRequest, now: Now): PollReply["status"] {
+    const { view, onWatching } = this.#parts;
+    if (plan === undefined || view.ring === undefined) return "lost";
+    if (!view.allSupport(EVENTS)) return "unsupported";
+    if (plan.type !== "channel" && plan.ringId !== view.ring.id) return "lost";
+    const feeds = this.#byReader.get(reader) ?? new Map<number, Feed>();
+    if (feeds.size >= FEEDS_MAX) return "full";
+    const dueMs = now.monoMs + IDLE_MS_MAX;
+    const feed: Feed = { reader, number, plan, queue: [], bytes: 0, seq: 0, waitingId: undefined, dueMs };
+    if (this.#byReader.size === 0) this.#reviewMs = now.monoMs + REVIEW_MS;
+    this.#byReader.set(reader, feeds.set(number, feed));
+    this.index.add(feed);
+    if (plan.type !== "channel" && this.index.watching.size === 1) onWatching(true);
+    return "ok";
+  }
+
+  #close(feed: Feed): void {
+    const { reader, waitingId } = feed;
+    const feeds = this.#byReader.get(reader);
+    feeds?.delete(feed.number);
+    if (feeds?.size === 0) this.#byReader.delete(reader);
+    this.#ready.delete(feed);
+    this.#take(feed, feed.queue.length);
+    this.index.delete(feed);
+    if (feed.plan.type !== "channel" && this.index.watching.size === 0) this.#parts.onWatching(false);
+    if (waitingId !== undefined) this.#reply(reader, waitingId, "lost");
+  }
+
+  #answer(feed: Feed, now: Now): void {
+    const { queue, waitingId } = feed;
+    if (waitingId === undefined) return;
+    const countMax = Math.min(queue.length, POLLED_ITEMS_MAX);
+    let count = 0;
+    for (let bytes = 0; count < countMax && bytes < POLLED_BYTES_MAX; count++) bytes += queue[count]!.bytes;
+    feed.seq++;
+    feed.waitingId = undefined;
+    feed.dueMs = now.monoMs + IDLE_MS_MAX;
+    this.#reply(feed.reader, waitingId, "ok", this.#take(feed, count));
+  }
+
+  #append(feed: Feed, queued: Queued): void {
+    this.#bytes += REFERENCE_BYTES + (queued.queueCount++ === 0 ? queued.bytes : 0);
+    feed.bytes += queued.bytes;
+    feed.queue.push(queued);
+    if (feed.waitingId !== undefined) this.#ready.add(feed);
+  }
+
+  /** Removes and returns the feed's oldest items. */
+  #take(feed: Feed, count: number): readonly FeedItem[] {
+    return feed.queue.splice(0, count).map((queued) => {
+      this.#bytes -= REFERENCE_BYTES + (--queued.queueCount === 0 ? queued.bytes : 0);
+      feed.bytes -= queued.bytes;
+      return queued.item;
+    });
+  }
+
+  #overflow(feed: Feed): void {
+    this.#take(feed, feed.queue.length);
+    this.#append(feed, queuedOf(GAP));
+  }
+
+  /** Frees a quarter of the shared limit, so that the sort is not repeated for every item. */
+  #dropLongestQueues(): void {
+    for (const feed of this.#all().toSorted((a, b) => b.bytes - a.bytes)) {
+      if (this.#bytes <= 0.75 * ALL_FEEDS_BYTES_MAX || feed.bytes === 0) return;
+      this.#overflow(feed);
+    }
+  }
+
+  #reply(reader: Reader, id: number, status: PollReply["status"], items: readonly FeedItem[] = []): void {
+    const reply: PollReply = { kind: "polled", id, status, items };
+    if (typeof reader === "number") this.#parts.outbox.reply(reader, reply);
+    else this.#parts.outbox.peer(reader, reply);
+  }
+}
+
+function queuedOf(item: FeedItem): Queued {
+  return { item, bytes: ITEM_BYTES + item.key.length + item.payload.length, queueCount: 0 };
+}

@@ -1,0 +1,136 @@
+// Key events: turns the changes of this node's store into the items of its feeds.
+//
+// For each feed, one replica of a key is its *source*: the first one that the reader polls. Only the source
+// reports the key. A store accepts a key's versions in ascending order, so the events of a key are in order.
+//
+// Why a reader misses no acknowledged write without a gap:
+// 1. The reader polls every replica that it has not skipped, and reports a gap if it loses a feed, or if the
+//    skipped members or the ring change (`follower.ts`).
+// 2. A client that writes directly to the replicas waits for the first replica.
+// 3. A coordinator is a replica too. If it acknowledges a write that the source has not stored, it queues a
+//    gap in its own feed.
+// 4. A source that is still copying a slot reports a gap, because a copy omits overwritten writes.
+//
+// Writes that overlap in time may replace each other before they reach the source, and then share one event.
+// Rejected alternative: the near cache's change log, which has only hashes and would make every reader scan
+// the changes of all keys.
+
+import { slotOfKey } from "../../base/hash.ts";
+import type { MemberId, Slot } from "../../base/ids.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
+import { isNegativeOrPlaceholder } from "../entry-metadata.ts";
+import { type FeedItem, GAP } from "../messages/feeds.ts";
+import type { Content, Entry } from "../messages/values.ts";
+import { isCommittedWrite, isSettledFrom, readPrepared } from "../replica/write-intents.ts";
+import { isExpired, isPrepared } from "../store/entry.ts";
+import type { KeyObserver, RemovalCause, Store, StoredChange } from "../store/store.ts";
+import type { Feed, FeedTable } from "./feed-table.ts";
+
+export interface KeyChangesParts {
+  readonly view: ClusterView;
+  readonly slots: SlotStates;
+  readonly store: Store;
+  readonly feeds: FeedTable;
+}
+
+/** Queues an item for each change of a watched key. The store calls it only while a feed watches keys. */
+export class KeyChanges implements KeyObserver {
+  readonly #parts: KeyChangesParts;
+
+  constructor(parts: KeyChangesParts) {
+    this.#parts = parts;
+  }
+
+  wants(slot: Slot, key: string): boolean {
+    return this.#sourcedHere(slot, key).length > 0;
+  }
+
+  stored(change: StoredChange): void {
+    const { slot, entry, isCold } = change;
+    const feeds = this.#sourcedHere(slot, entry.key);
+    const types = isCold && this.#parts.slots.isWarming(slot) ? (["gap"] as const) : eventsOf(change);
+    for (const type of types) this.#push(feeds, type, entry);
+  }
+
+  removed(slot: Slot, entry: Entry, cause: RemovalCause): void {
+    if (hasValue(visibleOf(entry))) this.#push(this.#sourcedHere(slot, entry.key), cause, entry);
+  }
+
+  cleared(slot: Slot): void {
+    const { feeds } = this.#parts;
+    const isAffected = ({ plan }: Feed): boolean => plan.type !== "key" || slotOfKey(plan.name) === slot;
+    feeds.push([...feeds.index.watching].filter(isAffected), GAP);
+  }
+
+  /** Called when this node, as the coordinator, acknowledges a write (rule 3). */
+  acknowledged(slot: Slot, entry: Entry, round: { hasStored(member: MemberId): boolean }): void {
+    const { feeds, store, view } = this.#parts;
+    if (feeds.index.watching.size === 0) return;
+    const missed = feeds.index.ofKey(entry.key).filter((feed) => {
+      const source = this.#sourceOf(slot, feed);
+      if (source !== undefined && round.hasStored(source)) return false;
+      return source !== view.self || (store.head(slot, entry.key)?.version ?? 0) < entry.version;
+    });
+    feeds.push(missed, GAP);
+  }
+
+  #push(feeds: readonly Feed[], type: FeedItem["type"], { key, version }: Entry): void {
+    this.#parts.feeds.push(feeds, type === "gap" ? GAP : { ...GAP, type, key, version });
+  }
+
+  #sourcedHere(slot: Slot, key: string): readonly Feed[] {
+    const { feeds, view } = this.#parts;
+    return feeds.index.ofKey(key).filter((feed) => this.#sourceOf(slot, feed) === view.self);
+  }
+
+  #sourceOf(slot: Slot, { plan }: Feed): MemberId | undefined {
+    return this.#parts.view.ring?.preferenceList(slot).find((member) => !plan.skipped.includes(member));
+  }
+}
+
+/** The events that a reader sees when `entry` replaces `before`, in order. */
+function eventsOf({ entry, before, wallMs, isCold, isInvalidated }: StoredChange): FeedItem["type"][] {
+  if (before !== undefined && isPrepared(before)) {
+    // The write intent was replaced without its outcome having been stored here.
+    if (!isSettledFrom(entry, before) && !isSameTransaction(entry, before)) return ["gap"];
+    if (entry.value !== undefined && !isCommittedWrite(entry, before)) return [];
+  }
+  const old = before && visibleOf(before);
+  const events: FeedItem["type"][] = [];
+  const hadValue = old !== undefined && hasValue(old);
+  // An expired value stays in the store until the sweep or a write reaches it.
+  const wasExpired = hadValue && isExpired(old, wallMs);
+  if (isPrepared(entry)) return hadValue && !hasValue(visibleOf(entry)) ? ["expire"] : [];
+  if (wasExpired) events.push("expire");
+  if (hasValue(entry)) {
+    events.push("set");
+    if (isExpired(entry, wallMs)) events.push("expire");
+    else if (isInvalidated) events.push("delete");
+  } else if (hadValue ? !wasExpired : isDeleteOfMissedValue(entry, before, isCold)) {
+    events.push("delete");
+  }
+  return events;
+}
+
+/**
+ * Whether a client deletes a value that this replica does not hold. A delete of a key that no replica holds
+ * stores nothing, so the value existed elsewhere. The end of a load or of a transaction is no such delete.
+ */
+function isDeleteOfMissedValue(entry: Entry, before: Entry | undefined, isCold: boolean): boolean {
+  return !isCold && entry.value === undefined && before?.value === undefined;
+}
+
+/** Whether a write intent was only stored again under a higher version. */
+function isSameTransaction(entry: Entry, before: Entry): boolean {
+  return isPrepared(entry) && readPrepared(entry.value).record === readPrepared(before.value).record;
+}
+
+/** The content that readers see: for an undecided transaction, the old value. */
+function visibleOf(entry: Entry): Content {
+  return isPrepared(entry) ? readPrepared(entry.value).before : entry;
+}
+
+function hasValue(content: Content): boolean {
+  return content.value !== undefined && !isNegativeOrPlaceholder(content);
+}

@@ -1,0 +1,69 @@
+// Finds the feeds whose topic covers a key or a channel. A lookup costs one map access for the name, plus one
+// for each distinct prefix length, however many feeds there are.
+
+import type { Topic } from "../messages/feeds.ts";
+import { isRecordKey } from "../store/entry.ts";
+
+const NONE: ReadonlySet<never> = new Set();
+
+export class TopicIndex<Feed extends { readonly plan: Topic }> {
+  /** All feeds of key changes. */
+  readonly watching = new Set<Feed>();
+  readonly #byName: Record<Topic["type"], Map<string, Set<Feed>>> = {
+    key: new Map(),
+    prefix: new Map(),
+    keyspace: new Map(),
+    channel: new Map(),
+  };
+  /** The number of prefix feeds for each prefix length. */
+  readonly #lengths = new Map<number, number>();
+
+  add(feed: Feed): void {
+    const { type, name } = feed.plan;
+    const feeds = this.#byName[type].get(name) ?? new Set();
+    this.#byName[type].set(name, feeds.add(feed));
+    if (type !== "channel") this.watching.add(feed);
+    if (type === "prefix") this.#countLength(name.length, 1);
+  }
+
+  /** The feed must have been added. */
+  delete(feed: Feed): void {
+    const { type, name } = feed.plan;
+    const feeds = this.#byName[type].get(name);
+    feeds?.delete(feed);
+    if (feeds?.size === 0) this.#byName[type].delete(name);
+    this.watching.delete(feed);
+    if (type === "prefix") this.#countLength(name.length, -1);
+  }
+
+  get hasChannels(): boolean {
+    return this.#byName.channel.size > 0;
+  }
+
+  /** The channels that have a feed. */
+  channels(): readonly string[] {
+    return [...this.#byName.channel.keys()];
+  }
+
+  ofChannel(channel: string): ReadonlySet<Feed> {
+    return this.#byName.channel.get(channel) ?? NONE;
+  }
+
+  /** The feeds that cover the key, without repeats. No feed covers a transaction record. */
+  ofKey(key: string): readonly Feed[] {
+    if (isRecordKey(key)) return [];
+    const { key: keys, prefix: prefixes, keyspace } = this.#byName;
+    const feeds = [...(keys.get(key) ?? NONE), ...(keyspace.get("") ?? NONE)];
+    for (const length of this.#lengths.keys()) {
+      if (length > key.length) continue;
+      for (const feed of prefixes.get(key.slice(0, length)) ?? NONE) feeds.push(feed);
+    }
+    return feeds;
+  }
+
+  #countLength(length: number, by: number): void {
+    const count = (this.#lengths.get(length) ?? 0) + by;
+    if (count === 0) this.#lengths.delete(length);
+    else this.#lengths.set(length, count);
+  }
+}
