@@ -1,5 +1,5 @@
-// Key events and pub/sub on three real nodes, through the SDK and the Redis port. A stalled process may cause a
-// gap at any time, so a test repeats its calls until they were observed without one.
+// Key events and pub/sub on three real nodes, through the SDK and the Redis port. A stalled process may cause
+// a gap at any time, so a test repeats its calls until they were observed without one.
 
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { type Cache, connect, type EmbeddedNode, type EventStream } from "../../src/index.ts";
@@ -51,7 +51,7 @@ test("watch reports the calls that follow it at once, with a view's own keys", a
     await view.delete("absent");
     await view.increment("n");
     await view.getOrSet("loaded", () => 1);
-  });
+  }, "set loaded");
 
   expect(events).toEqual(["set a", "delete a", "set n", "set loaded"]);
 });
@@ -70,7 +70,7 @@ test("watch reports expiry, tag invalidation and the written keys of a transacti
 
   expect(await eventsOf((view) => view.set("e", 1, 50), "expire e")).toEqual(["set e", "expire e"]);
   expect(await eventsOf(tagged, "delete t")).toEqual(["set t", "delete t"]);
-  expect(new Set(await eventsOf(copy, "set y"))).toContain("set y");
+  expect(await eventsOf(copy, "set y")).not.toContain("set read");
 });
 
 test("watch reports a clear as a gap, throws the reason of its signal, and ends with its client", async () => {

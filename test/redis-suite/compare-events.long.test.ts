@@ -3,7 +3,7 @@
 
 import { spawn } from "node:child_process";
 import { afterAll, expect, test, vi } from "vitest";
-import { closedAddress } from "../support/closed-address.ts";
+import { findFreePorts } from "../../src/local/free-port.ts";
 import { hasProgram } from "../support/programs.ts";
 import { RawRedis } from "../support/raw-redis.ts";
 import { closeDialled, closedLater, start, stopNodes } from "../support/redis-nodes.ts";
@@ -11,7 +11,9 @@ import { closeDialled, closedLater, start, stopNodes } from "../support/redis-no
 const SERVER = process.env.VALKEY_SERVER ?? "redis-server";
 const hasServer = await hasProgram(SERVER, ["--version"]);
 
-/** Who sends the command (the subscriber or another client), and how many replies the subscriber then gets. */
+/**
+ * Who sends the command (the subscriber or another client), and how many replies the subscriber then gets.
+ */
 const STEPS: readonly (readonly [isSubscriber: boolean, line: string, pushes: number])[] = [
   [true, "sunsubscribe", 1],
   [true, "ssubscribe {a}1 {a}2", 2],
@@ -43,7 +45,8 @@ async function transcriptOf(address: string, protocol: number): Promise<readonly
   const transcript: string[] = [];
   for (const [isSubscriber, line, pushes] of STEPS) {
     transcript.push(`${line}: ${await (isSubscriber ? subscriber : other).ask(line)}`);
-    for (let left = pushes - Number(isSubscriber); left > 0; left--) transcript.push(await subscriber.reply());
+    for (let left = pushes - Number(isSubscriber); left > 0; left--)
+      transcript.push(await subscriber.reply());
   }
   return transcript;
 }
@@ -53,12 +56,15 @@ afterAll(async () => {
   await stopNodes();
 });
 
-test.runIf(hasServer).for([2, 3])("replies and pushes equal a real server's in RESP%i", async (protocol, context) => {
-  const address = await closedAddress();
-  const flags = ["--bind", "127.0.0.1", "--port", address.split(":")[1]!, "--save", ""];
-  const server = spawn(SERVER, flags, { stdio: "ignore" });
-  context.onTestFinished(() => void server.kill());
-  const node = await start();
+test.runIf(hasServer).for([2, 3])(
+  "replies and pushes equal a real server's in RESP%i",
+  async (protocol, context) => {
+    const address = `127.0.0.1:${(await findFreePorts(1))[0]}`;
+    const flags = ["--bind", "127.0.0.1", "--port", address.split(":")[1]!, "--save", ""];
+    const server = spawn(SERVER, flags, { stdio: "ignore" });
+    context.onTestFinished(() => void server.kill());
+    const node = await start();
 
-  expect(await transcriptOf(node.redisAddress!, protocol)).toEqual(await transcriptOf(address, protocol));
-});
+    expect(await transcriptOf(node.redisAddress!, protocol)).toEqual(await transcriptOf(address, protocol));
+  },
+);

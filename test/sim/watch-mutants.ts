@@ -38,7 +38,10 @@ export const WATCH_MUTANTS: readonly Control[] = [
   {
     name: "silent-expiry",
     title: "a node does not report values that expire",
-    overrides: { isFull: true, createNode: altering((items) => items.filter(({ type }) => type !== "expire")) },
+    overrides: {
+      isFull: true,
+      createNode: altering((items) => items.filter(({ type }) => type !== "expire")),
+    },
     scenario: "watch",
     catches: [MIRRORS],
   },

@@ -1,5 +1,5 @@
-// Clients that watch keys (`core/feeds/follower.ts`), and writers of those keys. Each key has one writer, which
-// makes one call at a time. Invariants:
+// Clients that watch keys (`core/feeds/follower.ts`), and writers of those keys. Each key has one writer,
+// which makes one call at a time. Invariants:
 // 1. Each acknowledged change is reported, or a gap is reported after its call began.
 // 2. Between two gaps, the events of a key come in the order of their versions.
 // 3. At rest, a key's last event since the last gap says whether the key exists. This covers expiry and
@@ -255,7 +255,8 @@ export class Watchers extends Callers {
 
   #operationOn(key: string): Operation {
     const isExpiring = key.includes("-t");
-    if (!isExpiring && key !== IDLE_KEY && this.chance.chance(0.3)) return { f: "delete", key, write: "quorum" };
+    if (!isExpiring && key !== IDLE_KEY && this.chance.chance(0.3))
+      return { f: "delete", key, write: "quorum" };
     const ttlMs = isExpiring ? 20 + this.chance.below(200) : 0;
     return { f: "set", key, value: `e${++this.#written}`, write: "quorum", ttlMs, condition: "none" };
   }

@@ -67,7 +67,7 @@ const CORE_ROWS: readonly (readonly string[])[] = [
   ["quorum", "rebalance"],
   ["read"],
   ["write"],
-  ["transactions", "loading", "invalidation", "locks"],
+  ["transactions", "loading", "invalidation", "locks", "feeds"],
   ["coordinator"],
   ["helpers"],
   ["node"],

@@ -7,7 +7,7 @@
 // 1. The reader polls every replica that it has not skipped, and reports a gap if it loses a feed, or if the
 //    skipped members or the ring change (`follower.ts`).
 // 2. A client that writes directly to the replicas waits for the first replica.
-// 3. A coordinator is a replica too. If it acknowledges a write that the source has not stored, it queues a
+// 3. A coordinator is a replica too. If it acknowledges a write that the source may lack, it queues a
 //    gap in its own feed.
 // 4. A source that is still copying a slot reports a gap, because a copy omits overwritten writes.
 //
@@ -64,12 +64,16 @@ export class KeyChanges implements KeyObserver {
   }
 
   /** Called when this node, as the coordinator, acknowledges a write (rule 3). */
-  acknowledged(slot: Slot, entry: Entry, round: { hasStored(member: MemberId): boolean }): void {
+  acknowledged(
+    slot: Slot,
+    entry: Pick<Entry, "key" | "version">,
+    round?: { hasStored(member: MemberId): boolean },
+  ): void {
     const { feeds, store, view } = this.#parts;
     if (feeds.index.watching.size === 0) return;
     const missed = feeds.index.ofKey(entry.key).filter((feed) => {
       const source = this.#sourceOf(slot, feed);
-      if (source !== undefined && round.hasStored(source)) return false;
+      if (source !== undefined && round?.hasStored(source) === true) return false;
       return source !== view.self || (store.head(slot, entry.key)?.version ?? 0) < entry.version;
     });
     feeds.push(missed, GAP);

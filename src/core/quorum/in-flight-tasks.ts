@@ -2,7 +2,7 @@
 // state machines; this file routes replies to them by message id, wakes them when their timer is due, and
 // tells them about lost members and new rings.
 
-import type { MemberId } from "../../base/ids.ts";
+import type { MemberId, Slot } from "../../base/ids.ts";
 import { NumberMap } from "../../base/number-map.ts";
 import { type Alarmed, Alarms } from "../../base/timer-wheel.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
@@ -10,7 +10,6 @@ import type { HybridClock } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { PinnedQuota } from "../eviction/pinned-quota.ts";
-import type { KeyChanges } from "../feeds/key-changes.ts";
 import type { AbsenceReply } from "../messages/eviction-notices.ts";
 import type {
   ClearReplicaReply,
@@ -44,6 +43,19 @@ export interface Task {
   absenceReplied?(from: MemberId, reply: AbsenceReply, now: Now): void;
 }
 
+/** Is told of each write that this node acknowledges as the coordinator (`feeds/key-changes.ts`). */
+export interface AcknowledgementListener {
+  /**
+   * @param write For a retry that was applied before: the key's newest version, or `Infinity` if unknown.
+   * @param round Says which replicas have stored the write; omitted if that is unknown.
+   */
+  acknowledged(
+    slot: Slot,
+    write: { readonly key: string; readonly version: number },
+    round?: { hasStored(member: MemberId): boolean },
+  ): void;
+}
+
 export interface TaskContext {
   readonly view: ClusterView;
   readonly store: Store;
@@ -55,7 +67,7 @@ export interface TaskContext {
   readonly hints: Hints;
   readonly purges: PurgeHistory;
   readonly quota: PinnedQuota;
-  readonly keyChanges: Pick<KeyChanges, "acknowledged">;
+  readonly keyChanges: AcknowledgementListener;
   readonly outbox: Outbox;
   readonly options: ReplicationOptions;
   /** This node's tie-breaker in the versions that it writes: a hash of its ID. */

@@ -272,6 +272,11 @@ export class Proposer implements WriteRoundOwner {
       this.#failAll("ERR_NO_QUORUM", REASONS.noMajority, now);
       return;
     }
+    if (promised.retryOutcomes.some((outcome) => outcome !== undefined && outcome !== "cannotTell")) {
+      const { key, slot } = this.#plan;
+      const version = promised.entry?.version ?? Number.POSITIVE_INFINITY;
+      this.#context.keyChanges.acknowledged(slot, { key, version });
+    }
     if (this.#batchOperation === undefined) this.#settleFound(promised.retryOutcomes, now);
     else this.#settleSent(promised.retryOutcomes[0], now);
     if (this.#changes.length === 0) {

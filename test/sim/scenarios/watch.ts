@@ -1,5 +1,5 @@
-// Clients watch keys on full stores while one fault after another strikes. The watchers are checked after each
-// fault, so that a later gap cannot excuse an earlier miss.
+// Clients watch keys on full stores while one fault after another strikes. The watchers are checked after
+// each fault, so that a later gap cannot excuse an earlier miss.
 
 import type { Prng } from "../../../src/base/prng.ts";
 import { type FaultKind, scheduleFaults } from "../faults.ts";
@@ -65,11 +65,18 @@ function disturb(world: World, watchers: Watchers, chance: Prng): void {
   if (kind === "bypass") {
     // The watchers still reach a node that misses writes, too briefly for it to be suspected.
     const others = [...world.running, ...watchers.writers].map(({ host }) => host);
-    const heal = world.cut(others.filter((host) => host !== node), [node], true);
+    const heal = world.cut(
+      others.filter((host) => host !== node),
+      [node],
+      true,
+    );
     world.run(400 + chance.below(200));
     heal();
   } else if (kind === "watcher") {
-    const heal = world.cut(watchers.processes.map(({ host }) => host), [node]);
+    const heal = world.cut(
+      watchers.processes.map(({ host }) => host),
+      [node],
+    );
     world.run(ms);
     heal();
   } else {

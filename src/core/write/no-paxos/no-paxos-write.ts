@@ -206,6 +206,10 @@ export class NoPaxosWrite {
         break;
       case "done":
         this.#context.outbox.event({ type: "writeDeduplicated" });
+        this.#context.keyChanges.acknowledged(this.#slot, {
+          key: this.#request.key,
+          version: Number.POSITIVE_INFINITY,
+        });
         this.#write.succeed(verdict.outcome, now);
         break;
       case "replaced":
@@ -248,6 +252,7 @@ export class NoPaxosWrite {
         this.#ask(at);
       } else {
         this.#context.outbox.event({ type: "writeDeduplicated" });
+        this.#context.keyChanges.acknowledged(this.#slot, by);
         this.#write.succeed(outcome, at);
       }
     };
