@@ -22,6 +22,7 @@ import type { SlotStates } from "../cluster/slot-states.ts";
 import { isNegativeOrPlaceholder } from "../entry-metadata.ts";
 import { type FeedItem, GAP } from "../messages/feeds.ts";
 import type { Content, Entry } from "../messages/values.ts";
+import { FOUND_NOTHING } from "../replica/compute-write-effect.ts";
 import { isCommittedWrite, isSettledFrom, readPrepared } from "../replica/write-intents.ts";
 import { isExpired, isPrepared } from "../store/entry.ts";
 import type { KeyObserver, RemovalCause, Store, StoredChange } from "../store/store.ts";
@@ -118,11 +119,12 @@ function eventsOf({ entry, before, wallMs, isCold, isInvalidated }: StoredChange
 }
 
 /**
- * Whether a client deletes a value that this replica does not hold. A delete of a key that no replica holds
- * stores nothing, so the value existed elsewhere. The end of a load or of a transaction is no such delete.
+ * Whether a client deletes a value that only other replicas hold. The end of a load or of a transaction is no
+ * such delete.
  */
 function isDeleteOfMissedValue(entry: Entry, before: Entry | undefined, isCold: boolean): boolean {
-  return !isCold && entry.value === undefined && before?.value === undefined;
+  const isDelete = entry.value === undefined && entry.format !== FOUND_NOTHING;
+  return isDelete && !isCold && before?.value === undefined;
 }
 
 /** Whether a write intent was only stored again under a higher version. */
