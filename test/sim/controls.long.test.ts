@@ -23,6 +23,8 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "unasked-safez": 4,
   "forgets-leases": 2,
   "merge-keeps": 3,
+  "silent-bypass": 5,
+  "silent-expiry": 2,
 };
 
 let hashes: Hashes;
