@@ -35,6 +35,8 @@ export type {
   ScoreRangeOptions,
   SortedSet,
 } from "./client/collections/sorted-set.ts";
+export type { EventStream } from "./client/events/event-stream.ts";
+export type { KeyEvent, SubscribeOptions } from "./client/events/event-streams.ts";
 export type { CacheStats } from "./client/load/load-stats.ts";
 export type { LoadContext } from "./client/load/loader-types.ts";
 export { type LoadOptions, loaded } from "./client/load/options.ts";

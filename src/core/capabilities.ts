@@ -54,8 +54,12 @@ export const RECOVERY = "recovery";
 
 /** The node keeps the Redis server's numbered databases and long keys apart (`base/database-keys.ts`). */
 export const DATABASES = "databases";
+
 /** The node applies edits of hashes, sets and sorted sets (`collections/`), and accepts key reservations. */
 export const COLLECTIONS = "collections";
+
+/** The node serves key events, and pub/sub for SDK clients and for shard channels (`feeds/`). */
+export const EVENTS = "events";
 
 /**
  * Announced by a node that loaded data from a snapshot at startup, which gives it priority to bootstrap a
@@ -72,4 +76,5 @@ export const CLUSTER_CAPABILITIES: readonly string[] = [
   RECOVERY,
   DATABASES,
   COLLECTIONS,
+  EVENTS,
 ];

@@ -9,6 +9,7 @@ import type { EditQueue } from "./commands/read-modify-write.ts";
 import type { Databases } from "./databases.ts";
 import type { KeyScan } from "./key-scan.ts";
 import type { CoreKeyspace } from "./keyspace.ts";
+import type { KeyspaceNotifications } from "./keyspace-notifications.ts";
 import type { Reply } from "./protocol/reply.ts";
 import type { PubSub } from "./pub-sub.ts";
 import type { PubSubQueries } from "./pub-sub-queries.ts";
@@ -28,6 +29,7 @@ export interface Services {
   readonly edits: EditQueue;
   readonly pubSub: PubSub;
   readonly listeners: PubSubQueries;
+  readonly notifications: KeyspaceNotifications;
   readonly scripts: ScriptRunner;
   readonly scriptCache: ScriptCache;
   readonly scriptLog: ScriptLog;

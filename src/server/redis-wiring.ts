@@ -59,6 +59,7 @@ export function newRedisServer(
     view: core.view,
     hasDatabases: () => store()?.invalidations.hasDatabases ?? false,
     localKeyCount: (database) => store()?.countIn(database) ?? 0,
+    subscribers: core.subscribers,
   });
 }
 

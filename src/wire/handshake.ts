@@ -36,6 +36,7 @@ import {
   COLLECTIONS,
   DEPARTED,
   DIRECT,
+  EVENTS,
   EXACT,
   FOLLOW,
   INVALIDATE_UP_TO,
@@ -127,6 +128,7 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   INVALIDATE_UP_TO,
   RECOVERY,
   DATABASES,
+  EVENTS,
 ]);
 
 /** The message kinds that a receiver understands only if it has the capability. */
@@ -149,6 +151,7 @@ const KINDS_BY_CAPABILITY: Readonly<Record<string, readonly Message["kind"][]>> 
   [TOPOLOGY_NEWS]: ["topologyNews"],
   [PURGES]: ["purged", "purgeAck", "absenceQuery", "absenceReply", "used", "idle", "pinnedRoom", "use"],
   [SAFETY]: ["safetyQuery", "safetyReply"],
+  [EVENTS]: ["poll", "polled", "post", "relay", "shardPublish", "shardListeners"],
   [RECOVERY]: ["recover", "stopping", "forget"],
   [DATABASES]: ["countDatabase"],
 };

@@ -25,6 +25,8 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "merge-keeps": 3,
   "repeated-edits": 3,
   "forgotten-counts": 3,
+  "silent-bypass": 5,
+  "silent-expiry": 2,
 };
 
 let hashes: Hashes;

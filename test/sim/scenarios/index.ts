@@ -23,6 +23,7 @@ import { ringChanges } from "./ring-changes.ts";
 import { asleep, sleep } from "./sleep.ts";
 import { changes, clearing, dense, forgetful, loading, locks, pressure, swarm, transfers } from "./swarm.ts";
 import { warm, warmResize, warmTransfers } from "./warm.ts";
+import { watch } from "./watch.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -59,6 +60,7 @@ export const SCENARIOS: readonly Scenario[] = [
   lostMajority,
   splitBrain,
   nearest,
+  watch,
   mixedVersions,
   clockOffset,
   clockOfPair,
