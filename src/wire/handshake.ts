@@ -32,8 +32,8 @@ import type { ErrorCode } from "../base/errors.ts";
 import { SLOT_COUNT } from "../base/ids.ts";
 import {
   ABOUT,
-  DATABASES,
   COLLECTIONS,
+  DATABASES,
   DEPARTED,
   DIRECT,
   EVENTS,

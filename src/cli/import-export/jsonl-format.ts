@@ -16,8 +16,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { deserialize, serialize } from "node:v8";
 import { DATABASE_COUNT } from "../../base/database-keys.ts";
-import { isWellFormed } from "../../client/values/validate-value.ts";
 import { CollectionValue } from "../../client/values/collection-value.ts";
+import { isWellFormed } from "../../client/values/validate-value.ts";
 import { decodeValue, encodeValue } from "../../client/values/value-codec.ts";
 import { COLLECTION_KINDS } from "../../core/collections/collection-format.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";

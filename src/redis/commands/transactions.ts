@@ -27,7 +27,13 @@ const BLOCKING_MS_MAX = 5;
 const WATCHED_MAX = 1_000;
 
 /** Commands with side effects outside the keyspace, which cannot be rolled back. */
-const SIDE_EFFECT_COMMANDS: ReadonlySet<string> = new Set(["publish", "spublish", "client", "config", "select"]);
+const SIDE_EFFECT_COMMANDS: ReadonlySet<string> = new Set([
+  "publish",
+  "spublish",
+  "client",
+  "config",
+  "select",
+]);
 
 /** The error that replaces EXEC's remaining replies once their total is too large. The commands still run. */
 const TOO_LARGE = new ErrorReply(
