@@ -2,7 +2,7 @@
 // timeout for the TCP connect. Each kind of failure has its own message.
 
 import dns from "node:dns";
-import { type connect, isIP, type LookupFunction, type Socket } from "node:net";
+import { type connect, isIP, type LookupFunction, type Socket, type TcpNetConnectOpts } from "node:net";
 import WebSocket, { type ClientOptions } from "ws";
 import { parseAddress } from "../base/address.ts";
 import { CacheError, type ErrorCode } from "../base/errors.ts";
@@ -23,6 +23,8 @@ import { WebSocketLink, webSocketLimits } from "./websocket-link.ts";
  * all but the last for 250 ms each.
  */
 const CONNECT_MS_MAX = 500;
+/** Set explicitly, because Node.js 26 would wait 500 ms, when the whole dial has already failed. */
+const NEXT_ADDRESS_MS = 250;
 /** The most IP addresses that one dial tries. If a name has more, each dial picks a random subset. */
 const ADDRESSES_MAX = 6;
 
@@ -62,10 +64,12 @@ class Dial {
     this.#limits = options.limits ?? resolveLinkLimits();
     this.#handshake = new DialerHandshake(options.identity, options.path, options);
     const { address, ip, path, tls, timeoutMs, unref } = options;
-    const webSocketOptions: ClientOptions & { readonly lookup: LookupFunction } = {
+    const webSocketOptions: ClientOptions &
+      Pick<TcpNetConnectOpts, "lookup" | "autoSelectFamilyAttemptTimeout"> = {
       ...webSocketLimits(this.#limits.frameBytesMax[path]),
       followRedirects: false,
       lookup: ip === undefined ? lookUpSubset : fixedLookup(ip),
+      autoSelectFamilyAttemptTimeout: NEXT_ADDRESS_MS,
       // WebSocket masking protects naive proxies from browser scripts. No browser speaks this protocol, and a
       // zero mask saves a copy and a pass over every frame at both ends.
       generateMask: (mask) => mask.fill(0),

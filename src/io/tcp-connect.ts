@@ -8,13 +8,20 @@ import { connect, type Socket, type TcpNetConnectOpts } from "node:net";
 const buffer = Buffer.allocUnsafeSlow(64 * 1024);
 
 /** Like `net.connect`, but nothing is buffered: the caller must listen for `data` from the start. */
-export function connectPlain({ host, port, lookup }: TcpNetConnectOpts): Socket {
+export function connectPlain(options: TcpNetConnectOpts): Socket {
+  const { host, port, lookup, autoSelectFamilyAttemptTimeout } = options;
   const callback = (length: number): boolean => {
     const chunk = Buffer.allocUnsafe(length);
     buffer.copy(chunk, 0, 0, length);
     socket.emit("data", chunk);
     return true;
   };
-  const socket = connect({ host, port, lookup, onread: { buffer, callback } });
+  const socket = connect({
+    host,
+    port,
+    lookup,
+    autoSelectFamilyAttemptTimeout,
+    onread: { buffer, callback },
+  });
   return socket;
 }
