@@ -44,7 +44,8 @@ export function storedChangeOf(qualified: string, change: Change): Change | unde
     return { ...change, items };
   }
   if (change.type === "set" || change.type === "put") return withKey(qualified, change);
-  return change.type === "delete" || change.type === "touch" || !isLongKey(qualified) ? change : undefined;
+  const computesValue = change.type === "increment" || change.type === "edit";
+  return computesValue && isLongKey(qualified) ? undefined : change;
 }
 
 /** Adds a long key to the metadata of a value that has none. Returns other writes unchanged. */

@@ -153,9 +153,7 @@ export class CoreKeyspace implements Keyspace {
       return;
     }
     const failure = this.#refusalOf(key);
-    // Only the value's metadata tells the format of an entry under a long key, so `exists` is not enough.
-    const wanted = want === "exists" && isLongKey(key) ? "value" : want;
-    if (failure === undefined) this.#get(storedKeyOf(key), wanted, waiter, read);
+    if (failure === undefined) this.#get(storedKeyOf(key), want, waiter, read);
     else waiter.settle(failure);
   }
 

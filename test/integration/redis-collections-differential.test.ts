@@ -1,6 +1,6 @@
-// Random hash, set and sorted set commands get the same replies from a node as from a real server: the one
-// that VALKEY_SERVER names, or else valkey-server or redis-server. SEED and COMMANDS choose other or longer
-// runs.
+// Random hash, set and sorted set commands, in several databases and on long keys too, get the same replies
+// from a node as from a real server: the one that VALKEY_SERVER names, or else valkey-server or redis-server.
+// SEED and COMMANDS choose other or longer runs.
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { Prng } from "../../src/base/prng.ts";

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import type { EmbeddedNode } from "../../src/index.ts";
-import { storedKeyOf } from "../../src/io/long-keys.ts";
+import { storedChangeOf, storedKeyOf } from "../../src/io/long-keys.ts";
 import { userEntry } from "../../src/server/security/users.ts";
 import { expectListed, listed } from "../support/listed.ts";
 import type { RawRedis } from "../support/raw-redis.ts";
@@ -184,6 +184,82 @@ test("A key may have 60 KiB, and counts concurrent increments through all nodes"
   expect(counts.sort()).toEqual(clients.map((_, index) => `:${index + 1}\r\n`));
   expect(await scanAll(clients[0]!, "type", "string")).toEqual([key]);
   expect(await send(clients[0]!, ["get", `${key}k`])).toMatch(/^-ERR keys must have from 1 to 61440 bytes/);
+});
+
+describe("Collections", () => {
+  const [HASH, SET, SCORES] = [`${LONG}:hash`, "set", `${LONG}:scores`];
+
+  beforeEach(async () => {
+    expect(await (await dial(nodes[0]!)).ask("flushall")).toBe(OK);
+  });
+
+  test("keep their database, whole key, type and expiry through an export and an import", async () => {
+    const [zero, three] = [await dial(nodes[0]!), await inDatabase(nodes[0]!, 3)];
+    await send(zero, ["hset", HASH, "a", "1"], ["hincrby", HASH, "b", "2"]);
+    await send(three, ["sadd", SET, "b", "a"], ["zadd", SCORES, "inf", "a"], ["expire", SCORES, "100000"]);
+    await send(three, ["zincrby", SCORES, "1.5", "b"]);
+
+    const { stdout } = await ringhold(["snapshot", "export", "-", "--server", nodes[1]!.url]);
+    await zero.ask("flushall");
+    await ringhold(["snapshot", "import", "-", "--server", nodes[2]!.url], { stdin: stdout });
+
+    expect(stdout).toContain(JSON.stringify({ database: 0, redisKey: HASH, hash: { a: "1", b: 2 } }));
+    expect(stdout).toContain(JSON.stringify({ database: 3, redisKey: SET, set: ["b", "a"] }));
+    expect(await scanAll(zero, "type", "hash")).toEqual([HASH]);
+    expect([await scanAll(three, "type", "set"), await scanAll(three, "type", "zset")]).toEqual([
+      [SET],
+      [SCORES],
+    ]);
+    expect(bulkStrings(await send(three, ["zrange", SCORES, "0", "-1", "withscores"]))).toEqual([
+      "b",
+      "1.5",
+      "a",
+      "inf",
+    ]);
+    expect(await send(three, ["ttl", SCORES])).toMatch(/^:\d{5}/);
+  });
+
+  test("under a long key apply each change of concurrent clients on all nodes once", async () => {
+    const clients = await Promise.all([...nodes, ...nodes].map((node) => inDatabase(node, 2)));
+    const addAndPop = async (redis: RawRedis, index: number): Promise<string[]> => {
+      const [count, pop] = [
+        ["hincrby", HASH, "count", "1"],
+        ["zmpop", "1", SCORES, "min"],
+      ];
+      const replies = await send(redis, ["zadd", SCORES, "0", `m${index}`], count, count, pop);
+      return bulkStrings(replies);
+    };
+
+    const pops = await Promise.all(clients.map(addAndPop));
+
+    expect(pops.sort()).toEqual(clients.map((_, index) => [SCORES, `m${index}`, "0"]));
+    expect(bulkStrings(await send(clients[0]!, ["hget", HASH, "count"]))).toEqual(["12"]);
+    expect(await scanAll(clients[0]!)).toEqual([HASH]);
+  });
+
+  test("in other databases and under long keys are out of the SDK's reach", () => {
+    for (const key of ["\0db:01:a", storedKeyOf(LONG)])
+      expect(() => nodes[0]!.cache().hash(key)).toThrow("reserved");
+  });
+});
+
+test("TYPE sees through tags and long keys, also on the node that has no copy", async () => {
+  const cache = nodes[0]!.cache();
+  await cache.set("tagged", "text", { tags: ["t"] });
+  await cache.set("tagged object", { a: 1 }, { tags: ["t"] });
+  await cache.setOf("tagged set", { tags: ["t"] }).add("a");
+  await send(await dial(nodes[0]!), ["set", LONG, "text"]);
+
+  for (const node of nodes) {
+    const commands = ["tagged", "tagged object", "tagged set", LONG].map((key) => ["type", key]);
+    expect(await send(await dial(node), ...commands)).toBe("+string\r\n+object\r\n+set\r\n+string\r\n");
+  }
+});
+
+test("A long key can be reserved, so that its compare-and-set succeeds while it is busy", () => {
+  const change = { type: "reserve", holdMs: 200 } as const;
+
+  expect(storedChangeOf(LONG, change)).toBe(change);
 });
 
 test("An import rejects lines with an invalid database or Redis key", async () => {

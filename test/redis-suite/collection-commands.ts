@@ -1,5 +1,6 @@
 // Generates random hash, set and sorted set commands, and compares the replies of two servers. The commands
 // use a few keys and members, so that they meet ties, wrong types, empty results and invalid arguments.
+// They run in three databases, and on short and long keys.
 
 import type { Prng } from "../../src/base/prng.ts";
 import { encode, type RawRedis } from "../support/raw-redis.ts";
@@ -31,16 +32,26 @@ zunion 2 <zs> <zs> <combine>*|zinter 2 <zs> <zs> <combine>*|zdiff 2 <zs> <zs> <c
 zunionstore <z> 2 <zs> <zs> <combine>*|zinterstore <z> 2 <zs> <zs> <combine>*|zdiffstore <z> 2 <zs> <zs>
 zintercard 2 <zs> <zs> <cardLimit>*
 type <any>|exists <any>|del <any>|get <any>|set text 1|incr <any>|expire <any> 100000|persist <any>|copy <h> <h> replace
+select <db>|move <any> <db>|copy <any> <any> db <db> replace|rename <z> <z>|scan 0 count 1000 type <type>|keys *|dbsize
+command getkeys <store> <z> 2 <zs> <zs>|command getkeys zmpop 2 <z> <z> min|command getkeys zinter 2 <z> <s> withscores
 `
   .trim()
   .split(/[|\n]/);
 
+/** Long keys, which differ only at their ends. */
+const [H2, S2, Z2] = ["h2", "s2", "z2"].map((name) => "k".repeat(1_100) + name) as [string, string, string];
+/** Keys that are long only with the prefix of a database other than 0. */
+const [S3, Z3] = ["s3", "z3"].map((name) => name.padStart(1_020, "k")) as [string, string];
+
 /** A word with spaces stands for several arguments. */
 const WORDS: Readonly<Record<string, readonly string[]>> = {
-  h: ["h1", "h1", "h1", "h2", "h2", "h2", "text"],
-  s: ["s1", "s1", "s1", "s2", "s2", "s2", "s3", "s3", "h1"],
-  z: ["z1", "z1", "z1", "z1", "z2", "z2", "z2", "z3", "z3", "h1"],
-  zs: ["z1", "z2", "z3", "<s>"],
+  h: ["h1", "h1", "h1", H2, H2, H2, "text"],
+  s: ["s1", "s1", "s1", S2, S2, S2, S3, S3, "h1"],
+  z: ["z1", "z1", "z1", "z1", Z2, Z2, Z2, Z3, Z3, "h1"],
+  zs: ["z1", Z2, Z3, "<s>"],
+  db: ["0", "1", "15"],
+  type: ["hash", "set", "zset", "string"],
+  store: ["zunionstore", "zinterstore", "zdiffstore"],
   any: ["<h>", "<s>", "<z>"],
   m: ["a", "b", "c", "d", "ab", "", "\xff\x00", "\xc3\xa9", "7"],
   v: ["", "x", "5", "-3", "007", "1.5", "\xff", "9223372036854775807", "9007199254740991"],
@@ -77,8 +88,10 @@ const SINCE_7_2 = {
 const BEFORE_7_2 = { fraction: ["0.25"], withScore: [] };
 
 /** Commands whose reply has no defined order. */
-const UNORDERED = /^(?:smembers|sunion|sinter|sdiff|sscan|[hsz]rand\w+)$/;
+const UNORDERED = /^(?:smembers|sunion|sinter|sdiff|s?scan|keys|[hsz]rand\w+)$/;
 const RUN_COMMAND = "redis.setresp(tonumber(ARGV[1])); return redis.pcall(unpack(ARGV, 2))";
+/** Commands that a node does not run from scripts. */
+const NOT_IN_SCRIPTS = /^(?:scan|keys|dbsize|command)$/;
 
 export interface Comparison {
   readonly ours: RawRedis;
@@ -101,7 +114,8 @@ export async function compareCommands(comparison: Comparison, count: number): Pr
       name === "spop" && !mine.startsWith("-")
         ? await followPop(theirs, words, mine)
         : differenceOf(name, mine, await send(theirs, requests));
-    if (problem !== undefined) differences.push(`${JSON.stringify(requests)}: ${problem}`);
+    if (problem !== undefined)
+      differences.push(`${JSON.stringify(requests)}: ${problem}`.replaceAll(/k{1000,}/g, "k..."));
   }
   return differences;
 }
@@ -120,11 +134,15 @@ function expand(template: string, comparison: Comparison): string[] {
 function wrap(words: readonly string[], { chance, isBefore72 }: Comparison): readonly (readonly string[])[] {
   const choice = chance.below(10);
   if (choice < 2) return [["multi"], words, ["exec"]];
+  if (choice > 5 || NOT_IN_SCRIPTS.test(words[0]!)) return [words];
+  const database = chance.pick(WORDS.db!)!;
+  if (choice === 2) return [["multi"], ["select", database], words, ["exec"]];
   // A script converts a map into a Lua table, which has no order. A node prints a script's `{double = ...}`
   // with 17 digits, as Redis 7.0 does.
   const isFlat = words[0] === "hgetall" || (words[0]!.startsWith("z") && !isBefore72);
   const protocol = isFlat ? 2 : 2 + chance.below(2);
-  return choice < 4 ? [["eval", RUN_COMMAND, "0", String(protocol), ...words]] : [words];
+  const script = choice === 3 ? `redis.call('select', ${database}); ${RUN_COMMAND}` : RUN_COMMAND;
+  return [["eval", script, "0", String(protocol), ...words]];
 }
 
 /** Returns the reply to the last request. */

@@ -1,5 +1,6 @@
 // The `ringhold doctor` check for collections that are both large and busy. Pure.
 
+import { describeKey } from "../../base/database-keys.ts";
 import { formatBytes } from "../../base/units.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import type { Finding } from "./finding.ts";
@@ -25,7 +26,7 @@ export function checkCollections(
       const writes = writesTotal >= counted ? writesTotal - counted : writesTotal;
       const rate = (1_000 * writes) / ms;
       if (writes < WRITES_MIN || rate * bytes < BYTES_PER_SECOND_MIN) continue;
-      const what = `the collection ${JSON.stringify(key)} has ${formatBytes(bytes)} and is rewritten ${Math.ceil(rate)} times a second`;
+      const what = `the collection ${JSON.stringify(describeKey(key))} has ${formatBytes(bytes)} and is rewritten ${Math.ceil(rate)} times a second`;
       const cure = "split it over several keys: every change replicates the whole collection";
       findings.set(key, { degree: "risk", what, cure });
     }

@@ -2,7 +2,8 @@
 // this file reads its keys and writes what it changed. A command runs in one of three ways:
 // 1. A read of one key is an ordinary read.
 // 2. A change that the core implements, such as HSET, is sent to the key's coordinator in one request.
-// 3. Any other command runs as a transaction on a private view of its keys, as it does in MULTI or a script.
+// 3. Any other command, and any change of a long key, runs as a transaction on a private view of its keys, as
+//    it does in MULTI or a script.
 
 import { Collection } from "../../core/collections/collection.ts";
 import { applyEdit, excessOf } from "../../core/collections/collection-edits.ts";

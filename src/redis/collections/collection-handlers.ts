@@ -2,6 +2,7 @@
 // ways to run a command that `collection-command.ts` describes.
 
 import type { Failure } from "../../core/messages/replies.ts";
+import { isLongKey } from "../../io/long-keys.ts";
 import { runAtomically } from "../atomic/group-commit.ts";
 import { ask, type Call } from "../command-call.ts";
 import type { Context, Handler } from "../command-context.ts";
@@ -19,7 +20,8 @@ export const COLLECTION_HANDLERS: Readonly<Record<string, Handler>> = Object.fro
 function handlerOf(command: CollectionCommand): Handler {
   const onKeyspace = keyHandlerOf(command);
   const write = async (call: Call, context: Context): Promise<Reply> => {
-    const native = command.native?.(call);
+    // A value that the core computes would lack the metadata that holds a long key.
+    const native = call.spec.hasOneKey && isLongKey(call.key(1)) ? undefined : command.native?.(call);
     if (native !== undefined) {
       const key = call.key(1);
       const answer = await ask((waiter) => call.keyspace.write(key, native.edit, waiter));

@@ -105,7 +105,7 @@ const type: KeyHandler = (call) => {
   return undefined;
 };
 
-/** Finds a key's type. Reads the value only if it may be a collection, whose kind is in its first bytes. */
+/** Finds a key's type. Reads only msgpack values, which may be collections or strings with metadata. */
 export function readType(keyspace: Keyspace, key: string, done: (name: string | Failure) => void): void {
   const settle = (answer: Answer): void =>
     done(answer.kind === "got" ? typeName(answer) : (answer as Failure));
