@@ -1,8 +1,13 @@
 // Hashes, sets and sorted sets on three nodes: through the SDK, through the Redis port, and through both.
 
+/// <reference path="../../src/dashboard/page/msgpackr.d.ts" />
+
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { checkCollections } from "../../src/cli/doctor/collection-check.ts";
 import { lineOf, parseLine } from "../../src/cli/import-export/jsonl-format.ts";
+import { NO_PAYLOAD, packRecords } from "../../src/core/collections/collection-format.ts";
+import { textOfValue } from "../../src/dashboard/page/value-preview.ts";
+import type { KeyReport } from "../../src/dashboard/report.ts";
 import { type Cache, connect, type EmbeddedNode } from "../../src/index.ts";
 import { closeDialled, dial, startThree, stopNodes } from "../support/redis-nodes.ts";
 
@@ -156,6 +161,44 @@ describe("An export", () => {
   });
 });
 
+describe("The dashboard", () => {
+  async function previewOf(key: string): Promise<[format: unknown, text: string]> {
+    const response = await fetch(`http://${new URL(nodes[2]!.url).host}/page/key?key=${key}`);
+    const report = (await response.json()) as KeyReport;
+    return [report.format, textOfValue(report)];
+  }
+
+  test("shows one member per line, with its value or score", async () => {
+    const fields = { name: "Ada", visits: 3, seen: [new Date(0)], raw: Uint8Array.of(255, 0) };
+    await cache.hash("shown:hash", { tags: ["t"] }).set(fields);
+    await cache.setOf("shown:set").add(["two\nlines", "é"]);
+    await (await dial(nodes[0]!)).ask("zadd shown:scores inf a 1.5 b");
+
+    expect(await Promise.all(["shown:hash", "shown:set", "shown:scores"].map(previewOf))).toEqual([
+      ["hash", '"name": "Ada"\n"visits": 3\n"seen": ["1970-01-01T00:00:00.000Z"]\n"raw": ff 00'],
+      ["set", '"two\\nlines"\n"é"'],
+      ["sortedSet", '"b": 1.5\n"a": Infinity'],
+    ]);
+  });
+
+  test("shows the size of a large collection, and the bytes of a damaged one", async () => {
+    await cache.hash("shown:large").set("a", "x".repeat(70_000));
+    const cut = Buffer.from(packRecords("set", [[Buffer.from("ab"), NO_PAYLOAD]]).subarray(0, -2));
+
+    expect(await previewOf("shown:large")).toEqual(["hash", expect.stringMatching(/^70\d+ bytes: too long/)]);
+    expect(
+      textOfValue({
+        key: "k",
+        slot: 0,
+        replicas: [],
+        outcome: "found",
+        format: "set",
+        value: cut.toString("base64"),
+      }),
+    ).toMatch(/^c9 .* 02 61$/);
+  });
+});
+
 describe("A busy key", () => {
   test("serves edits, transactions, scripts and pops from all nodes, and applies each once", async () => {
     const ROUNDS = 12;
@@ -201,12 +244,20 @@ describe("A busy key", () => {
     const sample = () => new Map(nodes.map((node) => [node.status().id, node.status()]));
     await cache.hash("large").set("a", "x".repeat(300_000));
     await cache.hash("large and quiet").set("a", "x".repeat(300_000));
+    const redis = await dial(nodes[0]!);
+    for (const line of ["copy large large db 1", "select 1"]) await redis.ask(line);
     const before = sample();
 
     for (const _ of range(8)) for (const key of ["large", "small"]) await cache.hash(key).increment("n");
+    for (const _ of range(8)) await redis.ask("hincrby large n 1");
 
     await vi.waitFor(() =>
-      expect(checkCollections(before, sample(), 1_000).map(({ what }) => what)).toEqual([
+      expect(
+        checkCollections(before, sample(), 1_000)
+          .map(({ what }) => what)
+          .sort(),
+      ).toEqual([
+        expect.stringContaining('the collection "(db 1) large" has'),
         expect.stringMatching(/^the collection "large" has 29\d.* and is rewritten \d+ times a second$/),
       ]),
     );

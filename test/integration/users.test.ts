@@ -6,9 +6,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { COMMAND_CLASSES, type CommandClass } from "../../src/base/acl-grants.ts";
+import { NO_PAYLOAD, packRecords } from "../../src/core/collections/collection-format.ts";
+import type { WriteRequest } from "../../src/core/messages/requests.ts";
+import type { Change } from "../../src/core/messages/values.ts";
 import { type Cache, CacheError, connect, type EmbeddedNode, startNode } from "../../src/index.ts";
 import { sendCommand } from "../../src/local/admin-command.ts";
 import { httpGet } from "../../src/local/node-http.ts";
+import { denialReason } from "../../src/server/security/authorization.ts";
 import { userEntry } from "../../src/server/security/users.ts";
 import { expectListed, listed } from "../support/listed.ts";
 import { RawRedis } from "../support/raw-redis.ts";
@@ -365,6 +369,98 @@ describe("Users of the Redis server", () => {
     );
     expect(await app.ask(`hello 3 auth admin-all "${secretOf("app")}"`)).toMatch(/^-WRONGPASS/);
     expect(await app.reply()).toBe("");
+  });
+});
+
+describe("Users of collections", () => {
+  const hasGrant = ({ classes, prefixes }: UserSpec, needed: readonly CommandClass[], key: string): boolean =>
+    needed.every((each) => classes.includes(each)) && prefixes.some((prefix) => key.startsWith(prefix));
+  const users = USERS.filter(({ name }) => ["read-a", "write-a", "delete-a", "app"].includes(name));
+
+  test("need read to read and write to change, in the SDK", async () => {
+    const forms: readonly (readonly [CommandClass, (cache: Cache, key: string) => Promise<unknown>])[] = [
+      ["read", (cache, key) => cache.hash(`${key}h`).getAll()],
+      ["read", (cache, key) => cache.sortedSet(`${key}z`).range()],
+      ["write", (cache, key) => cache.hash(`${key}h`).set("a", 1)],
+      ["write", (cache, key) => cache.sortedSet(`${key}z`).increment("a")],
+      ["write", (cache, key) => cache.setOf(`${key}s`).delete("a")],
+    ];
+
+    for (const user of users) {
+      const cache = await connectAs(user.name);
+      for (const [needed, run] of forms)
+        for (const key of ["a:", "c:"])
+          expect(await outcomeOf(run(cache, key)), `${user.name} ${key} ${run}`).toBe(
+            hasGrant(user, [needed], key) ? "done" : "forbidden",
+          );
+    }
+  });
+
+  test("are checked by the node, whatever their client checks", () => {
+    const members = packRecords("set", [[Buffer.from("a"), NO_PAYLOAD]]);
+    const changes: readonly Change[] = [
+      { type: "edit", operation: "put", members, by: 0, ttlMs: 0, terms: undefined },
+      { type: "edit", operation: "remove", members, by: 0, ttlMs: 0, terms: undefined },
+      { type: "reserve", holdMs: 200 },
+    ];
+
+    for (const user of users)
+      for (const change of changes)
+        for (const key of ["a:1", "c:1"]) {
+          const request = { kind: "write", key, change } as WriteRequest;
+          const reason = denialReason(request, { user: user.name, grants: user, provedBy: [] });
+          expect(reason === undefined, `${user.name} ${key} ${change.type}`).toBe(
+            hasGrant(user, ["write"], key),
+          );
+        }
+  });
+
+  test("also need read for a Redis command that returns or copies members", async () => {
+    const forms: readonly (readonly [readonly CommandClass[], readonly string[]])[] = [
+      [["read"], ["hgetall Kh", "sunion Ks Kt", "sintercard 1 Ks", "zrange Kz 0 -1", "zunion 2 Kz Ks"]],
+      [["write"], ["hset Kh a 1", "hdel Kh a", "sadd Ks a", "zadd Kz 1 a", "zremrangebyrank Kz 0 0"]],
+      [
+        ["read", "write"],
+        ["spop Ks", "smove Ks Kt a", "zpopmin Kz", "zpopmax Kz", "zmpop 1 Kz min"],
+      ],
+      [
+        ["read", "write"],
+        ["sunionstore Kt Ks", "sinterstore Kt Ks", "sdiffstore Kt Ks", "zrangestore Ky Kz 0 1"],
+      ],
+      [
+        ["read", "write"],
+        ["zunionstore Ky 1 Kz", "zinterstore Ky 1 Kz", "zdiffstore Ky 1 Kz"],
+      ],
+    ];
+
+    for (const user of users) {
+      const redis = await redisAs(user.name);
+      for (const [needed, lines] of forms)
+        for (const line of lines)
+          for (const key of ["a:", "c:"])
+            expect(await redis.ask(line.replaceAll("K", key)), `${user.name} ${key} ${line}`).toMatch(
+              hasGrant(user, needed, key) ? /^[^-]/ : /^-NOPERM/,
+            );
+    }
+  });
+
+  test("need permission for the target and for every source, in any database and in scripts", async () => {
+    const redis = await redisAs("app");
+    await redis.ask("select 1");
+    await redis.ask("zadd a:z 1 member");
+
+    for (const line of [
+      "zunionstore c:y 2 a:z b:z",
+      "zunionstore a:y 2 c:z a:z",
+      "zinterstore a:y 2 a:z c:z",
+      "zmpop 2 a:z c:z min",
+      "sdiffstore a:t a:s c:s",
+      "smove a:s c:s member",
+      "zrangestore a:y c:z 0 -1",
+      `eval "return redis.call('zunionstore', 'a:y', 1, 'c:z')" 0`,
+    ])
+      expect(await redis.ask(line), line).toMatch(/^-NOPERM/);
+    expect(await redis.ask("zunionstore a:y 2 a:z b:z weights 1 2")).toBe(":1\r\n");
   });
 });
 
