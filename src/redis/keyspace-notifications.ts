@@ -12,6 +12,7 @@ import type { ClusterView } from "../core/cluster/cluster-view.ts";
 import { type Addressee, FOLLOWER_TICK_MS, Follower, type Poll } from "../core/feeds/follower.ts";
 import type { FeedItem, PollReply, PollRequest } from "../core/messages/feeds.ts";
 import { clearInterval, clearTimeout, queueMicrotask, setInterval, setTimeout } from "../io/timers.ts";
+import { notificationOf } from "./notification.ts";
 import { GAP_CHANNEL, NotificationFlags } from "./notification-channels.ts";
 import { CommandError } from "./protocol/errors.ts";
 import type { PubSub } from "./pub-sub.ts";
@@ -19,14 +20,6 @@ import type { Session } from "./session.ts";
 
 /** How long SUBSCRIBE waits for the feeds to open. After that it is confirmed, and a gap follows. */
 const OPEN_MS_MAX = 2_000;
-
-/** The name of each event in Redis, and the flag of `notify-keyspace-events` that enables it. */
-const REDIS_EVENTS: Partial<Record<FeedItem["type"], readonly [name: string, flag: string]>> = {
-  set: ["set", "$"],
-  delete: ["del", "g"],
-  expire: ["expired", "x"],
-  evict: ["evicted", "e"],
-};
 
 export interface NotificationPorts {
   readonly view: ClusterView;
@@ -157,17 +150,20 @@ export class KeyspaceNotifications {
     return cancel;
   }
 
-  #publish({ type, key }: FeedItem): void {
+  #publish(item: FeedItem): void {
     const { pubSub } = this.#ports;
-    if (type === "gap") pubSub.notify(Buffer.from(GAP_CHANNEL), Buffer.alloc(0), () => true);
-    const event = REDIS_EVENTS[type];
-    if (event === undefined || !this.flags.has(event[1])) return;
-    const [name] = event;
-    const database = 0;
-    const mayRead = ({ access }: Session): boolean => mayUseKey(access?.grants, "read", key);
+    const notification = notificationOf(item, this.flags);
+    if (notification === undefined) return;
+    if (notification === "gap") {
+      pubSub.notify(Buffer.from(GAP_CHANNEL), Buffer.alloc(0), () => true);
+      return;
+    }
+    const { database, key, event } = notification;
+    const mayRead = ({ access }: Session): boolean =>
+      access !== undefined && mayUseKey(access.grants, "read", key);
     if (this.flags.has("K"))
-      pubSub.notify(Buffer.from(`__keyspace@${database}__:${key}`), Buffer.from(name), mayRead);
+      pubSub.notify(Buffer.from(`__keyspace@${database}__:${key}`), Buffer.from(event), mayRead);
     if (this.flags.has("E"))
-      pubSub.notify(Buffer.from(`__keyevent@${database}__:${name}`), Buffer.from(key), mayRead);
+      pubSub.notify(Buffer.from(`__keyevent@${database}__:${event}`), Buffer.from(key), mayRead);
   }
 }

@@ -3,7 +3,7 @@
 
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { type Cache, connect, type EmbeddedNode, type EventStream } from "../../src/index.ts";
-import { closeDialled, dial, startThree, stopNodes } from "../support/redis-nodes.ts";
+import { closeDialled, dial, start, startThree, stopNodes } from "../support/redis-nodes.ts";
 
 const TIMEOUT_MS = 20_000;
 let nodes: readonly EmbeddedNode[];
@@ -128,6 +128,37 @@ test("a Redis client is notified of keys that expire on any node", async () => {
     },
     { interval: 200 },
   );
+});
+
+test("a Redis client is notified of long keys and collections on any node", async () => {
+  const [subscriber, writer] = [await dial(nodes[0]!), await dial(nodes[1]!)];
+  await subscriber.ask("subscribe __keyevent@0__:hset");
+  const keys = Array.from({ length: 12 }, (_, index) => `${"x".repeat(2_000)}${index}`);
+
+  await vi.waitFor(async () => {
+    const missing = keys.filter((key) => !subscriber.unread.includes(`\r\n${key}\r\n`));
+    for (const key of missing) await writer.ask(`hincrby ${key} field 1`);
+    expect(missing.length).toBe(0);
+  });
+});
+
+test("in cluster mode, shard commands work on any node and refuse channels of several slots", async () => {
+  const first = await start({ redisCluster: true, name: "c1" });
+  const second = await start({ redisCluster: true, name: "c2", join: new URL(first.url).host });
+  const [subscriber, publisher] = [await dial(first), await dial(second)];
+
+  for (const line of ["ssubscribe a b", "sunsubscribe a b"])
+    expect(await subscriber.ask(line)).toMatch(/^-CROSSSLOT/);
+  expect(await subscriber.ask("ssubscribe {a}1 {a}2")).toBe(
+    "*3\r\n$10\r\nssubscribe\r\n$4\r\n{a}1\r\n:1\r\n",
+  );
+  await vi.waitFor(async () => {
+    expect(await publisher.ask("spublish {a}2 hi")).toBe(":0\r\n");
+    expect(subscriber.unread).toContain("$8\r\nsmessage\r\n$4\r\n{a}2\r\n$2\r\nhi\r\n");
+  });
+  // As in Redis Cluster, PUBSUB counts one node's subscribers.
+  expect(await publisher.ask("pubsub shardnumsub {a}1")).toBe("*2\r\n$4\r\n{a}1\r\n:0\r\n");
+  expect(await (await dial(first)).ask("pubsub shardnumsub {a}1")).toBe("*2\r\n$4\r\n{a}1\r\n:1\r\n");
 });
 
 test("a subscription and a watch continue after their node has stopped", async () => {

@@ -15,13 +15,21 @@
 // Rejected alternative: the near cache's change log, which has only hashes and would make every reader scan
 // the changes of all keys.
 
+import { isShortenedKey } from "../../base/database-keys.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
-import { isNegativeOrPlaceholder } from "../entry-metadata.ts";
+import { collectionKindOf, packRecords } from "../collections/collection-format.ts";
+import {
+  bareValue,
+  hasMetadata,
+  isNegativeOrPlaceholder,
+  longKeyOf,
+  withMetadata,
+} from "../entry-metadata.ts";
 import { type FeedItem, GAP } from "../messages/feeds.ts";
-import type { Content, Entry } from "../messages/values.ts";
+import { type Content, type Entry, VALUE_FORMAT } from "../messages/values.ts";
 import { FOUND_NOTHING } from "../replica/compute-write-effect.ts";
 import { isCommittedWrite, isSettledFrom, readPrepared } from "../replica/write-intents.ts";
 import { isExpired, isPrepared } from "../store/entry.ts";
@@ -48,14 +56,19 @@ export class KeyChanges implements KeyObserver {
   }
 
   stored(change: StoredChange): void {
-    const { slot, entry, isCold } = change;
+    const { slot, entry, before, isCold } = change;
     const feeds = this.#sourcedHere(slot, entry.key);
     const types = isCold && this.#parts.slots.isWarming(slot) ? (["gap"] as const) : eventsOf(change);
-    for (const type of types) this.#push(feeds, type, entry);
+    // A tombstone has no long key, but the value that it replaces does.
+    const visible = visibleOf(entry);
+    const content = hasValue(visible) || before === undefined ? visible : visibleOf(before);
+    for (const type of types) this.#parts.feeds.push(feeds, itemOf(type, entry, content));
   }
 
   removed(slot: Slot, entry: Entry, cause: RemovalCause): void {
-    if (hasValue(visibleOf(entry))) this.#push(this.#sourcedHere(slot, entry.key), cause, entry);
+    const content = visibleOf(entry);
+    if (hasValue(content))
+      this.#parts.feeds.push(this.#sourcedHere(slot, entry.key), itemOf(cause, entry, content));
   }
 
   cleared(slot: Slot): void {
@@ -80,10 +93,6 @@ export class KeyChanges implements KeyObserver {
     feeds.push(missed, GAP);
   }
 
-  #push(feeds: readonly Feed[], type: FeedItem["type"], { key, version }: Entry): void {
-    this.#parts.feeds.push(feeds, type === "gap" ? GAP : { ...GAP, type, key, version });
-  }
-
   #sourcedHere(slot: Slot, key: string): readonly Feed[] {
     const { feeds, view } = this.#parts;
     return feeds.index.ofKey(key).filter((feed) => this.#sourceOf(slot, feed) === view.self);
@@ -92,6 +101,22 @@ export class KeyChanges implements KeyObserver {
   #sourceOf(slot: Slot, { plan }: Feed): MemberId | undefined {
     return this.#parts.view.ring?.preferenceList(slot).find((member) => !plan.skipped.includes(member));
   }
+}
+
+/** The item for an event. Its payload has what a keyspace notification needs of the value, as a copy. */
+function itemOf(type: FeedItem["type"], { key, version }: Entry, content: Content): FeedItem {
+  if (type === "gap") return GAP;
+  const format = VALUE_FORMAT.msgpack;
+  const kind = collectionKindOf(bareValue(content));
+  let payload = kind === undefined ? GAP.payload : packRecords(kind, []);
+  if (isShortenedKey(key) && hasMetadata(content.format, content.value))
+    payload = withMetadata(payload, format, {
+      staleMs: 0,
+      loadMs: 0,
+      tags: [],
+      longKey: longKeyOf(content.value),
+    });
+  return { type, key, version, format, payload };
 }
 
 /** The events that a reader sees when `entry` replaces `before`, in order. */

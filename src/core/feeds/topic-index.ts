@@ -1,6 +1,7 @@
 // Finds the feeds whose topic covers a key or a channel. A lookup costs one map access for the name, plus one
 // for each distinct prefix length, however many feeds there are.
 
+import { isReservedKey } from "../../base/database-keys.ts";
 import type { Topic } from "../messages/feeds.ts";
 import { isRecordKey } from "../store/entry.ts";
 
@@ -49,11 +50,16 @@ export class TopicIndex<Feed extends { readonly plan: Topic }> {
     return this.#byName.channel.get(channel) ?? NONE;
   }
 
-  /** The feeds that cover the key, without repeats. No feed covers a transaction record. */
+  /**
+   * The feeds that cover the key, without repeats. No feed covers a transaction record, and only `keyspace`
+   * feeds cover the keys that are reserved for the Redis server.
+   */
   ofKey(key: string): readonly Feed[] {
     if (isRecordKey(key)) return [];
     const { key: keys, prefix: prefixes, keyspace } = this.#byName;
-    const feeds = [...(keys.get(key) ?? NONE), ...(keyspace.get("") ?? NONE)];
+    const feeds = [...(keyspace.get("") ?? NONE)];
+    if (isReservedKey(key)) return feeds;
+    for (const feed of keys.get(key) ?? NONE) feeds.push(feed);
     for (const length of this.#lengths.keys()) {
       if (length > key.length) continue;
       for (const feed of prefixes.get(key.slice(0, length)) ?? NONE) feeds.push(feed);

@@ -27,11 +27,14 @@ export interface FeedPlan extends Topic {
 /** A change of a key, a message of a channel, or a `gap`: notice that items may have been lost. */
 export interface FeedItem {
   readonly type: "set" | "delete" | "expire" | "evict" | "message" | "gap";
-  /** The changed key; "" for other items. */
+  /** The changed key in its stored form; "" for other items. */
   readonly key: string;
   /** The version of the entry that was stored or removed; 0 for other items. */
   readonly version: number;
-  /** With `payload`, the content of a message. */
+  /**
+   * With `payload`, the content of a message. For a key change, the value without its data: a collection
+   * without members, and metadata with a long key. Empty if neither applies or the node lacks the value.
+   */
   readonly format: ValueFormat;
   readonly payload: Uint8Array;
 }
