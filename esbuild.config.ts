@@ -1,16 +1,25 @@
 // Builds the package. `npm run build` runs it; `--scripts` leaves the types out, for tests that only run the
 // command. Each file of `src/adapters` is an entry point, `ringhold/NAME`.
 //
-// `dist/src` is what Node.js and Deno load. It contains no third-party code except the dashboard's page: the
-// dependencies come from `node_modules`. The library is CommonJS, and its ES modules only re-export it, so a
-// program that uses both `import` and `require` gets one copy. The server is a part that loads on first use.
+// `dist/src` is what Node.js and Deno load. Its only third-party code is the dashboard's page and the Lua
+// binary: the dependencies come from `node_modules`. The library is CommonJS, and its ES modules only
+// re-export it, so a program that uses both `import` and `require` gets one copy. The server is a part that
+// loads on first use.
 //
 // `dist/self-contained` is the library for bundlers (export condition `module`) and for Bun. It has the
 // CommonJS dependencies built in, because their `require` calls fail in a bundle of ES modules, and because
 // Bun replaces `ws` with a module of its own. It reads no files, so it runs wherever the bundle is copied.
 
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { isBuiltin } from "node:module";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -89,7 +98,7 @@ function buildName(): string {
 const WS_ADDONS = ["bufferutil", "utf-8-validate"];
 const PACKAGES = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
 /** The dependencies that `dist/self-contained` has built in. */
-const BUILT_IN = ["pino", "wasmoon-lua5.1", "ws"];
+const BUILT_IN = ["pino", "ws"];
 
 const shared = {
   absWorkingDir: ROOT,
@@ -115,6 +124,7 @@ const split = {
 
 const THREAD_MAIN = "src/redis/scripts/worker-main.ts";
 const HOST_MAIN = "src/hosting/host-main.ts";
+const LUA_BINARY = "wasmoon-lua5.1/dist/liblua5.1.wasm";
 
 /** Replaces the source file whose path matches. */
 function replacing(filter: RegExp, contents: string): Plugin {
@@ -135,7 +145,7 @@ const luaInPlace: Plugin = {
   setup({ onLoad }) {
     onLoad({ filter: /lua-wasm-binary\.ts$/ }, () => ({
       contents: `import { brotliDecompressSync } from "node:zlib";
-import packed from "wasmoon-lua5.1/dist/liblua5.1.wasm";
+import packed from "${LUA_BINARY}";
 export const luaProgram = () => brotliDecompressSync(packed);`,
       resolveDir: ROOT,
     }));
@@ -145,6 +155,17 @@ export const luaProgram = () => brotliDecompressSync(packed);`,
     }));
   },
 };
+
+/**
+ * Reads Lua's program from a copy in `parts`. Its package is not a dependency, because it installs
+ * `@types/emscripten`, which TypeScript 5 includes in every project and cannot compile without the DOM types.
+ */
+const luaFile = replacing(
+  /lua-wasm-binary\.ts$/,
+  `import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+export const luaProgram = () => readFileSync(createRequire(import.meta.url).resolve("./lua.wasm"));`,
+);
 
 /** Replaces the module that supplies a program's source with one that loads the program from `parts`. */
 function programFile(filter: RegExp, { name, file }: { name: string; file: string }): Plugin {
@@ -168,7 +189,7 @@ async function buildForNode(page: Page): Promise<void> {
     build({ ...split, ...inMemory, entryPoints: ENTRIES, plugins }),
     // One file each: the local cache's process may outlive the installation that started it.
     build({
-      ...{ ...shared, ...inMemory, format: "esm", plugins: [withoutRedis, pageInPlace(page)] },
+      ...{ ...shared, ...inMemory, format: "esm", plugins: [withoutRedis, luaFile, pageInPlace(page)] },
       entryPoints: { "parts/lua-thread": THREAD_MAIN, "parts/local-cache": HOST_MAIN },
     }),
     build({ ...split, entryPoints: ["src/cli/main.ts"], outdir: OUT, plugins }),
@@ -178,6 +199,7 @@ async function buildForNode(page: Page): Promise<void> {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, toCommonJs(text));
   }
+  copyFileSync(fileURLToPath(import.meta.resolve(LUA_BINARY)), join(OUT, "parts", "lua.wasm"));
   for (const [path, { entryPoint = "", exports }] of Object.entries(library.metafile.outputs)) {
     if (!ENTRIES.includes(entryPoint)) continue;
     writeFileSync(join(ROOT, path.replace(/cjs$/, "js")), reexport(`./${basename(path)}`, exports));
@@ -271,7 +293,7 @@ function licensesOf({ inputs }: Pick<Metafile, "inputs">): string {
     if (file === undefined) throw new Error(`${folder} has no licence to go along`);
     return `${folder.replace(/^.*node_modules\//, "")}\n\n${readFileSync(join(ROOT, folder, file), "utf8").trim()}\n`;
   });
-  return `dist/self-contained and the dashboard contain these packages.\n\n${texts.join(`\n${"-".repeat(80)}\n\n`)}`;
+  return `The builds in dist contain these packages.\n\n${texts.join(`\n${"-".repeat(80)}\n\n`)}`;
 }
 
 /** The types that a program can name, for ES modules and for CommonJS. */

@@ -2,7 +2,7 @@
 // can name it.
 
 import { execFile } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -104,19 +104,23 @@ describe("The installed package", () => {
   });
 
   test("has dependencies that npm lists, and no copy of them where Node.js loads its code", async () => {
-    const listed = await output("npm", "ls", "ws", "pino", "commander", "wasmoon-lua5.1");
+    const listed = await output("npm", "ls", "ws", "pino", "commander");
     // esbuild writes the path of each source file above its code.
     const hasCopy = (path: string) =>
       /^\/\/ .*node_modules\//m.test(readFileSync(join(folder, "node_modules", "ringhold", path), "utf8"));
     const builds = packed.filter((path) => /\.c?js$/.test(path) && path.startsWith("dist/") && hasCopy(path));
 
-    expect(listed.match(/ (ws|pino|commander|wasmoon-lua5\.1)@/g)).toHaveLength(4);
+    expect(listed.match(/ (ws|pino|commander)@/g)).toHaveLength(3);
     expect(new Set(builds.map((path) => path.split("/")[1]))).toEqual(new Set(["self-contained"]));
+  });
+
+  test("installs no @types package, which TypeScript 5 would compile with the application", () => {
+    expect(existsSync(join(folder, "node_modules", "@types"))).toBe(false);
   });
 
   test("gives import and require the same classes, and loads no dependency of the server", async () => {
     const compare = `${SAME_CLASSES}
-      console.log(Object.keys(require.cache).some((path) => /node_modules.(pino|commander|wasmoon)/.test(path)));`;
+      console.log(Object.keys(require.cache).some((path) => /node_modules.(pino|commander)/.test(path)));`;
 
     expect(await output(process.execPath, file("same.cjs", compare))).toBe("false\ntrue");
   });
