@@ -37,7 +37,7 @@ export class TickScheduler {
     this.#ports = ports;
   }
 
-  /** Whether ticks are being deferred after a process pause. One tick is delivered when that ends. */
+  /** Whether ticks are being deferred after a process pause. One tick follows the deferral. */
   get isHolding(): boolean {
     return this.#isHolding;
   }

@@ -258,7 +258,10 @@ class NodeServer implements RunningServer {
     } catch (error) {
       const isLate = error instanceof CacheError && error.code === "ERR_TIMEOUT";
       if (!isLate || !this.#mayStartUnready()) throw error;
-      this.#logger.warn({ verdict: this.status().verdict }, "continuing although this node is not ready yet");
+      this.#logger.warn(
+        { verdict: this.status().verdict },
+        "readyTimeout has passed: startup continues while this node gets ready",
+      );
     } finally {
       this.#failStart = undefined;
     }

@@ -85,7 +85,7 @@ export class CollectionKey {
     const { ttlMs, terms, write, bytesMax } = this.ports;
     const members = packMembers(this.#kind, records);
     if (members.length > bytesMax()) {
-      const message = `A collection may have ${bytesMax()} bytes, received ${members.length}`;
+      const message = `A collection may have at most ${bytesMax()} bytes, received ${members.length} bytes`;
       throw new CacheError("ERR_TOO_LARGE", message, { applied: "no" });
     }
     return Number(await write({ type: "edit", operation, members, by, ttlMs, terms }, given));

@@ -15,7 +15,10 @@ const PAUSE_MS_MIN = 20;
 /** Polling stops after this long without a read. */
 const IDLE_MS_MAX = 30_000;
 
-/** Ignores the result of a key usage report. If it fails, the keys are reported when next served. */
+/**
+ * Ignores the reply when the client tells a node which keys its near cache has served. If that request fails,
+ * each key is included again after its next hit.
+ */
 const BEST_EFFORT: Waiter = { neverShed: true, settle: () => {} };
 
 export interface InvalidationPollerPorts {

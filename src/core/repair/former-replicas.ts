@@ -80,7 +80,7 @@ export class FormerReplicas {
     }
   }
 
-  /** The members that may hold entries of a slot that is being filled. */
+  /** The members that may hold entries of a slot that this node is still copying. */
   ofFilling(slot: Slot, ring: Ring): readonly MemberId[] {
     const earlier = this.#earlier.get(slot);
     if (earlier === undefined) return this.of(slot, ring, this.#previous);
