@@ -2,8 +2,8 @@
 //
 // One pull is in flight at a time (stop-and-wait), for ascending slots. Pacing is delay-based congestion
 // control, as in LEDBAT (RFC 6817): any time beyond the fastest reply was spent queued behind client
-// requests. So pauses grow with that delay, and an idle cluster copies at full speed. Pulls do not shrink: a
-// reply is bounded whatever was requested, and twice as many pulls would be more work.
+// requests. So pauses grow with that delay, and an idle cluster copies at full speed. Pulls shrink only for
+// slots that clients wait for. A reply is bounded whatever was requested, and more pulls are more work.
 //
 // While clients are being served, each reply is followed by a rest of a few times its duration. The source
 // rests, and so does the copying node if it serves clients too. Clients keep most of the time, even before
@@ -28,6 +28,8 @@ const SLOTS_USEFUL_MIN = 4;
 const DELAY_MS_QUIET = 4;
 /** A reply that is this much slower than the fastest one lengthens the pause between pulls. */
 const DELAY_MS_BUSY = 12;
+/** Pulls of slots that clients wait for shrink while their replies take longer than this. */
+const URGENT_PULL_MS_MAX = 40;
 const PAUSE_MS_MAX = 250;
 /**
  * Throttles copying while clients are served: each pull is followed by a pause of this many times its
@@ -130,12 +132,14 @@ export class CopySource {
    * sorting an unordered queue would need many small pulls.
    */
   next(): readonly Slot[] {
+    // A request that waits for a slot is answered sooner if the pull carries no other slots.
+    const sizeMax = this.#promoted > 0 ? this.#promoted + Number(this.after !== "") : this.#slotsUseful;
     this.#promoted = 0;
     const todo = this.#todo;
     const head = this.#head;
     const first = todo[head]!;
     const isUrgent = this.#isUrgent(first);
-    const endMax = Math.min(todo.length, head + Math.min(this.#slotsMax, this.#slotsUseful));
+    const endMax = Math.min(todo.length, head + Math.min(this.#slotsMax, sizeMax));
     let end = head + 1;
     while (end < endMax && this.#isUrgent(todo[end]!) === isUrgent) end++;
     const slots = todo.slice(head, end).sort((a, b) => a - b);
@@ -185,7 +189,12 @@ export class CopySource {
       : Math.max(SLOTS_USEFUL_MIN, 2 * slotsDone);
     this.#quickestMs = Math.min(this.#quickestMs, tookMs);
     const delayMs = tookMs - this.#quickestMs;
-    this.#slotsMax = Math.min(SLOTS_MAX, this.#slotsMax << 1);
+    // An urgent slot that a request asks for next must wait for the pull in flight, so keep slow ones small.
+    const isSlow = tookMs > URGENT_PULL_MS_MAX && this.#isUrgent(slots[0]!);
+    this.#slotsMax = isSlow
+      ? Math.max(SLOTS_START, this.#slotsMax >> 1)
+      : Math.min(SLOTS_MAX, this.#slotsMax << 1);
+
     const scale = pauseScale(bytes + comparedBytes);
     const pauseMsMax = pauseScale(bytes) * PAUSE_MS_MAX;
     const pauseMs = delayMs <= DELAY_MS_QUIET || this.#promoted > 0 ? 0 : scale * delayMs;

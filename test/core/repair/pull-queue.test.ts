@@ -107,6 +107,20 @@ describe("CopySource", () => {
 });
 
 describe("a slot that a request is waiting for", () => {
+  test.each([
+    [1, 256],
+    [100, 64],
+  ])("waits behind a small pull if replies are slow: after %i ms each, %i slots", (tookMs, expected) => {
+    const source = sourceWith([...Array(2_000).keys()], () => true);
+    for (let id = 0; id < 4; id++) {
+      const slots = source.next();
+      source.answered({ id, slots, sentMs: 0 }, { slotsDone: slots.length, rests: false }, tookMs);
+      source.taken(slots.length);
+    }
+
+    expect(source.next()).toHaveLength(expected);
+  });
+
   test("is in the next pull, and leaves the pull in flight as it is", () => {
     const source = makeSource(2_000);
     const inFlight = { id: 1, slots: source.next(), sentMs: 0 };
@@ -117,7 +131,7 @@ describe("a slot that a request is waiting for", () => {
     source.answered(inFlight, { slotsDone: 64, rests: false }, 1);
     source.taken(64);
 
-    expect(source.next()).toContain(1_500);
+    expect(source.next()).toEqual([1_500]);
     const pulled = [...inFlight.slots];
     while (source.hasWork) {
       const slots = source.next();
