@@ -84,8 +84,16 @@ export function keepPromises(cache: Cache, name: string, other: string) {
     must(!(await cache.set(key, -1, { ifAbsent: true })), `${key} was set although it is there`);
     const entry = await cache.getEntry(key);
     must(entry?.value === turn, `${key} is ${entry?.value}, and not ${turn}`);
-    const version = entry?.version ?? 1;
-    must(await cache.set(key, turn + 1, { ifVersion: version }), `${key} has changed by itself`);
+    let version = entry?.version ?? 1;
+    // A node failure may give an entry a new version (docs/consistency.md), but never another value.
+    while (!(await cache.set(key, turn + 1, { ifVersion: version }))) {
+      const again = await cache.getEntry(key, { read: "quorum" });
+      const isRewritten = again?.value === turn && again.version > version;
+      must(isRewritten, `${key} has changed by itself, or refused its current version`);
+      if (!isRewritten) return;
+      version = again.version;
+    }
+
     must(!(await cache.set(key, -2, { ifVersion: version })), `${key} was set over a newer version`);
     must((await cache.increment(key, 5)) === turn + 6, `${key} was not incremented by 5`);
     must(await cache.delete(key), `${key} was gone before it was deleted`);
