@@ -410,4 +410,10 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 55050,
     cause: "a slot that had to be pulled a second time waited for 1.5 s, although a write was waiting for it",
   },
+  {
+    scenario: "collections",
+    seed: 59005,
+    cause:
+      "a resend of an earlier batch replaced a later batch's operation list, so a retry was applied twice",
+  },
 ];

@@ -295,6 +295,8 @@ export class Acceptor {
       const { attempt, number } = each;
       table.record(each.opClient, each.opSeq, { version, attempt, number, wasInSync }, marks);
     }
+    // A resend of an earlier version must not replace the list of the version that this replica holds.
+    if ((this.#lists.get(entry.key)?.version ?? 0) > version) return;
     this.#lists.delete(entry.key);
     this.#lists.set(entry.key, { version, operations, atMs: now.monoMs });
     for (const [key, { atMs }] of this.#lists) {
