@@ -1,14 +1,15 @@
 // A node that the system gives less memory than its options say: it evicts and lives on.
 
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { afterEach, expect, test } from "vitest";
 import { connect } from "../../src/index.ts";
 import { waitFor } from "../../src/local/wait.ts";
 import { COMMAND } from "../support/ensure-built.ts";
 
-/** Twice what a node has when it starts. */
-const LIMIT_KILOBYTES = 240_000;
+/** The limit is this far above what an empty process reserves, which depends on the version of Node.js. */
+const HEADROOM_KILOBYTES = 191_000;
+const PRINT_DATA_KILOBYTES = String.raw`/VmData:\s*(\d+)/.exec(fs.readFileSync("/proc/self/status", "utf8"))[1]`;
 const VALUE = "x".repeat(100_000);
 
 const ends: (() => unknown)[] = [];
@@ -20,7 +21,8 @@ afterEach(async () => {
 test.runIf(process.platform === "linux")(
   "A node evicts where its memory limit is below its budget",
   async () => {
-    const command = `ulimit -d ${LIMIT_KILOBYTES}; exec "$@"`;
+    const emptyKilobytes = Number(execFileSync(process.execPath, ["-p", PRINT_DATA_KILOBYTES]));
+    const command = `ulimit -d ${emptyKilobytes + HEADROOM_KILOBYTES}; exec "$@"`;
     const node = [process.execPath, COMMAND, "node", "--listen", "127.0.0.1:0", "--memory", "1gb"];
     const child = spawn("sh", ["-c", command, "sh", ...node], { stdio: ["ignore", "pipe", "pipe"] });
     ends.push(() => child.kill("SIGKILL"));

@@ -1,7 +1,7 @@
 // A certificate authority for tests of TLS, made with the openssl command when a test begins. Certificates
 // are of elliptic curves: making one takes some 20 ms.
 
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -86,8 +86,7 @@ export class Authority {
       "-in",
       request,
       ...signed,
-      "-days",
-      String(days),
+      ...validity(days),
       "-extfile",
       extensions,
       "-out",
@@ -107,6 +106,13 @@ export class Authority {
 export function pemOf({ certFile, keyFile, caFile }: Certificate): { cert: string; key: string; ca: string } {
   const text = (file: string) => readFileSync(file, "utf8");
   return { cert: text(certFile), key: text(keyFile), ca: text(caFile) };
+}
+
+/** The flags for a certificate's lifetime. OpenSSL 3.4 refuses negative days, and takes dates instead. */
+function validity(days: number): readonly string[] {
+  const takesDates = () => String(spawnSync("openssl", ["x509", "-help"]).output).includes("-not_after");
+  if (days >= 0 || !takesDates()) return ["-days", String(days)];
+  return ["-not_before", "20200101000000Z", "-not_after", "20200102000000Z"];
 }
 
 function openssl(...args: readonly string[]): void {
