@@ -37,14 +37,17 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: lts/*
-          registry-url: https://registry.npmjs.org
           package-manager-cache: false
       - run: npm ci
       - name: Name the repository in package.json, which provenance requires
         run: npm pkg set repository.type=git "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
-      - run: npm publish --provenance --access public
+      - name: Publish to npm's default registry
+        run: |
+          registry=$(npm config get registry)
+          npm config set "${registry#*:}:_authToken" "$NPM_TOKEN"
+          npm publish --provenance --access public
         env:
-          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
 
   image:
     needs: ci
