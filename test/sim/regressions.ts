@@ -416,4 +416,10 @@ export const REGRESSIONS: readonly Regression[] = [
     cause:
       "a resend of an earlier batch replaced a later batch's operation list, so a retry was applied twice",
   },
+  {
+    scenario: "collections",
+    seed: 62078,
+    cause:
+      "a read repair stopped without rewriting a value, because the replica that lacked it answered last",
+  },
 ];

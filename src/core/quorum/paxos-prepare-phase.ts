@@ -65,8 +65,11 @@ export interface PreparePlan {
   readonly hasWaiters?: () => boolean;
   /** Versions left by abandoned attempts. The round ignores them and rewrites the valid entry over them. */
   readonly dead?: DeadVersions;
-  /** Whether this is a background read repair, which may give a value rejected as too old a new version. */
-  readonly isRepair?: boolean;
+  /**
+   * A version that one replica would reject as too old, as an earlier read found. If the key still has this
+   * version, the round stores the entry under a new one, even if that replica is too slow to answer.
+   */
+  readonly rejectedVersion?: number | undefined;
 }
 
 export type PrepareResult =
@@ -168,7 +171,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
       ...(asked === undefined ? {} : { wantsAll: true, givesWay: this.#plan.hasWaiters }),
       ...(asked === undefined || wantsAll ? {} : { othersWaitMs: LAST_REPLICA_WAIT_MS }),
     } as const;
-    const plan = { request, dead: this.#dead, isRepair: this.#plan.isRepair === true };
+    const plan = { request, dead: this.#dead, isRepair: false };
     new PurgeAwareRead(this.#context, plan, (result, needsNewVersion, at) => {
       this.#needsNewVersion = needsNewVersion;
       this.#promised(result, wantsAll, at);
@@ -215,12 +218,13 @@ export class PrepareRound implements Task, WriteRoundOwner {
     const open =
       asked?.isPlain === true && retryOutcomes[0] === "cannotTell" ? asked.operations[0] : undefined;
     const isAnyToAsk = !isComplete && list.filter((member) => view.isUsable(member)).length > answers.length;
+    const needsNewVersion = this.#needsNewVersion || newest?.version === this.#plan.rejectedVersion;
     if (isDivided && isAnyToAsk && !askedAll) this.#promise(now, true);
     else if (newest === undefined || isForgotten)
       this.#agreed({ entry: undefined, operations: [], retryOutcomes }, now);
     else if (open !== undefined && isReplaced(newest, answers, replicas))
       this.#storeAgain(newest, [{ ...open, number: 0 }], [[], ...retryOutcomes.slice(1)], now);
-    else if (isHeld && !isFirstLacking && !this.#needsNewVersion && this.#dead.size === 0)
+    else if (isHeld && !isFirstLacking && !needsNewVersion && this.#dead.size === 0)
       this.#agreed({ entry: newest, operations, retryOutcomes }, now);
     else this.#storeAgain(newest, operations, retryOutcomes, now);
   }

@@ -82,7 +82,8 @@ export class ReadTask implements Task {
     const request = { key, slot, mode, deadlineMs, ...NO_OPERATION, except: this.#refusing, ...patience };
     const plan = { request, dead: this.#dead, isRepair: othersWaitMs !== undefined };
     new PurgeAwareRead(this.#context, plan, (result, needsNewVersion, at) => {
-      if (needsNewVersion && mode === "quorum") this.#prepare(at);
+      const repaired = plan.isRepair && result.status === "ok" ? result.newest : undefined;
+      if (needsNewVersion && mode === "quorum") this.#prepare(at, repaired?.version);
       else this.#readDone(result, at);
     }).start(now);
   }
@@ -187,11 +188,11 @@ export class ReadTask implements Task {
    * Finishes the read by Paxos instead of a plain read repair. Needed when replicas reject the repair because
    * they promised a higher ballot, or when the entry came from a batch, whose operation IDs must go with it.
    */
-  #prepare(now: Now): void {
-    const { key, slot, deadlineMs, othersWaitMs } = this.#request;
+  #prepare(now: Now, rejectedVersion?: number): void {
+    const { key, slot, deadlineMs } = this.#request;
     this.#context.forget(this);
     const dead = this.#dead.size > 0 ? { dead: this.#dead } : {};
-    const plan = { key, slot, deadlineMs, asked: undefined, isRepair: othersWaitMs !== undefined, ...dead };
+    const plan = { key, slot, deadlineMs, asked: undefined, rejectedVersion, ...dead };
     const above = Math.max(this.#newest?.version ?? 0, ...this.#dead.keys());
     new PrepareRound(this.#context, plan, above, (promised, at) => {
       if (promised.status === "ok") this.#finish({ status: "ok", entry: promised.entry }, at);

@@ -141,6 +141,20 @@ describe("ReadTask", () => {
     },
   );
 
+  test("a background repair gives a value to a replica that rejects its version, even if that replica is slow", () => {
+    const trio = new Trio(hashes);
+    const key = trio.keyOf("a", "b");
+        trio.a.change.hasPurgeLogs = true;
+    for (const member of ["a", "b"]) trio.put(member, valued(key, "v", 1));
+    trio.node("c").purges.inherit(slotOfKey(key), version(5));
+    trio.isLost = (to, message) => to === "c" && message.kind === "promise";
+
+    trio.coordinator.reads.suspects.add(key);
+    trio.run(1_000);
+
+    expect(trio.entryIn("c", key)?.value).toEqual(bytes("v"));
+  });
+
   test("finds what a replica has stored since it said that it holds nothing", () => {
     const trio = new Trio(hashes);
     trio.put("a", valued("k", "old", 1));
