@@ -59,7 +59,8 @@ test("databases wait for the last node of 0.2.0, and its clients neither see nor
   const exported = await ringhold(["snapshot", "export", "-", ...server]);
   expect(exported.stderr).toContain("4 entries written");
   const imported = await ringhold(["snapshot", "import", "-", ...server], { stdin: exported.stdout });
-  expect(imported.stderr).toContain("node-3 must be upgraded first");
+  // The SDK refuses to send the request to the old node, and an upgraded node refuses to run it.
+  expect(imported.stderr).toMatch(/Node \S+ runs an older version|node-3 must be upgraded first/);
   await expect(
     run(process.execPath, [commandOf(released), "snapshot", "import", "-", ...server], exported.stdout),
   ).rejects.toMatchObject({ stdout: expect.stringMatching(/^1 entries stored.* 3 lines left out/) });
