@@ -3,7 +3,7 @@
 import type { MemberId, Slot } from "../../base/ids.ts";
 import type { Ring } from "../ring/ring.ts";
 
-/** A live view of membership: results can change between two steps of the node's state machine. */
+/** The cluster as this node currently sees it. Results can change after any input to the node. */
 export interface ClusterView {
   readonly self: MemberId;
   /** `undefined` until the node knows of a ring. */
@@ -19,11 +19,11 @@ export interface ClusterView {
   isUsable(member: MemberId): boolean;
   /** Whether the member has replied very recently. If not, this call schedules a heartbeat to it. */
   isResponsive(member: MemberId): boolean;
-  /** Whether the member can be an in-sync replica: it is in the ring and done with its initial data copy. */
+  /** Whether the member is in the ring and has finished its initial data copy, so it may be in sync. */
   mayBeInSync(member: MemberId): boolean;
   /**
-   * Whether so many of the slot's replicas have just restarted that they may have cleared it, without this
-   * node knowing yet (`replica/majority-loss-clear.ts`).
+   * Whether other replicas may have emptied the hash slot without this node knowing yet. They do that when
+   * too many of the slot's replicas restart at once (`replica/majority-loss-clear.ts`).
    */
   mayBeClearedElsewhere?(slot: Slot): boolean;
   /** Members that will gain the slot in the next ring change. They already receive copies of its writes. */
@@ -44,7 +44,10 @@ export interface ClusterView {
    * is assumed to have it, so that an unreachable member does not switch a feature off on some nodes only.
    */
   allSupport(capability: string): boolean;
-  /** Converts a local time to the member's monotonic clock, erring early; 0 if that clock is unknown. */
+  /**
+   * Converts a local time to the member's monotonic clock; 0 if that clock is unknown. The result may be
+   * slightly early, but is never late.
+   */
   toPeerMono(member: MemberId, monoMs: number): number;
 }
 

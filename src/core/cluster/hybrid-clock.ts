@@ -30,14 +30,14 @@ export function wallMsOf(stamp: number): number {
  */
 const PLAUSIBLE_SKEWS = 3;
 
-/** How long stamps may stay too far ahead before the clock resets. Correcting skew takes less time. */
+/** The hybrid clock resets after running too far ahead for this long. Skew correction is faster. */
 const IMPLAUSIBLE_MS_MAX = 1_000;
 
 /** A node's hybrid logical clock, which generates the version numbers (stamps) of writes. */
 export class HybridClock {
   readonly #skewMsMax: number;
   #last = 0;
-  /** When the last stamp was first seen too far ahead of wall time; Infinity while it is not. */
+  /** Since when this hybrid clock has been too far ahead of the wall clock; Infinity if it is not. */
   #implausibleSinceMs = Number.POSITIVE_INFINITY;
 
   /** @param skewMsMax The most that a healthy node's clock may differ from the time the nodes agree on. */
@@ -46,27 +46,27 @@ export class HybridClock {
   }
 
   /**
-   * Returns a stamp above all issued or observed ones, and above `held`, the key's stored version. The clock
-   * does not advance to `held`, because that version may come from a wrong clock.
+   * Returns a timestamp above all that this clock has issued or seen, and above `held`, the key's stored
+   * version. The clock itself does not advance to `held`, which may come from a wrong clock.
    */
   next(wallMs: number, held = 0): number {
     this.#last = Math.max(this.#last + 1, stampOf(wallMs));
     return Math.max(this.#last, held + 1);
   }
 
-  /** Whether new stamps would be too far ahead of the wall clock for other nodes to accept. */
+  /** Whether this hybrid clock is so far ahead of wall time that peers would refuse its timestamps. */
   isImplausible(wallMs: number): boolean {
     return this.#last > this.#plausibleMax(wallMs);
   }
 
-  /** Makes later stamps newer than `stamp`, unless it is so far ahead that a clock must be wrong. */
+  /** Advances the clock to a received timestamp, unless that timestamp is implausibly far ahead. */
   observe(stamp: number, wallMs: number): void {
     if (stamp > this.#last && stamp <= this.#plausibleMax(wallMs)) this.#last = stamp;
   }
 
   /**
-   * Resets the clock to wall time once its stamps have been too far ahead for a second. This is safe because
-   * other nodes have refused those stamps. Call it periodically, with the time that the nodes agree on.
+   * Resets the hybrid clock to wall time once it has been too far ahead for a second. Going back is safe:
+   * other nodes have refused its timestamps. Call it periodically, with the skew-corrected time.
    */
   review(now: Now): void {
     if (this.#last <= this.#plausibleMax(now.wallMs)) this.#implausibleSinceMs = Number.POSITIVE_INFINITY;

@@ -3,12 +3,12 @@
 
 import type { MemberId } from "../../base/ids.ts";
 
-/** A subset of the `Set` interface. The order is unspecified but deterministic. */
+/** A small set of member IDs, with part of the `Set` API. Its order is arbitrary but deterministic. */
 export class MemberSet {
   #first: MemberId | undefined;
   #second: MemberId | undefined;
   #third: MemberId | undefined;
-  /** Overflow, for more than three replicas or a preference list that changed during the write. */
+  /** Holds any members beyond the first three, which are stored in the fields above. */
   #others: Set<MemberId> | undefined;
   #size = 0;
 

@@ -1,5 +1,5 @@
-// The outbox collects the effects (messages, replies, events) that a node's components produce during one
-// step. It resolves member IDs to addresses for them.
+// The outbox collects the messages, replies and events that a node's components produce while the node
+// handles one input. It also looks up the address of each receiving member.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { NodeEvent } from "../events.ts";
@@ -23,7 +23,7 @@ export class Outbox {
     this.#addressOf = addressOf;
   }
 
-  /** The effects collected so far, for components that append to the list directly. */
+  /** The output collected so far (messages, replies, events). Components may append to it directly. */
   get effects(): Effect[] {
     return this.#effects;
   }
@@ -34,7 +34,7 @@ export class Outbox {
     this.heartbeat(to, message);
   }
 
-  /** Like {@link peer}, but does not add the member to {@link receivers}: no request waits for the reply. */
+  /** Sends a message like {@link peer}, but does not record the receiver in {@link receivers}. */
   heartbeat(to: MemberId, message: PeerMessage): void {
     const address = this.#addressOf(to);
     if (address !== undefined) this.#effects.push({ kind: "send", to, address, path: "peer", message });
@@ -49,7 +49,7 @@ export class Outbox {
     this.#effects.push({ kind: "reply", client, message });
   }
 
-  /** Sends a reply that the call metrics skip, because another node replies too and records the call. */
+  /** Sends a reply without counting the call in this node's metrics. Another node counts that call. */
   replyUnmetered(client: ClientHandle, message: ClientReply): void {
     this.#effects.push({ kind: "reply", client, message, isPart: true });
   }

@@ -33,10 +33,10 @@ const IN_SYNC = 1;
 const WARMING = 2;
 const FORMER = 3;
 
-/** How long after a ring change a retried write may need the slot's previous replicas: one call timeout. */
+/** How long after a ring change a slot's old replicas may still be asked about a retried write. */
 export const RETRY_WINDOW_MS = 1_000;
 
-/** A slot's anti-entropy state. FLAGGED: it needs comparing with other replicas. COMPARED: that has begun. */
+/** A slot's anti-entropy state: waiting to be compared with other replicas, or being compared. */
 const FLAGGED = 1;
 const COMPARED = 2;
 
@@ -45,7 +45,7 @@ export class SlotStates {
   readonly #repairStates = new Uint8Array(SLOT_COUNT);
   /** For an in-sync slot: since when it has been in sync, in monotonic time. */
   readonly #inSyncSinceMs = new Float64Array(SLOT_COUNT).fill(Number.NEGATIVE_INFINITY);
-  /** Per slot that the last ring change took from this node: when it had become in sync. Else Infinity. */
+  /** For each slot lost in the last ring change: since when it had been in sync here. Else Infinity. */
   readonly #heldSinceMs = new Float64Array(SLOT_COUNT).fill(Number.POSITIVE_INFINITY);
   /** Slots that this node gained in a ring change, as opposed to slots that it refills after a restart. */
   readonly #gained = new Uint8Array(SLOT_COUNT);
@@ -81,7 +81,7 @@ export class SlotStates {
     return this.#gainedCount;
   }
 
-  /** How many in-sync slots the current ring took from this node. */
+  /** How many hash slots this node held in sync and then lost in the last ring change. */
   get lostCount(): number {
     return this.#lostCount;
   }
@@ -98,18 +98,21 @@ export class SlotStates {
     return this.isInSync(slot) && this.#inSyncSinceMs[slot]! <= sinceMs;
   }
 
-  /** Whether the slot is in sync and was gained in a ring change, rather than recopied after a restart. */
+  /** Whether this node gained the slot in a ring change (not a restart) and has finished copying it. */
   isNewcomer(slot: Slot): boolean {
     return this.isInSync(slot) && this.#gained[slot] === 1;
   }
 
-  /** Whether the slot is still being recopied after a restart, under a ring adopted before `sinceMs`. */
+  /**
+   * Whether this node is still copying the slot's data after a restart, and adopted the current ring before
+   * `sinceMs`. If so, it has taken part in none of the slot's quorums since that time.
+   */
   isRefillingSince(slot: Slot, sinceMs: number): boolean {
-    // A `sinceMs` of 1 means "before this process started".
+    // The value 1 for `sinceMs` means "before this process started", so it must always give false.
     return this.isWarming(slot) && !this.isGained(slot) && Math.max(1, this.adoptedMs) < sinceMs;
   }
 
-  /** Whether the current ring took the slot from this node, and it had been in sync here since `sinceMs`. */
+  /** Whether this node was in sync for the slot from `sinceMs` until the last ring change moved it. */
   wasInSyncUntilLost(slot: Slot, sinceMs: number): boolean {
     return this.#heldSinceMs[slot]! <= sinceMs;
   }
@@ -132,7 +135,7 @@ export class SlotStates {
     return this.#repairStates[slot] !== 0;
   }
 
-  /** Whether anti-entropy is comparing the slot, and the slot has not been flagged again since it began. */
+  /** Whether an anti-entropy comparison of the slot is running, and no further one was requested. */
   isCompared(slot: Slot): boolean {
     return this.#repairStates[slot] === COMPARED;
   }
@@ -159,12 +162,12 @@ export class SlotStates {
   }
 
   /**
-   * Moves every slot to its state under the next ring.
+   * Updates this node's replica state for every hash slot when a new ring takes effect.
    *
    * @param isFounding Whether there is no member to copy from: new slots are in sync at once.
    * @param isChange Whether this node knew an earlier ring. False for the first ring after a start.
-   * @returns The slots that this node must now copy, except those whose data it still holds from an earlier
-   * ring. That data must be kept, because it may include entries that other replicas lack.
+   * @returns The newly assigned slots to copy. Omits slots for which this node still holds data from an
+   * earlier ring. That data must be kept, because it may include entries that other replicas lack.
    */
   adopt(ring: Ring, self: MemberId, isFounding: boolean, isChange = false): readonly Slot[] {
     const added: Slot[] = [];
@@ -213,7 +216,7 @@ export class SlotStates {
     }
   }
 
-  /** Treats the slot as in sync only from now on, because its record of earlier writes is incomplete. */
+  /** Counts the slot as in sync only from now. Used when this node may not know all its past writes. */
   resetInSyncTime(slot: Slot, nowMs: number): void {
     if (this.isInSync(slot)) this.#inSyncSinceMs[slot] = nowMs;
   }
@@ -232,8 +235,8 @@ export class SlotStates {
   }
 
   /**
-   * Flags for anti-entropy the slots whose first replica this node becomes. A first replica answers reads
-   * alone, and this node may have missed writes that the previous one acknowledged.
+   * Schedules anti-entropy for the slots of which this node becomes the first replica. The first replica
+   * answers reads alone, so it must fetch any writes that it missed before the ring change.
    */
   flagInherited(from: Ring, to: Ring, self: MemberId): void {
     const inherited = this.where((slot) => to.ownerOf(slot) === self && from.ownerOf(slot) !== self);
@@ -251,7 +254,7 @@ export class SlotStates {
     if (this.#repairStates[slot] === FLAGGED) this.#setRepairState(slot, COMPARED);
   }
 
-  /** Stops serving as a copy source for a slot that this node held under an earlier ring. */
+  /** Stops offering a slot's data to other nodes, if this node is no longer a replica of the slot. */
   releaseFormer(slot: Slot): void {
     if (this.#states[slot] === FORMER) this.#set(slot, NONE);
   }
