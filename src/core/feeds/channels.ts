@@ -1,9 +1,9 @@
-// Pub/sub for SDK clients. The node that receives a message relays it to every reachable member, and each
-// node delivers it to its own subscribers: SDK clients by their feeds, and Redis clients by a `message`
-// effect. A message is neither stored nor sent again, so an unreachable node misses it.
+// Pub/sub for SDK clients. The node that receives a message relays it to every reachable member. Each node
+// delivers it to its own subscribers, both SDK clients and Redis clients. A message is neither stored nor
+// sent again, so an unreachable node misses it.
 //
 // A client retries a message on another node if the first does not answer. Every node therefore remembers the
-// IDs of recent messages, and delivers each once.
+// IDs of recent messages, and delivers each message once.
 
 import { EVENTS } from "../capabilities.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
@@ -14,7 +14,7 @@ import { NOT_IN_RING } from "../quorum/request-context.ts";
 import type { ClientHandle } from "../state-machine.ts";
 import type { FeedTable } from "./feed-table.ts";
 
-/** A node remembers at least this many message IDs, and at most twice as many. */
+/** To drop duplicates, a node remembers between this many and twice as many pub/sub message IDs. */
 const RECENT_MAX = 32_768;
 
 export interface ChannelsParts {

@@ -1,11 +1,12 @@
-// The feeds of one node: a queue of key changes or channel messages for each reader, fetched by long polling.
+// The subscriptions on one node. A *feed* is one subscriber's queue of key changes or pub/sub messages. The
+// subscriber (the *reader*) fetches the items by long polling.
 //
 // Invariants:
-// 1. A reader gets a feed's items in order. If any is dropped, the reader gets a `gap` item or `lost`
-//    instead.
-// 2. Nothing waits for a reader. The queue of a slow reader is replaced by a gap when it exceeds its own
-//    limit, or when all queues together exceed theirs and it is among the longest.
-// 3. A feed of key changes exists only under the ring that it was opened for.
+// 1. A reader gets a feed's items in order. If any is dropped, the reader is told so, by a `gap` item or the
+//    status `lost`.
+// 2. A slow reader never blocks the node. Its queue is replaced by a `gap` item when the queue exceeds its
+//    size limit. The longest queues are also replaced when all queues together exceed the total limit.
+// 3. A ring change closes all feeds of key changes.
 // 4. Without feeds there is no timer and no work.
 
 import type { MemberId } from "../../base/ids.ts";
@@ -16,59 +17,62 @@ import { type FeedItem, type FeedPlan, GAP, type PollReply, type PollRequest } f
 import type { ClientHandle, Now } from "../state-machine.ts";
 import { TopicIndex } from "./topic-index.ts";
 
-/** Feeds per connection; more are refused. Their polls then take half of a client's in-flight bytes. */
+/**
+ * The most subscriptions per connection; more are refused. At this limit, their long polls take up half of
+ * the bytes that a client may have in flight.
+ */
 export const FEEDS_MAX = 4_096;
-/** Limits on the queued items of one feed and of all feeds (invariant 2). One item always fits its feed. */
+/** Byte limits for one subscriber's queue and for all queues. An empty queue accepts any one item. */
 export const FEED_BYTES_MAX = 16 * 1024 * 1024;
 export const ALL_FEEDS_BYTES_MAX = 64 * 1024 * 1024;
-/** The most items in one reply (the wire limit), and the size at which a reply takes no more. */
+/** Limits on one poll reply: the number of items (set by the wire format), and their total size. */
 const POLLED_ITEMS_MAX = 1_000;
 const POLLED_BYTES_MAX = 256 * 1024;
-/** The estimated memory of an item without its key and payload, and of a queue's reference to it. */
+/** Estimated memory overhead: per queued item (without key and payload), and per reference to one. */
 const ITEM_BYTES = 128;
 const REFERENCE_BYTES = 8;
-/** A feed that has not been polled for this long is closed. Also the longest that a poll waits. */
+/** A subscription is closed if it is not polled for this long. Also the longest wait of a long poll. */
 const IDLE_MS_MAX = 30_000;
 const REVIEW_MS = 500;
 
-/** A client connection, or a member whose Redis server reads. */
+/** A subscriber: a client connection, or another node that subscribes for its Redis clients. */
 export type Reader = ClientHandle | MemberId;
 
-/** An item that several queues may share. Its memory is counted once. */
+/** A key event or pub/sub message that several subscribers' queues may share. Its bytes count once. */
 interface Queued {
   readonly item: FeedItem;
   readonly bytes: number;
   queueCount: number;
 }
 
-/** Only {@link FeedTable} changes a feed. */
+/** One subscriber's queue of key changes or pub/sub messages. Only {@link FeedTable} modifies it. */
 export interface Feed {
   readonly reader: Reader;
   readonly number: number;
   readonly plan: FeedPlan;
   readonly queue: Queued[];
   bytes: number;
-  /** How many reads were answered. */
+  /** How many long polls of this queue have been answered. */
   seq: number;
-  /** The request ID of the read that is waiting for an item. */
+  /** The request ID of the subscriber's long poll that is waiting for an item, if any. */
   waitingId: number | undefined;
-  /** When the waiting read is answered without items or, if none waits, when the feed is closed. */
+  /** When the waiting long poll times out. If no poll is waiting: when this idle feed is closed. */
   dueMs: number;
 }
 
 export interface FeedTableParts {
   readonly view: ClusterView;
   readonly outbox: Outbox;
-  /** Called when the first feed of key changes opens, and when the last one closes. */
+  /** Called when the first subscription to key changes opens, and when the last one closes. */
   onWatching(isWatching: boolean): void;
 }
 
-/** Holds the feeds, queues their items, and answers polls. */
+/** Keeps a queue (feed) of events for each subscription on this node, and answers long polls. */
 export class FeedTable {
   readonly index = new TopicIndex<Feed>();
   readonly #parts: FeedTableParts;
   readonly #byReader = new Map<Reader, Map<number, Feed>>();
-  /** The feeds that have both an item and a waiting read. */
+  /** The subscriber queues that have an item to deliver and a long poll waiting for it. */
   readonly #ready = new Set<Feed>();
   #bytes = 0;
   #reviewMs = 0;
@@ -99,7 +103,7 @@ export class FeedTable {
     }
   }
 
-  /** Queues the item for each of the feeds. {@link flush} sends it. */
+  /** Appends the item to each of the subscriber queues. {@link flush} sends it. */
   push(feeds: Iterable<Feed>, item: FeedItem): void {
     const queued = queuedOf(item);
     for (const feed of feeds) {
@@ -110,19 +114,19 @@ export class FeedTable {
     if (this.#bytes > ALL_FEEDS_BYTES_MAX) this.#dropLongestQueues();
   }
 
-  /** Answers the waiting reads that have items. Call it at the end of each step. */
+  /** Answers the waiting long polls that have items. Call it after each input to the node. */
   flush(now: Now): void {
     if (this.#ready.size === 0) return;
     for (const feed of this.#ready) this.#answer(feed, now);
     this.#ready.clear();
   }
 
-  /** Closes the feeds of a client that has disconnected. */
+  /** Closes the subscriptions of a client that has disconnected. */
   closed(client: ClientHandle): void {
     for (const feed of this.#byReader.get(client)?.values() ?? []) this.#close(feed);
   }
 
-  /** Closes all feeds of key changes (invariant 3). */
+  /** Closes all subscriptions to key changes: after a ring change, keys may be on other nodes. */
   ringChanged(): void {
     for (const feed of this.index.watching) this.#close(feed);
   }
@@ -132,7 +136,8 @@ export class FeedTable {
   }
 
   /**
-   * Answers the reads that have waited long enough, and closes idle feeds, or all if an older build is back.
+   * Answers the long polls that have timed out, and closes idle subscriptions. Closes all subscriptions if a
+   * ring member runs an older release that does not support them.
    */
   tick(now: Now): void {
     if (now.monoMs < this.deadline()) return;
@@ -210,7 +215,7 @@ export class FeedTable {
     this.#append(feed, queuedOf(GAP));
   }
 
-  /** Frees a quarter of the shared limit, so that the sort is not repeated for every item. */
+  /** Drops the longest queues until a quarter of the total limit is free, so that this runs rarely. */
   #dropLongestQueues(): void {
     for (const feed of this.#all().toSorted((a, b) => b.bytes - a.bytes)) {
       if (this.#bytes <= 0.75 * ALL_FEEDS_BYTES_MAX || feed.bytes === 0) return;

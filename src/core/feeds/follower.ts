@@ -1,16 +1,17 @@
-// The reading side of feeds: follows one topic across the cluster, through failures and ring changes. SDK
-// clients and the Redis server both use it.
+// The subscriber's side of key events and pub/sub: stays subscribed to one key, prefix or channel through
+// node failures and ring changes. SDK clients and the Redis server both use it.
 //
-// The follower opens a feed on each node that matters: one node for a channel, the replicas for a key, and
-// all members for a prefix. It skips members that are unhealthy or have failed a poll. Together these feeds
-// are a *session*. If one feed is lost, or the ring or the skipped members change, a new session replaces it.
+// The follower opens a *feed* (a queue that it long-polls) on each relevant node: one node for a channel, the
+// replicas for a key, and all members for a prefix. It skips members that are unhealthy or have failed a
+// poll. Together these feeds are a *session*. If one feed is lost, or the ring or the skipped members change,
+// a new session replaces it. A *gap* tells the application that it may have missed events.
 //
 // Invariants:
-// 1. Every session after the first begins with a gap, reported once all its feeds are open. What the
-//    application reads after the gap is therefore kept current by the events that follow.
+// 1. Every session after the first begins with a gap, reported once all its feeds are open. So if the
+//    application rereads a key after the gap, it gets an event for every later change.
 // 2. No item of a session is reported after the next session has begun.
-// 3. A member that is healthy but unreachable from here may acknowledge writes unseen, for any length of
-//    time. So each failed probe of such a member also reports a gap.
+// 3. A member may be healthy but unreachable from here, and keep acknowledging writes that the follower never
+//    sees. So each failed probe of such a member also reports a gap.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId } from "../../base/ids.ts";
@@ -24,13 +25,13 @@ import {
 } from "../messages/feeds.ts";
 import type { Ring } from "../ring/ring.ts";
 
-/** The interval at which the owner must call {@link Follower.tick}. */
+/** How often {@link Follower.tick} must be called. */
 export const FOLLOWER_TICK_MS = 100;
-/** A member that has failed a poll is probed after this many ticks. */
+/** After a poll to a member fails, the follower waits this many ticks before it tests the member. */
 const PROBE_TICKS = 10;
-/** How long a node may hold a read that has no item. Connection heartbeats detect a silent node sooner. */
+/** How long a long poll waits for an event. Connection heartbeats detect a dead node sooner. */
 const WAIT_MS = 5_000;
-/** How long a poll may take, beyond its wait. */
+/** A poll times out if its reply has not arrived this long after the requested waiting time. */
 const ANSWER_MS_MAX = 2_000;
 
 export type Poll = Omit<PollRequest, "id">;
@@ -38,7 +39,7 @@ export type Poll = Omit<PollRequest, "id">;
 export interface FollowerPorts {
   ring(): Ring | undefined;
   isHealthy(member: MemberId): boolean;
-  /** Returns a feed number above 0 that this process has not used. */
+  /** Returns a new subscription ID: above 0, and unique within this process. */
   nextFeed(): number;
   /**
    * Sends the poll, and later calls `then` with the reply, or with `undefined` if there is none within the
@@ -53,10 +54,10 @@ export interface Addressee {
 }
 
 export interface FollowerListener {
-  /** Called when all feeds of a session are open. */
+  /** Called when the subscription is open, or open again, on all the nodes that it needs. */
   opened(): void;
   items(items: readonly FeedItem[]): void;
-  /** Called when a node refuses a feed. The follower tries again at each tick until it is stopped. */
+  /** Called when a node refuses the subscription. The follower retries at each tick until stopped. */
   refused(status: "unsupported" | "full"): void;
 }
 
@@ -64,9 +65,9 @@ interface Session {
   readonly plan: FeedPlan;
   readonly members: readonly MemberId[];
   readonly feed: number;
-  /** Cancels the poll in flight to each member. */
+  /** For each member, a function that cancels the poll in flight to that member. */
   readonly cancels: Map<MemberId, () => void>;
-  /** The number of feeds that are not open yet. */
+  /** The number of nodes that have not yet confirmed the subscription. */
   opening: number;
 }
 
@@ -85,14 +86,14 @@ export class Follower {
   #isGapDue = false;
   #isStopped = false;
 
-  /** Sends nothing before the first {@link tick}. */
+  /** Creates the follower. It does not subscribe until the first call of {@link tick}. */
   constructor(topic: Topic, ports: FollowerPorts, listener: FollowerListener) {
     this.#topic = topic;
     this.#ports = ports;
     this.#listener = listener;
   }
 
-  /** Begins a session if there is none that fits the cluster, and probes failed members. */
+  /** Subscribes, or resubscribes if the cluster has changed. Also tests members whose polls failed. */
   tick(): void {
     this.#review();
     for (const [member, failed] of this.#failed) {
@@ -101,12 +102,15 @@ export class Follower {
     }
   }
 
-  /** Makes the first session begin with a gap too, because the application did not wait for it. */
+  /**
+   * Called if the application went ahead without waiting for the subscription to open. The listener is then
+   * told, once it opens, that events may have been missed.
+   */
   markLate(): void {
     this.#isGapDue = true;
   }
 
-  /** Closes the feeds. The listener is not called again. */
+  /** Unsubscribes on all nodes. The listener is not called again. */
   stop(): void {
     this.#isStopped = true;
     this.#endSession();
@@ -120,7 +124,7 @@ export class Follower {
     const isUsable = (member: MemberId): boolean =>
       ring.has(member) && this.#ports.isHealthy(member) && !this.#failed.has(member);
     const session = this.#session;
-    // A subscription stays on its node for as long as it can, because a move may lose messages.
+    // Keep a channel subscription on its node while that node is usable. Moving it may lose messages.
     if (type === "channel" && session?.members.every(isUsable) === true) return;
     const all = (): MemberId[] => ring.members.map(({ id }) => id);
     const replicas = ring.preferenceList(slotOfKey(name));
@@ -157,7 +161,7 @@ export class Follower {
     });
   }
 
-  /** Sends a poll of the session. `then` is called if it succeeds; any other result ends the session. */
+  /** Sends a poll, and calls `then` on success. On failure, closes the subscription on all nodes. */
   #ask(session: Session, member: MemberId, poll: Poll, then: (items: readonly FeedItem[]) => void): void {
     const cancel = this.#ports.ask({ member, timeoutMs: poll.waitMs + ANSWER_MS_MAX }, poll, (reply) => {
       if (this.#session !== session) return;
@@ -182,7 +186,8 @@ export class Follower {
     if (session === undefined) return;
     for (const [member, cancel] of session.cancels) {
       cancel();
-      // Do not wait for the reply: a node that misses the request closes the feed when it is idle.
+      // Do not wait for the reply. If the close request is lost, the node closes the idle subscription
+      // itself.
       this.#ports.ask({ member, timeoutMs: ANSWER_MS_MAX }, pollOf("close", session.feed), () => {})();
     }
   }

@@ -1,19 +1,19 @@
-// Key events: turns the changes of this node's store into the items of its feeds.
+// Key events: turns changes in this node's store into items in the subscribers' queues (feeds).
 //
-// For each feed, one replica of a key is its *source*: the first one that the reader polls. Only the source
-// reports the key. A store accepts a key's versions in ascending order, so the events of a key are in order.
+// For each subscriber, only one replica reports a key: the first replica that the subscriber polls. It is
+// called the *source*. A store accepts a key's versions in ascending order, so a key's events are in order.
 //
-// Why a reader misses no acknowledged write without a gap:
-// 1. The reader polls every replica that it has not skipped, and reports a gap if it loses a feed, or if the
-//    skipped members or the ring change (`follower.ts`).
+// A subscriber gets either an event for each acknowledged write, or a *gap* (a notice of missed events):
+// 1. The subscriber polls every replica that it has not skipped. It reports a gap if it loses a feed, or if
+//    the skipped members or the ring change (`follower.ts`).
 // 2. A client that writes directly to the replicas waits for the first replica.
-// 3. A coordinator is a replica too. If it acknowledges a write that the source may lack, it queues a
-//    gap in its own feed.
-// 4. A source that is still copying a slot reports a gap, because a copy omits overwritten writes.
+// 3. A coordinator is a replica too. If it acknowledges a write that the source may lack, it queues a gap in
+//    its own feed.
+// 4. A source that is still copying a slot's data reports a gap, because a copy omits overwritten writes.
 //
-// Writes that overlap in time may replace each other before they reach the source, and then share one event.
-// Rejected alternative: the near cache's change log, which has only hashes and would make every reader scan
-// the changes of all keys.
+// Concurrent writes may replace each other before they reach the source, and then share one event.
+// Rejected alternative: reusing the near cache's change log. It has only key hashes, and every subscriber
+// would have to scan the changes of all keys.
 
 import { isShortenedKey } from "../../base/database-keys.ts";
 import { slotOfKey } from "../../base/hash.ts";
@@ -43,7 +43,7 @@ export interface KeyChangesParts {
   readonly feeds: FeedTable;
 }
 
-/** Queues an item for each change of a watched key. The store calls it only while a feed watches keys. */
+/** Queues an event for each change of a watched key. The store calls it only while keys are watched. */
 export class KeyChanges implements KeyObserver {
   readonly #parts: KeyChangesParts;
 
@@ -59,7 +59,8 @@ export class KeyChanges implements KeyObserver {
     const { slot, entry, before, isCold } = change;
     const feeds = this.#sourcedHere(slot, entry.key);
     const types = isCold && this.#parts.slots.isWarming(slot) ? (["gap"] as const) : eventsOf(change);
-    // A tombstone has no long key, but the value that it replaces does.
+    // A very long key is stored shortened, with the full key in the value's metadata. A delete has no value,
+    // so take the content from the entry that it replaces.
     const visible = visibleOf(entry);
     const content = hasValue(visible) || before === undefined ? visible : visibleOf(before);
     for (const type of types) this.#parts.feeds.push(feeds, itemOf(type, entry, content));
@@ -77,7 +78,10 @@ export class KeyChanges implements KeyObserver {
     feeds.push([...feeds.index.watching].filter(isAffected), GAP);
   }
 
-  /** Called when this node, as the coordinator, acknowledges a write (rule 3). */
+  /**
+   * Called when this node, as the coordinator, acknowledges a write. If the replica that reports the key to a
+   * subscriber may lack the write, this node tells that subscriber that it may have missed events.
+   */
   acknowledged(
     slot: Slot,
     entry: Pick<Entry, "key" | "version">,
@@ -103,7 +107,10 @@ export class KeyChanges implements KeyObserver {
   }
 }
 
-/** The item for an event. Its payload has what a keyspace notification needs of the value, as a copy. */
+/**
+ * Builds the queue item for a key event. Its payload omits the value's data. It holds only what a Redis
+ * keyspace notification needs: the collection type, and the full key if that was stored shortened.
+ */
 function itemOf(type: FeedItem["type"], { key, version }: Entry, content: Content): FeedItem {
   if (type === "gap") return GAP;
   const format = VALUE_FORMAT.msgpack;
@@ -119,17 +126,18 @@ function itemOf(type: FeedItem["type"], { key, version }: Entry, content: Conten
   return { type, key, version, format, payload };
 }
 
-/** The events that a reader sees when `entry` replaces `before`, in order. */
+/** The events that a subscriber gets when `entry` replaces `before` in the store, in order. */
 function eventsOf({ entry, before, wallMs, isCold, isInvalidated }: StoredChange): FeedItem["type"][] {
   if (before !== undefined && isPrepared(before)) {
-    // The write intent was replaced without its outcome having been stored here.
+    // A transaction's uncommitted write was overwritten before this node learned whether it committed. Tell
+    // the subscriber that it may have missed an event.
     if (!isSettledFrom(entry, before) && !isSameTransaction(entry, before)) return ["gap"];
     if (entry.value !== undefined && !isCommittedWrite(entry, before)) return [];
   }
   const old = before && visibleOf(before);
   const events: FeedItem["type"][] = [];
   const hadValue = old !== undefined && hasValue(old);
-  // An expired value stays in the store until the sweep or a write reaches it.
+  // An expired value stays in the store until the background cleanup or a write removes it.
   const wasExpired = hadValue && isExpired(old, wallMs);
   if (isPrepared(entry)) return hadValue && !hasValue(visibleOf(entry)) ? ["expire"] : [];
   if (wasExpired) events.push("expire");
@@ -144,20 +152,20 @@ function eventsOf({ entry, before, wallMs, isCold, isInvalidated }: StoredChange
 }
 
 /**
- * Whether a client deletes a value that only other replicas hold. The end of a load or of a transaction is no
- * such delete.
+ * Whether the entry is a client's delete of a value that this replica never received. Tombstones that only
+ * clean up after a `getOrSet` load or a transaction do not count.
  */
 function isDeleteOfMissedValue(entry: Entry, before: Entry | undefined, isCold: boolean): boolean {
   const isDelete = entry.value === undefined && entry.format !== FOUND_NOTHING;
   return isDelete && !isCold && before?.value === undefined;
 }
 
-/** Whether a write intent was only stored again under a higher version. */
+/** Whether both entries are uncommitted writes of the same transaction. */
 function isSameTransaction(entry: Entry, before: Entry): boolean {
   return isPrepared(entry) && readPrepared(entry.value).record === readPrepared(before.value).record;
 }
 
-/** The content that readers see: for an undecided transaction, the old value. */
+/** The entry's content as clients see it. While a transaction is uncommitted, that is the old value. */
 function visibleOf(entry: Entry): Content {
   return isPrepared(entry) ? readPrepared(entry.value).before : entry;
 }

@@ -1,5 +1,5 @@
-// Finds the feeds whose topic covers a key or a channel. A lookup costs one map access for the name, plus one
-// for each distinct prefix length, however many feeds there are.
+// Finds the subscriptions (feeds) that match a key or a pub/sub channel. A lookup costs one map access for
+// the name, plus one for each distinct prefix length, however many subscriptions there are.
 
 import { isReservedKey } from "../../base/database-keys.ts";
 import type { Topic } from "../messages/feeds.ts";
@@ -8,7 +8,7 @@ import { isRecordKey } from "../store/entry.ts";
 const NONE: ReadonlySet<never> = new Set();
 
 export class TopicIndex<Feed extends { readonly plan: Topic }> {
-  /** All feeds of key changes. */
+  /** All subscriptions to key changes, as opposed to pub/sub channels. */
   readonly watching = new Set<Feed>();
   readonly #byName: Record<Topic["type"], Map<string, Set<Feed>>> = {
     key: new Map(),
@@ -16,7 +16,7 @@ export class TopicIndex<Feed extends { readonly plan: Topic }> {
     keyspace: new Map(),
     channel: new Map(),
   };
-  /** The number of prefix feeds for each prefix length. */
+  /** The number of key-prefix subscriptions for each prefix length. */
   readonly #lengths = new Map<number, number>();
 
   add(feed: Feed): void {
@@ -27,7 +27,7 @@ export class TopicIndex<Feed extends { readonly plan: Topic }> {
     if (type === "prefix") this.#countLength(name.length, 1);
   }
 
-  /** The feed must have been added. */
+  /** Removes a subscription, which must have been added before. */
   delete(feed: Feed): void {
     const { type, name } = feed.plan;
     const feeds = this.#byName[type].get(name);
@@ -41,7 +41,7 @@ export class TopicIndex<Feed extends { readonly plan: Topic }> {
     return this.#byName.channel.size > 0;
   }
 
-  /** The channels that have a feed. */
+  /** The pub/sub channels that have a subscriber. */
   channels(): readonly string[] {
     return [...this.#byName.channel.keys()];
   }
@@ -51,8 +51,8 @@ export class TopicIndex<Feed extends { readonly plan: Topic }> {
   }
 
   /**
-   * The feeds that cover the key, without repeats. No feed covers a transaction record, and only `keyspace`
-   * feeds cover the keys that are reserved for the Redis server.
+   * The subscriptions that match the key, without repeats. The internal keys that store a transaction's state
+   * match none. Keys reserved for the Redis server match only `keyspace` subscriptions.
    */
   ofKey(key: string): readonly Feed[] {
     if (isRecordKey(key)) return [];
