@@ -7,21 +7,21 @@ import type { MemberId } from "../../base/ids.ts";
 /** The sender has evicted these versions, or dropped their tombstones. */
 export interface Purged {
   readonly kind: "purged";
-  /** The message ID. 0 means that the version is stale: remove it even if it is pinned, and send no ack. */
+  /** The message ID. 0 means "these versions are stale": remove them even if pinned, and send no ack. */
   readonly id: number;
   /** The evicted versions, encoded by `purge/packed-keys.ts`. */
   readonly versions: Uint8Array;
 }
 
-/** Acknowledges an eviction notice: the sender has no older version of its keys, except `disputed`. */
+/** Confirms an eviction notice: the sender holds no older value for the keys, except `disputed` ones. */
 export interface PurgeAck {
   readonly kind: "purgeAck";
   readonly id: number;
-  /** Indexes into {@link Purged.versions} of the keys for which the sender still holds a value. */
+  /** The keys for which the sender still holds a value, as indexes into {@link Purged.versions}. */
   readonly disputed: readonly number[];
 }
 
-/** Asks a replica that lacks a key whether the version that others hold is stale. */
+/** Asks a replica why it lacks a key that others hold: it missed the write, or the value is stale. */
 export interface AbsenceQuery {
   readonly kind: "absenceQuery";
   readonly id: number;
@@ -29,9 +29,9 @@ export interface AbsenceQuery {
   readonly version: number;
   readonly origin: number;
   readonly isUnevictable: boolean;
-  /** In-sync replicas that hold the version. */
+  /** The in-sync replicas that hold the version in question. */
   readonly holders: readonly MemberId[];
-  /** When `holders` were known to have the version, in the receiver's monotonic clock; 0 if unknown. */
+  /** When the `holders` were known to have this version, on the receiver's monotonic clock; 0 if unknown. */
   readonly askedAt: number;
 }
 

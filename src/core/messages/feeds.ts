@@ -6,34 +6,34 @@
 import type { MemberId, RingId } from "../../base/ids.ts";
 import type { ValueFormat } from "./values.ts";
 
-/** What a feed collects. */
+/** What a subscriber listens to: key changes or a pub/sub channel. */
 export interface Topic {
   /**
-   * The changes of one key, of the SDK's keys with a prefix, or of the keys of all Redis databases
-   * (`keyspace`); or the messages of a channel.
+   * `key`: changes of one key. `prefix`: changes of the SDK keys with a prefix. `keyspace`: changes of the
+   * keys in all Redis databases. `channel`: the messages of a pub/sub channel.
    */
   readonly type: "key" | "prefix" | "keyspace" | "channel";
   /** The key, prefix or channel; "" for `keyspace`. */
   readonly name: string;
 }
 
-/** A topic, and the view of the cluster that decides which node reports the changes of a key. */
+/** A subscription's topic, plus the cluster state that determines which node reports each key. */
 export interface FeedPlan extends Topic {
   readonly ringId: RingId;
-  /** The members that the reader does not poll. The first replica that is not listed reports a key. */
+  /** Members that the subscriber does not poll. A key's first replica outside this list reports it. */
   readonly skipped: readonly MemberId[];
 }
 
-/** A change of a key, a message of a channel, or a `gap`: notice that items may have been lost. */
+/** A key change, a pub/sub message, or a `gap`, which says that items may have been lost. */
 export interface FeedItem {
   readonly type: "set" | "delete" | "expire" | "evict" | "message" | "gap";
-  /** The changed key in its stored form; "" for other items. */
+  /** The changed key as the store holds it (very long keys are shortened); "" if no key changed. */
   readonly key: string;
   /** The version of the entry that was stored or removed; 0 for other items. */
   readonly version: number;
   /**
-   * With `payload`, the content of a message. For a key change, the value without its data: a collection
-   * without members, and metadata with a long key. Empty if neither applies or the node lacks the value.
+   * For a pub/sub message: its encoding, with the bytes in `payload`. For a key change, `payload` holds no
+   * user data: only the collection type, and the full key if it was stored shortened. It may be empty.
    */
   readonly format: ValueFormat;
   readonly payload: Uint8Array;
@@ -47,16 +47,16 @@ export const GAP: FeedItem = Object.freeze({
   payload: new Uint8Array(0),
 });
 
-/** Opens, reads or closes a feed. Only `read` may wait. */
+/** Opens, reads or closes a subscription's queue (feed) on a node. A `read` is a long poll. */
 export interface PollRequest {
   readonly kind: "poll";
   readonly id: number;
   readonly action: "open" | "read" | "close";
-  /** The reader's number for the feed. A reader never uses a number twice. */
+  /** The subscription's ID. The subscriber chooses it, and never reuses it. */
   readonly feed: number;
-  /** For `open`: what to collect. */
+  /** For the action `open`: what to subscribe to. */
   readonly plan: FeedPlan | undefined;
-  /** For `read`: how many earlier reads were answered. A mismatch reveals a lost reply. */
+  /** For `read`: how many replies the subscriber has received. The node uses it to detect a lost one. */
   readonly seq: number;
   /** For `read`: how long the node may wait for an item. */
   readonly waitMs: number;
@@ -66,9 +66,9 @@ export interface PollReply {
   readonly kind: "polled";
   readonly id: number;
   /**
-   * - `lost`: the feed does not exist, or its plan is for another ring. The reader must open a new one.
-   * - `unsupported`: a ring member runs an older version.
-   * - `full`: the reader has too many feeds on this node.
+   * - `lost`: the subscription is unknown, or was made for another ring. The subscriber must open a new one.
+   * - `unsupported`: a ring member runs an older release without subscriptions.
+   * - `full`: the subscriber has too many subscriptions on this node.
    */
   readonly status: "ok" | "lost" | "unsupported" | "full";
   readonly items: readonly FeedItem[];
@@ -89,7 +89,7 @@ export interface Relay extends ChannelMessage {
   readonly opSeq: number;
 }
 
-/** Publishes a message on a channel. The reply is `cleared`. */
+/** Publishes a pub/sub message. The node replies with an empty acknowledgement (kind `cleared`). */
 export interface PostRequest extends Omit<Relay, "kind"> {
   readonly kind: "post";
   readonly id: number;

@@ -5,13 +5,13 @@ import type { MemberId, RingId } from "../../base/ids.ts";
 export type Liveness = "alive" | "suspect" | "dead";
 
 /**
- * `joining`: not in the ring yet. `warming`, `active`, `leaving`, `condemned`: in the ring. `left`,
- * `evicted`: out of it for good. Others mark a dead member `condemned` to evict it once its replicas are
- * rebuilt; if it is alive, it refutes and returns to its earlier state.
+ * A member's state in the hash ring. `joining`: not in it yet. `warming` (copying its data), `active`,
+ * `leaving`, `condemned`: in it. `left`, `evicted`: out for good. A `condemned` member is dead, and is
+ * evicted once its replicas are rebuilt. If it turns out to be alive, it returns to its earlier state.
  */
 export type RingState = "joining" | "warming" | "active" | "leaving" | "condemned" | "left" | "evicted";
 
-/** A member's requested zone and weight. `seq` counts its requests within one generation, from 1. */
+/** A member's requested zone and weight. `seq` numbers its requests since it started, from 1. */
 export interface Place {
   readonly seq: number;
   readonly zone: string;
@@ -48,7 +48,7 @@ export interface MemberRecord {
   readonly preparedRingId: RingId | "";
 }
 
-/** A gossiped member record and the member that suspected it. More accusers shorten the suspicion. */
+/** A gossiped member record. If it reports a member as suspect or dead, it also names the reporter. */
 export interface Update {
   readonly record: MemberRecord;
   /** The member that raised the suspicion; "" unless the record says `suspect` or `dead`. */
@@ -92,7 +92,7 @@ export interface Sync {
   readonly records: readonly MemberRecord[];
 }
 
-/** A member's tombstone: this generation, and every earlier one, has permanently left the ring. */
+/** Says that a member has permanently left the ring, for all its boot numbers up to `generation`. */
 export interface DepartedBoot extends Pick<MemberRecord, "id" | "address" | "generation"> {
   /** Milliseconds since the member left or was evicted. */
   readonly outForMs: number;

@@ -1,5 +1,5 @@
-// Messages about the nodes themselves. The server layer handles those about secrets, builds and dashboard
-// reports. Those about /safez checks, shutdown and recovery reach the core.
+// Messages about the nodes themselves, not about cached data. The server layer handles those about secrets,
+// software versions and the dashboard. The core handles the /safez health check, shutdown and recovery.
 
 import type { RingId } from "../../base/ids.ts";
 
@@ -10,7 +10,7 @@ export interface Secrets {
   readonly fingerprints: readonly string[];
 }
 
-/** Announces which build the sender runs. Sent once per connection, except by the first release. */
+/** Announces the sender's software version, once per connection. Release 0.1.0 does not send it. */
 export interface About {
   readonly kind: "about";
   /** The release and its Git commit, as in `0.2.0+3f2a1c9`. */
@@ -45,7 +45,7 @@ export interface SafetyReply {
   /** The `sentMs` of the query that this reply answers. */
   readonly sentMs: number;
   readonly ringId: RingId | "";
-  /** Whether the sender has no slot left to copy or repair, and no hint for another member. */
+  /** Whether the sender has no slot left to copy or repair, and no missed writes to hand off to peers. */
   readonly isInSync: boolean;
 }
 
@@ -56,7 +56,10 @@ export interface Stopping {
   readonly isReply: boolean;
 }
 
-/** Asks a member to drop all entries up to `version` after a lost majority. Also used as the reply. */
+/**
+ * Asks a member to drop all entries up to `version`, because they may be stale after the cluster lost its
+ * majority. The member replies with the same message.
+ */
 export interface Forget {
   readonly kind: "forget";
   readonly version: number;

@@ -26,7 +26,7 @@ export interface ShardListeners extends Omit<Listeners, "kind"> {
   readonly kind: "shardListeners";
 }
 
-/** Asks for a node's pub/sub subscriptions: Redis clients ask one node about the whole cluster. */
+/** Asks for a node's pub/sub subscriptions, to answer a Redis PUBSUB command for the whole cluster. */
 export interface Listeners {
   readonly kind: "listeners";
   readonly id: number;
@@ -70,7 +70,7 @@ export interface Watch {
   readonly slots: readonly Slot[];
 }
 
-/** Answer to {@link Watch}: every later write on this node is reported. */
+/** Confirms a {@link Watch}: from now on the sender reports every write to the watched slots. */
 export interface Watching {
   readonly kind: "watching";
   readonly id: number;
@@ -85,13 +85,13 @@ export interface Changed {
   readonly round: number;
   /** Increases by one per message, so a gap reveals a lost message. */
   readonly seq: number;
-  /** Whole slots were cleared, or too many keys changed to list: all earlier reads are invalid. */
+  /** Whether to invalidate all cached keys, because slots were cleared or too many keys changed. */
   readonly isCleared: boolean;
   /** At most 1,000 changed keys. */
   readonly items: readonly ChangedKey[];
 }
 
-/** A key and its current version; 0 when the value expired or was evicted. */
+/** A changed key and its new version. The version is 0 if the value expired or was evicted. */
 export interface ChangedKey {
   readonly key: string;
   readonly version: number;

@@ -1,6 +1,6 @@
-// Replication messages between nodes, on the path `peer`. `id` is unique per sender among those in flight.
-// `ringId` names the sender's ring. A replica on another ring refuses with the status `ring`, so that no
-// quorum spans two rings, and the two nodes then exchange their member records.
+// Replication messages between nodes, on the `peer` connection. `id` is unique among the sender's requests in
+// flight. `ringId` names the sender's ring. A replica that uses another ring refuses with the status `ring`,
+// so that no quorum spans two rings. The two nodes then exchange their member records.
 
 import type { RingId, Slot } from "../../base/ids.ts";
 import type { InvalidationRules } from "../store/invalidation-rules.ts";
@@ -10,10 +10,13 @@ import type { Entry, Outcome } from "./values.ts";
 export interface ReadReplica {
   readonly kind: "read";
   readonly id: number;
-  /** The sender's ring ID, or the previous ring's ID when asking former replicas about a retried write. */
+  /** The sender's ring ID. To ask a key's old replicas about a retried write: the previous ring's ID. */
   readonly ringId: RingId;
   readonly key: string;
-  /** With `opSeq`, a retried write to look up; 0 for none. The replica then rejects its earlier attempts. */
+  /**
+   * With `opSeq`, identifies a retried write that the replica should look up; 0 for none. After the lookup,
+   * the replica rejects earlier attempts of that write.
+   */
   readonly opClient: number;
   readonly opSeq: number;
   readonly attempt: number;
@@ -29,14 +32,15 @@ export interface ReadReplicaReply {
   readonly id: number;
   readonly status: "ok" | "ring" | "notReplica";
   /**
-   * Whether this reply counts towards a quorum: false while the replica is still copying the slot. A node
-   * that has lost the slot (`notReplica`) says true if it was in sync from the operation's start until then.
+   * Whether this reply counts towards a quorum. False while the replica is still copying the slot's data. A
+   * node that lost the slot in a ring change says true if it was in sync from the operation's start until
+   * then.
    */
   readonly counts: boolean;
   /**
-   * Whether this replica was too new to have seen the first attempt of a retried write. If `counts` is true,
-   * it gained the slot after the write began, so the previous replicas must be asked too. If `counts` is
-   * false, it has been copying the slot all along, so it was in none of the write's quorums.
+   * Whether this replica is too new to have seen the first attempt of a retried write. There are two cases:
+   * - `counts` is true: it gained the slot after the write began, so the old replicas must be asked too.
+   * - `counts` is false: it has been copying the slot all along, so it was in none of the write's quorums.
    */
   readonly isNewcomer: boolean;
   /** The replica's entry, which may be a tombstone or expired; `undefined` if it has none. */
@@ -58,7 +62,7 @@ export interface Replicate {
   readonly ringId: RingId;
   readonly purpose: "client" | "repair" | "hint" | "rehearsal";
   readonly entry: Entry;
-  /** The highest stored version that this write may overwrite. At most `entry.version`. */
+  /** The write applies only if the stored version is at most this. Never above `entry.version`. */
   readonly over: number;
   /** The deadline in the receiver's monotonic clock, after which the write is refused; 0 for none. */
   readonly notAfter: number;
@@ -121,13 +125,16 @@ export interface PromiseReply extends Omit<ReadReplicaReply, "kind"> {
   readonly refusedBy: number;
   /** If the replica has no entry: the highest version that it may have evicted from the key's slot. */
   readonly floor: number;
-  /** The operations that were batched into the replica's entry, if there were several. */
+  /** If the replica's entry is the result of a batch of writes: the operations in that batch. */
   readonly operations: readonly DecidedOperation[];
-  /** What the replica recorded for each retried write in the request. Empty if it may have missed some. */
+  /** The replica's deduplication record for each retry in the request. Empty if it may lack some. */
   readonly others: readonly RememberedOperation[];
   /** Whether the replica's entry came from an unconditional write. */
   readonly isPlain: boolean;
-  /** Whether the retried write was newer than the stored entry when this in-sync replica received it. */
+  /**
+   * Whether the write that is being retried was newer than the stored entry when it first reached this
+   * replica. Always false if the replica was not in sync then.
+   */
   readonly wasAboveHeld: boolean;
 }
 
@@ -140,9 +147,9 @@ export interface DecidedOperation extends RepeatedOperation {
  * Paxos accept: stores the result of conditional writes. Answered with {@link ReplicateReply}.
  *
  * `basis` is one of:
- * - `held`: decided on the sender's own entry, without a prepare phase. A replica accepts only if it holds
- *   exactly that version, or no value where the sender had none.
- * - `promised`: a majority has promised the entry's version.
+ * - `held`: the sender skipped the prepare phase and used its own entry. A replica accepts only if it holds
+ *   the same version as the sender did, or if neither had a value.
+ * - `promised`: a majority of replicas answered the prepare for the entry's version.
  * - `again`: as `promised`, but re-proposes an earlier write that may not have reached a majority.
  */
 export interface Decide {
@@ -155,12 +162,15 @@ export interface Decide {
   readonly baseVersion: number;
   readonly baseOrigin: number;
   readonly hadValue: boolean;
-  /** For deduplicating retries: the operations batched into this write, or else the one it overwrites. */
+  /**
+   * If the entry is the result of a batch of writes: the operations in that batch. Otherwise: the operation
+   * that this write overwrites, if given. Replicas use the list to deduplicate retries.
+   */
   readonly operations: readonly DecidedOperation[];
   readonly notAfter: number;
 }
 
-/** Ends a transaction: commits or aborts its prepared values under these keys. Not answered. */
+/** Tells a replica to commit or abort a transaction's pending writes to these keys. No reply. */
 export interface Settle {
   readonly kind: "settle";
   /** The key of the transaction's record, which stores whether it committed. */
@@ -170,8 +180,9 @@ export interface Settle {
 }
 
 /**
- * Tells one replica to clear whole slots up to `version`. Version 0 is only a query: the replica reports the
- * slots' newest version and whether this clear already ran, and then rejects the clear's earlier attempts.
+ * Tells one replica to delete all entries up to `version` in the given hash slots. With version 0 it deletes
+ * nothing, and reports the slots' newest version and whether this request already ran. From then on it
+ * rejects earlier attempts of the same request.
  */
 export interface ClearReplica {
   readonly kind: "clearReplica";
@@ -182,28 +193,28 @@ export interface ClearReplica {
   readonly opClient: number;
   readonly opSeq: number;
   readonly attempt: number;
-  /** When the operation began, in the receiver's monotonic clock; 0 without an operation. */
+  /** When the client's call began, in the receiver's monotonic clock; 0 if no call is identified. */
   readonly begunAt: number;
 }
 
 export interface ClearReplicaReply {
   readonly kind: "clearReplicaReply";
   readonly id: number;
-  /** `ring`: the replica uses another ring. `fenced`: a newer retry of this clear has replaced this one. */
+  /** `ring`: the replica uses another ring. `fenced`: a later retry has superseded this request. */
   readonly status: "ok" | "ring" | "fenced";
   /** Per requested slot: whether this reply counts towards the quorum, which needs an in-sync replica. */
   readonly counts: readonly boolean[];
-  /** An upper bound on the versions that the slots held before this request. */
+  /** No entry in the requested slots had a higher version than this before the request. */
   readonly newest: number;
   /** If an earlier attempt of this clear already ran on this replica: the version that it used. Else 0. */
   readonly known: number;
 }
 
-/** Requests slots from a source, for transfer or anti-entropy. A slot with equal digests moves no entries. */
+/** Requests the entries of some hash slots from a peer. Slots whose digests match are skipped. */
 export interface Pull {
   readonly kind: "pull";
   readonly id: number;
-  /** The ring for which the slots are wanted: the sender's current ring, or the one it would like to join. */
+  /** The ID of the sender's current ring or, when it copies ahead of a ring change, the planned ring. */
   readonly ringId: RingId;
   /** Whether the slots are copied ahead of a ring change. If so, the two nodes' rings need not match. */
   readonly isRehearsal: boolean;
@@ -223,10 +234,10 @@ export interface PullLoaded extends Omit<Pull, "kind" | "isRehearsal"> {
   readonly kind: "pullLoaded";
 }
 
-/** Requests only the entries written since the sender's snapshot, to shorten the full copy that follows. */
+/** Requests only entries newer than the sender's snapshot. This shortens the full copy that follows. */
 export interface PullNewer extends Omit<Pull, "kind" | "isRehearsal"> {
   readonly kind: "pullNewer";
-  /** The source sends only entries above this version. */
+  /** The receiver returns only entries with a higher version than this. */
   readonly since: number;
 }
 
@@ -249,19 +260,19 @@ export interface PullReply {
   readonly cleared: readonly number[];
   readonly entitled: readonly boolean[];
   /**
-   * Per fully sent slot: whether both copies had the same digest, so that no entry was sent. If `entitled` is
-   * false for the slot, true means instead that the source is still copying it: ask again later.
+   * For each completed slot: whether both nodes had the same digest, so that no entry was sent. Exception: if
+   * `entitled` is false for the slot, true means that the sender is still copying the slot itself.
    */
   readonly isSame: readonly boolean[];
-  /** The last key sent of the first unfinished slot; "" if none was sent. */
+  /** If the reply ends in the middle of a slot: the last key sent, to resume after. Otherwise "". */
   readonly after: string;
   /** Backpressure: the source is serving clients, so the next pull should wait a little. */
   readonly isBusy: boolean;
 }
 
 /**
- * Sends tag and prefix invalidations to a peer; with none, asks for the peer's newest version. Sent by an
- * invalidation's coordinator, and by any node to a peer that is catching up.
+ * Sends tag and prefix invalidations to a peer. An empty message only asks for the peer's newest version. It
+ * is sent by the coordinator of an invalidation, and by any node to a peer that may have missed one.
  */
 export interface Invalidate extends InvalidationRules {
   readonly kind: "invalidate";
@@ -275,7 +286,10 @@ export interface Invalidated {
   readonly newest: number;
 }
 
-/** Asks whether the receiver still has hints for the sender. Repeated until the hints are drained. */
+/**
+ * Asks whether the receiver still holds writes that the sender missed (hinted handoff). The sender repeats
+ * the request until none are left.
+ */
 export interface CatchUp {
   readonly kind: "catchUp";
   readonly id: number;
@@ -284,9 +298,9 @@ export interface CatchUp {
 export interface CatchUpReply {
   readonly kind: "catchUpReply";
   readonly id: number;
-  /** Whether the replying node has no hints left for the asking node. */
+  /** Whether the replying node has handed off all the writes that the asking node missed. */
   readonly isDrained: boolean;
-  /** Slots that the asking node must copy, because hints for them were dropped. At most 16,384, ascending. */
+  /** Slots to copy in full because their handoff hints were dropped. At most 16,384, ascending. */
   readonly slots: readonly Slot[];
 }
 

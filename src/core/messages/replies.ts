@@ -35,7 +35,7 @@ export interface ScanReply {
   readonly after: string;
 }
 
-/** An empty acknowledgement, for clear, invalidate, release, confirm and use requests. */
+/** An empty acknowledgement. Answers `clear`, and several other requests that return no data. */
 export interface ClearReply {
   readonly kind: "cleared";
   readonly id: number;
@@ -49,7 +49,7 @@ export interface ClearReply {
 export interface ClaimReply {
   readonly kind: "claimed";
   readonly id: number;
-  /** The claimed key, so that the client can release a load lease that arrives too late. */
+  /** The requested key. The client needs it to release a load lease granted after its call has ended. */
   readonly key: string;
   readonly status: "fresh" | "yours" | "taken";
   readonly found: boolean;
@@ -62,9 +62,9 @@ export interface ClaimReply {
 }
 
 /**
- * Answers a near cache's poll for changed keys ({@link FollowRequest}). `current`: values read here since the
- * previous request are still valid, except those in `changed`. `behind`: the node may have missed changes,
- * and will report them later. `lost`: it cannot tell what has changed.
+ * Answers a near cache's poll for changed keys ({@link FollowRequest}). `current`: `changed` lists all keys
+ * that changed on this node since the previous poll. `behind`: the node may have missed changes, and will
+ * report them later. `lost`: it cannot tell what has changed.
  */
 export interface FollowReply {
   readonly kind: "followed";
@@ -72,7 +72,7 @@ export interface FollowReply {
   readonly term: number;
   readonly next: number;
   readonly status: "current" | "behind" | "lost";
-  /** With status `current`: how long ago the node was last sure that it had every change. */
+  /** If `status` is `current`: how many ms ago the node was last sure that it had missed no write. */
   readonly ageMs: number;
   /** The hashes of the keys that changed since the previous poll. */
   readonly changed: readonly number[];
@@ -82,7 +82,7 @@ export interface FollowReply {
 export interface AwaitReply {
   readonly kind: "awaited";
   readonly id: number;
-  /** Whether the lock entry has the waiter's tag. If so, its value is included, without metadata. */
+  /** Whether the lock has passed to this waiter. If so, `value` is the lock's value without metadata. */
   readonly isTurn: boolean;
   readonly format: ValueFormat;
   readonly value: Uint8Array;
@@ -90,8 +90,8 @@ export interface AwaitReply {
 }
 
 /**
- * Answer to `QueueRequest`. `free`: the waiter is first and the lock is free, as far as this node knows.
- * Otherwise the wait is over, and the waiter is `first` or `behind` others.
+ * Answers a lock waiter's long poll (`QueueRequest`). `free`: the waiter is first in line and the lock seems
+ * free. Otherwise the poll has ended with the waiter still queued, either `first` or `behind` others.
  */
 export interface QueueReply {
   readonly kind: "queued";
@@ -164,7 +164,7 @@ export type TopologyMember = Pick<
 export interface TopologyNews {
   readonly kind: "topologyNews";
   readonly ringId: RingId;
-  /** Members that are new in the ring, or changed in more than their liveness. */
+  /** Members that joined the ring, or whose address, zone, weight or ring state changed. */
   readonly members: readonly TopologyMember[];
   /** The members that are no longer in the ring. */
   readonly gone: readonly MemberId[];

@@ -29,7 +29,7 @@ export interface WriteRequest {
   readonly opSeq: number;
   /** The attempt number of the operation: 1 at first, and one more for each retry on any node. */
   readonly attempt: number;
-  /** The receiving replica must not forward the write: the client has found the usual coordinator slow. */
+  /** Tells the receiving replica to coordinate the write itself, as the usual coordinator is slow. */
   readonly isDecidedHere: boolean;
   readonly notAfter: number;
   /**
@@ -49,13 +49,13 @@ export interface ScanRequest {
   readonly prefix: string;
   /** The most keys to return, from 1 to 1,000. */
   readonly limit: number;
-  /** Whether the node scans only its own copy, without a quorum. That copy must be up to date. */
+  /** Whether the node scans only its own data, which must be in sync, instead of asking a quorum. */
   readonly isAlone: boolean;
 }
 
 /**
- * Deletes the entries of database 0 in the slots that were written before the request arrived. Retries are
- * idempotent. Once other databases are in use, it deletes those of all slots (`bulk-removals.ts`).
+ * Deletes the entries of database 0 in the given hash slots, if written before the request arrived. Retries
+ * are idempotent. Once other databases are in use, it clears all of database 0 (`bulk-removals.ts`).
  */
 export interface ClearRequest {
   readonly kind: "clear";
@@ -68,7 +68,10 @@ export interface ClearRequest {
   readonly begunAt: number;
 }
 
-/** A clear by this node's Redis server, which may include all databases. It never travels on a link. */
+/**
+ * A request to clear slots, made by this node's own Redis server and never sent over the network. Unlike a
+ * client's request, it can clear all databases.
+ */
 export interface LocalClearRequest extends ClearRequest {
   readonly isEveryDatabase?: boolean;
 }
@@ -80,7 +83,7 @@ export interface CountRequest {
   readonly slots: readonly Slot[];
 }
 
-/** Like {@link CountRequest}, for a database from 1 to 15. Needs the capability `databases`. */
+/** Like {@link CountRequest}, for a Redis database from 1 to 15. Needs the capability `databases`. */
 export interface CountDatabaseRequest extends Omit<CountRequest, "kind"> {
   readonly kind: "countDatabase";
   readonly database: number;
@@ -156,14 +159,14 @@ export interface ReleaseRequest {
   readonly restMs: number;
 }
 
-/** The {@link ReleaseRequest.restMs} that means that all callers gave up on a load that still runs. */
+/** A special {@link ReleaseRequest.restMs}: the load is still running, but all its callers gave up. */
 export const ABANDONED_REST_MS = 1;
 
-/** Invalidates every entry written before the request arrived that has one of the tags or key prefixes. */
+/** Invalidates the entries that have one of the tags or key prefixes. Later writes are not affected. */
 export interface InvalidateRequest {
   readonly kind: "invalidateAll";
   readonly id: number;
-  /** Hashes of the tags, as in entry metadata. */
+  /** The hashes of the tags to invalidate, in the form in which entries store them. */
   readonly tags: readonly number[];
   readonly prefixes: readonly string[];
   readonly notAfter: number;
@@ -186,15 +189,15 @@ export interface InvalidateUpToRequest extends Omit<InvalidateRequest, "kind"> {
 export interface FollowRequest {
   readonly kind: "follow";
   readonly id: number;
-  /** The ring as the client knows it. */
+  /** The ID of the ring that the client currently uses; "" if it has none. */
   readonly ringId: RingId | "";
   readonly term: number;
   readonly next: number;
 }
 
 /**
- * A long poll by a client that waits for a lock. The node replies once the lock's entry names this waiter (by
- * `tag`) as the next holder, or is deleted. Needs the capability `turns`.
+ * A long poll by a client that waits for a distributed lock. The node replies when the lock is passed to this
+ * waiter (identified by `tag`) or is deleted. Needs the capability `turns`.
  */
 export interface AwaitRequest {
   readonly kind: "await";
@@ -212,9 +215,9 @@ export interface QueueRequest {
   readonly kind: "queue";
   readonly id: number;
   readonly key: string;
-  /** Identifies the waiter among the lock waiters of its client. */
+  /** Tells this waiter apart from the same client's other lock waiters. */
   readonly tag: number;
-  /** When the caller asked for the lock, in the cluster's wall time: its place in the queue. */
+  /** When the caller asked for the lock, on the nodes' shared clock. The queue is ordered by it. */
   readonly arrivedAt: number;
   /** The longest time that the node holds this long poll. 0 removes the waiter from the lock's queue. */
   readonly waitMs: number;
@@ -231,11 +234,11 @@ export interface ConfirmRequest {
   /** The highest operation sequence number (`opSeq`) that this request confirms. */
   readonly upTo: number;
   readonly lacking: readonly number[];
-  /** How many writes the client's earlier confirmations listed as `lacking`. Reveals a lost confirmation. */
+  /** How many writes the client has listed in `lacking` before. Lets the node detect a lost request. */
   readonly namedBefore: number;
 }
 
-/** Reports keys that the near cache served, so that nodes do not evict them. Capability `purges`. */
+/** Reports near-cache hits, so that nodes do not evict those keys. Needs the capability `purges`. */
 export interface UseRequest {
   readonly kind: "use";
   readonly id: number;

@@ -41,9 +41,10 @@ export interface Entry {
 }
 
 /**
- * What a write asks for. `ttlMs` 0 means no expiry. `put` stores exactly this content with an absolute expiry
- * (0 for none), or deletes if it has no value. Callers that compute a new value themselves use it for
- * compare-and-set. An `integersOnly` increment refuses to add to a number that is not a safe integer.
+ * The change that a write request makes. A `ttlMs` of 0 means no expiry. `put` stores the given content with
+ * an absolute expiry (0 for none), or deletes the key if it has no value. `put` is for compare-and-set by
+ * callers that compute the new value. With `integersOnly`, an increment fails unless the counter is a safe
+ * integer.
  */
 export type Change =
   | {
@@ -63,9 +64,9 @@ export type Change =
       readonly by: number;
       readonly ttlMs: number;
       readonly integersOnly?: true;
-      /** Pins the counter. Not together with `integersOnly`. */
+      /** Protects the counter from eviction. Cannot be combined with `integersOnly`. */
       readonly isPinned?: true;
-      /** The tags for a newly created counter, encoded as the metadata header of an empty value. */
+      /** The tags to attach if the increment creates the counter, encoded as an entry metadata header. */
       readonly terms?: Uint8Array;
     }
   | {
@@ -78,11 +79,11 @@ export type Change =
     }
   | CollectionEdit
   /**
-   * Waits for the key's earlier writes, then delays later ones for up to `holdMs`, until the same client's
-   * next `put`. This lets a compare-and-set succeed on a busy key. With `holdMs` 0, it ends the reservation.
+   * Reserves a busy key so that a compare-and-set can succeed. Other writes wait until this client's next
+   * `put`, for at most `holdMs`. The reservation begins after earlier writes finish. `holdMs` 0 cancels it.
    */
   | { readonly type: "reserve"; readonly holdMs: number }
-  /** Commits a transaction: changes all its keys or none. Sent to the key of the transaction's record. */
+  /** Commits a transaction: changes all its keys or none. Sent to the key that stores its outcome. */
   | { readonly type: "commit"; readonly items: readonly TransactionItem[] };
 
 /** A change of a hash, set or sorted set (`collections/collection-edits.ts`). */
@@ -90,11 +91,11 @@ export interface CollectionEdit {
   readonly type: "edit";
   /** `incrementInteger` refuses to add to a field that does not hold a safe integer. */
   readonly operation: "put" | "remove" | "increment" | "incrementInteger";
-  /** The kind of collection and the members to change, in the format of a collection. */
+  /** The fields or members to change, encoded as a collection of the same type (hash, set, ...). */
   readonly members: Uint8Array;
-  /** The amount of an increment; otherwise 0. */
+  /** The amount to add, for an increment; otherwise 0. */
   readonly by: number;
-  /** The TTL of a newly created collection. `terms` is its metadata, as the header of an empty value. */
+  /** Used only if the edit creates the collection: its TTL, and in `terms` its encoded metadata. */
   readonly ttlMs: number;
   readonly terms: Uint8Array | undefined;
 }
