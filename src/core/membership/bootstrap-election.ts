@@ -41,7 +41,7 @@ export type Verdict = "found" | "look again" | "wait";
 export class FounderElection {
   readonly #self: Place;
   readonly #isSingleName: boolean;
-  /** The processes that the last discovery round found; `undefined` if that round ruled out founding. */
+  /** The processes found in the last discovery round; `undefined` if it ruled out a new cluster. */
   #met: string | undefined;
   #sinceMs = 0;
   /** Whether a higher-ranked node or a cluster member dialled this node since the last discovery round. */
@@ -53,7 +53,7 @@ export class FounderElection {
     this.#isSingleName = seeds.length === 1 && mayResolveToMany(seeds[0]!);
   }
 
-  /** Restarts the election if the node that dialled this one ranks higher or already has a cluster. */
+  /** Handles an incoming dial. Restarts the election if the caller ranks higher or has a cluster. */
   called(by: NodeIdentity): void {
     if (by.genesisId !== "" || (by.founds && isBefore(by, this.#self))) this.#isVoid = true;
   }

@@ -1,6 +1,6 @@
-// The broadcast queue: SWIM's infection-style dissemination. Each update is piggybacked on mult x
-// ceil(log10(n + 1)) messages and then dropped. By then every member has it with high probability, and full
-// syncs repair the rest.
+// The queue of membership updates to gossip (SWIM's infection-style dissemination). In a cluster of n
+// members, each update is piggybacked on `retransmitMult` x ceil(log10(n + 1)) messages and then dropped. By
+// then almost every member has it. Periodic exchanges of the whole member table reach the rest.
 //
 // Invariants:
 // 1. At most one update per member, the newest: an older one would only be merged away.
@@ -46,7 +46,7 @@ export class Broadcasts {
     this.#items.delete(member);
   }
 
-  /** Takes up to `count` updates that are not about `except`. An update is dropped after `limit` sends. */
+  /** Returns up to `count` updates, none about the member `except`. Each is sent `limit` times at most. */
   take(count: number, limit: number, except: MemberId | "" = ""): Update[] {
     if (this.#items.size === 0) return [];
     const taken: Update[] = [];

@@ -7,9 +7,9 @@ import type { MemberId } from "../../base/ids.ts";
 import type { DepartedBoot, MemberRecord } from "../messages/members.ts";
 import { absentRecord } from "./record-merge.ts";
 
-/** The most tombstones of departed members: as many as fit in one message. The oldest are dropped. */
+/** The most departed members to remember: as many as fit in one message. The oldest are dropped. */
 export const DEPARTED_MAX = 8_192;
-/** A member's tombstone is kept for 24 hours, the longest absence after which it may safely return. */
+/** How long a departed member is remembered. If it returns later, it is taken for a new member. */
 const REMEMBERED_MS = 86_400_000;
 
 interface Boot {
@@ -29,7 +29,7 @@ export class DepartedMembers {
     if (this.#boots.size > DEPARTED_MAX) this.#boots.delete(this.#boots.keys().next().value!);
   }
 
-  /** Whether the record is from a process (member id and generation) that is known to have left the ring. */
+  /** Whether the record describes a process that is known to have left the ring. */
   covers({ id, generation }: MemberRecord): boolean {
     return generation <= (this.#boots.get(id)?.generation ?? 0);
   }

@@ -12,7 +12,7 @@ export interface DiscoveryRunnerParts {
   readonly contacts: DiscoverySchedule;
 }
 
-/** Emits the discovery rounds and healing attempts that are due. */
+/** Starts seed discovery, and attempts to reconnect to dead members, whenever they are due. */
 export class DiscoveryRunner {
   readonly #parts: DiscoveryRunnerParts;
   /** A cache of the seed addresses that belong to no live member; `undefined` if it must be recomputed. */
@@ -22,7 +22,7 @@ export class DiscoveryRunner {
     this.#parts = parts;
   }
 
-  /** A discovery round has ended: seed names may now resolve to other members. */
+  /** Clears the cache after a discovery round, because seed names may now resolve to other members. */
   looked(): void {
     this.#missing = undefined;
   }

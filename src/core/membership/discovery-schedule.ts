@@ -21,11 +21,11 @@ const ALONE_MS_MIN = 250;
 const ALONE_MS_MAX = 15_000;
 /** The longest pause between discovery rounds for missing seeds; the shortest is `healIntervalMs`. */
 const MISSING_MS_MAX = 60_000;
-/** The pause between discovery rounds, as a fraction of the time spent without success. */
+/** Backoff: the pause between discovery rounds is this fraction of the time spent searching so far. */
 const PAUSE_SHARE = 1 / 8;
 /** How long to remember a node that dialled this node. Longer than the interval between its redials. */
 const CALLER_MS = 30_000;
-/** The most dialling nodes remembered. The oldest are dropped, which is safe because they dial again. */
+/** The most nodes to remember for dialling back. The oldest are dropped; they will dial again. */
 const CALLERS_MAX = 64;
 /** The first `waitingForSeeds` event comes after this long; the interval then doubles up to the maximum. */
 const WAITING_MS_MIN = 2_000;
@@ -43,7 +43,7 @@ export class DiscoverySchedule {
   readonly #healIntervalMs: number;
   readonly #prng: Prng;
   readonly #callers = new Map<MemberId, Caller>();
-  /** By address: the members that the last discovery round found there, if all of them answered. */
+  /** The members found at each seed address in the last discovery round. Omits silent addresses. */
   readonly #membersBySeed = new Map<string, readonly MemberId[]>();
   #isLooking = false;
   /** Whether the next discovery round follows the current round without a pause. */
@@ -74,7 +74,7 @@ export class DiscoverySchedule {
     return this.#isLooking ? Number.POSITIVE_INFINITY : this.#lookAtMs;
   }
 
-  /** When a node without a cluster must next dial its seeds or emit `waitingForSeeds`. */
+  /** For a node without a cluster: when to next dial its seeds, or report that it is still waiting. */
   get aloneDeadlineMs(): number {
     return this.seeds.length === 0
       ? Number.POSITIVE_INFINITY
@@ -95,7 +95,7 @@ export class DiscoverySchedule {
     return [...new Set([...this.seeds, ...callers])];
   }
 
-  /** The seeds that match no live member. `isLive` takes a member id or an address. */
+  /** The seed addresses at which no live member is known. `isLive` takes a member ID or an address. */
   missing(isLive: (who: string) => boolean): readonly string[] {
     return this.seeds.filter(
       (seed) => !isLive(seed) && !(this.#membersBySeed.get(seed)?.every(isLive) ?? false),
@@ -118,7 +118,7 @@ export class DiscoverySchedule {
     }
     const [leastMs, mostMs] = isAlone ? [ALONE_MS_MIN, ALONE_MS_MAX] : [this.#healIntervalMs, MISSING_MS_MAX];
     const pauseMs = Math.min(mostMs, Math.max(leastMs, (nowMs - this.#sinceMs) * PAUSE_SHARE));
-    // Up to 10 % jitter, so that nodes started together do not dial in step.
+    // Add up to 10 % jitter, so that nodes started together do not all dial at the same time.
     this.#lookAtMs = this.#isHurried ? nowMs : nowMs + pauseMs * (1 + this.#prng.float() / 10);
     this.#isLooking = false;
     this.#isHurried = false;
@@ -130,7 +130,7 @@ export class DiscoverySchedule {
     this.#isHurried = this.#isLooking;
   }
 
-  /** Remembers a node that dialled this node, to dial it back: at once if the node is new or has changed. */
+  /** Remembers a node that dialled this one, to dial it back. A new or changed node is dialled at once. */
   called(by: NodeIdentity, nowMs: number): void {
     const known = this.#callers.get(by.id)?.by;
     const isChanged = known?.generation !== by.generation || known.genesisId !== by.genesisId;
@@ -141,7 +141,7 @@ export class DiscoverySchedule {
     if (isChanged) this.hurry(nowMs);
   }
 
-  /** The seeds for a `waitingForSeeds` event, if one is due: the silent seeds, or all if none is silent. */
+  /** If a `waitingForSeeds` event is due, the seeds to list: those that did not answer, or else all. */
   waitingFor(nowMs: number): readonly string[] | undefined {
     if (nowMs < this.#waitingAtMs || this.seeds.length === 0) return undefined;
     this.#waitingMs = Math.min(WAITING_MS_MAX, this.#waitingMs * 2);

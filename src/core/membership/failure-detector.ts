@@ -1,5 +1,6 @@
-// Carries out the prober's actions (probe-scheduler.ts) as messages, suspicions and redials. It also detects
-// late ticks, so that this node's own slowness does not count against other members.
+// The SWIM failure detector: sends the probes that probe-scheduler.ts schedules, and suspects or redials
+// members that do not answer. It also notices when its own timers fire late, so that it does not blame other
+// members for this node's slowness.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Probe, ProbeAck, ProbeNack, ProbeRequest } from "../messages/members.ts";
@@ -11,7 +12,7 @@ import type { MemberTable } from "./member-table.ts";
 import type { ProbeAction, ProbeScheduler, ProbeView } from "./probe-scheduler.ts";
 import { isOut } from "./record-merge.ts";
 
-/** A timer that is later than this gives due probes extra time, because their acks may be waiting unread. */
+/** If a timer fires later than this, probe timeouts are extended: acks may be waiting unread. */
 const LATE_MS_MIN = 50;
 const LATE_GRACE_MS = 20;
 /** A timer that fires later than this is treated as an event-loop stall, even if none was reported. */
@@ -61,7 +62,7 @@ export class FailureDetector {
     this.#run(step, (actions) => prober.probeUrgently(id, this.#members, step.now.monoMs, actions));
   }
 
-  /** Acks a probe only if it names this node: the address may have belonged to another member. */
+  /** Acks a probe only if it names this node. It may be meant for an earlier node at this address. */
   answer(sender: Correspondent, probe: Probe, step: Step): void {
     const { messenger, table } = this.#parts;
     if (probe.target !== table.self.id) return;
@@ -89,7 +90,10 @@ export class FailureDetector {
     });
   }
 
-  /** Extends probe timeouts if the timer fired late. Returns the lateness if it counts as a stall, else 0. */
+  /**
+   * Extends probe timeouts if this node's timer fired late. Returns the delay in ms if it was long enough to
+   * count as a pause of the process, and otherwise 0.
+   */
   excuseLateness(nowMs: number): number {
     const { options, prober, table } = this.#parts;
     const lateMs = nowMs - this.deadlineMs();
@@ -103,7 +107,7 @@ export class FailureDetector {
     return 0;
   }
 
-  /** Calls the prober through `run`, and performs the actions that it returns. */
+  /** Runs a call to the probe scheduler, and then performs the actions that the call produced. */
   #run(step: Step, run: (actions: ProbeAction[]) => void): void {
     const actions: ProbeAction[] = [];
     run(actions);

@@ -9,7 +9,7 @@ import type { Effect, Now } from "../state-machine.ts";
 import { Broadcasts, transmitsMax, UPDATES_PER_MESSAGE_MAX } from "./broadcast-queue.ts";
 import { isFading, type Member, type MemberTable } from "./member-table.ts";
 
-/** With at most this many live peers, urgent updates go directly to all. Above it, gossip is cheaper. */
+/** Up to this many live peers, urgent updates are sent directly to each. With more, they are gossiped. */
 const TELL_ALL_MAX = 32;
 /** Members marked dead still get gossip for this long, so that a live one can refute its death. */
 const GOSSIP_TO_DEAD_MS = 30_000;
@@ -20,7 +20,7 @@ const REDIAL_SPACING_MS = 1_000;
 /** The shortest time between two messages that tell one member that it is suspect or dead. */
 const TELL_SPACING_MS = 200;
 
-/** The context for handling one input: the current time, and the list that collects effects. */
+/** The context for handling one input: the current time, and a list for outgoing messages and events. */
 export interface Step {
   readonly now: Now;
   readonly out: Effect[];
@@ -75,7 +75,10 @@ export class GossipSender {
     if (member !== undefined) this.send(member.record, message, step);
   }
 
-  /** Up to 32 updates to piggyback for `target`. If it is held suspect or dead, that update comes first. */
+  /**
+   * Returns up to 32 membership updates to piggyback on a message to `target`. If this node considers
+   * `target` suspect or dead, that update comes first, so that `target` can refute it.
+   */
   updatesFor(target: MemberId): readonly Update[] {
     const member = this.#table.get(target);
     const limit = transmitsMax(this.#table.clusterSize, this.#options.retransmitMult);
@@ -92,7 +95,7 @@ export class GossipSender {
     this.#broadcasts.put(update);
   }
 
-  /** Queues this node's own record unless it is already queued, for a peer that holds an older record. */
+  /** Gossips this node's own record again, because a peer has an outdated one. No-op if queued. */
   remind(): void {
     const { self } = this.#table;
     if (!this.#broadcasts.has(self.id)) this.spread({ record: self, accuser: "" });
@@ -116,8 +119,8 @@ export class GossipSender {
   }
 
   /**
-   * Gossips this node as dead at shutdown, so that peers need not detect it. In a large cluster a random
-   * subset is told and spreads it.
+   * Announces at shutdown that this node is dead, which saves peers from detecting the failure. In a large
+   * cluster only some random peers are told, and they gossip it.
    */
   farewell(step: Step): void {
     if (!this.#isAnnounced) return;
@@ -175,7 +178,7 @@ export class GossipSender {
     this.send(to, { kind: "sync", wantsReply, records }, step);
   }
 
-  /** Drops the queued update about a forgotten member. */
+  /** Drops the queued update about a member that was removed from the member table. */
   forget(id: MemberId): void {
     this.#broadcasts.drop(id);
   }

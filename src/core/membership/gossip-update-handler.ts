@@ -38,7 +38,7 @@ import { Suspicion, suspicionTimes } from "./suspicion.ts";
 /** The shortest time between two `duplicateId` events about another process with this node's id. */
 const DUPLICATE_SPACING_MS = 10_000;
 
-/** Rate limit on new members, enough for a whole cluster that starts at once. Further ones are ignored. */
+/** The most new members accepted per time window. High enough for a whole cluster to start at once. */
 const NEW_MEMBERS_MAX = 1_024;
 const NEW_MEMBERS_WINDOW_MS = 10_000;
 
@@ -57,7 +57,7 @@ interface ViewParts {
   readonly awareness: Awareness;
   readonly contacts: DiscoverySchedule;
   readonly guard: EvictionGuard;
-  /** The last generation of this node that is known to have left or been evicted; 0 for none. */
+  /** The last boot number (generation) under which this node left or was evicted; 0 for none. */
   readonly outGeneration: number;
 }
 
@@ -65,7 +65,7 @@ interface ViewParts {
 export class View {
   readonly #parts: ViewParts;
   #duplicateAtMs = Number.NEGATIVE_INFINITY;
-  /** The last generation of this node that is known, from startup or gossip, to be out of the ring. */
+  /** The last boot number (generation) under which this node is known to have left or been evicted. */
   #outGeneration: number;
   readonly counters = { recordsRefused: 0, recordsIgnored: 0, recordsForged: 0, membersExcess: 0 };
   /** New members in the current rate-limit window, and the window's start. */
@@ -77,7 +77,7 @@ export class View {
     this.#outGeneration = parts.outGeneration;
   }
 
-  /** Merges piggybacked updates. Updates past 4,096 are ignored, as in {@link learnSync}. */
+  /** Merges membership updates from a gossip message. Ignores any beyond the table's limit of 4,096. */
   learnUpdates(sender: Correspondent, received: readonly Update[], step: Step): void {
     this.counters.recordsIgnored += Math.max(0, received.length - MEMBERS_MAX);
     const updates = received.slice(0, MEMBERS_MAX);
@@ -96,7 +96,8 @@ export class View {
     for (const record of records) {
       this.#learn({ record, accuser: sender.id, from: sender.id, isSync: true }, step);
     }
-    // Send newer records separately only if the sender will not get this node's whole table as a reply.
+    // Correct any outdated records that the sender has. Skip that if it gets this node's whole table as a
+    // reply.
     if (!sync.wantsReply) this.#correct(sender, records, step);
   }
 
@@ -113,8 +114,8 @@ export class View {
   }
 
   /**
-   * Stores and gossips a new or newer member record. This node's own record is sent to all peers at once,
-   * unless the caller sends it.
+   * Stores a new or newer member record, and queues it for gossip. A change to this node's own record also
+   * goes to all peers at once, unless `isToldByCaller` says that the caller will send it.
    */
   change(record: MemberRecord, accuser: MemberId | "", step: Step, isToldByCaller = false): void {
     const { table, messenger, guard, contacts } = this.#parts;
@@ -123,7 +124,8 @@ export class View {
     const member = table.put(record, nowMs);
     if (before === undefined || !isSameLiveness(before, record)) this.#takeLiveness(member, accuser, nowMs);
     if (isOut(record.ringState)) this.#takeOut(member, nowMs);
-    // Gossip does not say when a member was evicted, so the rate limit counts the eviction as happening now.
+    // Gossip does not say when a member was evicted. For the eviction rate limit, assume that it was just
+    // now.
     const isNewEviction = before === undefined || isInRing(before.ringState);
     if (record.ringState === "evicted" && isNewEviction) guard.note(record, nowMs, table.isGone(member));
     if (before?.ringState === "joining" && isInRing(record.ringState)) guard.noteNewcomer(nowMs);
@@ -139,15 +141,15 @@ export class View {
   accuse(member: Member, step: Step): void {
     const { table, messenger } = this.#parts;
     const self = table.self.id;
-    // Send this node's suspicion to all peers at once. The gossip queue keeps only one accuser per member,
-    // and each further accuser that peers hear of shortens the suspicion timeout.
+    // If the member is already suspect, this node confirms the suspicion, which shortens its timeout. Send
+    // the confirmation to all peers directly, because the gossip queue keeps only one accuser per member.
     if (member.suspicion?.confirm(self, step.now.monoMs)) {
       messenger.tellAll([{ record: member.record, accuser: self }], step);
     }
     if (member.record.liveness !== "alive") return;
     this.change({ ...member.record, liveness: "suspect" }, self, step);
     messenger.tellAll([{ record: member.record, accuser: self }], step);
-    // The suspect is told directly (Lifeguard's buddy system), so that it can refute early.
+    // Tell the suspected member directly, so that it can prove early that it is alive (as in Lifeguard).
     messenger.accuse(member, member.record.address, step, 0);
   }
 
@@ -161,7 +163,7 @@ export class View {
     }
   }
 
-  /** Reports another live process with this node's id. It takes no action, or the two would compete. */
+  /** Reports another live process with this node's ID. Only reports: the two must not fight over it. */
   reportDuplicate(address: string, step: Step): void {
     if (step.now.monoMs < this.#duplicateAtMs + DUPLICATE_SPACING_MS) return;
     this.#duplicateAtMs = step.now.monoMs;
@@ -221,7 +223,7 @@ export class View {
       addWitness(member, from);
       addWitness(member, accuser);
     }
-    // A full sync does not say who suspected the member, so it cannot count as a further accuser.
+    // An exchanged member table does not say who raised a suspicion, so it does not count as a confirmation.
     if (received.isSync && said.liveness === "suspect") return;
     if (!member.suspicion?.confirm(accuser, step.now.monoMs)) return;
     this.#parts.messenger.spread({ record: member.record, accuser });
@@ -239,7 +241,7 @@ export class View {
     if (updates.length > 0) messenger.send(sender, { kind: "gossip", updates }, step);
   }
 
-  /** Handles a record about this node: from before its restart, or with a suspicion or an eviction. */
+  /** Handles gossip about this node itself, such as a suspicion, an eviction or a pre-restart record. */
   #learnOfSelf(received: MemberRecord, step: Step): void {
     const { self } = this.#parts.table;
     if (isOut(self.ringState)) return;
@@ -272,7 +274,7 @@ export class View {
     }
   }
 
-  /** Raises this node's boot number above its previous process's, which is higher if that clock was fast. */
+  /** Raises this node's boot number above that of its previous run, whose clock must have been ahead. */
   #outrank(received: MemberRecord, step: Step): void {
     this.change({ ...this.#parts.table.self, generation: received.generation + 1 }, "", step);
     this.#learnOfEarlierSelf(received, step);
@@ -295,7 +297,7 @@ export class View {
   #refute(incarnation: number, step: Step): void {
     const { table, awareness } = this.#parts;
     const refuted = Math.max(table.self.incarnation, incarnation) + 1;
-    // An accused node may itself be the slow one (Lifeguard).
+    // Being suspected suggests that this node is slow, so worsen its local health score (as in Lifeguard).
     awareness.apply(1);
     this.change({ ...table.self, incarnation: refuted }, "", step);
     emit({ type: "refuted", incarnation: refuted }, step);
@@ -328,8 +330,8 @@ export class View {
 }
 
 /**
- * The zone and weight of a restarted ring member. It keeps its old values for now, and requests a change to
- * those that it was started with. A default value (no zone, weight 1) requests nothing new.
+ * The zone and weight of a restarted ring member. It keeps its old values for now. If it was started with
+ * different values, it requests a change to them. The defaults (no zone, weight 1) request no change.
  */
 export function placeAfterRestart(
   self: MemberRecord,
@@ -351,13 +353,13 @@ function weightInRing(record: MemberRecord | undefined): number {
   return record !== undefined && isInRing(record.ringState) ? record.weight : 0;
 }
 
-/** Whether `received` is of an older generation than `known`, or misses a leave or an eviction. */
+/** Whether `received` predates a restart, departure or eviction that `known` already shows. */
 function isOutdated(received: MemberRecord, known: MemberRecord): boolean {
   if (received.generation !== known.generation) return received.generation < known.generation;
   return isOut(known.ringState) && !isOut(received.ringState);
 }
 
-/** Treats `dead` in a peer's table as `suspect`, so the member can refute it, unless it left the ring. */
+/** Downgrades a peer's `dead` to `suspect`, so that a member still in the cluster can refute it. */
 function deadAsSuspect(record: MemberRecord, known: MemberRecord | undefined): MemberRecord {
   const isFinal = isOut(record.ringState) || (known !== undefined && isOut(known.ringState));
   return record.liveness === "dead" && !isFinal ? { ...record, liveness: "suspect" } : record;

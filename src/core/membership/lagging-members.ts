@@ -15,12 +15,12 @@ const GRACE_MS = 2_000;
 /** The interval between extra full syncs, as a fraction of the normal interval. */
 const INTERVAL_SHARE = 1 / 8;
 
-/** Picks members for extra full syncs, among those that do not report being in sync with this ring. */
+/** Picks members that may have missed a ring change, to exchange member tables with them sooner. */
 export class LaggingMembers {
   readonly #table: MemberTable;
   readonly #ringId: () => RingId | "";
   readonly #prng: Prng;
-  /** The lagging members, cached by table version and ring. */
+  /** A cache of the lagging members, valid for one version of the member table and one ring. */
   #found: { readonly version: number; readonly ringId: RingId | ""; readonly members: readonly Member[] };
   /** The ring ID seen last. When it changes, members get a grace period before they count as lagging. */
   #knownRingId: RingId | "" = "";

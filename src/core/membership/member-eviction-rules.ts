@@ -38,7 +38,7 @@ import { computeZoneRule } from "../zone-rule.ts";
 
 /** How many members must consider a member dead before it is evicted. */
 const WITNESSES_NEEDED = 3;
-/** If the node responsible for an eviction has not acted after this long, the next by id may act. */
+/** If the node responsible for an eviction has not acted after this long, the next in ID order does. */
 const TAKEOVER_MS = 10_000;
 /** The longest time that an eviction waits so that other failing members can join the same batch. */
 const BATCH_WAIT_MS = 5_000;
@@ -68,7 +68,7 @@ export interface Candidate {
 export interface EvictionDecision {
   /** The members to evict now, in one batch. */
   readonly evict: readonly MemberId[];
-  /** Live members to ask for a full sync, because they have not yet confirmed a candidate's death. */
+  /** Live members whose member tables to request, because they have not yet confirmed a death. */
   readonly ask: readonly MemberId[];
 }
 
@@ -97,7 +97,7 @@ export class EvictionGuard {
   #evictions: Eviction[] = [];
   /** A history of the weight that joins and weight changes added to the ring, oldest entry first. */
   #arrivals: WeightChange[] = [];
-  /** The join times of new members that have not yet been matched with an evicted member, oldest first. */
+  /** When each new member joined, oldest first. Removed once it counts as replacing an evicted one. */
   #newcomersMs: number[] = [];
   /** Since when the conditions for an eviction (grace period, witnesses, majority) have held continuously. */
   #eligibleSinceMs: number | undefined;
@@ -112,8 +112,9 @@ export class EvictionGuard {
   }
 
   /**
-   * Counts an eviction by any node towards the rate limit, unless a new member replaced the evicted one. A
-   * replacement is a member that joined in the same ring change or, if `isGone`, at any earlier time.
+   * Counts an eviction by any node towards the rate limit, unless a new member replaced the evicted one. The
+   * new member must have joined in the same ring change. If the evicted process has certainly ended
+   * (`isGone`), an earlier join also counts.
    */
   note({ weight, zone }: Pick<Candidate, "weight" | "zone">, nowMs: number, isGone = false): void {
     this.#eligibleSinceMs = undefined;
@@ -155,7 +156,8 @@ export class EvictionGuard {
     const missing = (candidate: Candidate) => this.#missingWitnesses(candidate, alive);
     const eligible = dead.filter((candidate) => missing(candidate).length === 0);
     const ask = [...new Set(dead.flatMap(missing))];
-    // Replacing dead members is all or nothing, because no node can join while a dead one is in the ring.
+    // When new nodes replace dead members, evict all the dead at once or none. No node can join while any
+    // dead member is still in the ring.
     const isEligible = replaceable.length > 0 ? eligible.length === replaceable.length : eligible.length > 0;
     if (!isEligible) return this.#pause({ evict: [], ask });
     this.#eligibleSinceMs ??= nowMs;
@@ -171,7 +173,7 @@ export class EvictionGuard {
     return { evict: this.#withinRateLimit(eligible, ring, nowMs), ask };
   }
 
-  /** The dead members, if each has a replacement waiting and may safely be evicted now; otherwise none. */
+  /** The dead members, if a new node is waiting to replace each and eviction is safe. Otherwise none. */
   #replaceable(ring: readonly Candidate[], joining: number): readonly Candidate[] {
     const dead = ring.filter(({ liveness }) => liveness === "dead");
     const areOthersInSync = ring.every(
@@ -179,7 +181,8 @@ export class EvictionGuard {
         liveness === "dead" || (liveness === "alive" && isActive && isSettled),
     );
     const uncertain = dead.filter(({ isGone }) => !isGone);
-    // If every dead member's process has ended, do not wait for slot copies, which might never finish.
+    // Eviction normally waits until the live members have finished copying data. Skip that wait if every dead
+    // member's process has certainly ended, because the copying might never finish.
     const areAllGone = uncertain.length === 0 && dead.every(this.#isPastLease);
     const mayGo =
       (areOthersInSync || areAllGone) &&
@@ -188,16 +191,16 @@ export class EvictionGuard {
     return (mayGo || dead.every(this.#isPastGrace)) && dead.length <= joining ? dead : [];
   }
 
-  /** The most replicas of any one slot that these members can hold: one per zone if zones are distinct. */
+  /** The most replicas of one hash slot that these members can hold between them. */
   #copiesOn(members: readonly Candidate[], ring: readonly Candidate[]): number {
     const isSpread = computeZoneRule(ring, this.#replicas) === "distinct";
     return isSpread ? new Set(members.map(({ zone }) => zone)).size : members.length;
   }
 
   /**
-   * Returns the members whose processes have certainly ended, if they should be evicted now: their grace
-   * period is over, another member is waiting to leave, too few replicas remain for a quorum, or a deploy is
-   * replacing members.
+   * Returns the members whose processes have certainly ended, if it is time to evict them. It is time when
+   * their grace period is over, or another member is waiting to leave, or too few replicas remain for a
+   * quorum, or a rolling deploy is replacing members.
    */
   #goneAndDue(ring: readonly Candidate[], nowMs: number): readonly Candidate[] {
     const gone = ring.filter(({ isGone }) => isGone);

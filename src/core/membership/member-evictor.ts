@@ -1,5 +1,5 @@
 // Evicts members from the ring, when the rules of member-eviction-rules.ts allow it or an operator asks. A
-// dead member is normally first marked `condemned`, and is evicted once the others have pre-copied its slots.
+// dead member is normally first marked `condemned`. It is evicted once its replacements have copied its data.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
@@ -12,15 +12,15 @@ import type { Member, MemberTable } from "./member-table.ts";
 
 /** Interval between eviction checks. */
 const CHECK_MS = 1_000;
-/** After this long a `condemned` member is evicted even if some node cannot finish copying its slots. */
+/** After this long, a member marked for eviction is evicted even if its data is still being copied. */
 const CONDEMNED_MS_MAX = 300_000;
 /** The most live members asked for a full sync per eviction check, to confirm a death. */
 const ASKS_MAX = 3;
 
 /**
- * How soon dead members are evicted. `prompt`: a member that has certainly shut down may skip the grace
- * period. `delayed`: it may not, because a member runs an older build. `paused`: no evictions, because the
- * cluster is recovering from a lost majority.
+ * How soon dead members are evicted. `prompt`: a member that has certainly shut down may be evicted before
+ * the grace period ends. `delayed`: the grace period applies, because some member runs an older release.
+ * `paused`: no evictions, because the cluster is recovering from a lost majority.
  */
 export type EvictionPace = "prompt" | "delayed" | "paused";
 
@@ -99,8 +99,8 @@ export class Evictor {
   }
 
   /**
-   * An unreachable member is treated as suspect, so that it is not part of the majority: it may be behind a
-   * partition that the failure detector has not noticed yet.
+   * Describes a member for the eviction rules. An unreachable member counts as suspect, and so not towards
+   * the majority. It may be behind a partition that the failure detector has not noticed yet.
    */
   #candidate(member: Member, nowMs: number): Candidate {
     const { isReachable, ringId, table } = this.#parts;

@@ -1,6 +1,6 @@
-// The member table: one record per known member, this node included, plus local state that is not gossiped
-// (since when it is dead here, when it was last heard, which members hold it dead). Lists are always sorted
-// by id, so that a random pick depends on the generator alone.
+// The member table: one record per known member, including this node. It also holds local state that is not
+// gossiped, such as when each member was last heard from. Lists are always sorted by ID, so that a random
+// pick from them is reproducible with the same seed.
 
 import { assert } from "../../base/assert.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
@@ -36,7 +36,10 @@ export interface Member {
   suspicion: Suspicion | undefined;
   /** The members that reported this member dead in its current incarnation. At most 16. */
   readonly witnesses: Set<MemberId>;
-  /** When the member last got a full sync, redial, accusation or urgent probe. Used for rate limits. */
+  /**
+   * The next four fields rate-limit actions towards the member. Each holds when this node last exchanged
+   * member tables with it, redialled it, told it that it is suspected, or probed it urgently.
+   */
   syncedMs: number;
   redialledMs: number;
   toldMs: number;
@@ -49,8 +52,8 @@ export function addWitness(member: Member, witness: MemberId): void {
 }
 
 /**
- * Whether the member died while joining, long enough ago that its record is no longer gossiped. Otherwise two
- * nodes would keep adding the record back to each other's tables.
+ * Whether the member died while joining, so long ago that its record should no longer be gossiped. If it
+ * still were, a node that has dropped the record would get it back from a node that has not.
  */
 export function isFading({ record, livenessSinceMs }: Member, nowMs: number): boolean {
   return diedWhileJoining(record) && nowMs - livenessSinceMs >= OUT_MS / 2;
@@ -71,7 +74,7 @@ export class MemberTable {
   #version = 0;
   /** How many members are `left` or `evicted`. */
   #outCount = 0;
-  /** Sorted by id on insertion, never re-sorted: the members of a large cluster all arrive at once. */
+  /** All members, sorted by ID. Each is inserted in place: re-sorting is too slow when many join. */
   readonly #all: Member[] = [];
   /** Cached member lists (live, suspect, dead). Reset when a member is added, removed or changes status. */
   #lists: Lists | undefined;
@@ -113,7 +116,7 @@ export class MemberTable {
     return this.#members.get(id);
   }
 
-  /** Stores a member's updated record, and keeps this node's own data about it that is still valid. */
+  /** Stores a member's new record, and resets any local timers and death reports that it outdates. */
   put(record: MemberRecord, nowMs: number): Member {
     this.#version++;
     this.#records = undefined;
@@ -134,7 +137,7 @@ export class MemberTable {
     return member;
   }
 
-  /** Drops members that left, were evicted, or died while joining, long ago. Returns their ids. */
+  /** Drops members that left, were evicted or died while joining a long time ago. Returns their IDs. */
   sweep(nowMs: number): readonly MemberId[] {
     this.departed.forgetOld(nowMs);
     const forgotten: MemberId[] = [];
@@ -151,8 +154,8 @@ export class MemberTable {
   }
 
   /**
-   * Like {@link get}, but restores a departed member to the table, as evicted, until the next sweep. Used
-   * when a message comes from the member or mentions it.
+   * Like {@link get}, but also finds a member that was dropped from the table after it departed. Such a
+   * member is put back as `evicted` until the next cleanup. Used when a message is from or about the member.
    */
   recall(id: MemberId): Member | undefined {
     const member = this.#members.get(id);

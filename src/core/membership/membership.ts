@@ -49,7 +49,7 @@ import { FullSyncs } from "./member-table-sync.ts";
 import { ProbeScheduler } from "./probe-scheduler.ts";
 import { isOut } from "./record-merge.ts";
 
-/** How often the table is swept for members to drop. */
+/** How often members that departed long ago are removed from the member table. */
 const SWEEP_MS = 60_000;
 /** The shortest time between two notices that tell a member that it has left or was evicted. */
 const DEPARTED_NOTICE_SPACING_MS = 1_000;
@@ -61,20 +61,20 @@ export interface MembershipConfig {
   readonly seeds: readonly string[];
   /** Whether this node bootstraps the cluster, and so starts as `active` instead of `joining`. */
   readonly startsInRing: boolean;
-  /** After a full cluster restart: the ring members in the snapshot, with this node. @default none */
+  /** After a full cluster restart: the ring members listed in the snapshot. @default none */
   readonly formerMembers?: readonly FormerMember[];
-  /** The last generation of this node that is known to have left or been evicted. @default 0 for none */
+  /** The last boot number (generation) under which this node left or was evicted. @default 0 for none */
   readonly outGeneration?: number;
   readonly options: MembershipOptions;
   /** The replication factor. Only the eviction rules use it, not failure detection. */
   readonly replicas: number;
   /** Whether a member's data connection answers now. Used only by the eviction rules. @default always */
   isReachable?(member: MemberId): boolean;
-  /** Whether dead members are marked `condemned`, to be evicted by a later ring change. @default false */
+  /** Whether eviction first marks a dead member `condemned`, to copy its data early. @default false */
   readonly condemns?: boolean;
-  /** Returns whether evictions of dead members are prompt, delayed or paused. @default always "delayed" */
+  /** Returns how soon dead members may be evicted at present. @default always "delayed" */
   evictionPace?(): EvictionPace;
-  /** Returns the current ring's id, to tell which members are in sync with that ring. @default "" */
+  /** Returns the current ring's ID, used to find members that still report an older ring. @default "" */
   ringId?(): RingId | "";
 }
 
@@ -93,13 +93,13 @@ export interface MemberChange {
 export interface MembershipCounters {
   readonly recordsRefused: number;
   readonly recordsIgnored: number;
-  /** How many of the refused member records were invalid, such that no correct node could have sent them. */
+  /** How many of the refused member records had values that no correct node could have sent. */
   readonly recordsForged: number;
   /** How many of the ignored records were new members above the rate limit. */
   readonly membersExcess: number;
 }
 
-/** The membership state machine. Methods append their effects to `out`, and take the time from `now`. */
+/** The membership state machine. Methods append outgoing messages and events to `out`. */
 export class Membership {
   readonly #options: MembershipOptions;
   readonly #table: MemberTable;
@@ -114,9 +114,9 @@ export class Membership {
   readonly #evictor: Evictor;
   readonly #syncs: FullSyncs;
   #sweepAtMs: number;
-  /** Caches {@link deadline}; `undefined` after any input. */
+  /** The cached result of {@link deadline}. Every input resets it to `undefined`. */
   #deadlineMs: number | undefined;
-  /** Caches {@link isClusterDead} by table version. */
+  /** The cached result of {@link isClusterDead}, and the member table version that it is valid for. */
   #over = { version: -1, isOver: false };
 
   constructor(config: MembershipConfig, prng: Prng, now: Now) {
@@ -164,7 +164,7 @@ export class Membership {
     return this.#table.get(id)?.record;
   }
 
-  /** All member records sorted by id, with left and evicted ones. The same frozen array until a change. */
+  /** All member records, also of departed members, sorted by ID. The array is cached and frozen. */
   records(): readonly MemberRecord[] {
     return this.#table.records();
   }
@@ -288,7 +288,7 @@ export class Membership {
       if (liveness !== "alive") this.#messenger.askSync(member, step);
       return;
     }
-    // One failure causes several link-down events, so limit urgent probes to one per probe interval.
+    // One failure causes several disconnect events. Probe the member at most once per probe interval.
     if (liveness === "dead" || now.monoMs - member.urgentMs < this.#options.probeIntervalMs) return;
     member.urgentMs = now.monoMs;
     this.#probing.probeUrgently(id, step);
@@ -352,8 +352,8 @@ export class Membership {
   }
 
   /**
-   * Announces this process's shutdown, so that the others need not detect it. No input may follow, or this
-   * node would refute its own death.
+   * Announces this process's shutdown, which saves peers from detecting the failure. Call no other method
+   * afterwards: this node would hear that it is dead, and announce that it is alive.
    */
   farewell(now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
@@ -419,7 +419,8 @@ export class Membership {
         return;
       case "sync":
         this.#view.learnSync(sender, message, step);
-        // A sender that includes its own record has a complete member table, so this node now has one too.
+        // A node includes its own record only once its member table is complete. So after merging such a
+        // table, this node's table is complete too.
         if (message.records.some(({ id }) => id === sender.id)) this.#messenger.announce(step);
         this.#messenger.answerSync(sender, message, step);
         return;
@@ -461,7 +462,7 @@ export class Membership {
   }
 }
 
-/** Whether the message carries a later generation of its sender than `known`. */
+/** Whether the message shows that its sender has restarted since the `known` record. */
 function hasNewerGeneration(message: GossipMessage, known: MemberRecord): boolean {
   if (message.kind === "nack" || message.kind === "departed") return false;
   const records = message.kind === "sync" ? message.records : message.updates.map(({ record }) => record);

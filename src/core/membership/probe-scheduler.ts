@@ -21,13 +21,16 @@ import type { MembershipOptions } from "../options.ts";
 /** The most concurrent indirect probes for other members. Further requests get no ack or nack. */
 export const RELAYS_MAX = 1_024;
 
-/** The fraction of the probe timeout after which an indirect prober sends its nack, to arrive in time. */
+/**
+ * A node that probes a target for another member reports failure (a nack) after this fraction of the probe
+ * timeout. The report then arrives before the requester's own timeout.
+ */
 const NACK_SHARE = 0.8;
 
-/** The time limit of the probe sent when a link breaks, as a multiple of the normal probe timeout. */
+/** The timeout of the extra probe sent when a connection breaks, in normal probe timeouts. */
 const URGENT_TIMEOUTS = 1.25;
 
-/** A message to send, or the outcome of a probe, that the prober returns to its caller. */
+/** An output of the probe scheduler: a message to send, or the outcome of a probe. */
 export type ProbeAction =
   | { readonly do: "probe"; readonly target: MemberId; readonly seq: number }
   | { readonly do: "request"; readonly helper: MemberId; readonly target: MemberId; readonly seq: number }
@@ -93,11 +96,11 @@ export class ProbeScheduler {
     this.#options = options;
     this.#prng = prng;
     this.#seq = prng.uint32();
-    // Nodes started together do not probe in step.
+    // Start at a random time, so that nodes started together do not all probe at once.
     this.#nextMs = nowMs + prng.float() * options.probeIntervalMs;
   }
 
-  /** When the next action is due, given whether any member can be probed. */
+  /** When the next probe or timeout is due. `hasTargets`: whether there is any member to probe. */
   deadlineMs(hasTargets: boolean): number {
     let deadlineMs = hasTargets ? this.#nextMs : Number.POSITIVE_INFINITY;
     for (const probe of this.#probes.values()) {
@@ -140,7 +143,7 @@ export class ProbeScheduler {
     this.#askDue(view, nowMs, out);
   }
 
-  /** Starts an indirect probe for another member. Does nothing beyond {@link RELAYS_MAX}. */
+  /** Probes a target on behalf of another member. Ignored if {@link RELAYS_MAX} such probes are running. */
   relay(request: Omit<Relay, "askerSeq" | "nackMs">, nowMs: number, out: ProbeAction[]): void {
     if (this.#relays.size >= RELAYS_MAX) return;
     const seq = this.#nextSeq();
@@ -181,11 +184,11 @@ export class ProbeScheduler {
     }
   }
 
-  /** Starts the next probe if due. Call it after {@link tick}, whose outcomes change the health score. */
+  /** Starts the next probe if due. Call {@link tick} first: its timeouts can lengthen the interval. */
   tickRound(view: ProbeView, nowMs: number, out: ProbeAction[]): void {
     if (nowMs < this.#nextMs) return;
     const intervalMs = this.#options.probeIntervalMs * (view.score + 1);
-    // A late tick neither shortens the next interval nor makes up for what was missed.
+    // If the timer fired late, do not catch up on missed probes: wait at least half an interval.
     this.#nextMs = Math.max(this.#nextMs + intervalMs, nowMs + intervalMs / 2);
     const target = this.#nextTarget(view);
     if (target === undefined) return;
@@ -214,7 +217,7 @@ export class ProbeScheduler {
     }
   }
 
-  /** Reschedules an overdue probe to now. Otherwise time with no member to probe would look like a stall. */
+  /** Moves an overdue probe time to now, so that a period without targets is not mistaken for a stall. */
   #wake(nowMs: number): void {
     this.#nextMs = Math.max(this.#nextMs, nowMs);
   }

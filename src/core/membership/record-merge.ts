@@ -23,7 +23,10 @@ import {
 } from "../messages/members.ts";
 import type { FormerMember } from "../warm-start.ts";
 
-/** A generation more than 24 hours ahead of the local clock is refused: no restart could supersede it. */
+/**
+ * A member's generation (boot number) is its start time. A record whose generation is more than 24 hours in
+ * the future is refused, because records from later restarts could not replace it.
+ */
 export const GENERATION_AHEAD_MS_MAX = 86_400_000;
 
 /** Higher incarnations and sequence numbers are refused: a correct member never counts this far. */
@@ -45,7 +48,7 @@ export function isOut(state: RingState): boolean {
   return state === "left" || state === "evicted";
 }
 
-/** A minimal `dead` record for an absent member. */
+/** Builds a placeholder record, marked `dead`, for a member that is not running. */
 export function absentRecord(
   { id, address, zone, weight, generation }: FormerMember,
   ringState: RingState,
@@ -89,7 +92,7 @@ export function compareLiveness(a: MemberRecord, b: MemberRecord): number {
   return a.incarnation - b.incarnation || LIVENESS_RANK[a.liveness] - LIVENESS_RANK[b.liveness];
 }
 
-/** Compares the ring fields of two records of one generation. The ring ids only break ties. */
+/** Orders two records of one process by their ring state fields. Ring IDs only break ties. */
 export function compareRing(a: MemberRecord, b: MemberRecord): number {
   return (
     phaseOf(a.ringState) - phaseOf(b.ringState) ||
@@ -100,7 +103,7 @@ export function compareRing(a: MemberRecord, b: MemberRecord): number {
   );
 }
 
-/** 0 while joining, 1 in the ring, 2 after leaving or eviction. Never decreases within a generation. */
+/** 0 while joining, 1 in the ring, 2 after leaving or eviction. Only a restart can lower it. */
 function phaseOf(state: RingState): number {
   return isOut(state) ? 2 : Number(isInRing(state));
 }
@@ -124,8 +127,8 @@ export function isSameLiveness(a: MemberRecord, b: MemberRecord): boolean {
 const STEPS_MAX = 1_000;
 
 /**
- * Whether a record is further ahead of the known one, in the same generation, than missed updates can
- * explain. Accepting it would force the member to refute with ever higher numbers, soon past `SEQUENCE_MAX`.
+ * Whether a received record's counters are implausibly far ahead of those known for the same process. To
+ * override such a record, the member would have to count even higher, and could pass `SEQUENCE_MAX`.
  */
 export function isLeap(known: MemberRecord, received: MemberRecord): boolean {
   if (known.generation !== received.generation) return false;

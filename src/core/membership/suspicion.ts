@@ -18,7 +18,7 @@ import type { MembershipOptions } from "../options.ts";
 export interface SuspicionTimes {
   readonly minMs: number;
   readonly maxMs: number;
-  /** K: how many accusers after the first shorten the suspicion timeout. */
+  /** How many further members can shorten a suspicion timeout by confirming it (K in Lifeguard). */
   readonly confirmationsMax: number;
 }
 
@@ -37,7 +37,7 @@ export function suspicionTimeoutMs(times: SuspicionTimes, confirmations: number)
   return Math.max(times.minMs, times.maxMs - (times.maxMs - times.minMs) * share);
 }
 
-/** The timer for one suspected member. Remembers at most K + 1 accusers. */
+/** The timer after which a suspected member is declared dead. Each confirmation shortens it. */
 export class Suspicion {
   readonly #times: SuspicionTimes;
   readonly #accusers: Set<MemberId>;
@@ -62,11 +62,12 @@ export class Suspicion {
     return this.#accusers;
   }
 
-  /** Adds an accuser. Returns false, so that gossip can stop, for a repeat or after K confirmations. */
+  /** Adds a member that confirms the suspicion. Returns false for a repeat, or if enough have already. */
   confirm(accuser: MemberId, nowMs: number): boolean {
     if (this.#accusers.has(accuser) || this.#accusers.size > this.#times.confirmationsMax) return false;
     this.#accusers.add(accuser);
-    // A new accuser shortens the timeout. Keep the deadline out of the past, which would look like a stall.
+    // The new confirmation shortens the timeout. Do not let the deadline move into the past: an overdue
+    // deadline would be mistaken for a pause of this process.
     this.#notBeforeMs = Math.max(this.#notBeforeMs, nowMs);
     return true;
   }
@@ -76,7 +77,7 @@ export class Suspicion {
     this.#startMs += ms;
   }
 
-  /** Postpones the timeout to `untilMs`, at most once, so that a slow node still declares members dead. */
+  /** Postpones the timeout to `untilMs`. Works only once, so that a slow node cannot delay it forever. */
   postpone(untilMs: number): void {
     if (this.#isPostponed) return;
     this.#isPostponed = true;
