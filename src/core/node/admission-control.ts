@@ -20,8 +20,8 @@
 // Source: Nichols and Jacobson, "Controlling queue delay", 2012; Maurer, "Fail at scale", 2015.
 
 /**
- * The acceptable queueing delay of a client's network frame (the target of the CoDel algorithm). Half would
- * shed load after a minor garbage collection; double would make callers wait over 50 ms for a rejection.
+ * The acceptable queueing delay of a client's request (the target of the CoDel algorithm). At 10 ms, a minor
+ * garbage collection would trigger load shedding. At 40 ms, callers would wait over 50 ms to be rejected.
  */
 export const TARGET_MS = 20;
 /**
@@ -29,14 +29,14 @@ export const TARGET_MS = 20;
  * {@link TARGET_MS} because a request can wait through two throttling pauses even without overload.
  */
 export const THROTTLED_TARGET_MS = 200;
-/** Load shedding starts when the queueing delay has exceeded its target for this long, so bursts pass. */
+/** Load shedding starts only when queueing delay stays above target this long. Short bursts pass. */
 export const STANDING_MS = 100;
-/** Replaces {@link STANDING_MS} during JIT warm-up, until {@link COLD_CALLS} calls have been admitted. */
+/** A new process tolerates high queueing delay for this long, until it has run {@link COLD_CALLS} calls. */
 export const COLD_STANDING_MS = 500;
 export const COLD_CALLS = 10_000;
-/** Load shedding ends when the queueing delay has met its target for this long. Less would oscillate. */
+/** Load shedding ends once queueing delay has stayed low for this long. A shorter time would flap. */
 export const CALM_MS = 1_000;
-/** Background work yields for this long after a delay above the target. */
+/** Background work slows down for this long after a client request was queued for too long. */
 const BUSY_MS = 250;
 /** Bounds of the retry delay that rejected clients are given. */
 const RETRY_MS_MIN = 20;
@@ -61,12 +61,12 @@ export class Admission {
     return this.#isRefusing;
   }
 
-  /** Whether frames were delayed or the process was throttled recently, so that background work yields. */
+  /** Whether background work should slow down, after recent queueing delay or CPU throttling. */
   isBusy(nowMs: number): boolean {
     return this.#isRefusing || nowMs - Math.max(this.#lastAboveMs, this.#throttledMs) < BUSY_MS;
   }
 
-  /** Returns 0 to admit a frame of `calls` calls, or else the ms after which its client may retry. */
+  /** Decides on a batch of `calls` requests. Returns 0 to admit it, or else the retry delay in ms. */
   consider(waitedMs: number, nowMs: number, calls = 1): number {
     if (waitedMs < (nowMs - this.#throttledMs < CALM_MS ? THROTTLED_TARGET_MS : TARGET_MS)) {
       this.#standingSinceMs = Number.POSITIVE_INFINITY;

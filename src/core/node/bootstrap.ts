@@ -20,7 +20,7 @@ import type { SnapshotData } from "./snapshot-restore-state.ts";
  */
 const FORMER_MS_MAX = 10_000;
 
-/** The shortest time between two resets to leave a dead cluster, which older nodes may keep gossiping. */
+/** A joining node abandons a dead cluster at most this often. Older releases may keep advertising it. */
 const OVER_SPACING_MS = 1_000;
 
 export interface BootstrapParts {
@@ -36,7 +36,7 @@ export interface BootstrapParts {
 interface FormerCluster {
   readonly id: string;
   readonly ringSize: number;
-  /** When the node stops waiting for its previous cluster, and may found one or join a lower-ranked one. */
+  /** Until then this node waits for its previous cluster. Afterwards it may found or join another. */
   readonly awaitedUntilMs: number;
 }
 
@@ -63,7 +63,7 @@ export class Bootstrap {
     return this.#id;
   }
 
-  /** Whether the cluster was restarted from snapshots, and its former members are still awaited. */
+  /** Whether the cluster restarted from snapshots and is still waiting for its old members to return. */
   get isRestoring(): boolean {
     const { cluster } = this.#parts;
     const isAwaited = this.#parts.loaded.isRestoring && cluster.own.ringState !== "active";
@@ -85,8 +85,9 @@ export class Bootstrap {
   }
 
   /**
-   * Restarts seed discovery if all members of the cluster that this node is joining have died. Discovery also
-   * dials members that may only be partitioned. Call it whenever member records may have changed.
+   * Restarts seed discovery if all members of the cluster that this node is joining seem dead. Their
+   * addresses are dialled too, in case they are only partitioned. Call it whenever member records may have
+   * changed.
    */
   review(now: Now): void {
     if (now.monoMs >= this.#restoreUntilMs) this.#giveUpFormerMembers(now);
@@ -140,9 +141,9 @@ export class Bootstrap {
   }
 
   /**
-   * Returns a predicate: may this node found a cluster although the given address did not answer? A
-   * configured seed may be ignored only if `recover` is "always" or the nodes that did answer are a majority
-   * of the previous ring.
+   * Returns a predicate that tells whether this node may found a cluster although an address did not answer.
+   * A configured seed may be ignored in two cases: the `recover` option is "always", or the nodes that did
+   * answer are a majority of the previous ring.
    */
   #ignorableSilence(results: readonly DiscoveryResult[], now: Now): (result: DiscoveryResult) => boolean {
     const { recover, seeds } = this.#parts.options;
@@ -190,9 +191,9 @@ export class Bootstrap {
   }
 
   /**
-   * After a restart from snapshots, evicts the old members that have not returned. No majority is needed:
-   * this node founded the new cluster, so they cannot be in it. Nodes waiting to join are added in the same
-   * ring change, so that the data is rebalanced only once.
+   * After a restart from snapshots, evicts the old members that have not returned. This needs no majority:
+   * they never joined the new cluster that this node founded, so they cannot be serving it. Nodes waiting to
+   * join are added in the same ring change, so that the data is rebalanced only once.
    */
   #giveUpFormerMembers(now: Now): void {
     this.#restoreUntilMs = Number.POSITIVE_INFINITY;

@@ -27,7 +27,7 @@ import type { RingLifecycle } from "./ring-lifecycle.ts";
 
 /** The most request ids in one `overloaded` reply. */
 const REFUSED_IDS_MAX = 4_096;
-/** Slot transfers yield to clients for this long after the last request. */
+/** Background data copying is throttled for this long after the last client request. */
 const SERVING_MS = 50;
 
 export interface ClientsParts {
@@ -58,13 +58,13 @@ const NEVER_SHED = new Set<RequestKind>([
   "confirm",
   "use",
   "poll",
-  // A message that is shed and retried would arrive after later ones.
+  // Publishing is never rejected for overload: a retried message would arrive out of order.
   "post",
 ]);
 
 /**
- * Requests that are never shed, besides heartbeats: operator commands, and requests that reduce load, such as
- * releasing a load lease that other clients wait for, or storing a value that would be loaded again.
+ * Whether the request is exempt from load shedding, as heartbeats are. Operator commands are exempt. So are
+ * requests that reduce load, such as releasing a load lease or storing a freshly loaded value.
  */
 function isNeverShed(request: ClientRequest): boolean {
   if (NEVER_SHED.has(request.kind)) return true;
@@ -86,7 +86,7 @@ export class ClientDispatcher {
     this.#parts = parts;
   }
 
-  /** Whether frames were delayed recently, so that background work should yield. */
+  /** Whether client requests were delayed recently, so that background work should slow down. */
   isBusy(now: Now): boolean {
     return this.#admission.isBusy(now.monoMs);
   }
@@ -192,7 +192,7 @@ export class ClientDispatcher {
         outbox.reply(client, { kind: "commanded", id: request.id });
         return;
       case "snapshot":
-        // On a node with a data folder, the server layer handles this request before it reaches the core.
+        // Reached only if snapshots are disabled. Otherwise the server layer answers this request itself.
         outbox.reply(client, {
           kind: "failed",
           id: request.id,
@@ -226,7 +226,7 @@ export class ClientDispatcher {
     this.#parts.coordinator.ask(request, { type: "client", client, id: request.id }, to, now);
   }
 
-  /** Admission control: returns true if the frame was shed. Requests that are never shed still run. */
+  /** Returns true if overload rejects this batch of requests. Exempt requests in it still run. */
   refuses(
     { client, waitedMs }: Extract<Input, { kind: "client" | "clientBatch" }>,
     requests: readonly ClientRequest[],
@@ -285,7 +285,8 @@ export class ClientDispatcher {
   #recover(id: number): CommandReply | Failure {
     const { cluster, recovery } = this.#parts;
     if (isInRing(cluster.own.ringState) && recovery.force()) return { kind: "commanded", id };
-    const message = "This node is not in a ring that has lost its majority and can recover";
+    const message =
+      "Cannot recover: this node must be in a ring that has lost its majority and supports recovery";
     return { kind: "failed", id, code: "ERR_CONFLICT", message, applied: "no", elsewhere: false };
   }
 

@@ -20,11 +20,11 @@ import type { ClusterTime } from "./skew-corrected-clock.ts";
 const SKEW_DEAD_BAND_MS = 50;
 
 /**
- * How many 50 ms checks a starting node waits for its first clock skew measurement. It counts checks, not
- * elapsed time, so that a stall cannot use up the wait while the peers' replies are still unread.
+ * How many 50 ms checks a starting node waits for its first clock skew measurement. Checks are counted
+ * instead of elapsed time, so that a pause of this process does not use up the wait.
  */
 const COMPARISON_ROUNDS = 20;
-/** The longer wait (10 s) for a skew measurement when this node's clock is ahead of every peer's. */
+/** How many 50 ms checks to wait for a skew measurement if this clock is ahead of every peer's. */
 const CLOCK_AHEAD_ROUNDS = 200;
 
 export interface ClockWatchParts {
@@ -45,7 +45,7 @@ export class ClockSkewMonitor {
   #rounds = 0;
   /** Whether the startup wait for a clock skew measurement has timed out. */
   #hasWaited = false;
-  /** How many 50 ms checks have passed while waiting for the only peer to confirm a forward clock jump. */
+  /** After a forward clock jump: how many 50 ms checks this node has waited for its only peer's time. */
   #unresolvedRounds = 0;
 
   constructor(parts: ClockWatchParts) {
@@ -65,7 +65,7 @@ export class ClockSkewMonitor {
     return true;
   }
 
-  /** Whether this node's time can be trusted: its skew is measured, or too few peers exist to measure it. */
+  /** Whether this node's clock is trusted: its skew was measured, or there are too few peers to do so. */
   isTimeKnown(now: Now): boolean {
     if (!this.#isComparable()) return !this.#parts.time.isLeapUnresolved;
     if (!this.#parts.time.isKnown(now)) return false;
@@ -118,7 +118,7 @@ export class ClockSkewMonitor {
     return skewsMs.find((skewMs) => isNear(skewMs, 0) || isNear(skewMs, time.addedMs));
   }
 
-  /** Whether this node, after its clock jumped forward, still waits to compare it with its only peer's. */
+  /** Whether this node is still waiting for its only peer's time, to check a forward clock jump. */
   #awaitsPeerClock(): boolean {
     const { time, heartbeats } = this.#parts;
     this.#unresolvedRounds = time.isLeapUnresolved ? this.#unresolvedRounds + 1 : 0;
@@ -149,7 +149,7 @@ export class ClockSkewMonitor {
     if (this.#isOff) return "This node's clock skew is too large to accept writes: check NTP";
     const obstacle = this.readObstacle(now);
     if (obstacle !== undefined) return obstacle;
-    // If this node's versions are ahead of the wall clock, the other replicas would reject its writes.
+    // After the wall clock was set back, new version numbers are too far ahead for other replicas to accept.
     return this.#ringSize() !== 1 && this.#parts.clock.isImplausible(now.wallMs)
       ? "This node's clock was set back, so other replicas would reject its writes"
       : undefined;

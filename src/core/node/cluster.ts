@@ -24,10 +24,13 @@ import type { Now } from "../state-machine.ts";
 import type { FormerMember } from "../warm-start.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 
-/** How long a clear by restarted replicas may take to reach the other replicas of the slot. */
+/**
+ * If too many replicas of a hash slot restart at once, they may empty the slot. This is how long the slot's
+ * other replicas may take to learn of that.
+ */
 const CLEAR_SPREAD_MS = 10_000;
 
-/** The most known members' addresses that an evicted node uses as seeds to rejoin. */
+/** An evicted node rejoins by dialling at most this many addresses from its old member table. */
 const SEEDS_MAX = 16;
 const NO_MEMBERS: readonly MemberId[] = Object.freeze([]);
 
@@ -45,11 +48,11 @@ export interface ClusterParts {
 
 /** Receives membership and ring changes synchronously, in the order of these methods. */
 export interface ClusterListener {
-  /** A member record changed. The more specific notifications follow. */
+  /** Called when any member record has changed, before the more specific methods below. */
   recordsChanged(): void;
   /** The ring changed. `previous` is `undefined` for this node's first ring. */
   ringChanged(ring: Ring, previous: Ring | undefined, now: Now): void;
-  /** The next ring, whose slots to pre-copy; `undefined` if none is planned or this node is not in it. */
+  /** Announces the planned next ring; `undefined` if none is planned or this node is not in it. */
   ringPlanned(planned: Ring | undefined, now: Now): void;
   /** Another member died or restarted. */
   memberChanged(member: MemberId, change: MemberChange, now: Now): void;
@@ -78,9 +81,9 @@ export class Cluster implements ClusterView {
   #membership: Membership;
   #ring: Ring | undefined;
   #previousRing: Ring | undefined;
-  /** Whether to stay connected to members that just left the ring, to ask them about retried writes. */
+  /** Whether to stay connected to members that just left. They may know if a retried write was applied. */
   #needsFormers = false;
-  /** Ring members that restarted, until some time after they have copied their slots again. */
+  /** Members that restarted recently. Each stays here until some time after it has recopied its data. */
   readonly #restartedUntilMs = new Map<MemberId, number>();
 
   #plan: RingPlan | undefined;
@@ -90,7 +93,7 @@ export class Cluster implements ClusterView {
   #isSettled = false;
   #isFounder: boolean;
   #seen = new Map<MemberId, MemberRecord>();
-  /** Each member's capabilities, from its latest handshake; `"all"` if it has all of this node's. */
+  /** The features that each member announced in its handshake; `"all"` if it has all of this node's. */
   readonly #capabilities = new Map<MemberId, readonly string[] | "all">();
   /** Per capability: the members that lack it. A cache, cleared when the ring or a connection changes. */
   readonly #lacking = new Map<string, readonly MemberId[]>();
@@ -239,7 +242,7 @@ export class Cluster implements ClusterView {
     return this.#membership.get(member)?.liveness !== "alive" && !this.isUsable(member);
   }
 
-  /** Whether the member answers, and holds all its slots under the current ring. */
+  /** Whether the member is reachable and has all the data that the current ring assigns to it. */
   isHealthy(member: MemberId): boolean {
     const record = this.#membership.get(member);
     return record?.ringState === "active" && record.settledRingId === this.ringId && this.isUsable(member);
@@ -252,7 +255,7 @@ export class Cluster implements ClusterView {
     return hasMajority({ records, isGone, isReachable: (member) => this.isResponsive(member) });
   }
 
-  /** The nodes that are waiting to join the ring, and answer. */
+  /** The reachable nodes that are waiting to join the ring. */
   newcomerIds(): readonly MemberId[] {
     const records = this.#membership.records();
     return records.flatMap(({ id, ringState }) => (ringState === "joining" && this.isUsable(id) ? [id] : []));
@@ -309,7 +312,7 @@ export class Cluster implements ClusterView {
     this.#noteChanges(records, ringBefore, now);
   }
 
-  /** Records when all members finished the ring change. Later, stops heartbeats to the members that left. */
+  /** Records when a ring change completed. Soon after, stops pinging the members that left in it. */
   review(now: Now): void {
     const { slots, heartbeats } = this.#parts;
     if (this.#isSettled) slots.settledMs = Math.min(slots.settledMs, now.monoMs);
@@ -323,7 +326,7 @@ export class Cluster implements ClusterView {
     heartbeats.track(this.#idsToReach(this.#membership.records()));
   }
 
-  /** Resets the member table of a node without a ring, to bootstrap a cluster or to find one at `seeds`. */
+  /** Resets the member table, in order to found a cluster or to look for one at `seeds`. */
   begin(now: Now, as: { readonly isFounder: boolean; readonly seeds: readonly string[] }): void {
     this.#isFounder = as.isFounder;
     this.#renew({ ...as, generation: this.own.generation, place: this.own }, now);
@@ -364,7 +367,7 @@ export class Cluster implements ClusterView {
     const { generation, seeds, place, outGeneration = 0 } = boot;
     const { weight } = place;
     const formerMembers = this.#isFounder ? this.#parts.formerMembers() : [];
-    // Only a new cluster defaults to one zone per machine. In an existing one, that would move data.
+    // Default to one zone per machine only in a new cluster. In an existing one, new zones would move data.
     const isNewCluster = this.#isFounder && outGeneration === 0;
     const hasMachineZones = isNewCluster && formerMembers.every(({ zone }) => isMachineZone(zone));
     const zone = place.zone === "" && hasMachineZones ? options.machineZone : place.zone;
@@ -416,7 +419,7 @@ export class Cluster implements ClusterView {
     this.#listener.ringPlanned(isMember ? this.#plannedRing : undefined, now);
   }
 
-  /** Builds or reuses the ring of these members; `undefined` if there are none, or impossibly many. */
+  /** Builds or reuses the ring of these members; `undefined` if there are none or more than the limit. */
   #ringOf(records: readonly MemberRecord[]): Ring | undefined {
     if (records.length === 0 || records.length > RING_MEMBERS_MAX) return undefined;
     const members: readonly RingMember[] = records.map(({ id, weight, zone }) => ({ id, weight, zone }));
@@ -442,7 +445,7 @@ export class Cluster implements ClusterView {
     this.#seen = seen;
   }
 
-  /** The members to send heartbeats to: the live ones, except those that left and hold no needed data. */
+  /** The live members to ping. Includes members that have left, while their data may still be needed. */
   #idsToReach(records: readonly MemberRecord[]): readonly MemberId[] {
     const needsLeavers = this.#parts.slots.warmingCount > 0 || this.#needsFormers;
     const hasLeft = ({ id, ringState }: MemberRecord) =>

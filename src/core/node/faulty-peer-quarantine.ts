@@ -16,10 +16,10 @@ import type { NodeEvent } from "../events.ts";
 import type { PeerMessage } from "../messages/message.ts";
 import { unpackVersions } from "../purge/packed-keys.ts";
 
-/** The kind of impossible message that a member sent. */
+/** The ways in which a member can send a message that no correct node would send. */
 export type Offence = "version" | "record" | "members" | "owner";
 
-/** Offences within {@link OFFENCE_MS} that quarantine a member: a single one could be a flipped bit. */
+/** This many invalid messages in a minute quarantine a member. One alone could be a flipped bit. */
 export const OFFENCES_MAX = 3;
 const OFFENCE_MS = 60_000;
 /** How long a quarantined member's messages are ignored. */
@@ -36,7 +36,7 @@ interface Record {
   toldMs: number;
 }
 
-/** Counts offences and quarantines repeat offenders. Bounded by the member table: only members can offend. */
+/** Counts each member's invalid messages, and quarantines members that keep sending them. */
 export class Quarantine {
   readonly #records = new Map<MemberId, Record>();
 
@@ -51,7 +51,7 @@ export class Quarantine {
     return [...this.#records.keys()].filter((member) => this.holds(member, nowMs)).sort();
   }
 
-  /** Records an offence and returns the events to emit. `others` is the number of other members. */
+  /** Records an invalid message, and returns the events to emit. `others`: how many peers there are. */
   offend(member: MemberId, what: Offence, others: number, nowMs: number): readonly NodeEvent[] {
     this.#forgetOld(nowMs);
     let record = this.#records.get(member);
@@ -75,13 +75,14 @@ export class Quarantine {
 
   #forgetOld(nowMs: number): void {
     for (const [member, { sinceMs, heldUntilMs }] of this.#records) {
-      // Offences are remembered beyond the end of a quarantine, so that one more offence starts a new one.
+      // Keep the count for a while after a quarantine ends, so that one more invalid message starts a new
+      // one.
       if (nowMs - Math.max(sinceMs, heldUntilMs) > OFFENCE_MS) this.#records.delete(member);
     }
   }
 }
 
-/** Whether the message holds a version that no clock can have issued. */
+/** Whether the message holds a version (a timestamp) so far in the future that it must be forged. */
 export function hasForgedVersion(message: PeerMessage, wallMs: number): boolean {
   return newestVersionIn(message) > stampOf(wallMs + VERSION_AHEAD_MS);
 }

@@ -39,7 +39,7 @@ export interface GracefulStopParts {
 /** Runs the shutdown protocol for this node, and answers the members that are stopping. */
 export class GracefulStop {
   readonly #parts: GracefulStopParts;
-  /** The generation of each member that has said that it is stopping. */
+  /** The members that have announced their shutdown, each with its boot number at that time. */
   readonly #stopping = new Map<MemberId, number>();
   readonly #replied = new Set<MemberId>();
   #sinceMs: number | undefined;

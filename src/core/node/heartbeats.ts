@@ -23,21 +23,24 @@ import type { Outbox } from "../cluster/outbox.ts";
 import type { Pong } from "../messages/replies.ts";
 import type { Now } from "../state-machine.ts";
 
-/** The heartbeat interval. Half would double idle traffic; double would detect silence too late. */
+/** The heartbeat interval: a trade-off between idle traffic and how soon a silent peer is noticed. */
 export const HEARTBEAT_MS = 250;
 /** The fewest clocks that can measure skew: two clocks that disagree do not show which one is wrong. */
 export const CLOCKS_MIN = 3;
 /** The fewest members pinged per heartbeat interval, in round-robin order. */
 const TURNS_MIN = 16;
-/** A member counts as responsive if its last message is at most this old. Spans two eviction checks. */
+/**
+ * A member counts as responsive for this long after its last message. The eviction rules ask once a second,
+ * so a reply to a ping from one check is still recent enough at the next.
+ */
 const FRESH_MS = 1_500;
 /** If this process was paused for at least this long, it pings all members at once to refresh its view. */
 const LONG_STALL_MS = 1_000;
-/** How long a measurement of a peer's clock offset is used. Clocks drift apart by up to 6 ms in this time. */
+/** How long a measured clock offset stays valid. Two clocks drift apart by up to 6 ms in this time. */
 const SAMPLE_LIFE_MS = 30_000;
 /** The most that two clocks can drift apart while one offset measurement is in use, plus a margin. */
 const DRIFT_MS_MAX = 20;
-/** The longest ping round trip that measures clock skew. A slower pong gives only a range for the skew. */
+/** A ping with a longer round trip than this is too imprecise to measure clock skew. It only bounds it. */
 const TRIP_MS_MAX = 50;
 /** Shortest time between two redials of an unreachable member. */
 const REDIAL_SPACING_MS = 500;
@@ -54,16 +57,19 @@ interface Peer {
   isWanted: boolean;
   isReachable: boolean;
   isUp: boolean;
-  /** When the connection opened. It is not redialled before the member has had time to answer. */
+  /** When the connection opened. A new connection gets time to answer before it is redialled. */
   upMs: number;
   lastHeardMs: number;
-  /** When the oldest ping since the member's last message was sent; `Infinity` for none. */
+  /** When the oldest unanswered ping was sent; `Infinity` if none. Any message counts as an answer. */
   owesSinceMs: number;
   /** The send time of the latest ping that the member answered. */
   answeredMs: number;
   lastPingMs: number;
   lastRedialMs: number;
-  /** The peer's monotonic clock minus this node's: the largest sample in the last two 15 s windows. */
+  /**
+   * An estimate of the peer's monotonic clock minus this node's. `current` and `older` are the largest
+   * samples in the last two 15 s windows.
+   */
   offset: { current: number; older: number; sinceMs: number };
   wallSkewMs: number | undefined;
 }
@@ -78,7 +84,7 @@ export class Heartbeats {
   #nextPingMs = 0;
   #lastTickMs = Number.NEGATIVE_INFINITY;
   #round = { turns: TURNS_MIN, roundMs: HEARTBEAT_MS };
-  /** Pings sent along with a pong since the last tick. They count towards the round-robin quota. */
+  /** Pings sent early, together with a pong, since the last tick. The next tick sends that many fewer. */
   #turnsTaken = 0;
   #isPingAllDue = false;
   /** Pongs to pings sent before this time are ignored, because the clock has jumped since. */
@@ -107,8 +113,8 @@ export class Heartbeats {
   }
 
   /**
-   * Whether the member answers now, for callers that cannot use a result that is seconds old. Also false if
-   * it was not pinged recently; it is then pinged, so that the next call can tell.
+   * Whether the member was heard from very recently. This is stricter than {@link isReachable}. A member that
+   * has been quiet is also pinged, so that the next call has a fresh result.
    */
   answers(member: MemberId): boolean {
     const peer = this.#peers.get(member);
@@ -144,7 +150,7 @@ export class Heartbeats {
     return true;
   }
 
-  /** Handles a ping. If this node would soon ping that member too, it does so now, along with the pong. */
+  /** Handles a ping. If a ping to that member is due soon, sends it now, together with the pong. */
   pinged(member: MemberId, now: Now): void {
     const peer = this.#peers.get(member);
     if (peer === undefined || now.monoMs - peer.lastPingMs < this.#round.roundMs / 2) return;
@@ -165,7 +171,7 @@ export class Heartbeats {
     } else {
       peer.offset.current = Math.max(peer.offset.current, sample);
     }
-    // A lower bound on how far the peer's wall clock is ahead. The true skew is at most one round trip more.
+    // The peer's wall clock is at least this far ahead of this node's, and at most one round trip more.
     const leastMs = pong.wallMs - now.wallMs;
     const known = peer.wallSkewMs;
     if (tripMs <= TRIP_MS_MAX || known === undefined) peer.wallSkewMs = leastMs + tripMs / 2;
@@ -201,7 +207,10 @@ export class Heartbeats {
     return true;
   }
 
-  /** Translates a local monotonic time to the member's clock, erring early; 0 if the offset is unknown. */
+  /**
+   * Converts a local time to the member's monotonic clock; 0 if that clock is unknown. The result may be
+   * slightly early, but is never late.
+   */
   toPeerMono(member: MemberId, monoMs: number): number {
     const offset = this.#peers.get(member)?.offset;
     if (offset === undefined) return 0;
@@ -209,7 +218,7 @@ export class Heartbeats {
     return largest === Number.NEGATIVE_INFINITY ? 0 : Math.max(1, monoMs + largest);
   }
 
-  /** The lower median clock skew of this node and reachable members; `undefined` with under three clocks. */
+  /** The median offset of the reachable nodes' clocks from this one; `undefined` with under 3 clocks. */
   clusterSkewMs(): number | undefined {
     const skews = [0, ...this.skewsMs()];
     if (skews.length < CLOCKS_MIN) return undefined;
@@ -285,7 +294,7 @@ export class Heartbeats {
     return silent;
   }
 
-  /** Resets all silence timers after this process stalled for `ms`, so that no peer is blamed for it. */
+  /** Restarts the peers' timeouts after this process was paused, so that none is marked unreachable. */
   stalled(ms: number, now: Now): void {
     for (const peer of this.#peers.values()) {
       peer.owesSinceMs = Number.POSITIVE_INFINITY;

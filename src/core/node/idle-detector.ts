@@ -9,7 +9,7 @@
 import type { Input, Now } from "../state-machine.ts";
 import type { Cluster } from "./cluster.ts";
 
-/** Longer than a node keeps a request for a lock or a load lease waiting, so no waiter is answered late. */
+/** A node is idle after this long without work. Longer than any long poll for a lock or load lease. */
 export const IDLE_AFTER_MS = 15_000;
 
 export interface IdleDetectorParts {
@@ -34,14 +34,14 @@ export class IdleDetector {
     return this.#isIdle;
   }
 
-  /** Call at the end of every step, with the step's input. */
+  /** Updates the idle state. Call it after the node has handled each input. */
   stepped(input: Input, now: Now): void {
     const isQuiet = input.kind === "tick" || input.kind === "gossip" ? this.#isStable() : isHeartbeat(input);
     if (isQuiet) this.#isIdle = now.monoMs - this.#activeMs >= IDLE_AFTER_MS;
     else this.noteWork(now);
   }
 
-  /** Ends the idle state, for work that no input shows. */
+  /** Records that the node has work to do, which ends the idle state. */
   noteWork(now: Now): void {
     this.#activeMs = now.monoMs;
     this.#isIdle = false;

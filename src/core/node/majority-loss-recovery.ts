@@ -26,9 +26,9 @@ import type { Bootstrap } from "./bootstrap.ts";
 import type { Cluster } from "./cluster.ts";
 import { type Census, isMajorityLost, recoveryDelayMs } from "./majority-loss-rules.ts";
 
-/** If the survivor with the lowest ID has not recovered after this long, the next one does. */
+/** The surviving nodes attempt recovery in ID order, each this long after the one before. */
 const TAKEOVER_MS = 3_000;
-/** A longer gap between two checks means that this process was paused, which does not count as waiting. */
+/** A longer gap between two checks means that this process was paused. Recovery is delayed by the gap. */
 const STALL_MS = 1_000;
 const FORGET_RESEND_MS = 200;
 
@@ -44,14 +44,14 @@ export interface RecoveryParts {
   failRequests(now: Now): void;
 }
 
-/** A request that the cluster being joined drop all its entries. `version` is 0 until it is first sent. */
+/** A pending request that the new cluster drop all its entries. `version` is 0 until it is first sent. */
 interface PendingForget {
   version: number;
   sentMs: number;
   readonly confirmedBy: Set<MemberId>;
 }
 
-/** Founds a new cluster after a lost majority, and follows the cluster that another survivor has founded. */
+/** Founds a new cluster after the majority is lost, or joins one that another survivor has founded. */
 export class Recovery {
   readonly #parts: RecoveryParts;
   /** Members whose address refused the last connection attempt. */
@@ -67,18 +67,18 @@ export class Recovery {
     this.#parts = parts;
   }
 
-  /** Whether this node must wait to join: its new cluster has yet to drop entries that may be stale. */
+  /** Whether this node is waiting for a new cluster to drop possibly stale entries before joining it. */
   get isForgetPending(): boolean {
     return this.#forget !== undefined;
   }
 
-  /** Whether at least half of the ring is missing, and every member's build supports recovery from that. */
+  /** Whether at least half of the ring is missing, and all members run a release that can recover. */
   get isMajorityLost(): boolean {
     const { bootstrap, cluster } = this.#parts;
     return !bootstrap.isRestoring && isMajorityLost(this.#census()) && cluster.allSupport(RECOVERY);
   }
 
-  /** Forces recovery at the next check, whatever `recover` is set to. Returns false if a majority answers. */
+  /** Forces recovery at the next check, overriding the `recover` option. False if no majority is lost. */
   force(): boolean {
     this.#isForced = this.isMajorityLost;
     return this.#isForced;
@@ -88,7 +88,7 @@ export class Recovery {
     if (this.#parts.cluster.isMember(member)) this.#refusing.add(member);
   }
 
-  /** Called on meeting a node of another cluster. If that one ranks higher, drops all data and joins it. */
+  /** Handles meeting a node of a competing cluster. If that cluster wins, drops all data and joins it. */
   rivalMet(node: NodeIdentity, now: Now): void {
     const { bootstrap, outbox, store } = this.#parts;
     const { genesisId } = node;
@@ -100,7 +100,7 @@ export class Recovery {
     outbox.event({ type: "clusterSuperseded", genesisId, hasDiverged });
     this.#leaveCluster(now);
     for (let index = 0; index < SLOT_COUNT; index++) {
-      // Both calls are needed: `clear` notifies near caches, and `drop` resets the slot's removal history.
+      // Both calls are needed: `clear` notifies near caches, and `drop` forgets the slot's past evictions.
       store.clear(index as Slot, store.newest(index as Slot));
       store.drop(index as Slot);
     }
@@ -164,7 +164,7 @@ export class Recovery {
     bootstrap.recover(now);
   }
 
-  /** Whether this node holds every acknowledged write of the slot, so that a recovery may keep it. */
+  /** Whether this node has every acknowledged write of the slot, so that its data can survive recovery. */
   #canVouchFor(slot: Slot): boolean {
     const { cluster, slots } = this.#parts;
     return (cluster.ring?.copies ?? 0) <= 2 && slots.isInSync(slot) && !slots.isShrinking;

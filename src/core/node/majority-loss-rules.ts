@@ -1,4 +1,4 @@
-// The rules for when the survivors of a lost majority stop waiting and form a new cluster.
+// Decides when the surviving nodes form a new cluster, after half or more of the members have gone missing.
 //
 // A missing member has either died or is behind a partition, and the survivors cannot see which. The
 // `recover` option says what they accept as evidence that it has died:
@@ -10,12 +10,12 @@
 
 import type { MembershipOptions, RecoverMode } from "../options.ts";
 
-/** The wait before recovering from a lost majority, times `leaseMs`. Above 1, so all leases expire first. */
+/** The wait before recovery, as a multiple of `leaseMs`. Above 1, so the missing nodes' leases expire. */
 const WAIT_LEASES = 1.6;
-/** The shorter recovery wait, times `leaseMs`, in a two-node ring whose other node refuses connections. */
+/** The wait before recovery, as a multiple of `leaseMs`, if the only other node refuses connections. */
 const REFUSED_WAIT_LEASES = 0.6;
 
-/** Counts of members, as one survivor sees them. */
+/** How many members are reachable, missing or waiting to join, as seen by one surviving node. */
 export interface Census {
   /** Ring members that answer, including this node. */
   readonly survivors: number;

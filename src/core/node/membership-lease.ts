@@ -37,10 +37,10 @@ export interface ViewLeaseParts {
   answeredMs(member: MemberId): number;
 }
 
-/** Tracks whether half of the ring has answered a heartbeat within the lease. */
+/** A lease to coordinate requests, held while half of the ring has recently answered a heartbeat. */
 export class ViewLease {
   readonly #parts: ViewLeaseParts;
-  /** The cached end of the lease. It is recomputed only after it has passed. */
+  /** When the lease expires. Cached, and recomputed only once that time has passed. */
   #endsMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: ViewLeaseParts) {
@@ -64,13 +64,13 @@ export class ViewLease {
     this.#endsMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** The latest time T such that half of the ring has answered a heartbeat sent at or after T. */
+  /** When the lease was last renewed: half of the ring has answered a heartbeat sent then or later. */
   #halfAnsweredMs(monoMs: number): number {
     const times = this.#answeredMs(monoMs).sort((a, b) => b - a);
     return times[Math.ceil(times.length / 2) - 1] ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** For each ring member, when its last answered heartbeat was sent; now for this node. */
+  /** The send time of the last heartbeat that each ring member answered. For this node: `monoMs`. */
   #answeredMs(monoMs: number): number[] {
     const { self, answeredMs, ringMemberIds } = this.#parts;
     return ringMemberIds().map((id) => (id === self ? monoMs : answeredMs(id)));

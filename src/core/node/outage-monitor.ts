@@ -7,7 +7,7 @@ import { countSlots } from "../ring/count-slots.ts";
 import type { Now } from "../state-machine.ts";
 import type { Cluster } from "./cluster.ts";
 
-/** An outage is reported after this long. A suspicion that is refuted sooner is no outage. */
+/** An outage is reported only after this long, so that a brief false suspicion does not count. */
 const OUTAGE_MS_MIN = 2_000;
 
 /** Counts the unavailable slots, and emits an event when an outage begins or ends. */
@@ -16,7 +16,7 @@ export class OutageMonitor {
   readonly #outbox: Outbox;
   #cached = { key: "", count: 0 };
   #sinceMs = Number.POSITIVE_INFINITY;
-  /** How many slots have been without a write quorum for a while. */
+  /** How many hash slots lack a write quorum. Stays 0 until the outage has lasted two seconds. */
   slotsUnavailable = 0;
 
   constructor(cluster: Cluster, outbox: Outbox) {
@@ -43,7 +43,7 @@ export class OutageMonitor {
     if (2 * missing.length > ring.members.length) return SLOT_COUNT;
     const key = `${cluster.viewVersion} ${missing.join()}`;
     if (key !== this.#cached.key) {
-      // A replica that is still copying data cannot help: its copy cannot finish while another is missing.
+      // Count only in-sync replicas. One that is still copying data cannot finish while another is missing.
       const count = countSlots(ring, (list) => {
         const able = list.filter((id) => !missing.includes(id) && cluster.mayBeInSync(id));
         return able.length < majorityOf(list.length) && list.some((id) => missing.includes(id));

@@ -88,7 +88,7 @@ export class PeerDispatcher {
     if (after.membersExcess > membersExcess) this.#offend(from, "members", now);
   }
 
-  /** Handles the messages of one frame. */
+  /** Handles the messages that arrived from a peer in one network frame. */
   messages(from: MemberId, messages: readonly PeerMessage[], now: Now, realNow: Now): void {
     if (this.#quarantine.holds(from, now.monoMs)) return;
     if (this.#parts.heartbeats.heard(from, now)) this.#back(from, now);
@@ -114,7 +114,7 @@ export class PeerDispatcher {
     if (path === "peer" && isUp) invalidationSync.linked(member);
   }
 
-  /** Handles a stall of this process: excuses the peers' silence, and fetches writes missed meanwhile. */
+  /** Handles a pause of this process: extends the peers' timeouts, and fetches any missed writes. */
   stalled(ms: number, now: Now, realNow: Now): void {
     const { catchUp, cluster, heartbeats, outbox } = this.#parts;
     cluster.membership.stalled(ms, realNow, outbox.effects);
@@ -164,7 +164,8 @@ export class PeerDispatcher {
     const { acceptor, catchUp, clients, cluster, coordinator, fill, hints, outbox, replica } = this.#parts;
     switch (message.kind) {
       case "ping": {
-        // Do not answer a member declared dead: a pong would let it keep serving with an outdated ring.
+        // Do not answer a member declared dead. A pong would renew its lease, and it would keep serving
+        // requests with an outdated ring.
         if (cluster.membership.get(from)?.liveness === "dead") return;
         const { monoMs, wallMs } = realNow;
         outbox.heartbeat(from, { kind: "pong", sentMs: message.sentMs, monoMs, wallMs });
@@ -320,7 +321,8 @@ export class PeerDispatcher {
     const { cluster, outbox, replica } = this.#parts;
     const reply = replica.replicate(message, from, now);
     outbox.peer(from, reply);
-    // A sender with the same ring must know that this node is no replica of the key: count it as an offence.
+    // A correct sender with the same ring knows that this node is not a replica of the key. So count such a
+    // write towards quarantining the sender.
     const isOfRing = message.purpose === "client" && message.ringId === cluster.ring?.id;
     if (isOfRing && reply.status === "notReplica") this.#offend(from, "owner", now);
   }
@@ -360,7 +362,7 @@ export class PeerDispatcher {
       outbox.event(event);
   }
 
-  /** Calls `run`. If it shows that peers suspected this node of being down, fetches the missed writes. */
+  /** Calls `run`. If this node learns in it that peers suspected it, fetches any writes that it missed. */
   #withRefutations(now: Now, run: () => void): void {
     const { effects } = this.#parts.outbox;
     const before = effects.length;

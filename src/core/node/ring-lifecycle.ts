@@ -17,10 +17,10 @@ import { isMachineZone } from "../ring/fault-domains.ts";
 import type { Now } from "../state-machine.ts";
 import type { Cluster } from "./cluster.ts";
 
-/** How long a node that left waits for others to take over its slots. Then it relies on other replicas. */
+/** A node that has left the ring exits after this long, even if its data is not fully taken over. */
 const RELEASE_PATIENCE_MS = 600_000;
 
-/** How long a node that left waits to deliver hints to a member that is alive but unreachable. */
+/** How long a node that has left waits to hand off missed writes to a live but unreachable member. */
 const UNREACHABLE_PATIENCE_MS = 30_000;
 
 export interface RingLifecycleParts {
@@ -31,7 +31,7 @@ export interface RingLifecycleParts {
   readonly outbox: Outbox;
   /** Running totals of the data copied to this node, which show whether a join makes progress. */
   readonly copied: CopyCounts;
-  /** The default zone, derived from this node's host; "" on loopback, or if a zone was configured. */
+  /** The zone named after this node's host; "" on a loopback address, or if a zone was configured. */
   readonly machineZone: string;
 }
 
@@ -42,17 +42,17 @@ export class RingLifecycle {
   readonly #leavePatience = new LeaveTimeout();
   #isLeaving = false;
   #leftMs = Number.POSITIVE_INFINITY;
-  /** When the other members had taken over all of this node's data. */
+  /** When the other members finished taking over this node's data; `Infinity` until then. */
   #takenMs = Number.POSITIVE_INFINITY;
   #isReleased = false;
 
   #hasChosenZone = false;
-  /** How many full syncs this node has requested since leaving. Picks the next member round-robin. */
+  /** Counts the member table requests sent since leaving, to ask the members in round-robin order. */
   #asked = 0;
   /** The state that the last {@link advance} saw, kept to detect whether it must run again. */
   #lastInputs = { viewVersion: -1, preparedRingId: "", isFilled: false };
 
-  /** This callback and the next are fields so that {@link advance} need not allocate them on each call. */
+  /** Callbacks for {@link advance}, kept in fields to avoid allocating them on each call. */
   readonly #isReachable = (member: MemberId) => this.#parts.cluster.isResponsive(member);
   readonly #isGone = (member: MemberId) => this.#parts.cluster.membership.isGone(member);
 
@@ -75,7 +75,7 @@ export class RingLifecycle {
     );
   }
 
-  /** Moves this node to its next ring state, and commits the pending ring change if it is responsible. */
+  /** Moves this node to its next ring state. The live member with the lowest ID also commits changes. */
   advance(now: Now): void {
     const { cluster, fill, outbox } = this.#parts;
     this.#maybeTakeMachineZone(now);
@@ -119,7 +119,7 @@ export class RingLifecycle {
     this.#maybeRelease(now);
   }
 
-  /** In a cluster where each machine is a zone, asks to put this node in the zone of its current machine. */
+  /** If the cluster uses one zone per machine, requests the zone of the machine that this node runs on. */
   #maybeTakeMachineZone(now: Now): void {
     const { cluster, machineZone, outbox } = this.#parts;
     if (machineZone === "" || this.#hasChosenZone || cluster.ring === undefined) return;
@@ -142,7 +142,8 @@ export class RingLifecycle {
     const { own, ringId } = cluster;
     const { preparedRingId } = fill;
     const isSettled = ringId !== "" && this.#isFilled() && isInRing(own.ringState);
-    // If an earlier ring returns, this node's old claim to be in sync with it may be false: withdraw it.
+    // The cluster can return to an earlier ring ID that this node once reported being in sync with. If this
+    // node is not in sync now, withdraw that report.
     const isTakenBack = own.settledRingId === ringId;
     const settledRingId = isSettled ? ringId : isTakenBack ? "" : own.settledRingId;
     if (settledRingId === own.settledRingId && preparedRingId === own.preparedRingId) return;
@@ -162,11 +163,12 @@ export class RingLifecycle {
     cluster.refresh(now);
   }
 
-  /** Aborts a ring change that this node is blocking. */
+  /** Gives up joining or leaving the ring if that has stopped making progress. */
   #maybeAbortChange(now: Now): void {
     const { cluster, fill, copied } = this.#parts;
     const { ringState } = cluster.own;
-    // This node was evicted while leaving and began to rejoin. Its slots are reassigned, so it can exit.
+    // This node was evicted while leaving, and automatically began to rejoin. Its slots already have new
+    // owners, so it can exit instead.
     if (this.#isLeaving && ringState === "joining") {
       this.#enter("left", now);
       this.#release();
@@ -193,7 +195,8 @@ export class RingLifecycle {
     const others = cluster.membership
       .records()
       .filter(({ id, ringState }) => id !== cluster.self && isInRing(ringState));
-    // A live but unreachable member would never receive the hints for the writes that it missed.
+    // Wait a while for live but unreachable members. Once this node exits, it cannot hand off the writes that
+    // they missed.
     const awaitsUnreachable = now.monoMs - this.#leftMs < UNREACHABLE_PATIENCE_MS;
     const hasAll = (id: MemberId) => hints.isHandedOver(id) || (!awaitsUnreachable && !cluster.isUsable(id));
     const isTaken = others.every(
@@ -206,8 +209,8 @@ export class RingLifecycle {
       this.#release();
       return;
     }
-    // A node that has left neither probes nor hears refutations, so it learns about liveness only from full
-    // syncs. It asks the members for one in round-robin order.
+    // A node that has left takes no part in failure detection. To learn which members are alive, it requests
+    // their member tables in round-robin order.
     const members = others.filter(({ liveness }) => liveness !== "dead");
     const member = members[this.#asked++ % members.length]?.id;
     if (member !== undefined) cluster.membership.syncWith(member, now, outbox.effects);

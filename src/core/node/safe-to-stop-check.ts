@@ -40,7 +40,7 @@ export class SafetyCheck {
     this.#parts = parts;
   }
 
-  /** Queries the members, at once or at the next {@link tick} that the rate limit allows. */
+  /** Queries the members now or, if the last query was very recent, at a later {@link tick}. */
   ask(now: Now): void {
     this.#isDue = true;
     this.tick(now);
@@ -52,7 +52,8 @@ export class SafetyCheck {
     this.#isDue = false;
     this.#sentMs = now.monoMs;
     for (const member of this.#replies.keys()) if (!cluster.isMember(member)) this.#replies.delete(member);
-    // A member whose build lacks the safety query gets a ping instead, which shows only that it is alive.
+    // A member on an older release does not know this query. It gets a ping, which shows only that it is
+    // alive.
     for (const member of this.#others())
       outbox.peer(member, { kind: cluster.can(member, SAFETY) ? "safetyQuery" : "ping", sentMs: now.monoMs });
   }
@@ -62,8 +63,8 @@ export class SafetyCheck {
   }
 
   /**
-   * Combines this node's `own` verdict with the replies to queries sent since `askedMs`. Returns `undefined`
-   * while members may still answer.
+   * Decides whether the cluster can lose a node, from this node's `own` result and the members' replies to
+   * queries sent since `askedMs`. Returns `undefined` while members may still answer.
    */
   verdict(own: SafetyVerdict, askedMs: number, now: Now): SafetyVerdict | undefined {
     if (!own.isSafe) return own;

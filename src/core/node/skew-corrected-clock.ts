@@ -19,7 +19,7 @@
 
 import type { Now } from "../state-machine.ts";
 
-/** A larger change of the wall clock against the monotonic clock between two steps counts as a jump. */
+/** The wall clock has jumped if it moves this much against the monotonic clock between two readings. */
 const JUMP_MS_MIN = 100;
 /** A wall clock jump is ignored for this long, which gives heartbeats time to measure the skew again. */
 const HOLD_MS = 1_000;
@@ -40,7 +40,7 @@ export class ClusterTime {
   /** The wall clock minus the monotonic clock, at the last reading. */
   #offsetMs: number;
   #skewMs = 0;
-  /** While a wall clock jump is being ignored: corrected time minus monotonic time, from before the jump. */
+  /** Keeps the time steady while a wall clock jump is ignored: the old offset from the monotonic clock. */
   #heldOffsetMs: number | undefined;
   #heldUntilMs = 0;
   /** Whether the clock skew has been measured since the last wall clock jump; true if there was no jump. */
@@ -72,7 +72,7 @@ export class ClusterTime {
     return this.#skewMs;
   }
 
-  /** Accepts this node's clock when no peer can check it. An earlier skew correction stays in effect. */
+  /** Trusts this node's own clock because no peer can check it. Keeps any earlier skew correction. */
   trustOwn(): void {
     this.#isJumpCompared = true;
     this.#decide();
@@ -90,7 +90,7 @@ export class ClusterTime {
     return this.#isLeapUnresolved;
   }
 
-  /** The correction added to the wall clock, in ms: the measured skew, or the inverse of an ignored jump. */
+  /** The ms currently added to the wall clock: the measured skew, or an amount that cancels a jump. */
   get addedMs(): number {
     return this.#heldOffsetMs === undefined ? this.#skewMs : this.#heldOffsetMs - this.#offsetMs;
   }

@@ -21,9 +21,9 @@ const NO_MEMBERS: readonly FormerMember[] = Object.freeze([]);
 export class SnapshotData {
   readonly #store: Store;
   #warm: WarmStart | undefined;
-  /** Loaded or copied keys that belong to an unfinished transaction. Kept until this node is in sync. */
+  /** Keys with an uncommitted transaction write, loaded or copied before this node was in sync. */
   readonly preparedKeys: Set<string>;
-  /** Whether snapshot data is in the store and still waits for the ring to assign slots to this node. */
+  /** Whether the store holds snapshot data, and the ring has not yet assigned this node any slots. */
   #isKept: boolean;
   /** True from loading a snapshot until all members are in sync. Peers may copy the loaded data meanwhile. */
   #isRestoring: boolean;
@@ -56,12 +56,12 @@ export class SnapshotData {
     return this.#warm?.members ?? NO_MEMBERS;
   }
 
-  /** A new cluster's ID. After a restart from a snapshot, it keeps the prefix of the old cluster's ID. */
+  /** The ID for a new cluster. After a restore from a snapshot, it shares a prefix with the old ID. */
   successorIdOf(id: string): string {
     return this.#isKept ? restartedId(this.genesisId, id) : id;
   }
 
-  /** Drops snapshot data that comes from an unrelated cluster, or else applies its invalidation rules. */
+  /** Drops snapshot data from an unrelated cluster. Otherwise applies the snapshot's invalidations. */
   belongTo(genesisId: string): void {
     if (!this.#isKept || this.#warm === undefined) return;
     if (familyOf(genesisId) === familyOf(this.#warm.genesisId)) {
@@ -84,7 +84,7 @@ export class SnapshotData {
     this.#isRestoring = false;
   }
 
-  /** Flags slots that the ring assigns to this node for anti-entropy, while they may hold loaded data. */
+  /** During a restore, schedules anti-entropy for newly assigned slots: they may hold snapshot data. */
   placed(slots: readonly Slot[], states: SlotStates): void {
     if (!this.#isRestoring || slots.length === 0) return;
     this.#isKept = false;
