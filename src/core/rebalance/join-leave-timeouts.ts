@@ -9,22 +9,22 @@
 // A leaving member waits for a majority to take over its slots. If no majority has answered for long, it
 // exits as if it had been stopped, and the others detect it as dead.
 
-/** A joining node withdraws after this long without copy progress. Transient pauses are shorter. */
+/** A joining node gives up if its data copy makes no progress for this long. It retries later. */
 const PROGRESS_MS_MAX = 60_000;
-/** How long a withdrawn node waits before it first rejoins. The wait doubles with each withdrawal. */
+/** How long a node that gave up joining waits before it tries again. The wait doubles each time. */
 const BACKOFF_MS_MIN = 30_000;
 const BACKOFF_MS_MAX = 480_000;
 /** A leaving member that cannot reach a majority exits after this long: twice the default eviction delay. */
 const LEAVE_MS_MAX = 120_000;
 
-/** Decides when a joining node whose pre-copy is stuck withdraws, and when it returns. */
+/** Decides when a node gives up joining because its data copy is stuck, and when it tries again. */
 export class JoinTimeout {
   #progress = "";
   #sinceMs = 0;
   #backoffMs = BACKOFF_MS_MIN;
   #rejoinAtMs: number | undefined;
 
-  /** Whether the joining node has withdrawn and is waiting to rejoin. */
+  /** Whether this node has given up joining, and is waiting to try again. */
   get isOut(): boolean {
     return this.#rejoinAtMs !== undefined;
   }

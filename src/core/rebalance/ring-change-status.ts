@@ -7,7 +7,7 @@ import { isInRing, type MemberRecord } from "../messages/members.ts";
 import type { FillProgress } from "../repair/slot-copy-job.ts";
 import type { RingPlan, RingStateChange } from "./ring-change.ts";
 
-/** One node's view of the ring change. The slot counts are those that this node copies. */
+/** The progress of a ring change, as one node sees it. The slot counts cover only that node's work. */
 export interface ChangeStatus {
   /**
    * `rehearsing`: the change is planned, and nodes pre-copy their new slots. `settling`: the new ring is in
@@ -38,7 +38,7 @@ export interface ChangeStatusInput {
   readonly monoMs: number;
 }
 
-/** Computes the status. Copying for the current ring is reported first, as it blocks any planned change. */
+/** Computes the status. An unfinished ring change is reported before a planned one, which it blocks. */
 export function changeStatus(input: ChangeStatusInput): ChangeStatus {
   const { records, ringId, plan, plannedRingId, preCopy, warming } = input;
   const unsettled = records.filter(

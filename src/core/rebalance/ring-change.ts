@@ -71,9 +71,9 @@ export interface RingChangeView {
   readonly plannedRingId: RingId | "";
   /** Whether all slots of this node are in sync. */
   readonly isFilled: boolean;
-  /** Whether the member answers now; a new partition may not be suspected yet. True for this node itself. */
+  /** Whether the member answers now. Detects a partition sooner than gossip. True for this node. */
   isReachable(member: MemberId): boolean;
-  /** Whether the member's process has certainly ended. Such a member is not counted in the ring's size. */
+  /** Whether the member's process has certainly ended. If so, it is left out when counting a majority. */
   isGone(member: MemberId): boolean;
 }
 
@@ -111,7 +111,7 @@ export function planOf(
     const place = moving.find(({ id }) => id === record.id)?.place;
     return place === undefined ? record : placed(record, place);
   });
-  // Keep some leaving members for now (lowest IDs first) if the ring would get too small or have none alive.
+  // Delay some departures (lowest IDs first) if the ring would otherwise be too small or have no live member.
   const sizeMin = isGradual ? smallestSafeSize(staying, leaving.length, replicas) : 0;
   const isAnyLive = members.some(({ liveness }) => liveness !== "dead");
   const kept = aliveById(leaving).slice(0, Math.max(isAnyLive ? 0 : 1, sizeMin - members.length));
@@ -128,15 +128,15 @@ export function planOf(
   return changes.length === 0 ? undefined : { members, changes };
 }
 
-/** The ring state that this node may enter on its own, without a cluster-wide ring change, if any. */
+/** The state that this node can move to by itself, without a cluster-wide ring change, if any. */
 export function ownNextState({ self, records, ringId, isFilled }: RingChangeView): RingState | undefined {
   if (self.ringState === "warming" && isFilled && ringId !== "") return "active";
-  // The last member has no peer to hand over to.
+  // The last member of the ring can leave at once, because no peer could take over its data.
   const isAlone = records.every(({ id, ringState }) => id === self.id || !isInRing(ringState));
   return self.ringState === "leaving" && isAlone ? "left" : undefined;
 }
 
-/** The changes to apply now; empty unless this node has the lowest live ID and all members are ready. */
+/** The ring changes to commit now. Empty unless this node has the lowest live ID and all are ready. */
 export function changesToEnact(view: RingChangeView): readonly RingStateChange[] {
   const { self, records, ringId, plan, plannedRingId } = view;
   if (plan === undefined || ringId === "" || arbiterOf(records) !== self.id) return [];
@@ -171,9 +171,9 @@ export function arbiterOf(records: readonly MemberRecord[]): MemberId | undefine
 }
 
 /**
- * The smallest size to which one change may shrink the ring. With N replicas and a write quorum W, N - W + 1
- * members must remain, or all might lack an acknowledged write. Dead members that stay must also remain a
- * minority, both of the ring and of each key's replicas.
+ * The smallest size to which one change may shrink the ring. With N replicas and a write quorum W, up to N -
+ * W replicas may lack an acknowledged write, so N - W + 1 members must remain. If dead members stay in the
+ * ring, they must be a minority of it and of each key's replicas.
  */
 function smallestSafeSize(staying: readonly MemberRecord[], leaving: number, replicas: number): number {
   const dead = staying.filter(({ liveness }) => liveness === "dead").length;
@@ -181,7 +181,7 @@ function smallestSafeSize(staying: readonly MemberRecord[], leaving: number, rep
   return sourcesNeeded(Math.min(replicas, staying.length + leaving));
 }
 
-/** The transition of a live member that asked for another weight or zone. */
+/** The change that gives a live member the weight or zone that it asked for; empty if there is none. */
 function moveOf(record: MemberRecord): readonly RingStateChange[] {
   const { id, ringState, liveness } = record;
   const place = wantedPlace(record);
