@@ -18,7 +18,7 @@ export class AntiEntropy {
   readonly #holders: FormerReplicas;
   /** The copy job in progress, if any. */
   copy: Copy | undefined;
-  /** Per member: the slots compared while it was unreachable. Bounded by members times slots. */
+  /** For each member: the slots whose comparison skipped it because it was unreachable. */
   readonly #notCompared = new Map<MemberId, Set<Slot>>();
   /** Slots that were compared during a ring change. They are compared again when it is complete. */
   readonly #early = new Set<Slot>();
@@ -42,7 +42,7 @@ export class AntiEntropy {
     }
     const isDue = (this.copy?.isStuck ?? true) && slots.repairCount > 0;
     const wanted = isDue ? slots.where((slot) => slots.needsRepair(slot) && slots.isInSync(slot)) : [];
-    // If the running job is stuck on unavailable members, replace it so that newly flagged slots can proceed.
+    // If the running job is waiting for unreachable members, restart it to include newly flagged slots.
     const isNew = this.copy === undefined || wanted.some((slot) => !slots.isCompared(slot));
     if (ring !== undefined && isNew && wanted.length > 0) {
       for (const slot of wanted) slots.compare(slot);
@@ -56,7 +56,8 @@ export class AntiEntropy {
         candidates: (slot) => this.#holders.of(slot, ring, earlier),
         // Compare with all reachable replicas: any of them may hold a write that this node missed.
         needed: (slot) => ring.preferenceList(slot).length,
-        // These sources plus this node overlap every write quorum. At least 1, to find `async` writes.
+        // Compare with enough replicas that, together with this node, they overlap every write quorum. Use at
+        // least one, because `async` writes have no quorum.
         enough: (slot) => {
           const replicas = Math.max(ring.preferenceList(slot).length, earlier.preferenceList(slot).length);
           return Math.max(1, sourcesNeeded(replicas) - 1);
@@ -73,7 +74,7 @@ export class AntiEntropy {
     if (this.copy?.isDone === true) this.copy = undefined;
   }
 
-  /** Notes the members that were unreachable while the slot was compared. They are asked when they return. */
+  /** Records which replicas were unreachable for this slot's comparison, to repeat it when they return. */
   #noteAbsent(slot: Slot, ring: Ring): void {
     const { view } = this.#parts;
     for (const member of this.#holders.of(slot, ring, ring)) {

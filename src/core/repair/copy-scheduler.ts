@@ -31,7 +31,7 @@ export class CopyScheduler {
   readonly #preCopy: PreCopy;
   readonly #jobs: readonly { readonly copy: Copy | undefined }[];
   #advanceAtMs = Number.POSITIVE_INFINITY;
-  /** The interval between checks. It doubles while there is no progress. */
+  /** The current interval between checks of the copy jobs. It doubles while they make no progress. */
   #pauseMs = ADVANCE_MS;
   #remaining = 0;
 
@@ -45,7 +45,7 @@ export class CopyScheduler {
     this.#jobs = [this.#warming, this.#antiEntropy, this.#preCopy];
   }
 
-  /** The planned ring whose pre-copy is complete; "" for none. */
+  /** The ID of the planned next ring, once this node has copied its data for that ring; else "". */
   get preparedRingId(): RingId | "" {
     return this.#preCopy.preparedRingId;
   }
@@ -58,17 +58,17 @@ export class CopyScheduler {
     return this.#warming.progress;
   }
 
-  /** Whether this node pre-copies the slot, which it would gain under the planned ring. */
+  /** Whether this node is a replica of the slot in the planned next ring, and so copies it in advance. */
   isPreCopied(slot: Slot): boolean {
     return this.#preCopy.includes(slot);
   }
 
-  /** Whether this node keeps its pre-copied data of a slot when `ring` takes effect. */
+  /** Whether to keep the slot's data, copied in advance, when `ring` takes effect. */
   keepsFor(ring: Ring, slot: Slot): boolean {
     return this.#preCopy.keepsFor(ring, slot);
   }
 
-  /** Restarts the copy jobs after a ring change or, without `previous`, a node start. Progress is kept. */
+  /** Restarts the copy jobs after a ring change, or at startup (no `previous`). Keeps copied slots. */
   restart(previous: Ring | undefined, now: Now): void {
     const { slots, view } = this.#parts;
     if (previous === undefined) {
@@ -76,7 +76,7 @@ export class CopyScheduler {
       this.#holders.started();
     } else {
       const filling = slots.where((slot) => slots.isWarming(slot));
-      // `isSettled` is not updated yet: it tells whether all members were in sync under the old ring.
+      // `view.isSettled` still describes the old ring here: whether all members were in sync under it.
       this.#holders.ringChanged(previous, filling, view.isSettled);
       this.#warming.ringChanged(now);
     }
@@ -87,7 +87,7 @@ export class CopyScheduler {
     this.advance(now);
   }
 
-  /** Pre-copies the slots that this node would hold under `target`. `undefined` ends the pre-copy. */
+  /** Starts copying this node's slots of the planned ring `target` in advance. `undefined` stops that. */
   preCopy(target: Ring | undefined, now: Now): void {
     if (this.#preCopy.begin(target, now)) this.advance(now);
   }
@@ -124,7 +124,7 @@ export class CopyScheduler {
     if (copy?.isDone === true) this.advance(now);
   }
 
-  /** Passes a reply on why a replica lacks a key to the copy job that asked. False if none did. */
+  /** Passes a replica's explanation for a missing key to the copy job that asked. False if none did. */
   absenceReplied(from: MemberId, reply: AbsenceReply, now: Now): boolean {
     const copy = this.#copies().find((job) => job.absenceReplied(from, reply, now));
     if (copy?.isDone === true) this.advance(now);

@@ -9,12 +9,12 @@ import { othersThan } from "../purge/other-slot-holders.ts";
 import { rememberByLists } from "../ring/memoize-list-pairs.ts";
 import type { Ring } from "../ring/ring.ts";
 
-/** The most unfinished ring changes that are remembered. Replicas of older rings are not copied from. */
+/** How many earlier rings to remember while ring changes overlap. Older ones supply no data. */
 const OLDER_RINGS_MAX = 8;
 
 /** A slot's replicas under earlier rings, most recent first, without duplicates. */
 interface EarlierLists {
-  /** The members that replicated the slot just before this node gained it, or at any time since. */
+  /** The slot's replicas in the ring just before this node gained the slot, and in all later rings. */
   readonly required: readonly MemberId[];
   /** The members in `required`, plus the slot's replicas in still older rings. */
   readonly all: readonly MemberId[];
@@ -24,7 +24,7 @@ interface EarlierLists {
 export class FormerReplicas {
   readonly #self: MemberId;
   #previous: Ring | undefined;
-  /** Rings older than the previous one, latest first, back to the last in which all members were in sync. */
+  /** The rings before the previous one, newest first. Reset once all members are in sync with a ring. */
   #olderRings: readonly Ring[] = [];
   /** The earlier replicas of each slot that this node is still copying. */
   readonly #earlier = new Map<Slot, EarlierLists>();
@@ -43,8 +43,8 @@ export class FormerReplicas {
   /**
    * Records a ring change.
    *
-   * @param filling The slots that are being filled, or are about to be
-   * @param wasSettled Whether all members had confirmed the previous ring
+   * @param filling The hash slots whose data this node still has to copy.
+   * @param wasSettled Whether all members were in sync under the previous ring.
    */
   ringChanged(previous: Ring, filling: readonly Slot[], wasSettled: boolean): void {
     const isKept = this.#previous !== undefined && !wasSettled;
@@ -99,8 +99,8 @@ export class FormerReplicas {
   }
 
   /**
-   * The slot's replicas under both rings, without this node. An earlier replica may hold an entry that no
-   * current one does.
+   * The slot's replicas in `ring` and in `earlier`, without this node. A replica from the earlier ring may
+   * hold an entry that no current replica has.
    */
   of(slot: Slot, ring: Ring | undefined, earlier: Ring | undefined): readonly MemberId[] {
     const list = ring?.preferenceList(slot) ?? [];

@@ -38,14 +38,17 @@ import type { Now } from "../state-machine.ts";
 import { isBatched } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 
-/** Measured heap bytes of a hint, excluding its key: the object, its map entry and the map's slack. */
+/** The measured heap overhead of one hint, without its key: the object and its share of the map. */
 const HINT_OVERHEAD_BYTES = 320;
 /** Timeout after which an unacknowledged hint is sent again. */
 const REPLAY_TIMEOUT_MS = 1_000;
 const CLEAR_SLOTS_MAX = 1_024;
-/** Hints in flight to one target while client requests are queueing. Replay continues at negligible load. */
+/** The most hints in flight to one replica while this node is busy with client requests. */
 const BUSY_IN_FLIGHT_MAX = 4;
-/** How soon a replica may be told again to pull slots, if it missed new writes. Otherwise TELL_AGAIN_MS. */
+/**
+ * How often a replica is reminded of the slots that it must copy. The shorter interval applies if it has
+ * missed further writes since the last reminder.
+ */
 const TELL_NEW_WRITES_MS = 1_000;
 const TELL_AGAIN_MS = 10_000;
 
@@ -57,22 +60,22 @@ interface Hint {
   sentMs: number;
 }
 
-/** A clear request that a replica missed. The operation ID is 0 if another replica is only relaying it. */
+/** A request to clear slots that a replica missed. Its operation ID is 0 if a replica relays it. */
 export type ClearHint = Pick<ClearReplica, "version" | "opClient" | "opSeq" | "attempt">;
 
 interface Target {
   readonly hints: Map<string, Hint>;
   bytes: number;
   /**
-   * Slots that the target must repair by anti-entropy, because their hints overflowed, expired or lost their
-   * entry. The target is reminded of them for `hintWindowMs`.
+   * Slots that the returning replica must repair by anti-entropy, because hints cannot cover them: the hints
+   * overflowed or expired, or the entry is gone. The replica is reminded of these slots for `hintWindowMs`.
    */
   readonly slotsToSync: Set<Slot>;
   overflowMs: number;
   toldMs: number;
-  /** Slots that were cleared while the target was away. */
+  /** The slots that were cleared while the replica was unreachable. */
   readonly cleared: Map<Slot, ClearHint>;
-  /** Clears in flight, by message id. */
+  /** The replayed `clear` requests that await a reply, by message ID. */
   readonly clearsInFlight: Map<number, { readonly message: ClearReplica; readonly sentMs: number }>;
   readonly inFlight: Map<number, { readonly key: string; readonly version: number; readonly sentMs: number }>;
   replayed: number;
@@ -88,7 +91,7 @@ export interface HintsParts {
   shouldThrottle(now: Now): boolean;
   /** Starts a read repair of the key. */
   repair(key: string, now: Now): void;
-  /** Applies a clear to this node's own copies of the slots. */
+  /** Applies a `clear` request to this node's own data in the given slots. */
   clearOwn(message: ClearReplica, now: Now): void;
   readonly acceptor: Pick<Acceptor, "operationsOf">;
 }
@@ -117,7 +120,8 @@ export class Hints {
   add(member: MemberId, hint: { readonly key: string; readonly slot: Slot }, now: Now): void {
     const target = this.#target(member);
     if (target.slotsToSync.has(hint.slot)) {
-      // The replica was told to pull this slot before it missed this write, so it needs a new notice.
+      // The replica must copy this whole slot anyway. Note the time, so that it is told again after this
+      // write.
       target.overflowMs = now.monoMs;
       return;
     }
@@ -126,7 +130,7 @@ export class Hints {
     const { hintsPerTargetMax, hintBytesPerTargetMax } = this.#parts.options;
     const isFull = target.hints.size >= hintsPerTargetMax || target.bytes + bytes > hintBytesPerTargetMax;
     const isOver = this.#bytes + bytes > 4 * hintBytesPerTargetMax;
-    // Hints share the store's memory budget, and may displace only a limited share of the entries.
+    // Hints share the store's memory budget. The store evicts entries for them only up to a limit.
     if (isFull || isOver || !this.#parts.store.reserve(this.#bytes + bytes)) {
       this.#overflow(member, target, hint.slot, "overflow", now);
       return;
@@ -137,7 +141,7 @@ export class Hints {
     this.#parts.outbox.event({ type: "hintStored", target: member });
   }
 
-  /** Marks the slot for `member` to pull: it missed a write that this node does not hold either. */
+  /** Makes `member` copy the whole slot. Used when it missed a write that this node cannot replay. */
   addSlot(member: MemberId, slot: Slot, now: Now): void {
     this.#markForSync(this.#target(member), slot, now);
   }
@@ -154,15 +158,15 @@ export class Hints {
     for (const slot of slots) slotsToSync?.delete(slot);
   }
 
-  /** Remembers that `member` has not heard that the slot was cleared. One clear is kept for each slot. */
+  /** Records that `member` missed a `clear` of the slot. Only the newest one per slot is kept. */
   addClear(member: MemberId, slot: Slot, clear: ClearHint): void {
     const { cleared } = this.#target(member);
     if (clear.version >= (cleared.get(slot)?.version ?? 0)) cleared.set(slot, clear);
   }
 
   /**
-   * Stores hints to relay a clear request to the other replicas, in case its coordinator `from` missed one
-   * and then crashes. Slots that `from` replicates are skipped: anti-entropy covers those if it crashes.
+   * Queues a `clear` request for the slots' other replicas, in case its coordinator `from` crashes before it
+   * reaches them all. Skips slots of which `from` is a replica: its crash triggers anti-entropy for those.
    */
   keepClears(from: MemberId, slots: readonly Slot[], version: number): void {
     const { ring, self } = this.#parts.view;
@@ -188,7 +192,7 @@ export class Hints {
     return target === undefined || (this.drain(member).isDrained && !hasUntoldWrites(target));
   }
 
-  /** Sends a window of hints to each reachable target. Drops the hints for members that are gone. */
+  /** Sends the next hints to each reachable replica. Drops the hints for members no longer in the ring. */
   replay(now: Now): void {
     for (const [member, target] of this.#targets) {
       if (!this.#parts.view.isMember(member)) {
@@ -202,7 +206,7 @@ export class Hints {
     }
   }
 
-  /** Tells the target which slots it must pull: it may not know that it missed any writes. */
+  /** Tells a replica which slots it must copy, because it may not know that it missed any writes. */
   #requestPull(member: MemberId, target: Target, now: Now): void {
     const spacingMs = hasUntoldWrites(target) ? TELL_NEW_WRITES_MS : TELL_AGAIN_MS;
     if (target.slotsToSync.size === 0 || now.monoMs - target.toldMs < spacingMs) return;
@@ -256,7 +260,7 @@ export class Hints {
     if (message) this.#parts.outbox.peer(member, message);
   }
 
-  /** A message with a batch's entry and its operation list; `undefined` if there is no such list. */
+  /** For an entry written by a batch: a message with the entry and the batch's operation IDs, if known. */
   #batchMessage(entry: Entry, ids: Pick<Replicate, "id" | "ringId">): Decide | undefined {
     const operations = this.#parts.view.allSupport(EXACT) ? this.#parts.acceptor.operationsOf(entry) : [];
     if (operations.length === 0) return undefined;
@@ -265,7 +269,7 @@ export class Hints {
     return { kind: "decide", basis: "again", entry, operations, notAfter: 0, ...base, ...ids };
   }
 
-  /** Sends the missed clears, one message per version with up to 1,024 slots, until acknowledged. */
+  /** Resends the `clear` requests that the replica missed, with up to 1,024 slots per message. */
   #replayClears(member: MemberId, target: Target, ringId: RingId, now: Now): void {
     for (const [id, sent] of target.clearsInFlight) {
       if (now.monoMs - sent.sentMs > REPLAY_TIMEOUT_MS) target.clearsInFlight.delete(id);
@@ -274,7 +278,7 @@ export class Hints {
     const byVersion = new Map<number, { readonly clear: ClearHint; readonly slots: Slot[] }>();
     for (const [slot, clear] of target.cleared) {
       const group = byVersion.get(clear.version) ?? { clear, slots: [] };
-      // A message carries one attempt of one clear request. Slots that do not fit go into a later message.
+      // Group only slots from the same attempt of one `clear` request. The rest go into a later message.
       if (group.slots.length < CLEAR_SLOTS_MAX && isSameClear(group.clear, clear)) group.slots.push(slot);
       byVersion.set(clear.version, group);
     }
@@ -308,8 +312,8 @@ export class Hints {
   }
 
   /**
-   * Called when the target rejects a hinted clear request because a retry superseded it. That hint may have
-   * overwritten the hint for an earlier, valid clear of the slot, so the earlier hint is restored.
+   * Called when a replica rejects a replayed `clear` request because a retry has superseded it. Only one such
+   * request is kept per slot, so it may have displaced an earlier, valid one. Queues that earlier one again.
    */
   #rehintOwnClear(member: MemberId, { slots, version }: ClearReplica): void {
     for (const slot of slots) {
@@ -318,7 +322,7 @@ export class Hints {
     }
   }
 
-  /** Clears this node's own copies of the slots. A coordinator waits with that until another replica has. */
+  /** Applies a `clear` locally. A coordinator does that only after another replica has accepted it. */
   #followClear(message: ClearReplica, now: Now): void {
     const { ring, self } = this.#parts.view;
     const slots = message.slots.filter(
@@ -354,7 +358,7 @@ export class Hints {
   }
 
   #expire(member: MemberId, target: Target, now: Now): void {
-    // Keep reminding an unreachable target to pull its slots: the last notice may have been lost.
+    // While the replica is unreachable, keep its list of slots to copy: it may not have received the list.
     const isTold = !hasUntoldWrites(target) && this.#parts.view.isUsable(member);
     if (isTold && now.monoMs - target.overflowMs > this.#parts.options.hintWindowMs)
       target.slotsToSync.clear();
@@ -431,7 +435,7 @@ export class Hints {
   }
 }
 
-/** Whether the target has missed more writes in its marked slots since it was last told to pull them. */
+/** Whether the replica has missed more writes since it was last told which slots to copy. */
 function hasUntoldWrites({ slotsToSync, toldMs, overflowMs }: Target): boolean {
   return slotsToSync.size > 0 && toldMs <= overflowMs;
 }

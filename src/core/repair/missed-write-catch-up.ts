@@ -21,7 +21,7 @@ const UNREACHABLE_MS_MAX = 2_000;
 /** How many of the latest catch-up requests to one member are remembered, to accept late replies. */
 const REQUESTS_MAX = 64;
 
-/** A member that has not yet confirmed that its hints are drained. */
+/** A member that may still hold writes that this node missed (hinted handoff). */
 interface Pending {
   readonly sinceMs: number;
   /** The IDs of the most recent catch-up requests to this member. Replies to other IDs are ignored. */
@@ -33,12 +33,12 @@ export interface CatchUpParts {
   readonly view: ClusterView;
   readonly outbox: Outbox;
   readonly nextId: () => number;
-  /** Flags the slots shared with the member for anti-entropy, because it cannot hand off its hints. */
+  /** Schedules anti-entropy for all slots shared with a member that cannot hand off missed writes. */
   flagShared(member: MemberId): void;
   flagForRepair(slots: CatchUpReply["slots"]): void;
 }
 
-/** Polls members until each has handed off its hints for this node. Bounded by the number of members. */
+/** Polls the other members until each has handed off all the writes that this node missed. */
 export class CatchUp {
   readonly #parts: CatchUpParts;
   readonly #pending = new Map<MemberId, Pending>();
@@ -53,7 +53,7 @@ export class CatchUp {
     return this.#pending.size > 0;
   }
 
-  /** Whether the member has yet to confirm that it keeps no hints for this node. */
+  /** Whether the member has yet to confirm that it has handed off all writes that this node missed. */
   isAsking(member: MemberId): boolean {
     return this.#pending.has(member);
   }

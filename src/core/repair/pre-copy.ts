@@ -29,7 +29,7 @@ export class PreCopy {
     this.#holders = holders;
   }
 
-  /** The planned ring whose pre-copy is complete; "" for none. */
+  /** The ID of the planned next ring, once this node has copied its data for that ring; else "". */
   get preparedRingId(): RingId | "" {
     return this.#preparedRingId;
   }
@@ -47,8 +47,9 @@ export class PreCopy {
   }
 
   /**
-   * Whether this node keeps its pre-copied data of the slot when `ring` takes effect. The data is kept even
-   * after an abandoned pre-copy, because the member that applied the ring change may still count on it.
+   * Whether to keep the slot's data, copied in advance, when `ring` takes effect. It is kept even if this
+   * node abandoned the copy: the member that committed the ring change may have assumed that the data is
+   * here.
    */
   keepsFor(ring: Ring, slot: Slot): boolean {
     return ring.id === this.#latestRingId || this.includes(slot);

@@ -1,5 +1,6 @@
-// The serving side of a copy: answers a pull from this node's store. Stateless: the cursor is the last key
-// sent, in key order, so a lost answer or a restart of either side costs one message.
+// Answers a pull: another node's request to copy hash slots from this node's store. The handler keeps no
+// state. Keys are sent in order, and each request names the last key received. So after a lost reply or a
+// restart, only one request has to be repeated.
 
 import type { Slot } from "../../base/ids.ts";
 import type { Pull, PullLoaded, PullNewer, PullReply } from "../messages/replicas.ts";
@@ -30,7 +31,7 @@ export function answerPull(
   let bytes = 0;
   let after = "";
   for (const [index, slot] of pull.slots.entries()) {
-    // After a restart with different members, this node may hold snapshot data of others' slots.
+    // After a restart with different members, this node's snapshot may hold slots that now belong to others.
     const isLoaded = slots.isWarming(slot) || (parts.isRestoring === true && store.digest(slot).count > 0);
     if (!slots.isCopySource(slot) && !(isOfLoaded && isLoaded)) {
       done.push({ slot, isEntitled: false, isSame: slots.isFilling(slot) });
@@ -64,7 +65,8 @@ export function answerPull(
     status: "ok",
     entries,
     slotsDone: done.length,
-    // Per slot, the highest evicted version. For snapshot data, only evictions before the snapshot count.
+    // The highest version evicted from each slot. For snapshot data, only evictions before the snapshot
+    // count.
     floors: done.map(({ slot }) =>
       slots.isCopySource(slot) ? store.floor(slot) : purges.inheritedFloor(slot),
     ),

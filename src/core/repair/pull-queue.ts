@@ -17,49 +17,49 @@
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 
 /**
- * Slots per pull request: initially few, because the source's speed is unknown. Above the maximum, comparing
- * the slots' digests would block both nodes long enough to delay clients.
+ * The initial and the maximum number of slots per pull request. Pulls start small because the peer's speed is
+ * unknown. With more than the maximum, comparing the slots' digests would delay clients on both nodes.
  */
 const SLOTS_START = 64;
 const SLOTS_MAX = 256;
 /** A pull asks for at least this many slots, even if the last reply had room for only part of one slot. */
 const SLOTS_USEFUL_MIN = 4;
-/** A reply delay up to this is noise: timers and garbage collection cause as much. */
+/** A reply that is at most this much slower than the fastest one causes no pause. It is only jitter. */
 const DELAY_MS_QUIET = 4;
 /** A reply that is this much slower than the fastest one lengthens the pause between pulls. */
 const DELAY_MS_BUSY = 12;
-/** Pulls of slots that clients wait for shrink while their replies take longer than this. */
+/** If an urgent pull (clients wait for its slots) takes longer than this, the next pull is smaller. */
 const URGENT_PULL_MS_MAX = 40;
 const PAUSE_MS_MAX = 250;
 /**
- * Throttles copying while clients are served: each pull is followed by a pause of this many times its
- * duration. The factor starts at the maximum; fast replies lower it and slow ones raise it. At the minimum,
- * copying takes a sixth of the time. Shorter pauses raise client latency (`npm run bench:rebalance`).
+ * Throttles copying while clients are served: after each request, copying pauses for a multiple of the time
+ * that the request took. The multiple starts at the maximum. Fast replies lower it, and slow ones raise it. A
+ * lower minimum would raise client latency (`npm run bench:rebalance`).
  */
 const REST_SHARE_MIN = 5;
 const REST_SHARE_MAX = 12;
 const REST_SHARE_STEP = 0.9;
-/** A pull reply of this size is followed by a full pause. Smaller replies get proportionally shorter ones. */
+/** The pause after a reply is proportional to the reply's size, up to this size. */
 const FULL_REPLY_BYTES = 64 * 1024;
 const PAUSE_SCALE_MIN = 0.1;
 
-/** Status of a slot at one source member: not requested yet. The next constants are the other statuses. */
+/** The statuses of a slot at one member that it may be copied from. This one means not requested yet. */
 export const SLOT_UNKNOWN = 0;
 export const SLOT_COPIED = 1;
 export const SLOT_NO_AUTHORITY = 2;
 /** The slot is queued for a pull from the source, or is being pulled. */
 const SLOT_QUEUED = 3;
-/** Slot status: pull again later. The source is still copying the slot, or an entry could not be stored. */
+/** Request the slot again later: the peer is still copying it, or an entry could not be stored here. */
 export const SLOT_LATER = 4;
 
 /** The properties of a pull reply that determine the size and timing of the next pull. */
 interface Answer {
   readonly slotsDone: number;
-  /** Whether to pause longer before the next pull: the source is busy with clients and the pull can wait. */
+  /** Whether to pause longer before the next pull. True if the peer is busy and the data is not urgent. */
   readonly rests: boolean;
   /** The size of the reply's entries. */
   readonly bytes?: number;
-  /** The work of comparing the reply's slots in anti-entropy, expressed in bytes. */
+  /** The cost of comparing the slots' digests, as an equivalent number of bytes copied. */
   readonly comparedBytes?: number;
 }
 
@@ -73,14 +73,14 @@ export interface Asked {
 export class CopySource {
   readonly member: MemberId;
   readonly status = new Uint8Array(SLOT_COUNT);
-  /** Whether the source is reachable. `isMember`: whether it may come back if not. The copy job sets both. */
+  /** Whether the member is reachable, and (`isMember`) whether it is worth waiting for if it is not. */
   isUsable = false;
   isMember = false;
   asked: Asked | undefined;
   /** For a partly received slot: the last key received ("" for none), and all keys received so far. */
   after = "";
   partialKeys = new Set<string>();
-  /** For a partly received slot: when it was first requested, and its newest local version then. */
+  /** For a partly received slot: when it was first requested, and this node's newest version in it then. */
   partialStart: { readonly askedMs: number; readonly newest: number } | undefined;
   /** Slots with a received entry that could not be stored yet. */
   readonly refused = new Set<Slot>();
@@ -92,10 +92,10 @@ export class CopySource {
   #restShare = REST_SHARE_MAX;
   #todo: Slot[] = [];
   #head = 0;
-  /** How many slots were moved to the front since the last pull was sent. */
+  /** How many slots were moved to the front of the queue since the last request was sent. */
   #promoted = 0;
   #slotsMax = SLOTS_START;
-  /** An estimate of how many slots fit into one reply. The digests of further slots would be wasted work. */
+  /** An estimate of how many slots fit into one reply. Requesting more would compute digests in vain. */
   #slotsUseful = SLOTS_MAX;
   #quickestMs = Number.POSITIVE_INFINITY;
 
@@ -127,12 +127,12 @@ export class CopySource {
   }
 
   /**
-   * The next slots to request from this source, ascending. Slots that clients wait for are not mixed with
-   * others. They stay queued until {@link taken}. A pull must list its slots in ascending order, so without
-   * sorting an unordered queue would need many small pulls.
+   * The next slots to request from this member, in ascending order as the protocol requires. Slots that
+   * clients are waiting for are never requested together with other slots. All returned slots stay queued
+   * until {@link taken} removes them.
    */
   next(): readonly Slot[] {
-    // A request that waits for a slot is answered sooner if the pull carries no other slots.
+    // If clients are waiting for some slots, request only those, so that the reply comes sooner.
     const sizeMax = this.#promoted > 0 ? this.#promoted + Number(this.after !== "") : this.#slotsUseful;
     this.#promoted = 0;
     const todo = this.#todo;
@@ -143,7 +143,7 @@ export class CopySource {
     let end = head + 1;
     while (end < endMax && this.#isUrgent(todo[end]!) === isUrgent) end++;
     const slots = todo.slice(head, end).sort((a, b) => a - b);
-    // A partly received slot must stay first, because the cursor refers to it.
+    // A partly received slot must stay first, because the resume key (`after`) applies to the first slot.
     const from = this.after === "" ? 0 : slots.indexOf(first);
     const ordered = [...slots.slice(from), ...slots.slice(0, from)];
     for (const [index, slot] of ordered.entries()) todo[head + index] = slot;
@@ -189,7 +189,8 @@ export class CopySource {
       : Math.max(SLOTS_USEFUL_MIN, 2 * slotsDone);
     this.#quickestMs = Math.min(this.#quickestMs, tookMs);
     const delayMs = tookMs - this.#quickestMs;
-    // An urgent slot that a request asks for next must wait for the pull in flight, so keep slow ones small.
+    // A slot that a client needs has to wait for the pull in flight. So shrink urgent pulls when they are
+    // slow.
     const isSlow = tookMs > URGENT_PULL_MS_MAX && this.#isUrgent(slots[0]!);
     this.#slotsMax = isSlow
       ? Math.max(SLOTS_START, this.#slotsMax >> 1)

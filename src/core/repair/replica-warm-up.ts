@@ -60,12 +60,12 @@ export class Warming {
   #filledFromFew = 0;
   /** Whether the ring lost its majority at any time since this node began copying these slots. */
   #wasMajorityLost = false;
-  /** The version up to which this job clears slots that may be stale after the ring lost its majority. */
+  /** If the ring lost its majority, possibly stale slots are emptied of all entries up to this version. */
   #forgettingVersion = 0;
-  /** The time until which unreachable members that left in the last ring change are awaited. */
+  /** Until when to wait for data from unreachable members that left in the last ring change. */
   #leftUntilMs = Number.NEGATIVE_INFINITY;
   #isLeftAwaited = false;
-  /** The ID of the last ring whose pre-copy was complete when it took effect; otherwise "". */
+  /** The ID of the last ring for which this node had copied all its data in advance; otherwise "". */
   preCopiedRingId: RingId | "" = "";
 
   constructor(parts: WarmingParts, holders: FormerReplicas) {
@@ -78,7 +78,7 @@ export class Warming {
     return { slotsDone: this.#slots - this.copy.remaining, slotsTotal: this.#slots, sinceMs: this.#sinceMs };
   }
 
-  /** Called at node start. A restarted ring member delays copying until its old Paxos promises expire. */
+  /** Called at startup. Delays copying until any Paxos promises made before a restart have expired. */
   started(): void {
     const { startedMs, view } = this.#parts;
     if (view.ring?.has(view.self) === true) this.#fromMs = startedMs + PROMISE_MS;
@@ -105,7 +105,8 @@ export class Warming {
     if (this.copy === undefined) return;
     this.copy.advance(now);
     if (this.copy.isDone && this.#isRefreshing) this.#copyAll(view.ring!, now); // a job has a ring
-    // Also merge snapshots if the copy is stuck after a ring change: its source may be waiting for this node.
+    // Also fall back to snapshot data if the copy is stuck after a ring change. This node and the member that
+    // it copies from may be waiting for each other.
     const isMergeDue = this.copy.isDone || (this.copy.isStuck && this.#holders.previous !== undefined);
     if (isMergeDue && this.#unsourcedSlots.length > 0) this.#mergeLoaded(view.ring!, now); // a job has a ring
     if (this.copy.isDone) this.#finish(this.copy, now);
@@ -145,8 +146,8 @@ export class Warming {
     const { slots } = this.#parts;
     const holders = this.#holders;
     const isUrgent = this.#urgency(ring);
-    // A write acknowledged under the previous ring is on a majority of that ring's replicas, which may have
-    // been more numerous than now.
+    // The previous ring may have had more replicas per slot. Copy from enough members to overlap its write
+    // quorums as well.
     const previous = holders.previous ?? ring;
     const owed = (slot: Slot) => sourcesNeeded(previous.preferenceList(slot).length);
     const needed = (slot: Slot) => Math.max(owed(slot), sourcesNeeded(ring.preferenceList(slot).length));
@@ -160,8 +161,8 @@ export class Warming {
       isRequired: (slot, member) => holders.isRequired(slot, member, ring),
       needed,
       enough: needed,
-      // After a restart, wait for sources that are still copying the slot. After a ring change, do not: those
-      // sources copy from the same members as this node, so they have nothing to add.
+      // After a restart, wait for replicas that are still copying the slot themselves. After a ring change,
+      // do not wait: they copy from the same members as this node, so they have nothing to add.
       waitsForFilling: (slot) => !slots.isGained(slot),
       waitsForLeft: () => this.#isLeftAwaited,
       isUrgent,
@@ -208,8 +209,8 @@ export class Warming {
       slots: unsourced,
       candidates: (slot) => (isOtherRing ? others : holders.ofFilling(slot, ring)),
       needed: () => ring.members.length,
-      // These sources and this node together overlap every write quorum. So their snapshots contain every
-      // write that was acknowledged before the snapshots were taken.
+      // Merge the snapshots of enough replicas that, together with this node, they overlap every write
+      // quorum. The result then has every write that was acknowledged before the snapshots were taken.
       enough: () => Math.max(isOtherRing ? 1 : 0, sourcesNeeded(ring.copies) - 1),
       done: (slot, _sources, at) => {
         holders.filled(slot);

@@ -39,11 +39,11 @@ const PULL_TIMEOUT_MS = 2_000;
 const SOURCE_REST_MS = 100;
 /** Interval for asking a source again for a slot that the source itself is still copying. */
 const ASK_AGAIN_MS = 1_000;
-/** The same interval for a slot that a client request is waiting for. */
+/** The retry interval for a slot that could not be copied yet, if a client request is waiting for it. */
 const ASK_AGAIN_DEMANDED_MS = 50;
-/** The work of copying an entry apart from its key and value, expressed in bytes. */
+/** For throttling: the fixed cost of copying one entry, as an equivalent number of bytes. */
 const ENTRY_COST_BYTES = 64;
-/** The work of comparing one slot in anti-entropy, even if no entry differs, expressed in bytes copied. */
+/** For throttling: the cost of comparing one slot's digests, as an equivalent number of bytes. */
 const COMPARISON_COST_BYTES = 256;
 
 export interface CopyParts extends UnmatchedValuesParts {
@@ -55,7 +55,7 @@ export interface CopyParts extends UnmatchedValuesParts {
   lags(member: MemberId, key: string, slot: Slot, now: Now): void;
   /** Called when a member may hold stale values of the slot. The member is asked to run anti-entropy. */
   mayBeStale(member: MemberId, slot: Slot, now: Now): void;
-  /** Whether the entry is left from an abandoned attempt, whose retry completed under another version. */
+  /** Whether the entry comes from a failed write attempt whose retry succeeded with another version. */
   isDead(entry: Entry): boolean;
   /** Called for each copied entry that was stored, or that this node already held. */
   copied(entry: Entry, slot: Slot, now: Now): void;
@@ -95,25 +95,25 @@ export interface CopyJob {
   readonly ringId: RingId;
   /** Whether this is a pre-copy for a planned ring. */
   readonly isPreCopy?: boolean;
-  /** Whether to pull the data that members loaded from their snapshots, even if they are not in sync. */
+  /** Whether to copy the data that members loaded from snapshots, even from members that are not in sync. */
   readonly isOfLoaded?: boolean;
-  /** Pulls only entries above this version, and ignores the source's evictions and clears. @default 0 */
+  /** Copies only entries above this version. If set, the peer's removals are not copied. @default 0 */
   readonly since?: number;
   /** Whether this is anti-entropy: this node already holds the slots and compares them with its peers. */
   readonly isComparison?: boolean;
   readonly slots: readonly Slot[];
   /** Members that may hold the slot, best first, without this node. */
   candidates(slot: Slot): readonly MemberId[];
-  /** Whether a copy from the member counts towards `needed`. By default every candidate's does. */
+  /** Whether a copy from this member counts towards the `needed` number of copies. Default: always. */
   isRequired?(slot: Slot, member: MemberId): boolean;
-  /** How many sources must be copied to complete the slot; at least 1. */
+  /** From how many members the slot must be copied to be complete; at least 1. */
   needed(slot: Slot): number;
   /**
-   * How many sources must be copied before the job stops waiting for unavailable ones. With 0, the job still
-   * waits for one reply.
+   * Once the slot has been copied from this many members, the job stops waiting for unavailable ones. Even
+   * with 0, the job waits for at least one reply.
    */
   enough(slot: Slot): number;
-  /** Whether to wait for sources that are still copying the slot. Deadlocks if they wait for this node. */
+  /** Whether to wait for members that are still copying the slot. They must not wait for this node. */
   waitsForFilling?(slot: Slot): boolean;
   /** Whether to wait for unreachable members that have left the ring, as if they were still members. */
   waitsForLeft?(): boolean;
@@ -146,7 +146,7 @@ interface SlotAnswer {
   /** The keys received from the source, which may include keys of other slots. */
   readonly keys: ReadonlySet<string>;
   readonly askedMs: number;
-  /** The slot's newest local version when the transfer began. The source may have skipped newer keys. */
+  /** The slot's newest local version when the transfer began. Keys written later may not be in it. */
   readonly newest: number;
 }
 
@@ -156,21 +156,21 @@ export class Copy {
   readonly #job: Required<CopyJob>;
   readonly #unmatched: UnmatchedValues;
   readonly #sources = new Map<MemberId, CopySource>();
-  /** Cache of the sources for each candidate list. The lists are few, because slots share them. */
+  /** Caches the per-member copy state for each list of replicas. Many slots share the same list. */
   readonly #byCandidates = new Map<readonly MemberId[], readonly CopySource[]>();
-  /** Per slot: how many sources it was copied from, and at how many sources it is queued. */
+  /** For each slot: how many members it was copied from, and (`#inFlight`) how many it is queued at. */
   readonly #copied = new Uint8Array(SLOT_COUNT);
   readonly #inFlight = new Uint8Array(SLOT_COUNT);
   /** Per slot: how many of its sources had nothing to send, because they are still copying it themselves. */
   readonly #blank = new Uint8Array(SLOT_COUNT);
   /** Slots for which a client request is known to be waiting. */
   readonly #demanded = new Set<Slot>();
-  /** Slots that were idle when a client request for them arrived, and when they may next be retried. */
+  /** Slots that a client is waiting for but that no member could supply yet. They are retried sooner. */
   readonly #demandedIdle = new Set<Slot>();
   #retryDemandedMs = Number.NEGATIVE_INFINITY;
   /** Slots not yet assigned to a member to pull from. The first {@link advance} assigns them. */
   #unassigned: readonly Slot[];
-  /** Unfinished slots that are not queued at any source, for example because none is reachable. */
+  /** Unfinished slots that are not being requested from any member, for example as none is reachable. */
   readonly #idle = new Set<Slot>();
   /** Whether this node is serving clients. If so, it sends one pull at a time and pauses after each reply. */
   #isThrottled = false;
@@ -259,7 +259,7 @@ export class Copy {
     for (const source of this.#sourcesOf(this.#job.candidates(slot))) source.askAgain(slot);
   }
 
-  /** Retries the slots whose last pull could not complete them, and that a client has asked for since. */
+  /** Retries the slots that could not be copied yet and that a client is now waiting for. */
   #retryDemanded(now: Now): void {
     if (this.#demandedIdle.size === 0 || now.monoMs < this.#retryDemandedMs) return;
     this.#retryDemandedMs = now.monoMs + ASK_AGAIN_DEMANDED_MS;
@@ -284,7 +284,7 @@ export class Copy {
     }
   }
 
-  /** The source with queued slots and no pull in flight whose pause ends first. */
+  /** The member to pull from next: of those with work and no request in flight, the one due first. */
   #nextSource(): CopySource | undefined {
     let next: CopySource | undefined;
     for (const source of this.#sources.values()) {
@@ -295,9 +295,9 @@ export class Copy {
   }
 
   /**
-   * Queues the slot at its next source, or finishes it when no remaining source can add anything. Sources are
-   * pulled in turn, so that the second one's digests match the data from the first. Pulled in parallel, both
-   * would send everything.
+   * Queues the slot for copying from the next member, or finishes it if no member can add anything. Members
+   * are asked one at a time. After the first copy, the next member's digest usually matches and it sends no
+   * data. Asked in parallel, each would send the whole slot.
    */
   #assign(slot: Slot, now: Now): void {
     const needed = this.#job.needed(slot);
@@ -345,7 +345,7 @@ export class Copy {
     this.#idle.add(slot);
   }
 
-  /** Takes a source's answer about a value that it lacks. Returns false when it was not for this job. */
+  /** Handles a member's explanation of why it lacks a value. Returns false if this job did not ask. */
   absenceReplied(from: MemberId, reply: AbsenceReply, now: Now): boolean {
     return this.#unmatched.replied(from, reply, now);
   }
@@ -412,18 +412,20 @@ export class Copy {
       // Accept the version even if it is far ahead of this node's clock. Other replicas hold the entry, so
       // this replica would be incomplete without it.
       clock.observe(entry.version, now.wallMs);
-      // The copied version came from an abandoned write attempt, and must not replace the local entry. Store
-      // a hint for the source instead, which leads to a repair that gives the local entry a higher version.
+      // The copied entry comes from a failed write attempt, and must not replace the local entry. Queue a
+      // hinted handoff to the sender instead. That triggers a read repair, which gives the local entry a
+      // higher version.
       if (isDead(entry) && store.head(slot, entry.key) !== undefined) {
         this.#hintSource(source, entry.key, slot, now);
         continue;
       }
-      // Do not store an entry that a Paxos promise or an undecided transaction blocks. The slot is compared
-      // again later, when the block has ended.
+      // Do not store the entry while a Paxos round or an uncommitted transaction holds its key. The slot is
+      // compared again later.
       const isKept = () => transactions.blocks(store.head(slot, entry.key), entry, now);
       const isBlocked = !promises.mayStore(slot, entry.key, entry) || isKept();
       const status = isBlocked ? "retry" : this.#store(source, entry, { slot, askedMs }, now);
-      // Pull the slot again later, also if a lock or pinned entry did not fit: quorums depend on those.
+      // Copy the slot again later if the entry was blocked. Do the same if a lock or pinned entry did not fit
+      // into memory, because an in-sync replica must hold all of those.
       if (status === "retry" || (status === "full" && !slots.isInSync(slot) && isUnevictable(entry))) {
         slots.flagForRepair(slot);
         source.refused.add(slot);
@@ -433,7 +435,8 @@ export class Copy {
       if (status === "newer" && store.head(slot, entry.key) !== undefined) {
         this.#hintUncopied(entry.key, slot, now);
       } else if (status === "stored" && store.digest(slot).sum !== before) {
-        // This version is new here, so the members copied from earlier lack it too: store hints for them.
+        // This version is new to this node, so the members that it already copied from lack it too. Send it
+        // to them by hinted handoff.
         this.#unmatched.added(slot, entry);
         for (const other of this.#sources.values()) {
           if (other !== source && other.status[slot] === SLOT_COPIED)
@@ -448,8 +451,9 @@ export class Copy {
   }
 
   /**
-   * Stores a copied entry. The store rejects a new key that is older than the slot's last evicted entry. Such
-   * a key is stored anyway if this node missed its write. Returns `retry` while that is still unknown.
+   * Stores a copied entry. The store normally rejects a new key older than the slot's last evicted entry, as
+   * it may have been evicted. If this node only missed the write, the key is stored anyway. Returns `retry`
+   * if it cannot tell yet.
    */
   #store(
     { member }: CopySource,
@@ -476,8 +480,8 @@ export class Copy {
   }
 
   /**
-   * Called when a source holds an older version of a key than this node. The replicas not compared yet may be
-   * outdated too, so they get hints now: this node may lose the slot before it can compare them.
+   * Called when a peer sent an older version of a key than this node holds. Queues a hinted handoff of the
+   * key for all replicas not compared yet. This node may lose the slot before it can compare with them.
    */
   #hintUncopied(key: string, slot: Slot, now: Now): void {
     const { view, lags } = this.#parts;
@@ -502,7 +506,7 @@ export class Copy {
     for (let index = 0; index < reply.slotsDone; index++) {
       const slot = slots[index]!;
       const isEntitled = reply.entitled[index] === true;
-      // If the source is not in sync for the slot, `isSame` instead means that it is still copying the slot.
+      // For a slot that the sender cannot supply, the `isSame` flag means "I am still copying this slot".
       const isBlank = !isEntitled && reply.isSame[index] === true;
       if (isEntitled) source.status[slot] = SLOT_COPIED;
       else source.status[slot] = isBlank && this.#job.waitsForFilling(slot) ? SLOT_LATER : SLOT_NO_AUTHORITY;
@@ -525,8 +529,8 @@ export class Copy {
   }
 
   /**
-   * After a slot is copied, adopts the versions up to which the source has evicted or cleared the slot's
-   * entries, and notes the local entries that the source lacks.
+   * After a slot is copied from a member, takes over that member's eviction and `clear` watermarks for the
+   * slot. Also notes the local entries that the member lacks.
    */
   #adoptSlotState(
     source: CopySource,
@@ -542,7 +546,7 @@ export class Copy {
       reply.isSame[index] === true ? [] : [...store.heads(slot)].filter(({ key }) => !keys.has(key));
     const lacked = unsent.filter(({ version }) => version <= newest);
     this.#unmatched.sourceCopied(slot, { member: source.member, floor, askedMs }, lacked);
-    // Store a hint for each entry that the source lacks, unless the source may have evicted it.
+    // Hand off to the peer each entry that it lacks, unless the peer may have evicted that entry.
     if (this.#job.isComparison)
       for (const { key, version } of unsent) if (version > floor) this.#hintSource(source, key, slot, now);
     if (slots.isInSync(slot)) store.raiseFloor(slot, floor);
@@ -566,7 +570,7 @@ export class Copy {
     }
   }
 
-  /** Refreshes the sources' reachability, once for all the slots of a step. */
+  /** Caches whether each member is reachable, so that this is not looked up again for every slot. */
   #refreshSources(): void {
     const { view } = this.#parts;
     for (const source of this.#sources.values()) {
@@ -577,7 +581,8 @@ export class Copy {
 
   #mayComeBack(member: MemberId): boolean {
     const { view } = this.#parts;
-    // A pre-copy does not wait for a dead member marked for eviction. If it returns, a new ring is planned.
+    // A copy ahead of a ring change does not wait for a dead member that is about to be evicted. If that
+    // member returns, the ring change is planned again.
     if (this.#job.isPreCopy && view.isCondemned(member)) return false;
     return view.isMember(member) || (this.#job.waitsForLeft() && view.hasLeft(member));
   }
