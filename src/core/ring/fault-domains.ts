@@ -21,7 +21,7 @@ export function isMachineZone(zone: string): boolean {
   return zone.startsWith(MACHINE_PREFIX);
 }
 
-/** The largest single failure that leaves every slot a write quorum. The same host means the same machine. */
+/** The largest failure (zone, machine or process) after which every slot still has a write quorum. */
 export function toleranceOf(ring: Ring, addressOf: (member: MemberId) => string): Tolerance {
   const zones = new Map(ring.members.map(({ id, zone }) => [id, zone]));
   const hosts = new Map(ring.members.map(({ id }) => [id, hostOf(addressOf(id))]));

@@ -12,7 +12,7 @@ import { type MemberId, SLOT_COUNT } from "../../base/ids.ts";
 const BUCKET_MASK = 2 * SLOT_COUNT - 1;
 const EMPTY = -1;
 
-/** Rows of `copies` indexes into `ids`, one row per slot. */
+/** A flat table with one row per slot. A row lists the slot's `copies` replicas as indexes into `ids`. */
 export interface ReplicaRows {
   readonly table: Uint16Array;
   readonly copies: number;

@@ -28,7 +28,7 @@ export function computeReplicaTable({ owners, members, copies }: WalkInput): Uin
   const zones = numberZones(members);
   const ownedCounts = countByMember(owners, members.length);
   const owning = [...ownedCounts.keys()].filter((member) => ownedCounts[member]! > 0);
-  // A member of tiny weight may own no slot. The clockwise walk never finds it, so it holds no replicas.
+  // A member with a tiny weight may own no slot. Replicas are chosen among slot owners, so it holds no data.
   assert(owning.length >= copies, "at least as many slot owners as replicas");
   const zonesOwning = new Set(owning.map((owner) => zones[owner])).size;
   const wantedApart = computeZoneRule(members, copies) === "distinct" ? copies : 2;
@@ -56,7 +56,7 @@ function numberZones(members: readonly Zoned[]): Uint16Array {
 interface Walk {
   readonly owners: Uint16Array;
   readonly zones: Uint16Array;
-  /** How many leading replicas must be in distinct zones; at most the number of zones that own slots. */
+  /** The first this many replicas of a slot must be in different zones. At most the number of zones. */
   readonly placesApart: number;
   /** Output buffer for the member indexes of one slot's replicas. */
   readonly row: Uint16Array;

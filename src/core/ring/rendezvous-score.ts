@@ -13,16 +13,16 @@
 import { mix32 } from "../../base/hash.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
 
-/** Slots per block; a member's scores are spread evenly within each block. 64 or 256 balance equally well. */
+/** Scores are spread evenly within blocks of this many slots. 64 or 256 would balance equally well. */
 export const BLOCK_SIZE = 128;
 const BLOCK_BITS = 7;
-/** The low bits of a rendezvous score, which come from a hash. The top 7 come from a permutation. */
+/** How many low bits of a 32-bit score come from a hash. The top 7 bits come from a permutation. */
 const HASH_BITS = 32 - BLOCK_BITS;
 const BLOCK_COUNT = SLOT_COUNT / BLOCK_SIZE;
 
-/** 2^32 / golden ratio, as a step: successive multiples are far apart in all bits. */
+/** 2^32 / golden ratio. Its multiples are well spread over 32 bits, which makes them good hash seeds. */
 const GOLDEN = 0x9e3779b1;
-/** A member of weight w hashes with w seeds, this far apart. It differs from GOLDEN to avoid correlation. */
+/** The distance between a member's hash seeds. A member has one seed per unit of weight. */
 const COPY_STEP = 0x61c88647;
 
 const SLOT_SEEDS = seeds(0, SLOT_COUNT);
@@ -59,8 +59,8 @@ export interface BestScores {
 }
 
 /**
- * Makes member `index` the owner of every slot for which it beats the best score so far. Most slots are
- * decided by the permutation alone, without a hash, which at least halves the cost of building a ring.
+ * Makes member `index` the owner of every slot for which it beats the best score so far. Most slots are ruled
+ * out by the score's top 7 bits, which need no hash. That at least halves the cost of building a ring.
  */
 export function claimSlots(index: number, { seed, weight }: Scorer, best: BestScores): void {
   const { scores, owners } = best;
@@ -93,7 +93,7 @@ function join(stratum: number, slot: number, seed: number): number {
   return ((stratum << HASH_BITS) | (mix32(SLOT_SEEDS[slot]! ^ seed) >>> BLOCK_BITS)) >>> 0;
 }
 
-/** Shuffles the 128 positions in a block of slots by `key`. Each step is reversible, so none collide. */
+/** Maps a slot to a pseudo-random position from 0 to 127. Slots of one block get distinct positions. */
 function permuteInBlock(slot: number, key: number): number {
   let place = slot & (BLOCK_SIZE - 1);
   place = (Math.imul(place, key | 1) + (key >>> 7)) & (BLOCK_SIZE - 1);

@@ -24,12 +24,12 @@ export function movedShare(from: Ring, to: Ring): number {
   return moved / SLOT_COUNT;
 }
 
-/** The minimum possible {@link movedShare}: the sum of the increases in members' fair shares. */
+/** The smallest fraction of slots that must change owner to give each member its new fair share. */
 export function idealMovedShare(from: Ring, to: Ring): number {
   return to.members.reduce((sum, { id }) => sum + Math.max(0, to.idealShare(id) - from.idealShare(id)), 0);
 }
 
-/** The fraction of all slot replicas in `to` that must be transferred to a new member, 0 to 1. */
+/** The fraction of all slot replicas (0 to 1) that must be copied when ring `from` becomes ring `to`. */
 export function movedCopiesShare(from: Ring, to: Ring): number {
   let moved = 0;
   for (const slot of allSlots()) {
@@ -38,7 +38,7 @@ export function movedCopiesShare(from: Ring, to: Ring): number {
   return moved / (SLOT_COUNT * copiesOf(to));
 }
 
-/** The minimum possible {@link movedCopiesShare}. */
+/** The smallest fraction of slot replicas that must be copied to give each member its new fair share. */
 export function idealMovedCopiesShare(from: Ring, to: Ring): number {
   const copies = (ring: Ring, id: MemberId): number => ring.idealShare(id) * copiesOf(ring);
   const gained = to.members.reduce((sum, { id }) => sum + Math.max(0, copies(to, id) - copies(from, id)), 0);

@@ -38,8 +38,8 @@ export interface RingParameters {
   /** The replication factor, at least 1. */
   readonly replicas: number;
   /**
-   * The most slots that a member may own, in percent of its fair share. 104 leaves room for rounding up
-   * within a 105 % bound. A tighter limit such as 102 would move more slots at each join.
+   * The most slots that a member may own, in percent of its fair share. With 104, the result stays within 105
+   * % after rounding up. A tighter limit such as 102 would move more slots at each join.
    */
   readonly capPercent: number;
 }
@@ -61,10 +61,10 @@ export class Ring {
   /** How replicas are spread over zones. With `preferred`, two replicas of a slot may share a zone. */
   readonly zoneRule: ZoneRule;
   readonly #shares: Shares;
-  /** Copies of each slot: `replicas`, or all members where there are fewer. */
+  /** The actual number of replicas per slot: the replication factor, or the member count if lower. */
   readonly copies: number;
   readonly #indexes: ReadonlyMap<string, number>;
-  /** The replicas of all slots: `copies` member indexes per slot. */
+  /** A flat table of every slot's replicas, with `copies` indexes into `members` for each slot. */
   readonly #table: Uint16Array;
   /** The preference list of each slot. Equal lists share one array. */
   readonly #lists: readonly (readonly MemberId[])[];
@@ -110,8 +110,8 @@ export class Ring {
   }
 
   /**
-   * The slot's min(replicas, members) distinct replicas in ring order, owner first. Under the zone rule
-   * `preferred`, the second is the nearest member of another zone. Returns a shared array without allocating.
+   * The slot's distinct replicas in ring order, owner first. With the zone rule `preferred`, the second
+   * replica is the nearest member in another zone. The array is shared, so the call allocates nothing.
    */
   preferenceList(slot: Slot): readonly MemberId[] {
     const list = this.#lists[slot];

@@ -31,8 +31,8 @@ interface Assignment extends SlotTable {
 /**
  * Computes the owners of all slots.
  *
- * @param members In byte-wise order of their ids; at most 65,535.
- * @param caps Most slots of each member; together at least the number of slots.
+ * @param members Sorted bytewise by ID; at most 65,535.
+ * @param caps The most slots that each member may own. The sum must be at least the number of slots.
  */
 export function computeSlotTable(members: readonly Scorer[], caps: readonly number[]): SlotTable {
   const table = assignFirstChoices(members);
@@ -46,7 +46,7 @@ export function computeSlotTable(members: readonly Scorer[], caps: readonly numb
 function assignFirstChoices(members: readonly Scorer[]): Assignment {
   const owners = new Uint16Array(SLOT_COUNT);
   const scores = new Uint32Array(SLOT_COUNT);
-  // Members claim slots in id order, so the smaller id wins a tie.
+  // Members are processed in ID order, so the smaller ID wins a slot when scores are equal.
   members.forEach((member, index) => {
     claimSlots(index, member, { scores, owners });
   });
@@ -87,7 +87,7 @@ function slotOf(rank: number): number {
   return SLOT_COUNT - 1 - (rank % SLOT_COUNT);
 }
 
-/** Moves a slot from the member that rejected it to the slot's next choice. */
+/** Moves a slot from a member that has too many to the member with the slot's next highest score. */
 function proposeToNext(slot: number, members: readonly Scorer[], table: Assignment): void {
   const last = table.owners[slot]!;
   const lastScore = table.scores[slot]!;

@@ -24,14 +24,15 @@ export function computeShares(weights: readonly number[], copies: number): Share
     copiesLeft -= 1;
     weightLeft -= weights[index]!;
   }
-  // A member at the cap gets a share of 1 / copies. The other members split the remainder by weight.
+  // A member whose weight is too large gets the maximum share, 1 / copies. The others split the rest by
+  // weight.
   return {
     numerators: weights.map((weight, index) => (limited.has(index) ? weightLeft : weight * copiesLeft)),
     denominator: weightLeft * copies,
   };
 }
 
-/** The most slots per member: `percent` of its share, rounded up. Covers all slots if `percent` >= 100. */
+/** The most slots that each member may own: `percent` % of its fair share, rounded up. */
 export function computeCaps(shares: Shares, slots: number, percent: number): number[] {
   const divisor = 100 * shares.denominator;
   return shares.numerators.map((numerator) =>
