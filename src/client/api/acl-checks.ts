@@ -1,5 +1,5 @@
-// Client-side ACL checks: reject a bulk call before any part is sent, and list keys only under granted
-// prefixes. The nodes enforce access; these checks only avoid partly applied calls.
+// Client-side ACL checks. The nodes enforce access; the client checks too, so that a bulk call with a
+// forbidden key fails before any part is applied. Key scans cover only the prefixes that the user may read.
 
 import {
   type CommandClass,

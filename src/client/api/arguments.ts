@@ -33,11 +33,12 @@ export interface CallOptions {
 
 export interface ReadOptions extends CallOptions {
   /**
-   * `quorum` sees every acknowledged quorum write; `one` is faster.
+   * The read consistency. `quorum` asks a majority of the replicas, and sees every acknowledged quorum write.
+   * `one` asks a single replica and is faster.
    * @default the client's, then the cluster's
    */
   readonly read?: ReadMode | undefined;
-  /** Which replica serves a `read: "one"` call: the key's `first`, or `any`. @default the client's setting */
+  /** Which replica serves a `read: "one"` call: `first`, `any` or `nearest`. @default the client's */
   readonly readFrom?: ReadFrom | undefined;
   /**
    * Whether the near cache may answer (option `near` of `connect`).
@@ -80,7 +81,7 @@ export interface KeepOptions {
    * @default not at all
    */
   readonly staleFor?: Ttl | undefined;
-  /** For `invalidateTags`: at most 64 strings of 1 to 255 bytes in UTF-8. Added to the default tags. */
+  /** Tags for `invalidateTags`, added to the default tags: at most 64, each 1 to 255 bytes in UTF-8. */
   readonly tags?: readonly string[] | undefined;
 }
 
@@ -112,8 +113,8 @@ export interface SetManyOptions extends WriteOptions, KeepOptions {}
 /** Options of `Cache.lock`. */
 export interface LockOptions extends CallOptions {
   /**
-   * How long to wait for the current holder. `Infinity`: until `signal` aborts. A call that finds the lock of
-   * a dead holder waits one lease period to confirm that the holder is dead, regardless of this option.
+   * How long to wait for the lock to become free. `Infinity` waits until `signal` aborts. If the holder seems
+   * to have crashed, the call waits one lease period to confirm that, even if this option is shorter.
    *
    * @default not at all
    */
@@ -167,7 +168,7 @@ export const OPTION_NAMES = {
   election: ["as", "lease"],
 } as const satisfies Record<string, readonly string[]>;
 
-const NOT_RESERVED = "outside the forms that are reserved for Redis databases and long keys";
+const NOT_RESERVED = "a key that is not reserved for the Redis server (numbered databases, long keys)";
 
 /** @throws {CacheError} ERR_INVALID_ARGUMENT unless `key` is a string of 1 to 1,024 bytes in UTF-8 */
 export function checkKey(key: unknown): asserts key is string {
@@ -312,7 +313,7 @@ function checkEntry(entry: unknown): ManyEntry {
 
 const ENTRY_NAMES = ["key", "value", "ttl"];
 
-/** Like `items.map`, but adds the list's name and the item's index to a `CacheError` that `map` throws. */
+/** Like `items.map`, but if the callback throws a `CacheError`, adds `name[index]` to its message. */
 export function mapItems<T, R>(name: string, items: readonly T[], map: (item: T, index: number) => R): R[] {
   return items.map((item, index) => {
     try {

@@ -230,7 +230,7 @@ export class Cache {
   readonly #driver: ClientDriver;
   /** A custom `close`, set by `createCache` so that closing the cache also stops the node that it started. */
   readonly #close: (() => Promise<void>) | undefined;
-  /** The resolved options of a `get` without options. */
+  /** The default read options, computed once and reused by every `get` that passes no options. */
   readonly #plainGet: GetOptions;
   /** The key prefix of a view; "" for the root cache. */
   readonly #prefix: string;
@@ -578,7 +578,7 @@ export class Cache {
    * ```
    */
   async transaction<T>(run: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
-    if (typeof run !== "function") throw invalidArgument("run", "a function that gets the transaction", run);
+    if (typeof run !== "function") throw invalidArgument("run", "a function that takes a transaction", run);
     const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
     if (this.#driver.isClosed) await this.#rejectClosed("no");
     const read = { want: "entry", read: "quorum", readFrom: "first" } as const;
@@ -1031,7 +1031,7 @@ export class Cache {
 
   #getOptions(wanted: Want, given: ReadOptions): GetOptions {
     const { options } = this.#driver;
-    // With a near (in-process) cache, also fetch version and expiry, so that it can answer `getEntry` too.
+    // Fetch the version and expiry along with the value if the in-process (near) cache is on: it stores them.
     const want = wanted === "value" && options.near !== undefined ? "entry" : wanted;
     return { want, read: given.read ?? options.read, readFrom: given.readFrom ?? options.readFrom };
   }
@@ -1122,7 +1122,7 @@ export class Cache {
     if (this.#driver.isClosed) throw closedError();
   }
 
-  /** Rejects with ERR_CLOSED in the next event loop turn, so that a retry loop cannot starve the loop. */
+  /** Rejects with ERR_CLOSED asynchronously, so that a caller's retry loop cannot block the event loop. */
   async #rejectClosed(applied?: Applied): Promise<void> {
     await nextTurn();
     throw closedError(applied);

@@ -3,7 +3,7 @@
 
 import { sleep } from "../../io/timers.ts";
 
-/** How long `close` waits: enough for a slow query, and within a container's ten-second stop timeout. */
+/** How long `close` waits for running work. It fits within a container's ten-second stop timeout. */
 const DRAIN_MS_MAX = 5_000;
 
 export class InFlight {

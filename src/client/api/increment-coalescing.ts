@@ -1,6 +1,6 @@
-// Write coalescing for counters: increments of one key made by one synchronous run of code are sent as one
-// write of their sum. Each caller gets the number that it would have got in sequence. A thousand callers of
-// one counter cost the cluster little more than one.
+// Write coalescing for counters: when synchronous code increments one key several times, the client sends one
+// write with the sum. Each caller still gets the result that it would get if the increments ran one by one. A
+// thousand increments of one counter cost the cluster little more than one.
 
 import type { CacheError } from "../../base/errors.ts";
 import { queueMicrotask } from "../../io/timers.ts";
@@ -60,7 +60,7 @@ class Group implements Waiter {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Whether this increment can join the group's write. */
+  /** Whether this increment can be merged with the increments that are already in this group. */
   takes({ change, write }: IncrementRequest, timeoutMs: number): boolean {
     const { change: own, write: ownWrite } = this.#request;
     const isAlike =
@@ -69,7 +69,8 @@ class Group implements Waiter {
       change.terms === own.terms &&
       write === ownWrite &&
       timeoutMs === this.#timeoutMs;
-    // Merge only integers of one sign: fractions round differently, and mixed signs could hide an overflow.
+    // Merge increments only if they are integers with the same sign. A sum of fractions would round
+    // differently, and a sum of mixed signs could hide an overflow.
     const isExact = Number.isSafeInteger(this.#sum) && Number.isSafeInteger(this.#sum + change.by);
     return isAlike && isExact && this.#sum * change.by >= 0;
   }

@@ -1,5 +1,6 @@
-// Invalidates tags or prefixes in two requests. The first fetches a version above all stored ones; the second
-// invalidates entries up to that version. A delayed retry thus cannot hit values stored after the call.
+// Invalidates entries by tag or key prefix, in two requests. The first fetches a version number higher than
+// that of any stored entry. The second invalidates the entries up to that version. So even if the second
+// request is retried late, it cannot remove values that were stored after the call.
 
 import { CacheError } from "../../base/errors.ts";
 import type { InvalidateRequest } from "../../core/messages/requests.ts";
@@ -18,7 +19,7 @@ export async function invalidate(
     await upTo(Number(outcomeIn(await upTo(0))));
   } catch (error) {
     if (!(error instanceof CacheError) || error.code !== "ERR_UNSUPPORTED") throw error;
-    // Nodes of older releases lack `invalidateUpTo`: they pick the version and invalidate in one request.
+    // Older nodes do not support the `invalidateUpTo` request, so fall back to a single `invalidateAll`.
     await driver.call({ kind: "invalidateAll", ...rules }, limits);
   } finally {
     release();

@@ -23,8 +23,8 @@ import { type KeepOptions, TIMER_MS_MAX, type Ttl, unknownOptionText } from "./a
 /** Options of {@link connect}. All have defaults. */
 export interface CacheOptions extends KeepOptions {
   /**
-   * The default timeout of a call in milliseconds, 1 to 2^31 - 1. With a lower one, calls fail sooner during
-   * a failover.
+   * The default timeout of a call in milliseconds, 1 to 2^31 - 1. With a lower timeout, calls are more likely
+   * to fail while the client switches to another node.
    * @default 1000
    */
   readonly timeout?: number | undefined;
@@ -54,10 +54,11 @@ export interface CacheOptions extends KeepOptions {
   /** The consistency of reads unless the call says otherwise. @default the cluster's */
   readonly read?: ReadMode | undefined;
   /**
-   * Which replica serves reads of mode `one` unless the call says otherwise. `first`: the key's first
-   * replica, which sees all acknowledged writes. `any`: one chosen by latency and load, which may lack writes
-   * of the last few milliseconds. `nearest`: the one in this process, on this machine or in `zone`, which may
-   * lack the latest writes of other clients, but not of this one.
+   * Which replica serves a read with `read: "one"`. A call can override it.
+   * - `first`: the key's first replica, which has all acknowledged writes.
+   * - `any`: a replica chosen by latency and load. It may lack the writes of the last few milliseconds.
+   * - `nearest`: the replica in this process, on this machine or in `zone`. It may lack the latest writes of
+   *   other clients. This client always sees its own writes.
    * @default "first"
    */
   readonly readFrom?: ReadFrom | undefined;
@@ -80,9 +81,9 @@ export interface CacheOptions extends KeepOptions {
    */
   readonly buffers?: boolean | undefined;
   /**
-   * Whether this client stores objects as records: the property names of similar objects are written once per
-   * value, so lists of rows are smaller and faster to read. Every client of this version reads them, whatever
-   * its options. Clients of 0.2.0 and earlier fail with ERR_PROTOCOL, so upgrade all readers first.
+   * Whether this client stores objects in a compact format (msgpack records), in which similar objects share
+   * one list of property names. Lists of rows become smaller and faster to read. Clients can read the format
+   * without setting this option, but 0.2.0 and earlier fail with ERR_PROTOCOL: upgrade all readers first.
    * @default false
    */
   readonly records?: boolean | undefined;
@@ -94,7 +95,7 @@ export interface CacheOptions extends KeepOptions {
   readonly near?: boolean | { readonly memory?: number | string; readonly staleFor?: Ttl } | undefined;
 }
 
-/** A secret, or several of which the nodes know at least one, or a function that returns them. */
+/** A secret, a list of secrets (nodes must accept one of them), or a function that returns either. */
 export type ClientSecret = string | readonly string[] | (() => string | readonly string[]);
 
 /** The object form of {@link connect}'s first argument: seeds, and optionally other options. */
@@ -110,7 +111,7 @@ export interface ResolvedClientOptions {
   /** Whether the application set `timeout` explicitly. */
   readonly isTimeoutGiven: boolean;
   readonly connectTimeoutMs: number;
-  /** Called for each new connection. A function, so that `inspect` and `JSON.stringify` show no secret. */
+  /** Returns the secrets for a new connection. It is a function so that logging the options hides them. */
   readonly secrets: () => SecretList;
   /** The user to authenticate as; "" to use the cluster's shared secret. */
   readonly user: string;
@@ -181,7 +182,7 @@ export function resolveClientOptions(target: unknown, options: unknown = {}): Re
   for (const name of Object.keys(given)) if (!OPTION_NAMES.includes(name)) throw unknownOption(name);
   const { seeds, isTls, login } = resolveSeeds(given.seeds);
   if (login !== undefined && (given.user !== undefined || given.secret !== undefined)) {
-    throw invalidOption("seeds", "without user and secret when they are options", "an address with @");
+    throw invalidOption("seeds", "without user and secret if either option is set", "an address with @");
   }
   const givenUser = login?.user || given.user;
   const user = givenUser === undefined ? "" : identifier("user", givenUser);
@@ -311,7 +312,7 @@ function resolveTls(value: unknown, isTlsUrl: boolean): TlsOptions | undefined {
   if (value === undefined) return isTlsUrl ? {} : undefined;
   if (value === true) return {};
   if (value === false) {
-    if (isTlsUrl) throw invalidOption("tls", "true or certificates with a ringholds:// URL", value);
+    if (isTlsUrl) throw invalidOption("tls", "true or certificates for a ringholds:// URL", value);
     return undefined;
   }
   if (!isRecord(value)) throw invalidOption("tls", "true, false or an object { ca, cert, key }", value);
@@ -330,7 +331,7 @@ function resolveTls(value: unknown, isTlsUrl: boolean): TlsOptions | undefined {
   return value as TlsOptions;
 }
 
-/** Shortens a long zone name as nodes do, so that both compare equal. */
+/** Validates a zone name. Shortens a long name in the same way as nodes do, so that the names match. */
 function zoneName(value: unknown): string {
   return identifier("zone", typeof value === "string" ? shortenName(value) : value);
 }

@@ -9,7 +9,7 @@ import type { Change, ReadMode } from "../../core/messages/values.ts";
 import { sleep } from "../../io/timers.ts";
 import { amended } from "../driver/call-errors.ts";
 
-/** Compare-and-set attempts made without backoff. More conflicts than this mean a contended key. */
+/** How many compare-and-set attempts are made without a pause. Later attempts back off. */
 const ROUNDS_WITHOUT_BACKOFF = 3;
 const PAUSE_MS_MAX = 50;
 
@@ -18,7 +18,7 @@ type Set = Extract<Change, { type: "set" }>;
 
 const DELETE_IF_ABSENT: Put = Object.freeze({ ...deleteOf(0), condition: "absent" });
 
-/** The read and the conditional write of one key. The call's deadline ends the retry loop. */
+/** The read and the conditional write that a compare-and-set retry loop performs on one key. */
 export interface ReadThenWritePorts {
   read(mode: ReadMode | undefined): Promise<GetReply>;
   /** Sends a conditional write, and returns whether its condition held. */
@@ -51,7 +51,7 @@ export async function setKeepingTtl(change: Set, { read, write }: ReadThenWriteP
 export async function take({ read, write }: ReadThenWritePorts): Promise<GetReply | undefined> {
   for (let round = 0; ; round++) {
     const held = await read(round === 0 ? undefined : "quorum").catch(nothingWritten);
-    // On a miss, still send a delete: it cancels a running load of the key and removes a stale value.
+    // Send a delete even on a miss. It removes any stale value and invalidates a running `getOrSet` load.
     if (await write(held.found ? deleteOf(held.version) : DELETE_IF_ABSENT))
       return held.found ? held : undefined;
     await pauseAfter(round);
