@@ -1,8 +1,8 @@
 // Runs a bulk call as many single calls, with bounded concurrency. Each connection's congestion window limits
 // them further (congestion-window.ts).
 //
-// Reads start in groups, so that those for one node share a frame. The next group starts when half of the
-// concurrency limit is free; refilling after every reply would send reads singly. Writes start one by one.
+// Reads are started in groups, so that the reads for one node fit in one network frame. The next group starts
+// when half of the concurrency limit is free. Writes are started one by one.
 //
 // An explicit timeout covers the whole call. Otherwise an idle timeout applies: each success extends the
 // deadline of the calls in flight.
@@ -14,7 +14,7 @@ import type { CallResult, Waiter } from "../waiters.ts";
 
 /** The most requests in flight per bulk call: enough for efficient batches, few enough for fast replies. */
 const WINDOW = 256;
-/** With an idle timeout, a bulk call's total time limit grows by this much per key, up to `TOTAL_MS_MAX`. */
+/** The time allowed per key in a bulk call without an explicit timeout. `TOTAL_MS_MAX` caps the total. */
 const KEY_MS = 100;
 const TOTAL_MS_MAX = 600_000;
 
@@ -97,7 +97,7 @@ class BulkDeadline {
   readonly #endMs: number;
   /** When a call last succeeded; initially, when the bulk call started. */
   #successMs: number;
-  /** The deadline to which the calls in flight were last extended. */
+  /** The deadline that was last given to the bulk call's requests in flight. */
   #announcedMs: number;
 
   constructor(limits: BulkLimits, count: number, nowMs: number) {
@@ -127,7 +127,7 @@ class BulkCall {
   readonly #time: BulkDeadline;
   readonly #end: BulkResolvers;
   readonly #results: CallResult[];
-  /** The waiters of the calls in flight, and of some finished ones, which are pruned in batches. */
+  /** The result callbacks of the calls in flight. Those of finished calls are removed in batches. */
   #waiters: BulkWaiter[] = [];
   #next = 0;
   #settled = 0;
@@ -143,7 +143,7 @@ class BulkCall {
   }
 
   launch(): void {
-    // Guard against recursion: a call may fail synchronously inside `start`, which calls `launch` again.
+    // Prevent re-entry: a call that fails synchronously calls `launch` again from within the loop below.
     if (this.#isLaunching) return;
     this.#isLaunching = true;
     const { count, start } = this.#plan;
@@ -155,7 +155,7 @@ class BulkCall {
       if (this.#waiters.length > 2 * this.#plan.window) this.#waiters = this.#open();
       this.#waiters.push(...waiters);
       start(from, waiters, this.#time.deadlineMs);
-      // A synchronous failure in `start` could not cancel the other calls, which had no IDs yet. Do it now.
+      // If the bulk call failed during `start`, cancel its other calls now. They had no IDs to cancel before.
       if (this.#isOver) this.#cancel();
     }
     this.#isLaunching = false;

@@ -9,8 +9,8 @@ import { type BulkLimits, callMany, getMany } from "./bulk-concurrency.ts";
 import { allSlots } from "./scan-cursor.ts";
 
 /**
- * How many hash slots one `clear` request covers, and how many such requests run at once. One request costs a
- * node as much as hundreds of writes, so with more at once they would time out and be retried.
+ * How many hash slots one `clear` request covers. `CLEARS` limits how many of these requests run at once.
+ * Each costs a node as much as hundreds of writes, so running more at once would cause timeouts.
  */
 const CLEARED_TOGETHER = 256;
 const CLEARS = 8;
@@ -49,7 +49,7 @@ export async function writeMany(
   throw amended(first, { message, applied: isCertain ? "no" : "maybe", details: { failed, total } });
 }
 
-/** Clears all slots. After all requests end, throws the first error with the count of cleared slots. */
+/** Clears all hash slots. On failure, waits for all requests, then throws the first error. */
 export async function clearAll(driver: ClientDriver, limits: BulkLimits): Promise<void> {
   const slots = allSlots();
   const requests: CallRequest[] = [];

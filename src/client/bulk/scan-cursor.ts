@@ -1,10 +1,11 @@
-// The cursor of a key scan over all slots: which node to ask next, and about which slots. Pure: the caller
-// sends the requests and keeps the time.
+// The cursor of a key scan over all hash slots: it decides which node to ask next, and for which slots. It
+// does no I/O: the caller sends the requests and handles timeouts.
 //
-// One replica of three may briefly lack an acknowledged write. So a slot is scanned on its first replica,
-// which answers only if it is up to date and in contact with all other replicas. If it refuses, the slot is
-// scanned on enough in-sync replicas to overlap every write quorum, and duplicate keys are dropped. Writes
-// acknowledged during a partition that the first replica has not yet noticed may be missed.
+// A replica may briefly lack an acknowledged write, so the choice of replica matters. A hash slot is scanned
+// on its first replica, which answers only if it is up to date and in contact with all other replicas. If
+// that replica refuses, the slot is scanned on enough in-sync replicas to overlap every write quorum, and
+// duplicate keys are dropped. A scan may miss writes made during a network partition that the first replica
+// has not yet noticed.
 
 import { batchesOf } from "../../base/batch-by-destination.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
@@ -22,7 +23,7 @@ export interface SlotBatch {
   readonly slots: readonly Slot[];
 }
 
-/** The next request of a scan: a batch whose first slot resumes after the key `after` ("" for its start). */
+/** A request of a key scan. Its first hash slot is scanned from after the key `after` ("": all keys). */
 export interface ScanRequest extends SlotBatch {
   readonly after: string;
   /** Whether this node is the only one asked about these slots. */
@@ -63,7 +64,7 @@ export class ScanCursor {
    */
   unseen({ keys, slotsDone }: { readonly keys: readonly string[]; readonly slotsDone: number }): string[] {
     const unseen = keys.filter((key) => !this.#seen.has(key));
-    // A slot that one node scanned completely is not scanned again, so its keys cannot be repeated.
+    // Forget the keys seen so far. They cannot repeat: their hash slot is done and no other node scans it.
     if (this.#batches[0]?.isAlone === true && slotsDone > 0) this.#seen.clear();
     for (const key of unseen) if (this.#seen.size < SEEN_MAX) this.#seen.add(key);
     return unseen;
@@ -93,12 +94,12 @@ export class ScanCursor {
     }
   }
 
-  /** How many replicas to scan for the slot. At least 1, so that a slot without replicas yields an error. */
+  /** How many replicas of the hash slot must be scanned. At least 1, so that having none is an error. */
   #needed(slot: Slot): number {
     return Math.max(1, sourcesNeeded(this.#routing.view.preferenceList(slot).length));
   }
 
-  /** Picks another replica to scan the slot on. If none is usable, returns an address that will fail. */
+  /** Picks another replica to scan the hash slot on. If none is usable, the returned address fails. */
   #choose(slot: Slot): string {
     const chosen = this.#chosen.get(slot) ?? new Set();
     this.#chosen.set(slot, chosen);
@@ -118,7 +119,7 @@ export function planSlots(
   slots: readonly Slot[],
   avoided: ReadonlySet<string>,
 ): readonly SlotBatch[] {
-  // Equal preference lists share one array, so the choice can be memoised by identity.
+  // Cache the chosen node per list of replicas. Hash slots with the same replicas share one array object.
   const chosen = new Map<readonly string[], string>();
   return slotBatches(slots, (slot) => {
     const list = routing.view.preferenceList(slot);

@@ -1,5 +1,5 @@
-// Scatter-gather over all slots, for `size` and `keys`: asks one replica per slot, batched by node. Slots
-// whose node fails are retried on their other replicas until the deadline.
+// Scatter-gather over all hash slots, for `size` and `keys`: asks one replica of each slot, with one batch of
+// slots per node. If a node fails, its slots are retried on their other replicas until the deadline.
 
 import { CacheError } from "../../base/errors.ts";
 import type { Slot } from "../../base/ids.ts";
@@ -105,7 +105,7 @@ export async function* scanKeys(driver: ClientDriver, options: ScanOptions): Asy
       const keys = walk.unseen(page);
       walk.answered(page);
       if (keys.length > 0) yield keys;
-      // Restart the timeout: the consumer may have been slow.
+      // Restart the timeout for the next page, so that time spent in the application's loop does not count.
       deadlineMs = driver.nowMs() + timeoutMs;
     } catch (error) {
       const isOutOfTime = driver.nowMs() + ROUND_PAUSE_MS >= deadlineMs;
@@ -116,7 +116,7 @@ export async function* scanKeys(driver: ClientDriver, options: ScanOptions): Asy
   }
 }
 
-/** If no node is connected, waits by sending a trivial request, which fails fast during a known outage. */
+/** Waits until some node is connected, by sending a cheap request. Fails fast during a known outage. */
 async function awaitAnyLink(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
   if (driver.core.connected.length > 0) return;
   const request = { kind: "count", target: "", slots: [FIRST_SLOT] } as const;
@@ -124,12 +124,12 @@ async function awaitAnyLink(driver: ClientDriver, { deadlineMs, signal }: CallLi
 }
 
 /**
- * Waits until the client knows the ring (which node stores which slot). An embedded node's reopened cache
- * does not know it yet, and would ask nodes that lack a slot and report it as empty.
+ * Waits until the client knows which node stores which hash slot. Without that, a newly opened client could
+ * ask a node that does not store a slot, and count the slot as empty.
  */
 async function awaitRing(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
   if (driver.core.view.ring !== undefined) return;
-  // A tick makes the client's state machine start connecting, in case no call has done so yet.
+  // Run the client's timers once, which starts connecting if no call has done so yet.
   driver.feed({ kind: "tick" });
   const isWaiting = () => driver.core.view.ring === undefined && driver.nowMs() < deadlineMs;
   while (isWaiting() && signal?.aborted !== true) await sleep(POLL_MS);
@@ -169,5 +169,5 @@ async function scanPage(
   );
   const isPage = reply.kind === "scanned" && reply.slotsDone <= slots.length;
   if (isPage && (reply.slotsDone > 0 || reply.after > after)) return reply;
-  throw new CacheError("ERR_PROTOCOL", `${address} made no progress in a scan`);
+  throw new CacheError("ERR_PROTOCOL", `Node ${address} answered a key scan without advancing its cursor`);
 }
