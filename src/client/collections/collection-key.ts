@@ -1,5 +1,5 @@
-// The reads and edits of one collection, which `Hash`, `MemberSet` and `SortedSet` share. A read fetches the
-// whole value and searches it here. An edit sends only the members that change.
+// Reads and writes of one collection, shared by `Hash`, `MemberSet` and `SortedSet`. A read fetches the whole
+// collection and searches it in the client. A write sends only the members that change.
 
 import { CacheError } from "../../base/errors.ts";
 import {
@@ -24,25 +24,25 @@ import {
 import { encodeMember, packMembers, readRecords } from "../values/collection-value.ts";
 import type { Decode } from "../values/value-codec.ts";
 
-/** The TTL, tags and pinning that a collection gets when a change creates it. Later changes keep them. */
+/** The TTL, tags and pinning of a collection. They apply only to the write that creates its key. */
 export type CollectionOptions = Omit<KeepOptions, "staleFor">;
 
 export interface CollectionPorts extends Pick<CollectionEdit, "ttlMs" | "terms"> {
   read(options: ReadOptions | undefined): Promise<GetReply>;
   write(edit: CollectionEdit, options: WriteOptions): Promise<Outcome>;
   readonly decode: Decode;
-  /** Encodes the value of a hash field as its payload. */
+  /** Serialises the value of a hash field. */
   encode(value: unknown): Uint8Array;
   bytesMax(): number;
 }
 
-/** A collection as it was read. `starts` has the offset of each member's record, by rank. */
+/** A fetched collection, still encoded. `starts` holds the byte offset of each member, in order. */
 export interface Members {
   readonly reader: RecordReader;
   readonly starts: Uint32Array;
 }
 
-/** A collection as it was read, and the rank of one member in it: -1 if the member is absent. */
+/** A fetched collection, and the index of the searched member in it: -1 if the member is absent. */
 export interface Found extends Members {
   readonly rank: number;
 }
@@ -73,7 +73,7 @@ export class CollectionKey {
     return { reader, starts, rank: starts.findIndex((start) => reader.hasMember(start, member)) };
   }
 
-  /** Sends one edit, and returns its result. An edit without members sends nothing. */
+  /** Sends one change to the collection and returns its numeric result. Returns 0 if `records` is empty. */
   async edit(
     operation: CollectionEdit["operation"],
     records: readonly MemberRecord[],
@@ -100,7 +100,7 @@ export class CollectionKey {
   }
 }
 
-/** Converts one member, or an array or Set of members, into records without payloads. */
+/** Encodes one member, or an array or Set of members, as collection entries without values or scores. */
 export function bareRecords(members: unknown): MemberRecord[] {
   const list: unknown[] = Array.isArray(members) || members instanceof Set ? [...members] : [members];
   return list.map((member) => [encodeMember(member), NO_PAYLOAD]);
