@@ -1,5 +1,5 @@
-// A client's estimate of the cluster's wall time: the median of the nodes' clocks, as the nodes themselves
-// compute it (`core/node/heartbeats.ts`). One wrong clock, including this process's, has no effect.
+// A client's estimate of the cluster's wall time, which is the median of the nodes' clocks. Nodes compute it
+// in the same way (`core/node/heartbeats.ts`). A single wrong clock, even the client's own, has no effect.
 
 /** The assumed maximum drift between clocks, as a fraction of the time since a sample. */
 const DRIFT = 0.0005;
@@ -47,7 +47,7 @@ export class ClusterClock {
     return this.#median === undefined ? Number.POSITIVE_INFINITY : errorOf(this.#median, nowMs);
   }
 
-  /** Takes the lower median of the node clocks: nodes reject writes whose timestamps are in the future. */
+  /** Picks the median clock. Of two middle ones it picks the earlier, as nodes reject future timestamps. */
   #updateMedian(): void {
     const samples = [...this.#samples.values()].sort((a, b) => a.offsetMs - b.offsetMs);
     this.#median = samples[(samples.length - 1) >> 1];

@@ -4,10 +4,10 @@
 // at the start, after a full outage, and permanently if members advertise addresses that this client cannot
 // reach.
 //
-// With up to `standingLinksMax` members, all links are persistent (standing): opened immediately, redialled
-// when lost, and monitored by heartbeats. In a larger cluster only that many are. The others are opened on
-// demand (the call uses another node meanwhile) and closed after a minute without calls. In such a cluster a
-// link with nothing in flight also rests: it sends heartbeats less often.
+// In a cluster of up to `standingLinksMax` members, all connections are persistent: opened immediately,
+// reopened when lost, and monitored by heartbeats. A larger cluster gets only that many persistent
+// connections. The others are opened on demand, while the call uses another node, and closed after a minute
+// without calls. In a larger cluster, idle ("resting") connections also send heartbeats less often.
 //
 // Invariants:
 // 1. A link is in `up`, sorted by address, exactly while its phase is `up`.
@@ -37,9 +37,9 @@ export const NO_ANSWER_YET = "not answered yet";
 /** The most seeds that are dialled; further seeds are ignored. */
 const SEEDS_MAX = 64;
 /**
- * If a link's first heartbeat reply takes longer than this, a second heartbeat is sent before any call. The
- * client estimates the node's clock from that reply. A slow reply makes the estimate lag, so the node would
- * reject writes as past their deadline. The value is half the minimum attempt timeout.
+ * If the first heartbeat reply on a connection takes longer than this, the client sends a second heartbeat
+ * before any call. The client estimates the node's clock from the reply. A slow reply gives a poor estimate,
+ * which would make the node reject writes as expired. The value is half the shortest request timeout.
  */
 const FIRST_ANSWER_MS_MAX = 60;
 
@@ -143,7 +143,7 @@ export class ConnectionPool {
 
   /**
    * Whether the circuit breaker has ejected this slow node, so that other nodes are tried first. At most a
-   * third of the nodes are ejected: if more are slow, the cause is overload or this process.
+   * third of the nodes are ejected. If more seem slow, the likely cause is general overload or a slow client.
    */
   isEjected(link: NodeLink, nowMs: number): boolean {
     const { circuitBreaker } = link;
@@ -315,8 +315,8 @@ export class ConnectionPool {
       link.isResting = false;
       link.lastHeardMs = now.monoMs;
     }
-    // Use the same addition that set the timer. A subtraction could round differently, so that the timer
-    // keeps firing while this condition stays false.
+    // Compute the time exactly as for the timer. With different floating-point rounding, the timer could fire
+    // again and again without this condition becoming true.
     if (now.monoMs >= link.lastHeardMs + this.#timing.silenceMsMax) {
       this.#giveUp(link, `no answer to heartbeats for ${this.#timing.silenceMsMax} ms`, now, out);
     } else if (link.nextMs <= now.monoMs) {
@@ -329,7 +329,7 @@ export class ConnectionPool {
     return this.#members.size > this.#timing.standingLinksMax;
   }
 
-  /** When to check a link's heartbeat next. In a large cluster the times are aligned, to share one timer. */
+  /** When the next heartbeat check is due. In a large cluster, all connections are checked together. */
   #nextCheckMs(nowMs: number): number {
     const { pingIntervalMs } = this.#timing;
     if (!this.#isLarge()) return nowMs + pingIntervalMs;
@@ -337,8 +337,8 @@ export class ConnectionPool {
   }
 
   /**
-   * Whether an idle link may skip heartbeats. It may not if the node recently granted this client a load
-   * lease (the right to load a missing key), because nodes revoke the leases of silent clients.
+   * Whether an idle connection may skip heartbeats. It must not if the node recently gave this client the
+   * right to load a missing key, because a node takes that right back from a silent client.
    */
   #mayRest(link: NodeLink, nowMs: number): boolean {
     const { linkIdleMsMax, restMsMax } = this.#timing;

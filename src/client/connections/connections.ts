@@ -33,9 +33,9 @@ interface Connection {
   isDropped: boolean;
 }
 
-/** The socket's connect timeout is this much shorter than the pool's (`dialMsMax`), so it fires first. */
+/** A socket's connect timeout is shorter than `dialMsMax` by this much, so that it fires first. */
 const DIAL_MARGIN_MS = 50;
-/** How long links may take to close; they terminate themselves after a second. */
+/** How long to wait for connections to close. Each one normally closes itself within a second. */
 const CLOSE_MS_MAX = 1_500;
 const CLIENT_ID_MAX = 2 ** 48 - 1;
 
@@ -49,7 +49,7 @@ export class Connections {
   /** Links that are closing gracefully and still flushing their buffers. */
   readonly #closing = new Set<Link>();
   #onGone: (() => void) | undefined;
-  /** The value size limit with which links are opened. */
+  /** The maximum value size that new connections are configured to accept. */
   #valueBytesMax = VALUE_BYTES_MAX_DEFAULT;
   #grants: Grants | undefined;
 
@@ -125,7 +125,7 @@ export class Connections {
     for (const link of this.#closing) link.terminate("closed");
   }
 
-  /** Reconnects all links if the cluster's value size limit is above the one that they were opened with. */
+  /** Raises the maximum value size to the cluster's limit, if that is higher, and reconnects to apply it. */
   adoptLimits(valueBytesMax: number): void {
     if (valueBytesMax <= this.#valueBytesMax) return;
     this.#valueBytesMax = valueBytesMax;
@@ -134,8 +134,8 @@ export class Connections {
   }
 
   /**
-   * The cluster ID that new connections must match. With no open connection, any ID is accepted, so the
-   * client can join a cluster that was bootstrapped again.
+   * Returns the cluster ID that new connections must match. Returns "" (any ID) if no connection is open, so
+   * that the client can connect to a cluster that was recreated with a new ID.
    */
   #genesisId(): string {
     for (const { link } of this.#connections.values()) {
@@ -145,7 +145,7 @@ export class Connections {
   }
 
   #opened(address: string, connection: Connection, link: Link): LinkHandlers {
-    // Concurrent first dials can reach two clusters, such as the two sides of a partition.
+    // Seeds may belong to different clusters, so reject a node whose cluster ID differs from the others'.
     const isForeign = ![link.remote.genesisId, ""].includes(this.#genesisId());
     connection.link = link;
     this.#grants = link.remote.access.grants;
@@ -154,7 +154,7 @@ export class Connections {
     else this.#ports.feed({ kind: "link", address, isUp: true, capabilities: link.remote.capabilities });
     return {
       onMessages: (messages) => {
-        // The cast is safe: the wire layer accepts only replies from a node.
+        // The cast is safe: the decoder rejects any message from a node that is not a reply.
         if (!connection.isDropped) this.#ports.receive(address, messages as readonly ClientReply[]);
       },
       onClose: (reason) => {
@@ -168,7 +168,7 @@ export class Connections {
 
   #failed(address: string, connection: Connection, error: unknown): void {
     const known = error instanceof CacheError ? error : undefined;
-    // Prefer the reason without the address, because the final error message adds the address itself.
+    // Use the error's reason, not its message, so that the final error does not name the address twice.
     const bare = known?.details.reason;
     this.#lost(address, connection, {
       reason: typeof bare === "string" ? bare : error instanceof Error ? error.message : String(error),

@@ -2,7 +2,7 @@
 
 /** How many samples of a node's clock are kept: four seconds of heartbeats. Older ones suffer from drift. */
 const OFFSET_SAMPLES_MAX = 16;
-/** Covers the drift between two clocks (at most 250 ppm) over the four seconds of samples. */
+/** A safety margin for clock drift: two clocks drift apart by at most 1 ms in four seconds. */
 const DRIFT_MARGIN_MS = 1;
 
 /**
@@ -23,7 +23,7 @@ export class ClockOffset {
 
   /** Records the node's clock reading from a heartbeat that was sent at `sentMs`. */
   sample(remoteMs: number, { sentMs, receivedMs }: { sentMs: number; receivedMs: number }): void {
-    // Discard the samples if this reply proves the estimate too high, as after a pause of the node's clock.
+    // Start over if the estimate is ahead of the node's real clock, as happens after that clock was paused.
     if (this.#offsetMs > remoteMs - sentMs + DRIFT_MARGIN_MS) this.reset();
     this.#samples[this.#next] = remoteMs - receivedMs;
     this.#next = (this.#next + 1) % OFFSET_SAMPLES_MAX;

@@ -14,8 +14,8 @@ import { ClockOffset, MeanLatency, SkewedAverage } from "./latency-and-clock-est
 
 /**
  * The phases of a connection: `unused` until a call needs it, `waiting` to be dialled, `dialling`, `greeting`
- * (connected, first heartbeat not answered yet), `up`. Only an `up` link carries calls, because the heartbeat
- * reply is needed to express a request's deadline in the node's clock.
+ * (connected, first heartbeat not answered yet), and `up`. Calls are sent only when it is `up`. Each request
+ * states its deadline by the node's clock, and the client learns that clock from the heartbeat reply.
  */
 export type LinkPhase = "unused" | "waiting" | "dialling" | "greeting" | "up";
 
@@ -47,7 +47,7 @@ export class NodeLink {
   failure: LinkFailure | undefined;
   lastHeardMs = 0;
   pingedMs = Number.NEGATIVE_INFINITY;
-  /** When the last call was sent, and when the node last granted this client the right to load a key. */
+  /** When the last call was sent to this node. */
   usedMs = Number.NEGATIVE_INFINITY;
   leaseGrantedMs = Number.NEGATIVE_INFINITY;
   /** The link is idle and skips heartbeats, so the node's silence is not a failure. */
@@ -55,7 +55,7 @@ export class NodeLink {
   /** The capabilities that the node announced when the connection opened. */
   capabilities: readonly string[] | "all" = [];
 
-  /** Set if a topology delta from this node could not be applied: the delta's ring ID, and when it came. */
+  /** Set while a topology update from this node could not be applied: its ring ID and arrival time. */
   mismatch: { readonly ringId: RingId; readonly sinceMs: number } | undefined;
 
   /** False from a timed-out attempt until the next message; the node is tried last meanwhile. */
@@ -75,7 +75,7 @@ export class NodeLink {
   readonly meanLatency = new MeanLatency();
   /** The expected reply size. Starts high, which limits concurrent reads until real sizes are known. */
   readonly answerBytes = new SkewedAverage({ start: 256 * 1024, rise: 0.5, fall: 0.125 });
-  /** A count of the partly replicated writes reported to this node, by which it detects lost reports. */
+  /** How many under-replicated writes were reported to this node. Lets the node detect a lost report. */
   namedCount = 0;
 
   constructor(address: string, timing: ClientTiming, nowMs: number) {
@@ -116,8 +116,8 @@ export class NodeLink {
   }
 
   /**
-   * Records a request that is exempt from the congestion window and from latency statistics: a long poll, or
-   * the copy of a fast-path write that goes to a key's second or third replica.
+   * Records a sent request that does not count towards the congestion window or the latency statistics. That
+   * is a long poll, or a write that the client sends directly to a key's second or third replica.
    */
   sentAside(bytes: number, nowMs: number): void {
     this.usedMs = nowMs;
@@ -155,8 +155,8 @@ export class NodeLink {
   }
 
   /**
-   * How long to wait for this node's reply before trying another node. A node with a long network round trip
-   * gets more time; a node that is merely slower than the others does not.
+   * How long to wait for this node's reply before trying another node. The timeout allows for the network's
+   * round-trip time to the node. It is capped by the typical node's latency, so that calls leave a slow node.
    */
   attemptMs(bytes: number, { usualLatencyMs }: { readonly usualLatencyMs: number }): number {
     const { attemptMsMin, attemptMsMax } = this.#timing;

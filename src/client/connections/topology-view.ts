@@ -1,16 +1,17 @@
-// A client's view of the cluster: the ring, rebuilt from the nodes' pushes with the nodes' own code, and
-// which members are healthy.
+// A client's view of the cluster: the hash ring, and which members are healthy. Nodes push their topology to
+// the client, which computes the ring from it with the same code as the nodes.
 //
-// The latest push wins, whichever node sent it, unless it has no ring (its node has not joined yet). Pushes
-// are unordered, which is safe: any node accepts any key, so an outdated view costs a forward, not a wrong
-// answer, and a node pushes a newer view as soon as it has one.
+// The last topology received wins, whichever node sent it. One without a ring is ignored: its node has not
+// joined yet. An outdated view is safe, because any node accepts any key and forwards the request. A node
+// also pushes a newer topology as soon as it has one.
 //
-// After its first push a node sends only deltas against its own previous view, which may differ from ours. So
-// each delta names the ring ID that must result. The client applies it to the current view, or to its last
-// view of that ring. Any other result is a mismatch, which updates from other nodes usually fix.
+// After its first push, a node sends only deltas against its own previous view, which may differ from the
+// client's. So each delta names the ID of the ring that must result. The client applies the delta to its
+// current view, or to its last view of that ring. If another ID results, later updates usually fix the
+// mismatch.
 //
-// Liveness is taken only from the latest push of a node that sees a majority alive. A node that sees half of
-// the ring as down is probably partitioned itself, and a client that preferred it would read stale data.
+// Member health is taken only from nodes that see a majority of the members alive. A node that sees half of
+// them as down is probably cut off itself, and a client that trusted it would read stale data from it.
 
 import type { Hashes } from "../../base/hash.ts";
 import { compareIds, type MemberId, type RingId, type Slot } from "../../base/ids.ts";
@@ -20,10 +21,10 @@ import type { ReadMode, WriteMode } from "../../core/messages/values.ts";
 import { computeRingId, RING_MEMBERS_MAX, Ring, ringParameters } from "../../core/ring/ring.ts";
 import { withUpdate } from "../../core/topology-updates.ts";
 
-/** How many recent rings are cached. During a ring change, nodes alternately push the old and the new. */
+/** How many hash rings are cached. During a rebalance, some nodes send the old ring and some the new. */
 const RECENT_MAX = 3;
 
-/** The outcome of a topology update: `known` when another node had already sent the same. */
+/** The result of a topology update: applied (`taken`), a duplicate (`known`), or not applicable. */
 export type UpdateOutcome = "taken" | "known" | "mismatch";
 
 /** A ring, and its members as last reported. */
@@ -38,7 +39,7 @@ export class TopologyView {
   #ring: Ring | undefined;
   #members: ReadonlyMap<MemberId, TopologyMember> = new Map();
   #topology: Topology | undefined;
-  /** Members that are not alive, according to a node that sees a majority. */
+  /** The members that are not alive, as last reported by a node that can reach a majority. */
   #unhealthy: ReadonlySet<MemberId> = new Set();
 
   constructor(hashes: Hashes) {
