@@ -1,6 +1,6 @@
-// Request batching: reads made by one synchronous run of code reach the client's state machine as one input,
-// and increments are coalesced (api/increment-coalescing.ts). The driver flushes both before any other call
-// starts, which preserves call order.
+// Request batching: consecutive reads by synchronous code are sent as one batch, and increments of one key
+// are merged (api/increment-coalescing.ts). Pending reads and increments are sent before any other call
+// starts, which preserves the order of calls.
 
 import type { Now } from "../../core/state-machine.ts";
 import { readNow } from "../../io/clock.ts";
@@ -64,7 +64,7 @@ export class Batches {
     this.#increments.add(request, timeoutMs, caller);
   }
 
-  /** Starts the increments that are waiting to be coalesced, and leaves a batch of reads open. */
+  /** Sends the pending increments now. Pending reads stay in their batch. */
   flushWrites(): void {
     this.#increments.flush();
   }

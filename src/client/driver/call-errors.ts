@@ -9,8 +9,8 @@ import {
 import { RETRY_AFTER_MS } from "../flow-control/load-shedding.ts";
 
 /**
- * Callers rely on `retryAfterMs` in every ERR_OVERLOADED. This adds it where it is missing: in rejections by
- * this client itself, or by a node to which the request was forwarded.
+ * Adds a default `retryAfterMs` to an ERR_OVERLOADED that has none, because callers rely on that field. It is
+ * missing if this client rejected the call itself, or if a node rejected a forwarded request.
  */
 export function withRetryAfter(error: CacheError): CacheError {
   const { code, message, details, cause, applied } = error;

@@ -18,7 +18,7 @@ import type { ClientEffect, ClientInput } from "../state-machine-types.ts";
 import type { FirstConnection } from "./first-connection.ts";
 import type { PendingCalls } from "./pending-calls.ts";
 
-/** Bounds the inputs that one step's effects may queue. Exceeding it indicates an infinite loop. */
+/** The most state machine inputs that handling one input may queue. More indicate an infinite loop. */
 const PENDING_MAX = 1_000_000;
 /** A timer this late means that the process was paused. */
 const LATE_MS_MAX = 50;
@@ -31,7 +31,7 @@ export interface StepperPorts {
 }
 
 export class CoreRunner {
-  /** Set by the first `watch` or `subscribe`. */
+  /** Delays calls while a `watch` or `subscribe` is starting. Set by the first use of either. */
   gate: StartGate | undefined;
   readonly #core: ClientCore;
   readonly #ports: StepperPorts;

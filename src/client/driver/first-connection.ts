@@ -52,7 +52,7 @@ export class FirstConnection {
     return isReady;
   }
 
-  /** Whether every seed has refused the client permanently or, with option `lazy`, has failed once. */
+  /** Whether connecting has failed: all seeds refused this client or, with `lazy`, all failed once. */
   #hasFailed(): boolean {
     const { connected, failures } = this.#core;
     if (connected.length > 0 || failures.length === 0) return false;
@@ -95,7 +95,7 @@ export class FirstConnection {
     if (this.#firstRingMs < 0) this.#firstRingMs = readNow().monoMs;
   }
 
-  /** Resolves a waiting {@link FirstConnection.ready} if its result is known. Called after each step. */
+  /** Resolves a pending {@link FirstConnection.ready} if connecting has now succeeded or failed. */
   check(): void {
     this.#onChange?.();
   }
@@ -117,7 +117,7 @@ export function connectError({ connected, failures: unreachable }: ClientCore): 
   );
 }
 
-/** Adds how to start a cluster to the error of {@link connectError}, if no seed has a listening node. */
+/** If every seed's port is closed, adds advice on starting a cluster to the connection error. */
 export function withStartAdvice(error: CacheError, { connected, failures }: ClientCore): CacheError {
   const areAllClosed = failures.length > 0 && failures.every(({ reason }) => reason.includes("ECONNREFUSED"));
   return areAllClosed && connected.length === 0

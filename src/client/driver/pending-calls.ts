@@ -15,7 +15,7 @@ export class PendingCalls {
   readonly #isUnref: boolean;
   readonly #waiters = new NumberMap<Waiter>();
   #lastCallId = 0;
-  /** The first ID of the calls being started now. If one fails synchronously, its error is deferred. */
+  /** Calls from this ID on are being started now. If they fail at once, they are rejected asynchronously. */
   #enteringId = Number.POSITIVE_INFINITY;
   /** Calls that failed as soon as they started. Their callers get the error in the next event-loop turn. */
   #refused: { readonly waiter: Waiter; readonly refusal: CacheError }[] = [];
@@ -49,7 +49,7 @@ export class PendingCalls {
     return ++this.#lastCallId;
   }
 
-  /** Notes the first call ID that the state machine's next input starts; `Infinity` if it starts no call. */
+  /** Records the ID of the first call that is about to start; `Infinity` if no call is starting. */
   beginStep(enteringId: number): void {
     this.#enteringId = enteringId;
   }
@@ -65,8 +65,8 @@ export class PendingCalls {
   }
 
   /**
-   * Rejects in the next turn of the event loop. Otherwise a caller that retries immediately would starve the
-   * event loop, including the replies that it waits for.
+   * Rejects a call in the next turn of the event loop. If it were rejected at once, a caller that retries in
+   * a loop would block the event loop, and no reply could be read.
    */
   refuse(waiter: Waiter, refusal: CacheError): void {
     this.#refused.push({ waiter, refusal });
@@ -95,7 +95,7 @@ export class PendingCalls {
     });
   }
 
-  /** If no call is left, lets an `unref` client's process exit and resolves `untilIdle`. */
+  /** If no call is in flight, resolves `untilIdle` and, with the option `unref`, lets the process exit. */
   maybeIdle(): void {
     if (this.#waiters.size > 0) return;
     if (this.#isUnref) this.#scheduler.keepAlive(false);
