@@ -1,25 +1,26 @@
 // The async iterator that `watch` and `subscribe` return: a bounded buffer between the network and the
-// application's loop. Items are fetched whether or not the loop keeps up, so a slow loop holds nothing on the
-// nodes. When the buffer is full, a gap replaces its content.
+// application. The client keeps fetching events even if the application is slow, so they do not pile up on
+// the nodes. When the buffer is full, it is emptied and the application is told that it missed events (a
+// gap).
 
 import { type FeedItem, GAP } from "../../core/messages/feeds.ts";
 
-/** The estimated memory of the buffered items of one stream. One item always fits. */
+/** The memory limit for the buffered events of one stream. A single larger event is still accepted. */
 export const BUFFERED_BYTES_MAX = 16 * 1024 * 1024;
-/** The estimated memory of an item without its key and payload. */
+/** The estimated memory overhead of a buffered event, in addition to its key and payload. */
 const ITEM_BYTES = 128;
 
 const DONE = Object.freeze({ done: true, value: undefined } as const);
 
 /**
- * The events of `Cache.watch` or the messages of `Cache.subscribe`. Collecting begins with that call, not
- * with the loop. It ends when the loop is left, the signal aborts, or the cache is closed.
+ * The events of `Cache.watch` or the messages of `Cache.subscribe`. They are buffered from that call on, even
+ * before iteration starts. The stream ends when iteration stops, the signal aborts, or the cache is closed.
  */
 export interface EventStream<T> extends AsyncIterableIterator<T>, AsyncDisposable {
   /**
-   * Resolves to `true` once the nodes are collecting. Wait for it before other clients write or publish; this
-   * client's own calls need no waiting. Resolves to `false` if that takes longer than the timeout, in which
-   * case the stream keeps trying and begins with a gap.
+   * Resolves to `true` once the stream is registered with the nodes. Await it before other clients write or
+   * publish; this client's own calls wait automatically. Resolves to `false` on timeout. The stream then
+   * keeps trying, and first reports that events may have been missed (a gap).
    */
   readonly ready: Promise<boolean>;
   /** Ends the stream. */
@@ -28,7 +29,7 @@ export interface EventStream<T> extends AsyncIterableIterator<T>, AsyncDisposabl
 
 export interface BufferedStreamPorts<T> {
   readonly ready: Promise<boolean>;
-  /** Converts an item for the application; `undefined` to yield nothing. An exception ends the stream. */
+  /** Converts an event for the application, or returns `undefined` to skip it. Throwing ends the stream. */
   convert(item: FeedItem): T | undefined;
   /** Called once, when the stream ends. */
   onEnd(failure: Failure | undefined): void;
@@ -41,7 +42,7 @@ export interface Failure {
 export class BufferedStream<T> implements EventStream<T> {
   readonly ready: Promise<boolean>;
   readonly #ports: BufferedStreamPorts<T>;
-  /** A queue of two stacks: `#older` is in reverse order. */
+  /** The buffered events, as a FIFO queue of two stacks: pushed to `#newer`, popped from `#older`. */
   #newer: FeedItem[] = [];
   #older: FeedItem[] = [];
   #bytes = 0;
@@ -66,7 +67,7 @@ export class BufferedStream<T> implements EventStream<T> {
     this.#wake();
   }
 
-  /** Ends the stream and drops its items. With a failure, the next call of `next` throws. Idempotent. */
+  /** Ends the stream and drops buffered events. If `failure` is given, `next` throws it. Idempotent. */
   end(failure?: Failure): void {
     if (this.#isOver) return;
     this.#isOver = true;

@@ -1,5 +1,5 @@
-// The open `watch` and `subscribe` streams of one client. Each has a follower (`core/feeds/follower.ts`),
-// whose polls are calls of this client, and a buffer (`event-stream.ts`). Without streams there is no timer.
+// The open `watch` and `subscribe` streams of one client. Each stream has a `Follower`, which long-polls the
+// nodes for events (`core/feeds/follower.ts`), and a buffer that the application reads (`event-stream.ts`).
 
 import { CacheError } from "../../base/errors.ts";
 import {
@@ -34,22 +34,25 @@ export interface KeyEvent {
 
 /** Options of `Cache.subscribe`. */
 export interface SubscribeOptions extends CallOptions {
-  /** Called in place of lost messages: the subscription moved to another node, or the loop was too slow. */
+  /** Called when messages may have been lost, because of a failover or because they were read too slowly. */
   readonly onGap?: (() => void) | undefined;
 }
 
 const REFUSALS = {
   unsupported: [
     "ERR_UNSUPPORTED",
-    "Cannot watch or subscribe until all nodes are upgraded: `ringhold status` names the older ones",
+    "Cannot watch or subscribe until all nodes are upgraded: `ringhold status` lists the older nodes",
   ],
-  full: ["ERR_OVERLOADED", "This client has too many watches and subscriptions: end some, or watch a prefix"],
+  full: [
+    "ERR_OVERLOADED",
+    "This client has too many watches and subscriptions: close some, or watch a prefix",
+  ],
 } as const;
 
 export class EventStreams {
   readonly #driver: ClientDriver;
   readonly #gate: StartGate;
-  /** Ends the stream of each follower. */
+  /** The open streams: for each one, its poller and the function that ends it. */
   readonly #open = new Map<Follower, (failure?: Failure) => void>();
   #timer: NodeJS.Timeout | undefined;
   #lastFeed = 0;
@@ -61,7 +64,7 @@ export class EventStreams {
     driver.beforeClose(async () => this.#endAll());
   }
 
-  /** Starts following the topic at once. */
+  /** Opens a stream of events for a key, prefix or channel, and starts polling the nodes immediately. */
   open<T>(topic: Topic, options: CallOptions, convert: (item: FeedItem) => T | undefined): EventStream<T> {
     const { signal, timeout = this.#driver.options.timeoutMs } = options;
     let resolve: (isOpen: boolean) => void;
@@ -69,7 +72,7 @@ export class EventStreams {
     const ready = new Promise<boolean>((...settlers) => {
       [resolve, reject] = settlers;
     });
-    // The loop gets the same error, so an application need not handle `ready`.
+    // Avoid an unhandled rejection if the application ignores `ready`. Iterating throws the same error.
     ready.catch(() => {});
     const fail = (error: unknown): void => stream.end({ error });
     const onAbort = (): void => fail(signal?.reason);
@@ -120,7 +123,7 @@ export class EventStreams {
     for (const end of this.#open.values()) end(failure);
   }
 
-  /** Makes a `get` that follows an event read from the nodes instead of the near cache. */
+  /** Removes changed keys from the near cache, so that a `get` after an event sees the new value. */
   #dropNearValues(items: readonly FeedItem[]): void {
     const { near, hashes } = this.#driver;
     near?.changed(items.filter(({ key }) => key !== "").map(({ key }) => hashes.hash32(key)));
@@ -145,7 +148,7 @@ export class EventStreams {
   #ask({ member, timeoutMs }: Addressee, poll: Poll, settle: (result: CallResult) => void): () => void {
     const driver = this.#driver;
     const target = driver.core.view.member(member)?.address ?? "";
-    // Do not let the other feeds wait for a node whose connection has already failed.
+    // Fail at once if the node is known to be unreachable, so that it does not delay the start of the stream.
     const isDown =
       poll.action === "open" &&
       driver.core.failures.some(({ address, reason }) => address === target && reason !== NO_ANSWER_YET);

@@ -1,17 +1,19 @@
-// Orders a client's own calls after its `watch` or `subscribe`, so that a write in the next line is reported.
+// Delays a client's calls until its new `watch` or `subscribe` is active on the nodes. This ensures that a
+// write made right after `watch` is reported.
 //
-// The feeds open within one round trip, but the write could overtake them through another node. So a call
-// that concerns a stream that is still opening waits here, and so do all calls after it, to keep their order.
-// A call waits for at most half of its time. The stream then begins with a gap.
+// Registering with the nodes takes a round trip, and a write sent to another node could arrive first. So a
+// call that could cause an event waits here. All later calls wait too, to keep their order. A call waits for
+// at most half of its timeout. If the stream is not active by then, it begins by reporting a gap (possibly
+// lost events).
 
 import type { Topic } from "../../core/messages/feeds.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import type { CallRequest, ClientInput } from "../state-machine-types.ts";
 
-/** A stream whose feeds are not open yet. */
+/** A `watch` or `subscribe` stream that is not yet registered with the nodes. */
 export interface Opening {
   readonly topic: Topic;
-  /** Called when a call goes ahead without waiting any longer. */
+  /** Called if a delayed call is sent before the stream is active, so the stream may miss an event. */
   markLate(): void;
 }
 
@@ -22,7 +24,7 @@ export class StartGate {
   #timer: NodeJS.Timeout | undefined;
   #untilMs = Number.POSITIVE_INFINITY;
 
-  /** @param feed Passes an input to the client's state machine, by way of {@link holds}. */
+  /** @param feed Passes a delayed input to the client's state machine again. */
   constructor(feed: (input: ClientInput) => void) {
     this.#feed = feed;
   }
@@ -31,12 +33,12 @@ export class StartGate {
     this.#opening.add(opening);
   }
 
-  /** Stops waiting for the stream. Idempotent. */
+  /** Stops delaying calls for this stream, because it is now active or has ended. Idempotent. */
   delete(opening: Opening): void {
     if (this.#opening.delete(opening)) this.#release();
   }
 
-  /** Whether the input must wait. If so, it is fed again later. */
+  /** Whether this call must wait for a starting stream. If so, it is queued here and resubmitted later. */
   holds(input: ClientInput, nowMs: number): boolean {
     if (this.#opening.size === 0 || !isOfCaller(input)) return false;
     if (this.#held.length === 0) {
@@ -68,13 +70,13 @@ export class StartGate {
   }
 }
 
-/** Whether the input starts or changes a call, other than a poll. */
+/** Whether the input starts, cancels or extends a call. The streams' own polls for events do not count. */
 function isOfCaller(input: ClientInput): boolean {
   if (input.kind === "call") return input.request.kind !== "poll";
   return input.kind === "gets" || input.kind === "cancel" || input.kind === "extend";
 }
 
-/** Whether the request may produce an item of the topic. */
+/** Whether the request could cause an event on the watched key or prefix, or the subscribed channel. */
 function concerns(request: CallRequest, { type, name }: Topic): boolean {
   if (type === "channel") return request.kind === "post" && request.key === name;
   if (request.kind !== "write") return request.kind === "clear" || "tags" in request;
