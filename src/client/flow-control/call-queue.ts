@@ -1,10 +1,10 @@
 // The queue of calls that wait because a connection has too many requests in flight. Retries go first, so
 // that a rejected call does not wait through the whole queue again. Other calls are first in, first out.
 //
-// The lists are intrusive. A Set used as a queue must skip its deleted slots to find the first element, and
-// under overload that happens thousands of times a second.
+// The queue uses intrusive linked lists instead of a Set. Finding the first element of a Set is slow after
+// many deletions, and an overloaded client does that thousands of times a second.
 
-/** The part of a `Call` that the queue and load shedding use. Only calls are ever queued. */
+/** The fields of a `Call` that the send queue and load shedding use. */
 export interface QueuedCall {
   readonly id: number;
   readonly attemptCount: number;

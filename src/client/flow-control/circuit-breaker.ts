@@ -1,10 +1,12 @@
 // Circuit breaker for a node that is connected but slow: low bandwidth, packet loss, a starved process. Such
 // a node still answers heartbeats, so only calls reveal the problem.
 //
-// A timed-out attempt marks the node (opens the breaker) for two seconds, during which other nodes are tried
-// first. Then a single call probes it (half-open). A timely reply closes the breaker; a timeout, then or soon
-// after, doubles the period, up to eight seconds. A node that waits for a slow peer times out too, so only
-// the worst of the marked nodes are ejected (connection-pool.ts).
+// When a request times out, the node's breaker opens for two seconds, and other nodes are tried first. Then a
+// single call probes the node (half-open). A timely reply closes the breaker. If the probe or a request soon
+// after it times out, the period doubles, up to eight seconds.
+//
+// A healthy node also times out while it waits for a slow peer. So when many breakers are open, the client
+// avoids only the worst of those nodes (connection-pool.ts).
 
 /** How long a slow node is avoided at first. Repeated timeouts double the period, up to the maximum below. */
 const EJECTED_MS_MIN = 2_000;
@@ -27,13 +29,13 @@ export class CircuitBreaker {
     return nowMs < this.#untilMs;
   }
 
-  /** Whether this breaker has opened more often recently than the other, or as often but earlier. */
+  /** Ranks two slow nodes. The worse one has the longer breaker period or, on a tie, opened earlier. */
   isWorseThan(other: CircuitBreaker): boolean {
     const more = this.#ejectedMs - other.#ejectedMs;
     return more > 0 || (more === 0 && this.#markedMs < other.#markedMs);
   }
 
-  /** An attempt timed out. Attempts sent before the breaker last opened are ignored. */
+  /** Opens the breaker after a timeout. Ignores requests that were sent before it last opened. */
   missed(sentMs: number, nowMs: number): void {
     if (sentMs <= this.#markedMs) return;
     const isFirst = nowMs > this.#untilMs + RESET_MS;
@@ -43,12 +45,12 @@ export class CircuitBreaker {
     this.#untilMs = nowMs + this.#ejectedMs;
   }
 
-  /** Records a sent attempt. The first attempt after the ejection period is the half-open probe. */
+  /** Records a sent request. The first one after the breaker's open period is the half-open probe. */
   sent(nowMs: number): void {
     if (this.#needsProbe && nowMs >= this.#untilMs) this.#untilMs = nowMs + PROBE_MS;
   }
 
-  /** Records a timely reply, which closes the breaker if the attempt was sent after it opened. */
+  /** Closes the breaker after a timely reply. Ignores requests that were sent before it opened. */
   answered(sentMs: number, nowMs: number): void {
     if (!this.#needsProbe || sentMs <= this.#markedMs) return;
     this.#needsProbe = false;

@@ -11,20 +11,20 @@
 /** The initial window, in calls: large enough that a few hundred concurrent callers never have to queue. */
 const START = 1_024;
 /**
- * Slow start: a second limit on calls in flight, which begins here and grows by one per prompt reply. It
- * protects a node that has just started, which would answer hundreds of concurrent calls too late. It is
- * separate from the window, because a window this small would recover too slowly from a decrease.
+ * The initial slow-start limit on calls in flight. The limit grows by one with each prompt reply. It protects
+ * a node that has just started and cannot yet answer hundreds of concurrent calls in time. It is kept apart
+ * from the congestion window, because a window this small would grow back too slowly after a decrease.
  */
 const SLOW_START_SIZE = 32;
 /** The smallest congestion window, in calls: still enough for efficient batching. */
 const SIZE_MIN = 16;
 /** The largest window: half of the requests that a node allows in flight on one connection. */
 export const WINDOW_MAX = 8_192;
-/** Factors that shrink the window: one after a rejection or timeout, and a range after high latency. */
+/** The factor by which the congestion window shrinks after an overload rejection or a timeout. */
 const AFTER_REFUSAL = 0.7;
 const AFTER_DELAY_MAX = 0.85;
 const AFTER_DELAY_MIN = 0.3;
-/** A reply this much slower than the idle latency signals congestion. Attempts time out later, at 120 ms. */
+/** A reply that exceeds the unloaded latency by this much is a sign of congestion. */
 const DELAY_MS = 80;
 /** The window stops growing when latency is this far above the unloaded latency. */
 const GROWTH_MS = 40;
@@ -43,7 +43,7 @@ const OVERLOAD_MS = 500;
 export class CongestionWindow {
   #size = START;
   #slowStartSize = SLOW_START_SIZE;
-  /** Slow-start threshold: the window grows by 1 per reply below it, by `INCREASE` per round trip above. */
+  /** Slow-start threshold: below this size the congestion window grows exponentially, above it linearly. */
   #threshold = WINDOW_MAX;
   #grownMs = Number.NEGATIVE_INFINITY;
   #cutMs = Number.NEGATIVE_INFINITY;
@@ -79,7 +79,7 @@ export class CongestionWindow {
     return this.#answerMs * (isDoubling ? Math.log2(1 + windows) : windows);
   }
 
-  /** Adjusts the window after a reply. Up to `ownMs` of its latency may be local event loop lag. */
+  /** Adjusts the window after a reply. `ownMs` is the part of the latency that local lag may explain. */
   answered(sentMs: number, inFlight: number, nowMs: number, ownMs = 0): void {
     const ms = nowMs - sentMs;
     this.#answerMs += (ms - this.#answerMs) / ANSWERS_REMEMBERED;

@@ -7,9 +7,9 @@ import type { NodeLink } from "../connections/node-link.ts";
 import type { CallRequest } from "../state-machine-types.ts";
 
 /**
- * Load shedding starts when this many calls are queued in the client, so fewer concurrent callers are never
- * rejected. A new call is then rejected if its node's queue is slow: the oldest call in it has waited
- * {@link QUEUE_MS_MAX}, and the link is congested or needs over a quarter of the call's time to drain.
+ * Load shedding starts when this many calls are queued in the client. A new call is then rejected if the
+ * queue of its node is slow. A queue is slow if its oldest call has waited {@link QUEUE_MS_MAX}, and either
+ * the connection is congested or draining would take over a quarter of the new call's remaining time.
  */
 const QUEUED_MAX = 512;
 const QUEUE_MS_MAX = 25;
@@ -40,7 +40,8 @@ export class LoadShedding {
     const { queue, window } = link;
     if (queue.size === 0 || !this.areLong) return false;
     const { oldest } = queue;
-    // Do not shed before any reply has arrived: the queue may just be one large synchronous burst of calls.
+    // Reject nothing if no reply has arrived since the oldest call was queued. The queue may only be long
+    // because the application has just started many calls at once.
     if (oldest === undefined || oldest.queuedAfter === this.frames) return false;
     if (nowMs - oldest.queuedSinceMs < QUEUE_MS_MAX) return false;
     return window.isOverloaded(nowMs) || window.drainMs(queue.size, nowMs) > (deadlineMs - nowMs) / 4;

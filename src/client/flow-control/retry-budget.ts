@@ -1,8 +1,8 @@
-// Retry budget: a token bucket, filled by new calls, that keeps retries from worsening an overload (Google
-// SRE book, "Addressing cascading failures"; Finagle's RetryBudget). One bucket pays for retries of
-// unanswered attempts and for rounds after the first; a smaller one pays for hedged reads (retry-policy.ts).
-// Failing over from a broken link, or from a node that redirected the call, is free: it adds no load to a
-// slow node.
+// Retry budget: a token bucket that keeps retries from worsening an overload (Google SRE book, "Addressing
+// cascading failures"; Finagle's RetryBudget). New calls add tokens. Retrying an unanswered request takes a
+// token, and so does each further pass over the candidate nodes. Hedged reads have a smaller bucket of their
+// own (retry-policy.ts). Failover after a broken connection or a redirect takes no token, because it adds no
+// load to a slow node.
 
 /** The parameters of a token bucket. Each retry or hedged read costs one token. */
 export interface BudgetLimits {
@@ -18,7 +18,7 @@ export const RETRIES: BudgetLimits = Object.freeze({
   perCall: 0.2,
   // A minimum refill rate, so that a client with few calls can still fail over.
   perSecond: 20,
-  // Enough for a client at 60,000 calls/s to retry a fifth of them while a node is silent for 150 ms.
+  // The bucket's capacity: enough to retry a fifth of 60,000 calls/s while a node stalls for 150 ms.
   max: 2_000,
   // The initial tokens: enough for 512 concurrent callers to retry once each.
   start: 600,
