@@ -27,7 +27,7 @@ export class BackgroundRefresh {
     this.#claimAndRenew(plan, { isEarly: true });
   }
 
-  /** After serving a stale value: reloads it if the node chose this client to do so, else rechecks later. */
+  /** Call after serving a stale value. Reloads it if this client got the right to, or checks again later. */
   served(plan: LoadPlan, claimed: Claimed): void {
     if (claimed.status !== "yours") this.#recheck(plan);
     else
@@ -59,7 +59,7 @@ export class BackgroundRefresh {
       try {
         const claimed = await claimOnce(this.#ports, plan, { isEarly, waitMs: 0 });
         if (claimed instanceof CacheError || claimed.status !== "yours") return;
-        // If the value is gone by now, do not load it: the next caller will.
+        // The value has disappeared, so there is nothing to refresh. The next `getOrSet` will load it.
         if (claimed.found) await this.#renew(plan, claimed);
         else this.#runner.release(claimed, 0);
       } finally {
@@ -72,7 +72,7 @@ export class BackgroundRefresh {
     this.#ports.inFlight.track(this.#runner.stack.detached(work)).catch(plan.onError);
   }
 
-  /** Reloads the value and resolves to whether that worked. If it takes too long, other clients may load. */
+  /** Reloads the value and resolves to true on success. After a time limit, lets other clients load it. */
   #renew(plan: LoadPlan, claimed: Claimed): Promise<boolean> {
     const abort = new AbortController();
     this.#running.add(abort);

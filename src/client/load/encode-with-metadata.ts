@@ -10,7 +10,7 @@ const encoder = new TextEncoder();
 export interface Origin {
   /** How long the load took; 0 if unknown. */
   readonly loadMs: number;
-  /** The version that the loaded value replaces; 0 for any. */
+  /** The key's version when the load began, so that invalidations during the load apply; 0 if none. */
   readonly since: number;
   /** Negative caching: the entry records that the source has no value. */
   readonly isNothing?: boolean;
@@ -52,15 +52,13 @@ export function encodeKept(
   return { format: 0, bytes, ttlMs: ttlMs === 0 ? 0 : ttlMs + staleMs };
 }
 
-/**
- * A new collection's tags and pinning, encoded as the metadata of an empty value; `undefined` for neither.
- */
+/** Encodes the tags and the pinned flag for a new collection; `undefined` if it has neither. */
 export function collectionMetadata({ tags, isPinned }: KeepPlan, hashes: Hashes): Uint8Array | undefined {
   if (tags.length === 0 && !isPinned) return undefined;
   return encodeKept("", { ...NO_KEEP, tags, isPinned }, { hashes, bytesMax: 0 }).bytes;
 }
 
-/** A counter's tags, encoded as the metadata of an empty value; `undefined` for none. */
+/** Encodes the tags for a new counter as entry metadata; `undefined` if it has no tags. */
 export function counterMetadata({ tags }: KeepPlan, hashes: Hashes): Uint8Array | undefined {
   if (tags.length === 0) return undefined;
   return encodeKept("", { ...NO_KEEP, tags }, { hashes, bytesMax: 0 }).bytes;

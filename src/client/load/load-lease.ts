@@ -1,4 +1,5 @@
-// Claims: requests that return either a key's value or a load lease, the right to load it.
+// The `claim` request of `getOrSet`: asks a node for a key's value or, if the value is missing, for the
+// exclusive right to load it (a load lease).
 
 import { CacheError } from "../../base/errors.ts";
 import type { ClaimRequest } from "../../core/messages/requests.ts";
@@ -8,14 +9,14 @@ import type { LoaderPorts, LoadPlan } from "./loader-types.ts";
 /** How long other callers wait for a load when no `loadTimeout` is set. */
 const WAIT_LIMIT_MS = 30_000;
 /**
- * How long one request waits at the node for another client's load: at first, and at most. The wait doubles
- * with each request, so that a slow cluster gets fewer requests.
+ * How long the first request waits at the node while another client loads the value. The wait doubles with
+ * each request, up to `WAIT_MS_MAX`, so that a slow cluster gets fewer requests.
  */
 const WAIT_MS_MIN = 50;
 const WAIT_MS_MAX = 400;
 /**
- * Pauses before asking a node again for the right to load a key (a load lease). They apply when the node
- * neither granted it nor waited for another client's load, for instance because it has no write quorum.
+ * The pauses between requests for the right to load a key, after a node has refused such a request outright.
+ * A node does that when it has no write quorum, for example.
  */
 const REFUSAL_PAUSES_MS = [10, 30, 90];
 const LATE_MS = 1_000;
@@ -32,7 +33,7 @@ export async function claimOnce(
   { isEarly, waitMs }: Pick<ClaimRequest, "isEarly" | "waitMs">,
 ): Promise<Claimed | CacheError> {
   try {
-    // Time spent waiting for another client's load does not count against the cache's timeout.
+    // The node may hold the request for `waitMs` while another client loads the key, so extend the timeout.
     return (await ports.call({ kind: "claim", key, isEarly, waitMs }, timeoutMs + waitMs)) as Claimed;
   } catch (error) {
     if (error instanceof CacheError) return error;
@@ -48,7 +49,7 @@ export interface Claimant {
   onAsking(): void;
 }
 
-/** Polls a node until it returns the value, the right to load it or an error; `undefined` on giving up. */
+/** Polls until a node returns the value, the right to load it, or an error. `undefined` if it gives up. */
 export async function claimUntilDecided(
   ports: LoaderPorts,
   plan: LoadPlan,

@@ -1,4 +1,4 @@
-// The types that the parts of `getOrSet` share, and their interface to the client.
+// The types shared by the modules that implement `getOrSet`, and the client functions that they need.
 
 import type { ClaimReply } from "../../core/messages/replies.ts";
 import type { ValueFormat } from "../../core/messages/values.ts";
@@ -38,15 +38,15 @@ export interface LoadPlan {
   readonly timeoutMs: number;
   /** The time limit of the `load` function; 0 for no limit. */
   readonly loadTimeoutMs: number;
-  /** This caller's read has just timed out, so the cache is not asked again. */
+  /** True if the cache read has just timed out. The value is then loaded without asking the cache again. */
   readonly isCacheSilent?: boolean;
   /** Runs the application's `load` function, and adds the call's storage options to its result. */
   load(context: LoadContext<unknown>): Promise<LoadedValue>;
   /** Called when a background refresh fails. Never throws. */
   onError(error: unknown): void;
-  /** Reads the key with a plain `get`, if the node refuses stampede protection. Unset after a known miss. */
+  /** Reads the key with a plain `get`, for when stampede protection is unavailable. Absent after a miss. */
   read?(): Promise<Copy | undefined>;
-  /** Rereads the value with a quorum, because the first answer came from one replica, which may be stale. */
+  /** Reads the value again from a quorum. Set only if the client's read mode is `quorum`. */
   confirm?(): Promise<Copy | undefined>;
 }
 
@@ -68,7 +68,7 @@ export interface LoaderPorts {
   call(request: CallRequest, timeoutMs?: number): Promise<CallReply>;
   /** Gives up the right to load a key, even under overload, without waiting for the reply. */
   release(request: Extract<CallRequest, { kind: "release" }>): void;
-  /** Whether the node is a replica of the key. If so, storing the value also ends the right to load it. */
+  /** Whether the node at this address stores a copy of the key. */
   isReplica(address: string, key: string): boolean;
   /** Returns a function that decodes the reply's value; `undefined` if the reply has no value. */
   copyOf(reply: Pick<ClaimReply, "found" | "format" | "value">): Copy | undefined;

@@ -1,8 +1,8 @@
 // Stampede protection: a value that the cache lacks is loaded once in the whole cluster.
 //
-//   claim --> fresh by now: done
-//         \-> a load lease: load, answer, store
-//         \-> another client loads it: claim again, until it is there
+//   ask a node --> the value is there: return it
+//              \-> this client may load it (a load lease): load it, return it, store it
+//              \-> another client is loading it: ask again until the value is there
 //
 // A stale value is returned immediately and refreshed in the background (`background-refresh.ts`). If the
 // cache does not answer in time, the value is loaded locally and not stored, so the application survives a
@@ -24,7 +24,7 @@ import type { Copy, LoaderPorts, LoadPlan } from "./loader-types.ts";
 import { LoadRunner } from "./run-loader-function.ts";
 import { Flight } from "./single-flight.ts";
 
-/** While callers share a load, how often to ask the node whether this client still holds the load lease. */
+/** How often a load with several waiting callers checks that this client may still load the key. */
 const CHECK_MS = 400;
 
 export class Loader {
@@ -131,19 +131,19 @@ export class Loader {
     return copy;
   }
 
-  /** @throws the abort reason of the last caller, if all callers have stopped waiting */
+  /** Marks the start of the `load` function. @throws the abort reason if no caller is waiting any more */
   #beginLoad(flight: Flight, phase: Flight["phase"]): void {
     flight.abort.signal.throwIfAborted();
     flight.phase = phase;
     flight.askedMs = this.#ports.nowMs();
-    // A load that bypasses the cache cannot detect a concurrent write, so its value is assumed current.
+    // A load without stampede protection cannot detect concurrent writes, so assume that there were none.
     flight.isCurrent = phase === "lone load";
   }
 
   /** Limits how long a caller waits for a load that another caller started. */
   #share(flight: Flight, plan: LoadPlan): void {
     if (flight.sharedUntilMs === undefined) this.#checkLater(flight);
-    // A caller with the same `loadTimeout` needs no limit of its own: the shared load times out first.
+    // If this caller has the same `loadTimeout` as the running load, that load's timeout also ends its wait.
     const isLimited = plan.loadTimeoutMs > 0 && plan.loadTimeoutMs === flight.plan.loadTimeoutMs;
     const untilMs = isLimited ? Number.POSITIVE_INFINITY : this.#ports.nowMs() + waitLimitOf(plan);
     flight.sharedUntilMs = Math.min(flight.sharedUntilMs ?? untilMs, untilMs);

@@ -29,7 +29,7 @@ interface ReadLimits {
   readonly isNear: boolean;
 }
 
-/** The size of the table that remembers, per slot, the expiry of the value last read. */
+/** The number of entries in the table of recently seen expiry times, which is used to predict misses. */
 const EXPIRY_TABLE_SIZE = 4_096;
 
 const IGNORE_REPLY: Waiter = { neverShed: true, isSubCall: true, settle: () => {} };
@@ -41,7 +41,7 @@ const NOTHING: Copy = () => undefined;
 export class ReadThrough {
   readonly #driver: ClientDriver;
   readonly #loader: Loader;
-  /** Per hash slot, when the value last read expires. Used to predict a miss and skip the initial read. */
+  /** The expiry time of the last value read, by key hash. If it has passed, `getOrSet` expects a miss. */
   #expiriesMs: Float64Array | undefined;
   readonly stats = new LoadStats();
   readonly decode: Decode;
@@ -50,7 +50,7 @@ export class ReadThrough {
     this.#driver = driver;
     this.decode = driver.options.decode;
     const { stats } = this;
-    // Exempt from load shedding: delaying these requests is cheaper than several clients loading one key.
+    // These requests bypass load shedding. If one were rejected, several clients might load the same key.
     const limits = (timeoutMs = driver.options.timeoutMs) => ({
       deadlineMs: driver.nowMs() + timeoutMs,
       neverShed: true,
@@ -151,7 +151,7 @@ export class ReadThrough {
       : 0;
   }
 
-  /** Returns the error when the cache does not answer; the caller then loads the value. */
+  /** Reads the key. Returns a cache error instead of throwing it, so that the caller can load the value. */
   async #read(key: string, timeoutMs: number): Promise<GetReply | CacheError> {
     const { read, readFrom } = this.#driver.options;
     const get = { want: "entry", read, readFrom } as const;

@@ -13,7 +13,7 @@ export class RecursionGuard {
   readonly #storage = new AsyncLocalStorage<Frame>();
   #running = 0;
 
-  /** Whether the caller is a running load of the key, or was called by one. */
+  /** Whether the calling code runs inside a `load` function for this key, directly or indirectly. */
   includes(key: string): boolean {
     for (let frame = this.#storage.getStore(); frame !== undefined; frame = frame.outer)
       if (frame.isRunning && frame.key === key) return true;
@@ -33,7 +33,7 @@ export class RecursionGuard {
     }
   }
 
-  /** Runs background work outside the enclosing loads, so that it is not mistaken for recursion. */
+  /** Runs background work outside the current `load` functions, so that it does not count as recursion. */
   detached<T>(work: () => T): T {
     const frame = { key: "", outer: undefined, isRunning: false };
     return this.#running === 0 ? work() : this.#storage.run(frame, work);

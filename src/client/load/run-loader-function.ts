@@ -10,14 +10,14 @@ import type { Claimed } from "../state-machine-types.ts";
 import type { Copy, Encoded, LoadedValue, LoaderPorts, LoadPlan, Storable } from "./loader-types.ts";
 import { RecursionGuard } from "./recursion-guard.ts";
 
-/** After a failed load, clients serve the stale value for this long before any of them loads again. */
+/** After a failed load, no client loads the key again for this long if a stale value can be served. */
 const REST_MS = 500;
 
 /** A load for which this client holds the load lease: the exclusive right to load the key. */
 export interface ClaimedLoad {
   /** Resolves when the application's `load` function returns, without waiting until the value is stored. */
   readonly result: Promise<{ readonly copy: Copy; readonly isStored: Promise<boolean> }>;
-  /** Lets other clients load the key. This load continues, and is stored unless another finishes first. */
+  /** Lets other clients load the key too. This load keeps running, and the first to finish is stored. */
   abandon(): void;
 }
 
@@ -46,7 +46,7 @@ export class LoadRunner {
 
   claimed(plan: LoadPlan, abort: AbortController, claimed: Claimed): ClaimedLoad {
     let isReleased = false;
-    // Release the lease only once: a second release might end the lease of this client's next load.
+    // Give up the right to load the key only once. A second release could hit a later load of the same key.
     const release = (restMs: number): void => {
       if (!isReleased) this.release(claimed, restMs);
       isReleased = true;
@@ -64,7 +64,7 @@ export class LoadRunner {
     return { result, abandon: () => release(ABANDONED_REST_MS) };
   }
 
-  /** Gives up the right to load the key. For `restMs`, the node lets no client reload a stale value. */
+  /** Gives up the right to load the key. The node then blocks reloads of a stale value for `restMs`. */
   release({ key, version, address }: Claimed, restMs: number): void {
     this.#ports.release({ kind: "release", target: address, key, version, restMs });
   }
@@ -76,7 +76,7 @@ export class LoadRunner {
     return encode(loaded, { loadMs: nowMs() - startMs, since: claimed.version });
   }
 
-  /** Stores the loaded value by compare-and-set, and frees the load lease. Never rejects. */
+  /** Stores the loaded value by compare-and-set, then gives up the right to load the key. Never rejects. */
   async #replace(
     claimed: Claimed,
     storable: Storable | undefined,
@@ -88,7 +88,7 @@ export class LoadRunner {
       return { type: "put", value, format, expiresAt, condition: "version", ifVersion } as const;
     };
     const isStored = storable !== undefined && (await this.#store(key, storable, change));
-    // The new value was not stored, but the old one is outdated: delete it unless it has changed since.
+    // The loaded value could not be stored. Delete the outdated one, unless it was overwritten since.
     if (!isStored && found) await this.#write(key, deleteOf(ifVersion));
     if (!isStored || !this.#ports.isReplica(address, key))
       release(storable === undefined && !found ? REST_MS : 0);

@@ -18,9 +18,9 @@ export class Flight {
   askedMs = 0;
   /** Whether the cache had a fresh value, so that no load was needed. */
   isHit = false;
-  /** Whether the key was not written during the load. Only then may late callers share the loaded value. */
+  /** True if the key was not written during the load. If false, callers that joined late must retry. */
   isCurrent: Promise<boolean> | boolean = false;
-  /** Whether the fetch is asking the cache, or loading with (`claimed`) or without stampede protection. */
+  /** `cache`: asking the cache. `claimed load`: loading with stampede protection. `lone load`: without. */
   phase: "cache" | "claimed load" | "lone load" = "cache";
   /** When the callers that joined later stop waiting for the load; `undefined` if none has joined. */
   sharedUntilMs: number | undefined;
@@ -61,7 +61,7 @@ export class Flight {
     for (const caller of this.#end()) caller.reject(error);
   }
 
-  /** Makes all callers retry, except the one that started the load. Used when it is outdated or too slow. */
+  /** Makes the callers that joined this load retry on their own, because it is outdated or too slow. */
   dismissOthers(): void {
     this.#detach();
     for (const caller of this.#callers) {
