@@ -18,7 +18,7 @@ interface ElectionPorts {
 
 /** The current leader, as other clients see it. */
 export interface Leader {
-  /** The leader's `as` option. */
+  /** The name that the leader gave in the option `as` of `Cache.election`. */
   readonly name: string;
   /** The fencing token: increases with every leader. */
   readonly token: number;
@@ -51,7 +51,7 @@ export class Election implements AsyncIterable<Leader | undefined> {
     return leaderIn(answer, this.#ports.wallMs());
   }
 
-  /** The present leader, and then each change, until the loop ends or the cache is closed. */
+  /** Yields the current leader and then each new one, until the loop ends or the cache is closed. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Leader | undefined, void, undefined> {
     let last: string | undefined;
     for (;;) {

@@ -21,12 +21,12 @@ const RENEWALS_PER_LEASE = 3;
 /** A failed lease renewal is retried after the normal renewal interval divided by this number. */
 const RETRY_SHARE = 4;
 /**
- * The first waiter for a lock is notified when it is free, but also polls at this interval, in case the node
- * lags or the holder dies. Waiters behind it poll only to keep their place in the queue.
+ * How often the first waiter for a lock polls. It is normally notified of a release, but a notification can
+ * be late, and a crashed holder causes none. Later waiters poll only to keep their place in the queue.
  */
 const FIRST_WAIT_MS = 500;
 const BEHIND_WAIT_MS = 1_000;
-/** The step and the maximum of the linear backoff after a conflict, or when the node has no lock queue. */
+/** The step of the linear backoff between attempts to acquire a lock. */
 const BACKOFF_MS = 10;
 const BACKOFF_MS_MAX = 500;
 /** The most attempts to release a lock while other clients keep changing its state. */
@@ -38,9 +38,9 @@ export interface HeldState {
 }
 
 export type LockRequest =
-  /** `first`: reads the key's first replica, which may lag behind the quorum. */
+  /** Reads the lock's state from a quorum, or from the key's first replica alone, which may be outdated. */
   | { readonly kind: "read"; readonly from: "quorum" | "first" }
-  /** Compare-and-set on `version`, 0 for absent. An `undefined` state deletes the entry. */
+  /** Writes the lock's state if its version is still `version` (0: absent). `undefined` deletes it. */
   | { readonly kind: "write"; readonly state: LockState | undefined; readonly version: number }
   /** Waits up to `waitMs` in the node's queue for the lock. A `waitMs` of 0 leaves the queue. */
   | { readonly kind: "queue"; readonly id: string; readonly arrivedAt: number; readonly waitMs: number };
@@ -70,7 +70,7 @@ export interface LockParameters {
 
 export type LockPhase = "asking" | "held" | "lost" | "leaving" | "over";
 
-/** The holder's latest renewal that this call has seen, and when the call first saw it. */
+/** What a waiting call has seen of the lock holder's last renewal, and when it first saw it. */
 interface Watched {
   readonly beat: string;
   readonly sinceMs: number;
@@ -97,10 +97,10 @@ export class LockMachine {
   /** The lock's stored state, as far as this call knows. */
   #stored: HeldState | undefined;
   #token = 0;
-  /** The number of attempts to take the lock. Stored as the renewal counter, so waiters see a live holder. */
+  /** How often this call has tried to acquire the lock. Also the initial value of its renewal counter. */
   #takes = 0;
   #pauses = 0;
-  /** The node may hold a place in the queue for this call. */
+  /** Whether this call may still be in the node's queue of waiters for the lock. */
   #isQueued = false;
   #isFirst = true;
   #leaveRounds = 0;
@@ -183,7 +183,7 @@ export class LockMachine {
   leave(): LockRequest | undefined {
     if (this.#isLeaving) return undefined;
     this.#isLeaving = true;
-    // Wait for the reply to a request in flight: it might acquire the lock, which must then be released.
+    // Wait for the request in flight first. If it acquires the lock, the lock must be released again.
     const isWriting = this.#request !== undefined && this.#request.kind !== "queue";
     if (this.#phase === "asking" && isWriting) return undefined;
     return this.#phase === "over" ? undefined : this.#leave(this.#stored);
@@ -196,10 +196,10 @@ export class LockMachine {
     const beatAt = this.#parameters.wallMs();
     const state = { holder: id, leaseMs, beat, beatAt, token: 0, as, waiting: before?.waiting ?? [] };
     return this.#write(state, version, ({ isStored, version: storedAs }, nowMs) => {
-      // Another caller probably holds the lock. Back off after repeated conflicts, which delay other callers.
+      // The write lost, probably to another caller. After repeated losses, back off to reduce contention.
       if (!isStored) return beat === 1 ? this.#readState() : this.#backOff(nowMs);
       if (storedAs > 0) return this.#hold({ state, version: storedAs }, sinceMs, nowMs);
-      // The reply lacked the new version, so read it from a replica that shows this call as the holder.
+      // The lock is acquired, but the reply lacks the entry's version (the fencing token). Read it back.
       return this.#read("first", (told, at) => {
         if (told?.state.holder === id) return this.#hold(told, sinceMs, at);
         return this.#read("quorum", (held, later) =>
@@ -216,7 +216,7 @@ export class LockMachine {
     // The write took too long: another caller may hold the lock by now.
     if (nowMs >= untilMs) return this.#readState();
     this.#phase = "held";
-    // The entry's version exceeds that of every earlier holder, so it serves as the fencing token.
+    // Versions only increase, so the version of the lock's entry serves as the fencing token.
     this.#token = held.version;
     this.#stored = held;
     this.#untilMs = untilMs;
@@ -235,12 +235,13 @@ export class LockMachine {
     const { state, version } = held;
     const goneMs = sinceMs + goneAfterMs(state);
     if (isAbandoned) {
-      // The waiters listed in an abandoned lock are dead too, or they would have acquired it long ago.
+      // Take over the abandoned lock and drop its list of waiters: a live waiter would have taken it by now.
       if (nowMs >= goneMs) return this.#take(undefined, version, nowMs);
       this.#wakeMs = Math.min(goneMs, nowMs + BACKOFF_MS_MAX);
       return undefined;
     }
-    // Take the lock if its holder is dead, or if this call's earlier, unconfirmed write did acquire it.
+    // Take the lock if its holder is dead. Also take it if this call is already stored as the holder, which
+    // happens when the reply to an earlier write was lost.
     if (nowMs >= goneMs || state.holder === id) return this.#take(state, version, nowMs);
     return nowMs >= this.#untilMs ? this.#leave(held) : this.#queue(nowMs);
   }
@@ -286,7 +287,7 @@ export class LockMachine {
   #renew(nowMs: number): LockRequest {
     const known = this.#stored;
     this.#stored = undefined;
-    // Renew without a read. On a conflict (an older client added itself as a waiter), read and retry.
+    // Renew using the last known state, which saves a read. If the state has changed, read it and retry.
     if (known !== undefined) return this.#writeRenewal(known, nowMs, (at) => this.#renew(at));
     return this.#ask({ kind: "read", from: "quorum" }, (answer, at) => {
       if (answer.kind !== "read") return this.#renewSoon(at);
@@ -319,7 +320,7 @@ export class LockMachine {
     this.#wakeMs = nowMs + this.#parameters.leaseMs / RENEWALS_PER_LEASE / RETRY_SHARE;
   }
 
-  /** Leaves the queue and releases the lock. `known` is the probable stored state, which saves a read. */
+  /** Leaves the wait queue and releases the lock. Passing the last `known` lock state saves a read. */
   #leave(known: HeldState | undefined): LockRequest | undefined {
     this.#phase = "leaving";
     if (this.#isQueued) {

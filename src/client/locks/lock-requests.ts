@@ -1,5 +1,5 @@
-// Maps lock requests to cache calls. Changes are atomic because each is a compare-and-set, and they use
-// quorums regardless of the client's defaults.
+// Translates reads and writes of a lock's state into cache calls. Each write is a compare-and-set with a
+// quorum, whatever the client's default write mode.
 
 import { assertNever } from "../../base/assert.ts";
 import { CacheError } from "../../base/errors.ts";
@@ -39,7 +39,7 @@ export function lockRequestSender(
   };
 }
 
-/** Builds the cache call for a lock request. Without `hashes` it omits metadata, for 0.1.0 nodes. */
+/** Builds the cache call for a lock request. Omit `hashes` for 0.1.0 nodes, which reject metadata. */
 export function lockRequest(key: string, request: LockRequest, hashes: Hashes | undefined): CallRequest {
   switch (request.kind) {
     case "read": {
@@ -100,7 +100,7 @@ function changeTo(state: LockState, ifVersion: number, hashes: Hashes | undefine
   const condition = ifVersion === 0 ? ("absent" as const) : ("version" as const);
   const ttlMs = Math.ceil(state.leaseMs + LOCK_KEPT_MS);
   if (hashes === undefined) return { type: "set", value: bytes, format, ttlMs, condition, ifVersion };
-  // On a handover, tag the entry with the new holder's ID: waiting clients of older releases watch for it.
+  // When passing the lock to a waiter, tag the entry with that waiter's ID. Older clients wait for this tag.
   const { holder } = state;
   const tags = state.beat === 0 ? [{ hash: hashes.hash32(holder), text: encoder.encode(holder) }] : [];
   const value = withMetadata(bytes, format, { staleMs: 0, loadMs: 0, tags, isEvictionExempt: true });

@@ -1,23 +1,24 @@
 // The stored state of a distributed lock, and the pure rules for changing it.
 //
 // The state names the holder. Every change is a compare-and-set, so all clients see one order of changes.
-// Older clients also queue in the state (`waiting`), and a holder passes the lock to them first. Current
-// clients queue at the key's first replica (`core/locks/lock-queues.ts`).
+// Waiting clients queue at the key's first replica (`core/locks/lock-queues.ts`). Clients of older releases
+// list themselves in the state's `waiting` field instead, and get the lock first.
 //
-// The lease needs no synchronised clocks. The holder increments `beat` a few times per lease. A waiter that
-// sees the same beat for longer than the lease, by its own clock, considers the holder dead (`WATCH_FACTOR`).
-// By then the holder has given up the lock by its own clock (`HOLD_SHARE`), unless it was paused; fencing
-// tokens cover that case. Wall clocks only decide whether a caller starts this wait (`seemsAbandoned`).
+// The lease needs no synchronised clocks. The holder increments the counter `beat` a few times per lease. A
+// waiter that sees no change for longer than the lease considers the holder dead (`WATCH_FACTOR`). The holder
+// gives up a lock that it cannot renew slightly before the lease ends (`HOLD_SHARE`). A paused holder cannot
+// do that, so fencing tokens protect against it. Wall clocks are used only to guess whether a lock is
+// abandoned and worth watching (`seemsAbandoned`).
 
 export interface LockState {
   /** The ID of the call that holds the lock, or to which it was handed over. */
   readonly holder: string;
   readonly leaseMs: number;
-  /** The renewal counter; 0 after a handover that the new holder has not yet accepted. */
+  /** Counts the lease renewals. 0 if the lock was passed to a waiter that has not accepted it yet. */
   readonly beat: number;
   /** The cluster's wall time at the last renewal, as estimated by the holder. */
   readonly beatAt: number;
-  /** The fencing token. 0 until the first renewal; until then the token is the entry's version. */
+  /** The fencing token. It is 0 until the first renewal, and readers then use the entry's version. */
   readonly token: number;
   /** The candidate's name in an election; "" for plain locks. */
   readonly as: string;
@@ -27,7 +28,7 @@ export interface LockState {
 /** How long a waiter has to take over a lock that the previous holder handed to it. */
 const TURN_MS = 1_000;
 
-/** Represents a value under a lock's key that is not a lock state. It counts as held until it is deleted. */
+/** Stands for a non-lock value found under a lock's key. The lock is held until that value is deleted. */
 export const FOREIGN: LockState = Object.freeze({
   holder: "",
   leaseMs: Number.POSITIVE_INFINITY,
@@ -40,7 +41,7 @@ export const FOREIGN: LockState = Object.freeze({
 
 /** The holder treats the lock as lost after this fraction of the lease without a renewal. */
 export const HOLD_SHARE = 0.9;
-/** A holder is presumed dead after `lease * WATCH_FACTOR + WATCH_MS` without renewal, allowing for drift. */
+/** A waiter waits this multiple of the lease, plus `WATCH_MS`, before it presumes the holder dead. */
 const WATCH_FACTOR = 1.1;
 const WATCH_MS = 100;
 
@@ -49,7 +50,7 @@ export function goneAfterMs({ leaseMs }: LockState): number {
   return leaseMs * WATCH_FACTOR + WATCH_MS;
 }
 
-/** Whether the lease has expired by the cluster's wall clock, or the clocks differ too much to tell. */
+/** Whether the lock looks abandoned: its last renewal is more than a lease in the past or the future. */
 export function seemsAbandoned(state: LockState, wallMs: number): boolean {
   return Math.abs(wallMs - state.beatAt) >= goneAfterMs(state);
 }

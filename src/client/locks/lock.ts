@@ -1,4 +1,4 @@
-// The public `Lock`, and the driver that runs its state machine (`lock-machine.ts`).
+// The public `Lock` class, and the code that runs a lock's state machine (`lock-machine.ts`).
 
 import { CacheError } from "../../base/errors.ts";
 import { monotonicMs } from "../../io/clock.ts";

@@ -1,5 +1,5 @@
-// The locks of one client. Of its callers that wait for the same lock, only the first contacts the cluster,
-// so requests grow with the number of handovers, not of waiters. Closing the client releases all locks.
+// The distributed locks of one client. When several local callers wait for the same lock, only the first one
+// contacts the cluster, so more waiters cause no more requests. Closing the client releases all its locks.
 
 import { randomUUID } from "node:crypto";
 import { CacheError } from "../../base/errors.ts";
@@ -14,7 +14,7 @@ import { Lock, LockCall, type SendLockRequest } from "./lock.ts";
 import type { LockMachine, LockParameters } from "./lock-machine.ts";
 import { lockRequestSender } from "./lock-requests.ts";
 
-/** Lock waiters are ordered by the local wall clock, unless it differs from the cluster's by this much. */
+/** A lock waiter's arrival time comes from the local clock, unless that clock is off by this much. */
 const CLOCK_ERROR_MS_MAX = 50;
 
 export interface LockPlan extends Pick<LockParameters, "leaseMs" | "waitMs" | "as"> {
@@ -67,7 +67,7 @@ export class Locks {
     });
   }
 
-  /** Contacts the cluster once earlier local callers of this lock are served, or when `waitMs` runs out. */
+  /** Starts the lock call after earlier callers in this process got the same lock, or after `waitMs`. */
   #startInTurn(call: LockCall, { key, waitMs }: LockPlan): void {
     const ticket = this.#queues.join([key]);
     const timer = waitMs < TIMER_MS_MAX ? setTimeout(() => call.start(), waitMs) : undefined;

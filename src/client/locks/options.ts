@@ -4,7 +4,7 @@ import { hostname } from "node:os";
 import { checkDuration, type ElectionOptions, invalidArgument, type LockOptions } from "../api/arguments.ts";
 
 const LEASE_MS = 10_000;
-/** A shorter lease would expire during ordinary process pauses. */
+/** The shortest allowed lock lease. A shorter one would expire during ordinary process pauses. */
 const LEASE_MS_MIN = 1_000;
 const NAME_CHARACTERS_MAX = 255;
 
