@@ -1,9 +1,9 @@
-// Near cache invalidation by polling: the client regularly asks each node that it read from for its change
-// log (`core/store/change-log.ts`). A value that is not listed was still current when the poll was sent.
+// Near cache invalidation by polling: the client regularly asks each node that it read from which keys have
+// changed (`core/store/change-log.ts`). A key that the reply omits was unchanged when the poll was sent.
 
 import type { FollowReply } from "../../core/messages/replies.ts";
 
-/** A node whose change log has been followed without a gap. */
+/** A node whose list of changed keys this client has been polling without missing any change. */
 export interface Source {
   /** The time up to which this node has reported all changes to its keys. */
   currentMs: number;
@@ -29,8 +29,9 @@ export class ChangeLogCursors {
   readonly #nodes = new Map<string, Followed>();
 
   /**
-   * Returns the change log that will report changes to a value just read from this node. Returns `undefined`
-   * if a poll was answered during the read, because that poll may already have reported a change.
+   * Returns the polling state of the node from which a value was just read. Returns `undefined` if polling
+   * cannot keep that value current: the node is not polled yet, or a poll was answered during the read and
+   * may already have reported a change to the key.
    *
    * @param begunMs when the read began
    */

@@ -1,5 +1,5 @@
-// Polls the nodes' change logs while the near cache is in use, and reports the keys that it served, so that
-// the nodes do not evict them.
+// Polls the nodes for changed keys while the near (in-process) cache is in use. Also tells the nodes which
+// keys the near cache has served, so that they do not evict those keys as unused.
 
 import { CacheError } from "../../base/errors.ts";
 import type { RingId } from "../../base/ids.ts";
@@ -16,8 +16,8 @@ const PAUSE_MS_MIN = 20;
 const IDLE_MS_MAX = 30_000;
 
 /**
- * Ignores the reply when the client tells a node which keys its near cache has served. If that request fails,
- * each key is included again after its next hit.
+ * A result callback that ignores the reply, for reports of which keys the near cache has served. A failed
+ * report is not retried: each key is reported again after its next hit.
  */
 const BEST_EFFORT: Waiter = { neverShed: true, settle: () => {} };
 
@@ -25,7 +25,7 @@ export interface InvalidationPollerPorts {
   nowMs(): number;
   ringId(): RingId | "";
   call(request: CallRequest, deadlineMs: number, waiter: Waiter): void;
-  /** Whether the near cache served or stored a value since the previous call. */
+  /** Whether the near cache has served or stored a value since this function was last called. */
   wasUsed(): boolean;
   takeUsed(): ReadonlyMap<string, PackedKeys>;
   /** Invalidates the keys with these hashes. */
@@ -41,8 +41,8 @@ export class InvalidationPoller {
   #usedMs = 0;
 
   /**
-   * @param staleMs The near cache's maximum staleness. Nodes are polled four times in that period. This
-   * leaves a margin, because a node may itself learn of a change on another node a quarter of a second late.
+   * @param staleMs The near cache's maximum staleness. Nodes are polled four times in that period, because a
+   * node may itself learn of a change up to a quarter of a second late.
    */
   constructor(staleMs: number, ports: InvalidationPollerPorts) {
     this.#ports = ports;

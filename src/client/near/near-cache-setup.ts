@@ -1,4 +1,4 @@
-// Connects a near cache to a client's core, and starts polling the nodes for invalidations.
+// Creates a client's near (in-process) cache, and starts polling the nodes for keys that have changed.
 
 import { type Hashes, slotOfKey } from "../../base/hash.ts";
 import { fastMonotonicMs, monotonicMs } from "../../io/clock.ts";

@@ -1,8 +1,8 @@
 // Near cache: an in-process LRU cache of recently read values.
 //
-// Bounded staleness: a value is served for `staleMs` from the start of the read that fetched it, and longer
-// only if its node confirms that it is unchanged (`change-log-cursors.ts`). So the bound holds whatever
-// happens to links, nodes and the ring: without confirmations, entries expire.
+// Bounded staleness: a value is served for `staleMs` from the start of the read that fetched it. It is served
+// longer only if its node confirms that it is unchanged (`change-log-cursors.ts`). If a node or a connection
+// fails, the confirmations stop and the entries expire, so the bound still holds.
 //
 // Monotonic reads and read-your-writes: a key is not served while this client writes it. Overlapping calls on
 // one key may run in any order. So a read's result is cached only if no other call on the key ended during
@@ -34,7 +34,7 @@ const USED_MS = 100;
 const REPORT_MS = 1_000;
 /** The most keys in one usage report. Further keys are reported when they are next served. */
 const USED_KEYS_MAX = 16_384;
-/** The size of the hash table of keys that were read once. A half-full cache admits only keys found in it. */
+/** The size of the table of keys read before. Once half full, the near cache stores only those keys. */
 const SEEN_MAX = 65_536;
 /** The most keys whose last read or write time is tracked. At the limit, the older half is dropped. */
 const CALLED_MAX = 10_000;
@@ -63,11 +63,11 @@ interface NearEntry {
   readonly source: Source | undefined;
   /** When the entry expires, on the monotonic clock; `undefined` for never. */
   readonly endsMs: number | undefined;
-  /** When the read that fetched the value began. Rounded down, because V8 boxes fractional numbers. */
+  /** When the read that fetched the value began, in whole ms: V8 stores integers more compactly. */
   readonly begunMs: number;
-  /** The decoded value if it is a plain tree that can be copied. Other values are decoded for each read. */
+  /** The decoded value, kept if it is plain data that is cheap to copy. Otherwise each read decodes it. */
   value: unknown;
-  /** When the entry's LRU position was last updated; rounded down like `begunMs`. */
+  /** When the entry was last moved to the front of the LRU list, in whole milliseconds. */
   usedMs: number;
 }
 
@@ -83,7 +83,7 @@ export class NearCache {
   readonly #entries: LRUCache<string, NearEntry>;
   readonly #hashOf: (key: string) => number;
   readonly #following: Following | undefined;
-  /** Maps the hashes in change logs to cached keys. On a collision only the latest key stays cached. */
+  /** Cached keys by their hash, because nodes report changed keys as hashes. A collision evicts a key. */
   readonly #byHash = new NumberMap<string>();
   readonly #options: NearOptions;
   readonly #nowMs: () => number;
@@ -126,14 +126,14 @@ export class NearCache {
     return { hits: this.#hits, entries: size, bytes: calculatedSize };
   }
 
-  /** Whether the near cache served or stored a value since the previous call. */
+  /** Whether the near cache has served or stored a value since this method was last called. */
   wasUsed(): boolean {
     const wasUsed = this.#wasUsed;
     this.#wasUsed = false;
     return wasUsed;
   }
 
-  /** Returns the keys served since the last call, grouped by first replica, for usage reports. */
+  /** Returns and resets the keys served from the near cache, grouped by the node to report their use to. */
   takeUsed(): ReadonlyMap<string, PackedKeys> {
     const byAddress = new Map<string, PackedKeys>();
     for (const key of this.#used) {
@@ -161,7 +161,7 @@ export class NearCache {
     if (entry === undefined) return undefined;
     if (entry.value !== undefined) return copyOf(entry.value);
     const value = decode(entry.format, bytesOf(entry));
-    // If the decoded string equals the stored content, share it instead of keeping two copies.
+    // Keep the decoded value for later reads. A string that equals the stored form reuses it, to save memory.
     if (isPlainTree(value)) entry.value = value === entry.content ? entry.content : copyOf(value);
     return value;
   }
@@ -174,12 +174,13 @@ export class NearCache {
     const currentMs = source === undefined ? begunMs : Math.max(begunMs, source.currentMs);
     const isOver = endsMs !== undefined && nowMs >= endsMs;
     if (isOver || nowMs - currentMs >= this.#options.staleMs) {
-      // Keep a stale entry if its node is being polled: the next poll may confirm that it is unchanged.
+      // Delete the entry unless it is only too old to serve and a poll of its node may still revalidate it.
       if (isOver || source === undefined) this.#entries.delete(key);
       return undefined;
     }
     if (nowMs - entry.usedMs > USED_MS) {
-      // Report usage only for entries that polling keeps fresh: the others are soon read from a node again.
+      // Note the key as used, so that its node can be told not to evict it. This is unnecessary if the node
+      // is not polled for changes, because the entry then soon expires here and is read from the node again.
       const isNewPeriod = Math.floor(nowMs / REPORT_MS) !== Math.floor(entry.usedMs / REPORT_MS);
       if (isNewPeriod && source !== undefined && this.#used.size < USED_KEYS_MAX) this.#used.add(key);
       entry.usedMs = Math.floor(nowMs);
@@ -209,7 +210,7 @@ export class NearCache {
         const keys = change.type === "commit" ? change.items.map((item) => item.key) : [key];
         return keys.reduce((outer, each) => this.#writing(each, outer), waiter);
       }
-      // Treat a `getOrSet` request like a write: it may return a newer value than a concurrent read does.
+      // Treat a `getOrSet` request like a write, so that a concurrent read cannot cache an older value.
       case "claim":
         return this.#writing(request.key, waiter);
       case "clear":
