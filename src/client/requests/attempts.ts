@@ -1,4 +1,5 @@
-// A client's attempts in flight: which request went to which node, and how much of the link's window it uses.
+// A client's requests in flight (attempts): which request went to which node, and how much of that
+// connection's congestion window it uses.
 //
 // Reads sent to one node together share their bookkeeping (read-group.ts). A read that does not get a prompt
 // answer becomes a separate call.
@@ -32,16 +33,16 @@ import { ReadGroup } from "./read-group.ts";
 import type { Router } from "./router.ts";
 
 /**
- * Hedged reads: a read that any replica may answer is also sent to a second one once it exceeds the typical
- * node's tail latency, within these bounds (Dean and Barroso, "The tail at scale", 2013). At most one read in
- * twenty is hedged (`HEDGES`).
+ * The bounds of the delay before a hedged read, which sends a slow read to a second replica as well (Dean and
+ * Barroso, "The tail at scale", 2013). The delay is the typical node's tail latency. Only reads that any
+ * replica may answer are hedged, and at most one in twenty (`HEDGES`).
  */
 const HEDGE_MS_MIN = 2;
 const HEDGE_MS_MAX = 50;
 
 /** Extra timeout for a request that waits at the node for a lock or a load, in case the node is busy. */
 const PLACEHOLDER_MS = 300;
-/** Extra timeout for a transaction commit. Retrying before the node gives up would abort the commit. */
+/** Extra timeout for a transaction commit, because a retry would abort a commit that is still running. */
 const COMMIT_MS = 2_000;
 
 export interface AttemptsParts {
@@ -66,7 +67,7 @@ export interface ReadTimes {
 /** The parameters that all reads of one batch share, whichever nodes they go to. */
 export interface ReadsInCommon {
   readonly get: GetOptions;
-  /** Which replicas may answer, resolved from `get` and the cluster's default. */
+  /** Which replicas may answer the reads, according to their options and the cluster's default. */
   readonly read: ReadScope;
   readonly neverShed: boolean;
   readonly sentMs: number;
@@ -78,7 +79,7 @@ export class Attempts {
   readonly #parts: AttemptsParts;
   readonly #table: AttemptsParts["table"];
   #grouped = 0;
-  /** For each link, the batch of reads that is still being filled; empty between inputs. */
+  /** For each connection, the batch that new reads are added to. Emptied when the reads have been sent. */
   readonly #filling = new Map<NodeLink, ReadGroup>();
 
   constructor(parts: AttemptsParts) {
@@ -105,7 +106,8 @@ export class Attempts {
     this.#table.add(id, attempt);
     if (isLongPoll(request)) link.sentAside(bytes, now.monoMs);
     else link.sent(bytes, now.monoMs);
-    // The node must not start a write after the attempt times out. A read stays useful until the call ends.
+    // The request's deadline at the node. For a write it is this attempt's timeout, so that the write cannot
+    // start after a retry. For a read it is the call's deadline, because a late answer is still useful.
     const notAfter = link.clock.toRemoteMs(request.kind === "get" ? call.deadlineMs : untilMs);
     const message = buildRequest(call, id, {
       notAfter,
@@ -176,8 +178,9 @@ export class Attempts {
   }
 
   /**
-   * Whether the receiving node must run a conditional write itself. Normally it forwards the write to the
-   * key's first reachable replica, but not if the client is deliberately avoiding that replica.
+   * Whether the receiving node must coordinate a conditional write itself. It would normally forward the
+   * write to the key's first reachable replica. That is wrong if the client skipped that replica as slow or
+   * unhealthy.
    */
   #isDecidedThere(call: Call, link: NodeLink): boolean {
     return isConditionalWrite(call.request) && this.#parts.router.bypassesReplica(call, link);
@@ -250,7 +253,7 @@ export class Attempts {
     return true;
   }
 
-  /** Cancels the grouped reads of these calls. */
+  /** Cancels those of the calls that are reads in a batch. */
   cancelReads(callIds: ReadonlySet<number>, now: Now, out: ClientEffect[]): void {
     for (const [group, id] of this.#openReads(callIds)) {
       this.#take(group, group.indexOf(id));

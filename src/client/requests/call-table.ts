@@ -132,7 +132,7 @@ export class Calls {
     if (call.attemptCount > 0) return false;
     const { id: callId, request, deadlineMs, neverShed } = call;
     const input = { kind: "call", callId, request, deadlineMs, neverShed } as const;
-    // Use a new sequence number, not the one from before the call queued: replicas need increasing numbers.
+    // Assign a new sequence number, because replicas need them to increase and this call was overtaken.
     if (!this.direct.send(input, this.#opSeq + 1, now, out)) return false;
     this.#opSeq++;
     this.retryPolicy.finish(call, now, out);
@@ -192,7 +192,7 @@ export class Calls {
       if (call === undefined) grouped.add(callId);
       else calls.push(call);
     }
-    // Dequeue all calls first: ending one frees capacity, which would send another that is being cancelled.
+    // Dequeue all cancelled calls first. Otherwise ending one could make room for another to be sent.
     for (const call of calls) this.retryPolicy.unqueue(call);
     for (const call of calls) this.retryPolicy.finish(call, now, out);
     if (grouped.size === 0) return;
@@ -200,7 +200,7 @@ export class Calls {
     this.direct.cancel(grouped);
   }
 
-  /** Moves the deadline of calls. Existing timers are kept: they fire early and find the new deadline. */
+  /** Extends the deadline of calls. Their timers are left as they are, and are set again when they fire. */
   extend(callIds: readonly number[], deadlineMs: number): void {
     const open = new Set(callIds);
     this.#attempts.ungroup(open);
@@ -242,7 +242,7 @@ export class Calls {
     }
   }
 
-  /** Handles the timer of a batch of reads: makes them separate calls, and runs the timers that are due. */
+  /** Handles the timer of a batch of reads: turns each unanswered read into a call with its own timer. */
   #dissolve(group: ReadGroup, now: Now, out: ClientEffect[]): void {
     for (const id of group.openIds()) {
       const { call } = this.#attempts.single(group, id);

@@ -1,8 +1,8 @@
 // The state of one call: its request, its attempts so far, and whether it may have been applied.
 //
-// `applied` is "no" only when that is certain, that is, when every attempt ended in "no". After an attempt
-// that is unanswered, was on a broken link, or ended in "maybe", the write may have happened, or may still
-// happen until the attempt's deadline.
+// A failed write reports `applied: "no"` only if every attempt is known to have had no effect. Otherwise it
+// reports "maybe". If an attempt is unanswered or its connection broke, the write may have happened, or may
+// still happen until that attempt's deadline.
 
 import {
   type Applied,
@@ -50,7 +50,7 @@ export class Call implements Alarmed, QueuedCall {
   readonly startMs: number;
   /** Changes only when the caller extends the deadline. */
   deadlineMs: number;
-  /** The key's slot or, for a request about slots, the first of them. */
+  /** The hash slot used to route the call: that of its key, or the first one in its list of slots. */
   readonly slot: Slot;
   /** The address of the only node that may handle this call; "" if any node may. */
   readonly target: string;
@@ -79,7 +79,7 @@ export class Call implements Alarmed, QueuedCall {
   queueAfter: QueuedCall | undefined;
   /** When the call entered its link's queue. */
   queuedSinceMs = 0;
-  /** The number of frames that the client had received when the call was queued. */
+  /** The client's count of received frames when the call was queued. Shows whether any has come since. */
   queuedAfter = 0;
   queuedMs = 0;
   attemptCount = 0;
@@ -170,7 +170,7 @@ export class Call implements Alarmed, QueuedCall {
     this.#roundOthers = undefined;
   }
 
-  /** The call's time limit; 0 if this process was paused past the deadline before the call started. */
+  /** The time from the call's start to its deadline; 0 if the deadline had already passed at the start. */
   get allowedMs(): number {
     return Math.max(0, this.deadlineMs - this.startMs);
   }

@@ -8,9 +8,9 @@
 // and the value is small enough that sending three copies costs less than the extra hop.
 // `core/write/fast-path-handler.ts` has the checks that replicas make.
 //
-// Overload does not disable it. For flow control, a direct write is treated like a write to the first
-// replica: it queues there, and takes the fast path when it is dequeued. The coordinator path costs the nodes
-// more, so falling back to it would sustain the overload.
+// The fast path stays in use under overload, because going through a coordinator would cost the nodes more.
+// For flow control, a fast-path write counts as a write to the key's first replica. It waits in the queue for
+// that replica, and is sent to all replicas when it leaves the queue.
 //
 // Invariants:
 // 1. Nothing is acknowledged without the key's first replica, because that replica answers reads without
@@ -49,11 +49,11 @@ const CLOCK_ERROR_MS_MAX = 20;
 /** How often the client tells replicas which fast-path writes have finished, so they can forget them. */
 const CONFIRM_MS = 250;
 const CONFIRM_SETS_MAX = 1_024;
-/** The most partly replicated writes that one `confirm` message may report; the wire format's limit. */
+/** The most under-replicated writes that the wire format allows in one `confirm` message. */
 const LACKING_MAX = 1_024;
 /** How long the writes to a contended key go through a coordinator, which orders them. */
 const CONTESTED_MS = 1_000;
-/** How many keys with write conflicts are remembered. A forgotten key costs one failed fast-path attempt. */
+/** The most keys remembered as having write conflicts. Forgetting one only costs a retry. */
 const CONTESTED_MAX = 1_000;
 
 type SetRequest = Extract<CallRequest, { kind: "write" }>;
@@ -70,7 +70,7 @@ export class DirectSet {
   readonly input: SetInput;
   /** Changes only when the caller extends the deadline. */
   deadlineMs: number;
-  /** The links to the replicas, in ring order, and the bytes that the write adds to each link's load. */
+  /** The connections to the key's replicas, in ring order. */
   readonly links: readonly NodeLink[];
   readonly bytes: number;
   /** Bit mask, by index in `links`, of the replicas that have not answered. */
@@ -116,7 +116,7 @@ export class DirectSet {
     });
   }
 
-  /** Whether the write needs nothing more: it succeeded or was retried, and no reply is outstanding. */
+  /** Whether the write can be forgotten: it succeeded or was passed to a coordinator, and no ack is due. */
   get isOver(): boolean {
     return this.isSettled && this.waiting === 0;
   }
@@ -149,7 +149,7 @@ export class DirectSets {
   readonly #origin: number;
   readonly #clock = new HybridClock(REPLICATION_DEFAULTS.clockSkewMsMax);
   readonly #time = new ClusterClock();
-  /** Stops direct writes to replicas for a few seconds after a rejection, then lets one write try again. */
+  /** After a replica rejects a write, suspends the fast path for a few seconds and then tests it again. */
   readonly #circuitBreaker = new CircuitBreaker();
   /** Keys that other clients also write, each with the time until which it avoids the fast path. */
   readonly #contested = new Map<string, number>();
@@ -160,11 +160,11 @@ export class DirectSets {
   #pending = 0;
   /** When to check for timeouts next: no later than the earliest timeout of any write. */
   #endsMs = Number.POSITIVE_INFINITY;
-  // For the next report of finished writes: its due time, the unreported count, the newest sequence number.
+  // When the replicas must next be told which fast-path writes have finished.
   #confirmMs = Number.POSITIVE_INFINITY;
   #unconfirmed = 0;
   #lastSeq = 0;
-  /** For each replica, the sequence numbers of writes that it should copy to replicas that may lack them. */
+  /** The under-replicated writes (as sequence numbers) that each replica will be asked to repair. */
   readonly #lacking = new Map<NodeLink, number[]>();
 
   constructor(parts: DirectSetsParts) {
@@ -339,7 +339,7 @@ export class DirectSets {
       const result = { kind: "written", id: set.id, outcome: true } as const;
       out.push({ kind: "settle", callId: set.input.callId, result, address: set.links[0]!.address });
     } else if ((possible & FIRST) === 0 || countOf(possible) < majorityOf(set.links.length)) {
-      // Every replica will return this error. Wait for all of them, so the error can say `applied: "no"`.
+      // If all replicas will reject the write, await every reply, so the error can say that none stored it.
       if (set.isDenied && set.waiting !== 0) return;
       this.#settle(set);
       this.#parts.handOver(set, reason, now, out);
@@ -357,7 +357,8 @@ export class DirectSets {
     if (2 * ++this.#finishedCount > this.#sets.length) this.#dropFinished();
     if (set.stored === set.all) return;
     const isDone = this.#hasQuorum(set);
-    // A replica may lack the write, so ask the others to repair it. If a quorum stored it, ask only one.
+    // Some replica may lack the write, so ask the replicas that may have it to copy it. If a quorum has
+    // acknowledged it, asking one of them is enough.
     const holding = isDone ? set.stored : set.all & ~set.refused;
     for (const link of set.links) {
       const lacking = (holding & bitOf(set, link)) === 0 ? undefined : this.#lacking.get(link);
@@ -366,13 +367,16 @@ export class DirectSets {
     }
   }
 
-  /** Drops finished writes promptly. If they lived long, V8 would allocate later ones in old space. */
+  /** Removes finished writes from the list. Done promptly, because long-lived ones slow down V8's GC. */
   #dropFinished(): void {
     this.#sets = this.#sets.filter((set) => !set.isOver);
     this.#finishedCount = 0;
   }
 
-  /** Whether a majority of the key's replicas, all in sync and including the first, stored the write. */
+  /**
+   * Whether a majority of the key's replicas stored the write. Only in-sync replicas count, and the key's
+   * first replica must be among them.
+   */
   #hasQuorum({ counted, links }: DirectSet): boolean {
     return (counted & FIRST) !== 0 && countOf(counted) >= majorityOf(links.length);
   }
@@ -423,8 +427,9 @@ export class DirectSets {
   }
 
   /**
-   * Handles a replica that already holds a newer version, usually from another client. Advances this client's
-   * version clock past it, and sends the key's writes through a coordinator for a second.
+   * Handles a write conflict: a replica already holds a newer version of the key, usually from another
+   * client. Moves this client's logical clock past that version, and disables the fast path for the key for a
+   * second.
    */
   #contest(key: string, heldVersion: number, now: Now): void {
     this.#clock.observe(heldVersion, this.#time.wallMs(now.monoMs) ?? 0);
@@ -465,7 +470,7 @@ export class DirectSets {
 
 const FIRST = 1;
 
-/** Returns the change of an unconditional quorum set without metadata; otherwise `undefined`. */
+/** Returns the request's change if it suits the fast path: a quorum `set` with no condition or metadata. */
 function plainSetOf(request: CallRequest, defaultWrite: WriteMode): PlainSet | undefined {
   if (request.kind !== "write" || request.change.type !== "set") return undefined;
   const { change, write = defaultWrite } = request;

@@ -1,10 +1,10 @@
-// Fail-fast during an outage, when no node is reachable. If every call waited for its full timeout, a page
-// that makes ten calls would take ten times as long. So only the first call of an outage does. Later calls
-// count their timeout from the start of the outage: a one-second call fails immediately once the outage is a
-// second old, while a one-minute call still outlasts a restart.
+// Fail-fast during an outage, when no node is reachable. Without it, a web request that makes ten cache calls
+// would wait for ten timeouts. Only the first call of an outage waits for its full timeout. Later calls count
+// their timeout from the start of the outage. For example, after one second of outage, a call with a
+// one-second timeout fails immediately, while a call with a one-minute timeout keeps waiting.
 //
-// A node that returns is still found: each call dials the disconnected addresses, and waits briefly for a
-// dial that has just begun. A closed port refuses within a millisecond, so this costs almost nothing.
+// The client still notices when a node returns: each call tries to reconnect, and waits briefly for the
+// result. A closed port refuses within a millisecond, so this costs almost nothing.
 
 import type { ConnectionPool } from "../connections/connection-pool.ts";
 import { RetryBudget } from "../flow-control/retry-budget.ts";
@@ -12,8 +12,8 @@ import { RetryBudget } from "../flow-control/retry-budget.ts";
 /** How long a call waits for a dial; within a data centre a node answers in a few milliseconds. */
 const DIAL_MS_MAX = 200;
 /**
- * During an outage, two calls per second may wait for the next reconnection attempt (about 50 ms away).
- * Otherwise every call could fail fast between two attempts, even though a node is back.
+ * During an outage, two calls per second may wait for the next reconnection attempt (about 50 ms) instead of
+ * failing at once. This lets a call succeed when a node is back but the client has not reconnected yet.
  */
 const NEXT_DIALS = { perCall: 0, perSecond: 2, max: 2, start: 2 } as const;
 
@@ -37,14 +37,14 @@ export class Outage {
     return isFirst;
   }
 
-  /** Registers a call that starts waiting for a link. It may be allowed to wait for the next dial. */
+  /** Registers a call that waits for a connection. A few such calls may wait for the next reconnect. */
   enter(allowedMs: number, nowMs: number): void {
     const { nextDialMs } = this.#links;
     const isDoomed = nowMs >= this.endsMs(allowedMs) && nextDialMs < Number.POSITIVE_INFINITY;
     if (isDoomed && this.#nextDials.take(nowMs)) this.#nextDialMs = nextDialMs;
   }
 
-  /** When a call with a timeout of `allowedMs` fails fast in this outage; `Infinity` if it does not. */
+  /** The time at which a call with timeout `allowedMs` fails early in this outage; `Infinity` for never. */
   endsMs(allowedMs: number): number {
     const { outageSinceMs, lastDialMs } = this.#links;
     if (outageSinceMs !== this.#provenMs) return Number.POSITIVE_INFINITY;

@@ -1,9 +1,8 @@
 // A batch of reads sent to one node together, with shared bookkeeping for their first attempts.
 //
-// Nearly every read is answered promptly by the first node, so each read keeps only its key and IDs. The
-// link, the times and the timer belong to the group. A read that is rejected, loses its link or times out
-// leaves the group and becomes an ordinary call with one attempt, so `retry-policy.ts` needs only one way to
-// handle failures.
+// Nearly every read is answered promptly by the first node asked. So each read stores only its key and IDs,
+// and shares the connection, the timestamps and the timer with its batch. A read that is rejected, loses its
+// connection or times out leaves the batch and becomes an ordinary call, which `retry-policy.ts` retries.
 //
 // Invariant: a read is pending in exactly one group, or is a separate call, or has ended.
 

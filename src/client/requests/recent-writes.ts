@@ -1,10 +1,10 @@
 // Read-your-writes for `readFrom: "nearest"`: remembers which keys this client has written recently.
 //
-// A write is acknowledged before it has reached every replica, so the nearest one may lack it. Reads of a key
-// go to its first replica while this client writes the key, and for one second afterwards. By then the other
-// replicas have the write, or know that they are catching up.
+// A write is acknowledged before it has reached every replica, so the nearest replica may lack it. While this
+// client writes a key, and for one second afterwards, it therefore reads the key from its first replica.
+// After that second, the other replicas either have the write or know that they are behind.
 //
-// Keys are tracked by groups of slots, so memory is fixed. A collision only sends a read further.
+// Keys are tracked by hash in a fixed-size table. A collision only makes a read skip the nearest replica.
 
 import { slotOfKey } from "../../base/hash.ts";
 import { NumberMap } from "../../base/number-map.ts";
@@ -27,7 +27,7 @@ export class RecentWrites {
   /** For each write in flight, by call ID: the groups of hash slots that its keys belong to. */
   readonly #inFlight = new NumberMap<readonly number[]>();
   #table: Table | undefined;
-  /** The latest deadline among the writes that began before per-key tracking started. */
+  /** Writes are tracked per key only after the first lookup. This is the last deadline of earlier writes. */
   #untrackedUntilMs = Number.NEGATIVE_INFINITY;
 
   get hasWritesInFlight(): boolean {
@@ -58,7 +58,7 @@ export class RecentWrites {
     this.#inFlight.set(callId, groups);
   }
 
-  /** Records an extended call deadline, in case it belongs to a write that began before tracking started. */
+  /** Records that a call's deadline was extended. That matters for writes whose keys are not tracked. */
   extended(deadlineMs: number, nowMs: number): void {
     if (nowMs > this.#untrackedUntilMs) return;
     this.#untrackedUntilMs = Math.max(this.#untrackedUntilMs, deadlineMs);

@@ -103,8 +103,8 @@ export class RetryPolicy {
       this.#settle(call, new CacheError("ERR_UNSUPPORTED", message, applied), now, out);
       return;
     }
-    // A request that gives up the right to load a key skips the queue, because other clients wait for it. So
-    // does a poll, because events must keep flowing while the client is busy.
+    // Two kinds of request skip the queue: giving up the right to load a key, which other clients wait for,
+    // and polling for `watch` or `subscribe` events, which must keep flowing while the client is busy.
     const mayQueue = call.request.kind !== "release" && call.request.kind !== "poll";
     if (mayQueue && !link.hasRoom(link.weightOf(call.request))) {
       const mayBeShed = call.phase === "waiting" && !call.neverShed;
@@ -139,7 +139,7 @@ export class RetryPolicy {
     this.#arm(call, Math.min(now.monoMs + WAKE_MS_MAX, this.#outage.endsMs(call.allowedMs)));
   }
 
-  /** Reschedules the calls that wait for a connection: after a failed connect they may fail earlier. */
+  /** After a failed connection attempt, moves up the timers of waiting calls so that they can fail fast. */
   hastenWaiting(): void {
     if (this.#links.up.length > 0) return;
     for (const call of this.#waiting)
@@ -232,7 +232,7 @@ export class RetryPolicy {
 
   #nextRound(call: Call, now: Now, out: ClientEffect[]): void {
     call.beginRound();
-    // Charge the retry budget for a new round only if the last round sent a request and this one will too.
+    // Another pass over the nodes takes a retry token only if it really resends a request.
     const hasCost =
       call.attemptCount > call.attemptsBefore && this.#parts.router.pick(call, now.monoMs) !== undefined;
     if (hasCost && !call.isPaid && !this.#parts.budget.take(now.monoMs)) {
@@ -307,13 +307,13 @@ export class RetryPolicy {
     }
     call.lastFailure = failure;
     call.refusedBy = "";
-    // An older attempt's failure changes nothing while a newer one is in flight.
+    // Retry only if the latest attempt failed. If an older one failed, the retry is already in flight.
     if (call.current === attempt) this.#attempt(call, now, out);
   }
 
   /**
-   * The node shed these attempts without starting them. They are retried after a backoff while the retry
-   * budget allows; otherwise their calls fail.
+   * Handles a node's overload rejection of requests that it did not start. Each is retried after a backoff if
+   * the retry budget allows. Otherwise its call fails.
    */
   overloaded(link: NodeLink, { ids, retryAfterMs }: Overloaded, now: Now, out: ClientEffect[]): void {
     for (const id of ids) {
@@ -321,7 +321,7 @@ export class RetryPolicy {
       const attempt = this.#parts.attempts.on(link, id);
       if (attempt === undefined) continue;
       const { call } = attempt;
-      // Shrink the congestion window first, or a queued call would take the capacity that this attempt frees.
+      // Shrink the congestion window before ending the attempt. Otherwise a queued call is sent in its place.
       link.window.refused(attempt.sentMs, now.monoMs);
       this.#parts.attempts.end(attempt, now, out);
       if (call.isSettled) continue;
@@ -413,22 +413,23 @@ export class RetryPolicy {
 }
 
 /**
- * Whether this is a "nothing changed" reply to an attempt that was already retried. Nodes keep no record of
- * no-ops, so the later attempt may still apply the write, and only its reply gives the outcome.
+ * Whether this reply says "nothing changed" for a write that the client has since retried. Such a reply is
+ * not final: nodes do not deduplicate writes that changed nothing, so the retry may still be applied.
  */
 function isOvertakenRefusal({ call, number }: Attempt, message: ClientReply): boolean {
   return message.kind === "written" && message.outcome === false && number < call.attemptCount;
 }
 
 /**
- * Whether a timeout counts towards the node's circuit breaker. A retry's timeout does not, since the call was
- * slow elsewhere too. Nor does a conditional write's, which may be waiting for earlier writes.
+ * Whether a timeout counts towards the node's circuit breaker. The timeout of a retry does not count, because
+ * the call was slow on another node too. The timeout of a conditional write does not count either, because it
+ * may be waiting for earlier writes to the key.
  */
 function isFaultOfNode({ call, number }: Attempt): boolean {
   return number === 1 && !isConditionalWrite(call.request);
 }
 
-/** Gives back the right to load a key if it was granted after the call ended: other clients wait for it. */
+/** Gives back the right to load a key if it arrives after its call ended, so that others can load it. */
 function releaseLateLease({ address }: NodeLink, message: ClientReply, out: ClientEffect[]): void {
   if (message.kind !== "claimed" || message.status !== "yours") return;
   const { key, version } = message;

@@ -68,8 +68,8 @@ export class Router {
   }
 
   /**
-   * Picks the node for a read's first attempt, more cheaply than {@link Router.pick}: the nearest replica,
-   * the less loaded of two random ones (`any`), or the slot's first replica if it is healthy.
+   * Picks the node for a read's first attempt; a cheaper form of {@link Router.pick}. Depending on `read`, it
+   * picks the nearest replica, the less loaded of two random replicas, or the key's first replica if healthy.
    */
   first(slot: Slot, read: ReadScope | "nearest", nowMs: number): NodeLink | undefined {
     const list = this.#view.preferenceList(slot);
@@ -88,8 +88,8 @@ export class Router {
   }
 
   /**
-   * Whether the chosen link bypasses a connected replica that is earlier in the preference list, because that
-   * one is slow, silent or reported unhealthy.
+   * Whether the call skips the key's first connected replica by using `chosen`. The router does that when
+   * that replica is slow, silent or reported unhealthy.
    */
   bypassesReplica(call: Call, chosen: NodeLink): boolean {
     for (const id of this.#view.preferenceList(call.slot)) {
@@ -138,7 +138,7 @@ export class Router {
     return this.#prng.below(EXPLORE_ONE_IN) === 0 || costOf(a) <= costOf(b) ? a : b;
   }
 
-  /** A connected non-replica. The search starts at an offset that depends on the slot, to spread load. */
+  /** Picks a connected node that does not store the key. The choice varies by hash slot, to spread load. */
   #pickOther(call: Call, list: readonly MemberId[], nowMs: number): NodeLink | undefined {
     const up = this.#links.up;
     const replicas = list.map((id) => this.#view.member(id)?.address);
@@ -155,7 +155,7 @@ export class Router {
   }
 }
 
-/** Whether this call has an attempt in flight on the link: another would only add load. */
+/** Whether this call already has an unanswered request on the connection. */
 function isAwaiting(call: Call, link: NodeLink): boolean {
   return call.attempts.some((attempt) => attempt.link === link);
 }

@@ -14,7 +14,7 @@ export interface ClientTiming {
   readonly roundBackoffMsMin: number;
   readonly roundBackoffMsMax: number;
   readonly pingIntervalMs: number;
-  /** A link that is silent for this long is dropped and dialled again: two heartbeats plus a reply's time. */
+  /** A connection that is silent for this long (a little over two heartbeats) is closed and reopened. */
   readonly silenceMsMax: number;
   /** Pause before a link is dialled again; doubles per failure up to the maximum. */
   readonly redialMsMin: number;
@@ -53,7 +53,7 @@ export const CLIENT_TIMING: ClientTiming = Object.freeze({
   linkIdleMsMax: 60_000,
   restMsMax: 5_000,
   pendingMax: 100_000,
-  // Half of the send buffer limit at which a connection is closed as a slow reader (wire/limits.ts).
+  // Half of the send buffer limit in wire/limits.ts. A connection that exceeds that limit is closed.
   linkBytesMax: 4 * 1024 * 1024,
   directBytesMax: 65_536,
 });
