@@ -1,7 +1,7 @@
 // Optimistic concurrency control: reruns a transaction until it commits with its read set unchanged.
 //
-// Transactions of one client that conflict on a key are queued. If all were retried at once, one would win
-// each round, and the work would be quadratic in their number.
+// When transactions of one client conflict on a key, they are retried one at a time. If all were retried at
+// once, only one would succeed each time, and the total work would be quadratic in their number.
 
 import { randomUUID } from "node:crypto";
 import { CacheError } from "../../base/errors.ts";
@@ -27,7 +27,7 @@ export interface RunPorts extends TransactionPorts {
   commit(record: string, items: readonly TransactionItem[]): Promise<boolean>;
   /** The size limit for all values of a transaction together. */
   bytesMax(): number;
-  /** The client's transactions that wait for each other, by key. */
+  /** Per-key queues in which this client's conflicting transactions wait to run one at a time. */
   readonly queues: CallerQueues;
 }
 
@@ -83,7 +83,7 @@ async function takeTurn(
 
 interface Run<T> {
   readonly items: readonly TransactionItem[];
-  /** The function's result; `undefined` if it threw after reading inconsistent data, and must be rerun. */
+  /** The transaction function's result; `undefined` if it threw on inconsistent reads and must run again. */
   readonly outcome: { readonly result: T } | undefined;
 }
 
@@ -103,7 +103,8 @@ async function runOnce<T>(
 }
 
 async function finish(ports: RunPorts, items: readonly TransactionItem[]): Promise<boolean> {
-  // A read-only transaction needs no commit, unless it read an absent key, which has no version to recheck.
+  // A read-only transaction only needs to check that the versions it read are unchanged. If it read a missing
+  // key, there is no version to check, so it commits like any other transaction.
   const isChecked = items.every(({ isRead, condition }) => isRead && condition === "version");
   if (items.length === 0 || isChecked) return isConsistent(ports, items);
   checkSize(changeBytes({ type: "commit", items }), ports.bytesMax());

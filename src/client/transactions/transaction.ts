@@ -62,7 +62,7 @@ export class Transaction {
     });
   }
 
-  /** Stores a value, as `Cache.set` does without conditions. Options, or just the ttl. */
+  /** Stores a value like `Cache.set`, but accepts no conditions. `options` may be just a TTL. */
   set(key: string, value: unknown, options?: KeepOptions | Ttl): Promise<void> {
     return this.#call(async () => {
       const given = checkTtlOptions<KeepOptions>(options, OPTION_NAMES.transactionSet);
@@ -75,7 +75,7 @@ export class Transaction {
     return this.#call(async () => this.#change(await this.#read(key), { type: "delete" }) === true);
   }
 
-  /** Adds to a number, from 0 when the key is absent, and returns the new one. */
+  /** Adds `by` to the key's number and returns the result. A missing key starts at 0. */
   increment(key: string, by = 1, options?: IncrementOptions | Ttl): Promise<number> {
     return this.#call(async () => {
       const amount = checkIncrement(by);
@@ -101,7 +101,7 @@ export class Transaction {
     const known = this.#used.get(name);
     if (known !== undefined) return known;
     if (this.#used.size >= TRANSACTION_KEYS_MAX)
-      throw invalidArgument("key", `one of at most ${TRANSACTION_KEYS_MAX} keys of a transaction`, key);
+      throw invalidArgument("key", `within a transaction's limit of ${TRANSACTION_KEYS_MAX} keys`, key);
     const used: Used = { reading: undefined, found: undefined, current: undefined, isWritten: false };
     this.#used.set(name, used);
     return used;
@@ -129,13 +129,13 @@ export class Transaction {
     return decision.outcome;
   }
 
-  /** Waits for all calls, then returns the read and write set. Later calls fail. @internal */
+  /** Ends the transaction after its pending calls. Returns the keys that it read or wrote. @internal */
   async end(): Promise<readonly TransactionItem[]> {
     while (this.#calls.size > 0) await Promise.all(this.#calls);
     return this.abandon();
   }
 
-  /** Like {@link end}, but does not wait for calls in flight. @internal */
+  /** Ends the transaction at once, and returns the keys that it read or wrote. @internal */
   abandon(): readonly TransactionItem[] {
     this.#isOver = true;
     return [...this.#used].map(([key, used]) => itemOf(key, used));
