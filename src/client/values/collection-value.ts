@@ -1,5 +1,5 @@
-// A whole hash, set or sorted set as a value. `get` returns one for a key that holds a collection, and `set`
-// stores it as a collection again, so code that copies or exports keys needs no special case.
+// Represents a whole hash, set or sorted set as one value. `get` returns a `CollectionValue` for a key that
+// holds a collection, and `set` accepts one. So code that copies or exports keys needs no special case.
 
 import { CacheError } from "../../base/errors.ts";
 import {
@@ -16,7 +16,7 @@ import type { ValueFormat } from "../../core/messages/values.ts";
 import { undecodable } from "./full-msgpack-codec.ts";
 import { isWellFormed } from "./validate-value.ts";
 
-/** A member or field name: text, or bytes that are not valid UTF-8, which a Redis client may have stored. */
+/** A set member or hash field name. It is bytes only if a Redis client stored invalid UTF-8. */
 export type Member = string | Uint8Array;
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -24,7 +24,7 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** The contents of a hash, set or sorted set at one moment. */
 export class CollectionValue {
   readonly type: CollectionKind;
-  /** Each field with its value, each member with its score, or (in a set) each member alone. */
+  /** `[field, value]` for a hash, `[member, score]` for a sorted set, and `[member]` for a set. */
   readonly entries: readonly (readonly [member: Member, value?: unknown])[];
 
   /** @internal */
@@ -34,7 +34,7 @@ export class CollectionValue {
   }
 }
 
-/** The records of a stored collection. @throws {CacheError} ERR_PROTOCOL when the bytes are invalid */
+/** Finds the members in a collection's bytes. @throws {CacheError} ERR_PROTOCOL for invalid bytes */
 export function readRecords(kind: CollectionKind, bytes: Uint8Array): [RecordReader, Uint32Array] {
   const reader = new RecordReader(bytes);
   const starts = reader.validStarts(kind);
@@ -79,10 +79,10 @@ export function encodeCollection(
   );
 }
 
-/** Like `packRecords`. @throws {CacheError} ERR_TOO_LARGE for more members than a collection may have */
+/** Encodes a collection's members. @throws {CacheError} ERR_TOO_LARGE if there are too many */
 export function packMembers(kind: CollectionKind, records: readonly MemberRecord[]): Uint8Array {
   if (records.length <= COLLECTION_MEMBERS_MAX) return packRecords(kind, records);
-  const message = `A collection may have ${COLLECTION_MEMBERS_MAX} members, received ${records.length}`;
+  const message = `A collection is limited to ${COLLECTION_MEMBERS_MAX} members, received ${records.length}`;
   throw new CacheError("ERR_TOO_LARGE", message, { applied: "no" });
 }
 

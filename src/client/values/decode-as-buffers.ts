@@ -1,4 +1,4 @@
-// Option `buffers`: values whose bytes are Buffers.
+// Implements the client option `buffers`: decodes binary data as Buffer instead of Uint8Array.
 
 import type { ValueFormat } from "../../core/messages/values.ts";
 import { decodeValue } from "./value-codec.ts";
@@ -8,7 +8,7 @@ export function decodeWithBuffers(format: ValueFormat, bytes: Uint8Array): unkno
   return withBuffers(decodeValue(format, bytes));
 }
 
-/** May change its argument. Recursion is bounded: the value has passed `scanValue`. */
+/** Replaces each Uint8Array with a Buffer, partly in place. Decoding has already limited the depth. */
 function withBuffers(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (value instanceof Uint8Array) return Buffer.from(value.buffer, value.byteOffset, value.length);

@@ -36,8 +36,9 @@ export function partsOfError(error: Error): ErrorParts {
 }
 
 /**
- * Converts an error to the array that is stored. Clients of the first release read only the first three
- * items, and the others are omitted when not needed. `isLeftOut` tells which properties cannot be stored.
+ * Converts an error to the array that is stored. Release 0.1.0 reads only its first three items: name,
+ * message and cause. Further items are added only if needed. Properties for which `isLeftOut` is true are
+ * omitted.
  */
 export function packError(error: Error, isLeftOut: (part: string) => boolean): unknown[] {
   const { name, message, cause, errors, fields, className } = partsOfError(error);

@@ -24,7 +24,7 @@ export const NOT_PLAIN = Symbol("not plain");
 
 /** ASCII strings up to this size are sliced from a pre-decoded chunk, which is faster than decoding each. */
 const SHORT_BYTES = 128;
-/** How many bytes are decoded into one string for slicing. Small, as each slice keeps that string alive. */
+/** How many bytes are decoded at once to slice strings from. Small, as a slice keeps them all in memory. */
 const WINDOW_BYTES = 4_096;
 /** The size of the cache of property names, a power of two. A collision overwrites. */
 const NAMES_MAX = 1_024;
@@ -144,7 +144,7 @@ export class PlainReader {
     return object;
   }
 
-  /** Reads a msgpack fixext 1: `undefined`, or a new list of property names and its first object. */
+  /** Reads a one-byte msgpack extension: `undefined`, or an object that defines a list of property names. */
   #shortExtension(depth: number): unknown {
     const type = this.#unsigned(1);
     const id = this.#unsigned(1);

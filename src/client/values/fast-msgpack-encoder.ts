@@ -1,10 +1,11 @@
 // Validates and encodes plain data as msgpack in one pass. Plain data consists of plain objects, arrays,
 // strings, numbers, booleans, null, undefined, valid dates and BigInts of 64 bits.
 //
-// 1. Without records, the bytes equal those of the general path (`full-msgpack-codec.ts`).
-// 2. The writer reports no errors. It gives up at anything that is not plain or that `checkValue` might
-//    reject, and the caller then takes the general path. Its methods return `false` to give up.
-// 3. `PlainReader` reads everything that the writer produces: nothing else can read records.
+// 1. Unless the option `records` is on, the output equals that of the general encoder
+//    (`full-msgpack-codec.ts`).
+// 2. This encoder reports no errors. Its methods return `false` for anything that is not plain data or that
+//    `checkValue` might reject. The caller then uses the general encoder.
+// 3. `PlainReader` must be able to read all output, because no other decoder reads the `records` format.
 
 import { kindOf } from "./object-kinds.ts";
 import { DEFINITION, FIRST_ID, isFieldName, RECORDS_MARKER, STRUCTURES_MAX } from "./record-format.ts";
@@ -49,7 +50,7 @@ export class PlainWriter {
     }
   }
 
-  /** Returns the encoded bytes, prefixed with the record format's marker only if records were written. */
+  /** Returns the encoded bytes. If they use the record format, they start with `RECORDS_MARKER`. */
   #written(): Uint8Array {
     const isMarked = this.#structures !== undefined && this.#structures.length > 0;
     if (isMarked) this.#bytes.set(RECORDS_MARKER);
@@ -95,7 +96,7 @@ export class PlainWriter {
     if (id === undefined) this.#count(names.length, "map");
     else if (!this.#record(id, names)) return false;
     let index = 0;
-    // V8 reads properties fastest in `for in`. That loop also visits inherited names and skips deleted ones.
+    // `for in` is the fastest way to read properties in V8. Give up if its names differ from `Object.keys`.
     for (const name in object) {
       if (name !== names[index++]) return false;
       if (id === undefined && (name === "__proto__" || !this.#text(name))) return false;
@@ -158,7 +159,7 @@ export class PlainWriter {
     return true;
   }
 
-  /** Writes a string. Guesses the header size from its length, and moves the bytes if it guessed too low. */
+  /** Writes a string. Estimates the size of its msgpack header first, and moves the text if that is wrong. */
   #text(text: string): boolean {
     if (!this.#reserve(FIXED_BYTES_MAX + 3 * text.length)) return false;
     const bytes = this.#bytes;
@@ -210,7 +211,7 @@ export class PlainWriter {
 
 type Properties = Readonly<Record<string, unknown>>;
 
-/** Returns the ID of this list of property names, or the next free ID; `undefined` if it cannot have one. */
+/** Returns the existing or next free ID for this list of property names; `undefined` if not allowed. */
 function findStructure(
   structures: readonly (readonly string[])[],
   names: readonly string[],
@@ -232,7 +233,7 @@ function textHeaderSize(size: number): number {
   return size < 0x1_0000 ? 3 : 5;
 }
 
-/** Writes UTF-8 and returns where it ends; -1 at a surrogate or a byte order mark, which need checks. */
+/** Writes `text` as UTF-8 and returns the end offset; -1 if it has a surrogate or a byte order mark. */
 function writeShortText(bytes: Uint8Array, start: number, text: string): number {
   let at = start;
   for (let index = 0; index < text.length; index++) {

@@ -31,9 +31,9 @@ const subjectOf = <T>({ subject }: StandIn<T>): T => subject;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-// `validate-msgpack.ts` lists the same extension types. Registering them process-wide is harmless: only this
-// file packs these classes, and the project's other decoders reject all extensions. Errors and typed arrays
-// use msgpackr's own type numbers and format, so an application that also uses msgpackr is unaffected.
+// Registers the msgpack extensions; `validate-msgpack.ts` must list the same types. Registration is global to
+// the process but harmless. Only this file encodes these classes, and Ringhold's other decoders reject all
+// extensions. Errors and typed arrays keep msgpackr's own format, so other users of msgpackr are unaffected.
 addExtension({ Class: PackedMap, type: 0x6d, write: subjectOf, read: unpackMap });
 addExtension({ Class: PackedError, type: 0x65, write: subjectOf, read: unpackError });
 addExtension({
@@ -61,7 +61,7 @@ const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true, copyBuffer
 /**
  * Encodes a value as msgpack. Errors from its getters, proxies or `toJSON` become ERR_INVALID_ARGUMENT.
  *
- * @param packCopy An encoder to try first, on a copy in which class instances have become plain objects.
+ * @param packCopy An encoder to try before msgpackr. It gets a copy with class instances made plain objects.
  * @throws {CacheError} as `checkValue` does
  */
 export function packGeneral(

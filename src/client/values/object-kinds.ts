@@ -1,5 +1,6 @@
-// Classifies objects from any realm. `vm`, Jest and `structuredClone` create objects with other classes than
-// this module's, so with `instanceof` alone their Dates would be stored as empty objects.
+// Determines an object's built-in type without relying on `instanceof`. Under `vm` or Jest, objects can come
+// from another realm with its own classes. `instanceof` would miss such a Date, and it would be stored as
+// `{}`.
 
 import { types } from "node:util";
 

@@ -16,8 +16,9 @@ export const FIRST_ID = 0x40;
 /** The most distinct lists of property names in one value. Further objects are written as msgpack maps. */
 export const STRUCTURES_MAX = 64;
 /**
- * An object with a longer property name is written as a msgpack map. Records store each name only once, so
- * without this limit a small stored value could grow to terabytes when it is converted to JSON.
+ * The longest property name in the record format. An object with a longer one is written as a msgpack map. A
+ * name is stored once however many objects use it. Without this limit, a small stored value could therefore
+ * expand to terabytes of JSON.
  */
 const NAME_LENGTH_MAX = 64;
 

@@ -1,11 +1,12 @@
-// Dates as msgpack timestamps (extension type -1), in the same one of the three sizes that msgpackr chooses.
+// Encodes dates as msgpack timestamps (extension type -1), choosing the 4, 8 or 12-byte form as msgpackr
+// does.
 // Format: https://github.com/msgpack/msgpack/blob/master/spec.md#timestamp-extension-type
 
 export const TIMESTAMP = 0xff;
 const TWO_32 = 2 ** 32;
 const NANOSECONDS_PER_MS = 1_000_000;
 
-/** Writes the whole extension for a valid date, at most 15 bytes, and returns the position after it. */
+/** Writes a valid date as a msgpack timestamp of at most 15 bytes. Returns the offset after it. */
 export function writeTimestamp(view: DataView, at: number, date: Date): number {
   const seconds = Math.floor(date.getTime() / 1_000);
   const nanoseconds = (date.getTime() - 1_000 * seconds) * NANOSECONDS_PER_MS;
@@ -35,7 +36,7 @@ export function readTimestamp(bytes: Buffer, at: number, size: number): Date {
     const seconds = (first & 3) * TWO_32 + bytes.readUInt32BE(at + 4);
     return new Date((first >>> 2) / NANOSECONDS_PER_MS + 1_000 * seconds);
   }
-  // As in msgpackr, the seconds are a sign and 48 bits, which is more than a Date can hold.
+  // Read only the sign and the low 48 bits of the 64-bit seconds, as msgpackr does. That covers every Date.
   const seconds = (bytes.readInt8(at + 4) < 0 ? -(2 ** 48) : 0) + bytes.readUIntBE(at + 6, 6);
   return new Date((first | 0) / NANOSECONDS_PER_MS + 1_000 * seconds);
 }

@@ -8,9 +8,9 @@ import { VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./validate-value.ts";
 
 /** msgpack extensions with inline data: undefined, BigInt, typed array, Date, -0, string with a BOM. */
 const EXTENSIONS_WITH_BYTES = new Set([0x00, 0x42, 0x74, 0xff, 0x6e, 0x6f]);
-/** Extensions of one filler byte that are followed by one value: Set, Error, RegExp, Map. */
+/** The msgpack extension types that only mark the type of the next value: Set, Error, RegExp, Map. */
 const EXTENSIONS_BEFORE_VALUE = new Set([0x73, 0x65, 0x78, 0x6d]);
-/** The most msgpack containers that one object needs. An error needs three: extension, array and map. */
+/** The most msgpack nesting levels that one object can take. An Error takes three. */
 const CONTAINERS_EACH_MAX = 3;
 const DEPTH_MAX = CONTAINERS_EACH_MAX * VALUE_DEPTH_MAX + 2;
 
@@ -50,7 +50,7 @@ class Scan {
     if (first < 0xc0) return this.#skip(first & 0x1f); // fixstr
     if (first === 0xc1) return "an unknown type";
     if (first < 0xc4) return undefined; // nil, false, true
-    // Within each remaining msgpack family, the next type byte doubles the size of the field that follows.
+    // The types below come in runs, such as uint 8, 16, 32 and 64, in which the width doubles each time.
     if (first < 0xc7) return this.#skip(this.#length(1 << (first - 0xc4))); // bin 8 to 32
     if (first < 0xca) return this.#extension(this.#length(1 << (first - 0xc7)), false); // ext 8 to 32
     if (first < 0xcc) return this.#skip(4 << (first - 0xca)); // float 32, 64

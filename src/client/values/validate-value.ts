@@ -8,7 +8,7 @@ import { partsOfError } from "./error-codec.ts";
 import { kindOf, type ObjectKind } from "./object-kinds.ts";
 import { viewNumber } from "./typed-arrays.ts";
 
-/** The maximum nesting depth. Deeper values are a mistake, or a linked list that should be an array. */
+/** The maximum nesting depth of a stored value. Deeper values are rejected. */
 export const VALUE_DEPTH_MAX = 128;
 /** The most objects, arrays, maps and sets in one value. A shared one counts each time it occurs. */
 export const VALUE_CONTAINERS_MAX = 1_000_000;
@@ -36,7 +36,7 @@ interface Frame {
   readonly container: object;
   readonly parts: readonly unknown[];
   readonly names: readonly string[] | undefined;
-  /** How many of the first children must be storable. An Error's further properties are optional. */
+  /** How many leading children must be storable. The rest (an Error's extra properties) may be omitted. */
   readonly required: number;
   /** How many objects and arrays had been visited when the walk entered this one. */
   readonly before: number;
@@ -112,7 +112,7 @@ class ValueCheck implements ValueNeeds {
     frames.push({ container: subject, parts, names, required, before: this.#containers, next: 0 });
   }
 
-  /** Skips the optional error property that contains an unstorable value. Returns whether there was one. */
+  /** If the unstorable value is inside an optional property of an Error, omits that and returns true. */
   #leaveOut(): boolean {
     const index = this.#frames.findLastIndex(({ next, required }) => next > required);
     const frame = this.#frames[index];
@@ -225,7 +225,7 @@ function objectProblem(value: object): string | undefined {
   if (ArrayBuffer.isView(value)) return viewNumber(value) === undefined ? `a ${name}` : undefined;
   const refused = REFUSED.find(([isOne]) => isOne(value));
   if (refused !== undefined) return refused[1];
-  // Built-ins such as URLSearchParams, Blob or iterators keep their content in internal slots.
+  // Reject built-ins such as URLSearchParams, Blob or iterators. They have no properties to store.
   const isEmpty =
     Symbol.toStringTag in value && Object.keys(value).length === 0 && kindOf(value) === "object";
   return isEmpty ? `a ${name}, which would come back empty` : undefined;

@@ -49,7 +49,7 @@ export function encodeValue(value: unknown, bytesMax: number, useRecords = false
   return encoded;
 }
 
-/** Serialises a value as the payload of a hash field. */
+/** Serialises the value of a hash field, together with its format. */
 export function encodeField(value: unknown, bytesMax: number): Uint8Array {
   const { format, bytes } = encode(value, bytesMax, false);
   return fieldPayload(format, bytes);
@@ -88,7 +88,7 @@ function copyOf(bytes: Uint8Array): Uint8Array {
   return bytes.length > SHORT ? new Uint8Array(bytes) : plain(Buffer.from(bytes));
 }
 
-/** Returns a plain Uint8Array over the same memory, because a Buffer's `slice` shares instead of copying. */
+/** Views a Buffer's memory as a plain Uint8Array, whose `slice` copies (a Buffer's `slice` does not). */
 function plain({ buffer, byteOffset, length }: Uint8Array): Uint8Array {
   return new Uint8Array(buffer, byteOffset, length);
 }
