@@ -1,5 +1,5 @@
-// `ringhold/client`: the public API without `startNode` and `createCache`. A bundler cannot remove the server
-// from `require("ringhold")`, because it does not know which exports the program uses.
+// `ringhold/client`: the public API without `startNode` and `createCache`, for small bundles. A bundler
+// cannot remove the unused server code from `require("ringhold")` by itself.
 
 export { CacheError } from "./base/errors.ts";
 export { connect } from "./client/api/cache.ts";

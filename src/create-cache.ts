@@ -1,5 +1,5 @@
-// `createCache`: a cache whose location the environment decides, so that one line of code suits a laptop,
-// the workers of one machine, and a cluster. The parts are in hosting/.
+// `createCache`: environment variables decide whether the cache is local to the machine, embedded in the
+// process or remote, so the same application code runs everywhere. The backends are in hosting/.
 
 import { createHash } from "node:crypto";
 import { inspect } from "node:util";
@@ -12,7 +12,7 @@ import { warn } from "./hosting/warn.ts";
 import { loadHashes } from "./io/hashes.ts";
 import { sleep } from "./io/timers.ts";
 
-/** The global key of the open caches. A hot reload, or both ESM and CommonJS, can load this module twice. */
+/** Where the open caches are kept on `globalThis`, so that two loaded copies of this module share them. */
 const CACHES = Symbol.for("ringhold.caches");
 const RETRY_MS = 50;
 
@@ -57,7 +57,7 @@ export async function createCache(options: CreateCacheOptions = {}): Promise<Cac
   return registration.cache;
 }
 
-/** Hashes the settings. Ignores the logger and function identity, which differ after a hot reload. */
+/** Hashes the settings to identify a cache. Ignores what a hot reload recreates, such as the logger. */
 function keyOf(settings: Settings): string {
   const stable = "node" in settings ? { ...settings, node: { ...settings.node, logger: 0 } } : settings;
   const whole = { depth: 4, maxArrayLength: null, maxStringLength: null, customInspect: false };
@@ -81,7 +81,7 @@ async function openCache(
       await close();
       throw error;
     }
-    warn(`${error.message}. Until it answers, reads miss and writes fail`);
+    warn(`${error.message}. Until a node is reached, reads miss and writes fail`);
   }
   return new Cache(driver, undefined, () => onClose(close));
 }
@@ -90,7 +90,7 @@ async function openCache(
 async function openBackend(settings: Settings): Promise<Backend> {
   // Rejects invalid client options before a node is started.
   resolveClientOptions("url" in settings ? settings.url : "localhost", settings.client);
-  // Force `lazy`: `createCache` may return before the client has connected, and only lazy clients allow that.
+  // Always set the option `lazy`, which lets the client be used before it has connected.
   const client = { ...settings.client, lazy: true };
   if (settings.kind === "remote")
     return { client: resolveClientOptions(settings.url, client), release: async () => {} };
@@ -101,7 +101,7 @@ async function openBackend(settings: Settings): Promise<Backend> {
   return open({ client, node: settings.node, waits: settings.client.lazy !== true });
 }
 
-/** Tries to connect until `connectTimeout`, as nodes may still be starting. Stops early if refused. */
+/** Retries connecting until `connectTimeout`, as nodes may be starting. Stops if they reject the client. */
 async function maybeConnect(driver: ClientDriver): Promise<boolean> {
   const deadlineMs = driver.nowMs() + driver.options.connectTimeoutMs;
   while (!(await driver.ready(Math.max(1, deadlineMs - driver.nowMs())))) {

@@ -63,17 +63,17 @@ export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode
   await warnIfWorkersSplit(options);
   const { cluster } = options;
   const hashes = await loadHashes();
-  // The client is `unref`, because the running node already keeps the process alive.
+  // The client need not keep the process alive (`unref`), because the running node already does.
   const openDriver = (given: NodeCacheOptions) =>
     new ClientDriver(ownClientOptions(server, { unref: true, ...given, cluster }), hashes);
   const driver = openDriver({});
   const node = new Embedded(server, driver, openDriver);
-  // A node that cannot reach its own advertised address still serves others; its cache keeps retrying.
+  // Return the node even if its own client cannot connect in time. The client keeps retrying.
   await driver.ready(CACHE_READY_MS_MAX);
   return node;
 }
 
-/** Warns if a `node:cluster` worker has a random port and no seeds: it would silently get its own cache. */
+/** Warns if a `node:cluster` worker starts a node that joins no other, so workers would share no data. */
 async function warnIfWorkersSplit({ listen, join, bootstrap }: NodeOptions): Promise<void> {
   if (!listen?.endsWith(":0") || join?.length || bootstrap) return;
   if (!(await import("node:cluster")).default.isWorker) return;

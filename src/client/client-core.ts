@@ -111,7 +111,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     return Math.min(this.#calls.deadline(), this.#links.deadlineMs);
   }
 
-  /** Whether the queues are so long that {@link ClientCore.refusalOf} may reject a new call. */
+  /** Whether the send queues are long enough that load shedding may reject a new call. */
   get mayRefuse(): boolean {
     return this.#calls.queues.areLong;
   }
@@ -192,7 +192,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     else this.#calls.retryPolicy.replied(link, message, now, out);
   }
 
-  /** Reconnects to get the full topology if a node's delta did not apply and no later update fixed that. */
+  /** Reconnects to fetch the full topology if an incremental update from the node still cannot be applied. */
   #resolveMismatch(link: NodeLink, now: Now, out: ClientEffect[]): void {
     const { mismatch } = link;
     if (mismatch === undefined) return;

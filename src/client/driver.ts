@@ -38,7 +38,7 @@ export interface CallLimits extends Pick<Waiter, "isSubCall" | "neverShed"> {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Placeholder that keeps `close` waiting during a call made of several requests. It never gets a result. */
+/** A dummy pending call that makes `close` wait for an operation that consists of several requests. */
 const MULTI_PART_CALL: Waiter = { settle: () => {} };
 
 /** Runs the client's state machine (`ClientCore`) with real timers and sockets, and starts its calls. */
@@ -163,7 +163,7 @@ export class ClientDriver {
     else this.#batches.addRead(key, get, timeoutMs, this.near?.reading(key, get.want, caller) ?? caller);
   }
 
-  /** Answers a read from the embedded node's store, if `readFrom: "nearest"` allows that for the key now. */
+  /** With `readFrom: "nearest"`, reads the key from the node in this process; `undefined` if it cannot. */
   readOwnReplica(key: string, get: GetOptions): GetReply | undefined {
     const { ownNode } = this.options;
     if (ownNode === undefined || get.readFrom !== "nearest") return undefined;
@@ -249,7 +249,7 @@ export class ClientDriver {
     };
   }
 
-  /** Lets the gate delay calls from now on. */
+  /** Installs the `StartGate`, which delays calls while a `watch` or `subscribe` is starting. */
   useGate(gate: StartGate): void {
     this.#stepper.gate = gate;
   }

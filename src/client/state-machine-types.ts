@@ -62,7 +62,7 @@ export type CallRequest =
       readonly isAlone: boolean;
     }
   | { readonly kind: "clear"; readonly slots: readonly Slot[] }
-  /** Newer request kinds (`core/messages/requests.ts`), which only nodes that announce support accept. */
+  /** This and later request kinds (`core/messages/requests.ts`) may be unsupported by older nodes. */
   | ({ readonly kind: "claim" } & Pick<ClaimRequest, "key" | "isEarly" | "waitMs">)
   | Omit<QueueRequest, "id" | "notAfter">
   | Omit<InvalidateUpToRequest, "id" | "notAfter">
@@ -71,7 +71,7 @@ export type CallRequest =
   | ({ readonly kind: "follow"; readonly target: string } & Omit<FollowRequest, "kind" | "id">)
   | ({ readonly target: string } & Omit<UseRequest, "id">)
   | ({ readonly target: string } & Omit<PollRequest, "id">)
-  /** `key` is the channel, by which the message is routed. */
+  /** Publishes a message. `key` is the channel's name, which determines the node that receives it. */
   | ({ readonly kind: "post"; readonly key: string } & Omit<ChannelMessage, "channel">)
   | { readonly kind: "count"; readonly target: string; readonly slots: readonly Slot[] }
   | {
@@ -94,7 +94,7 @@ export type CallReply =
   | AwaitReply
   | Claimed;
 
-/** A node's reply to a request for the right to load a key, plus the node's address for the later release. */
+/** The reply to a request for a key's value or the right to load it, with the answering node's address. */
 export interface Claimed extends ClaimReply {
   readonly address: string;
 }
@@ -155,7 +155,7 @@ export type ClientEffect =
   | { readonly kind: "send"; readonly address: string; readonly message: ClientRequest }
   /** Open a connection. The driver must report success or failure with exactly one `link` input. */
   | { readonly kind: "dial"; readonly address: string }
-  /** Close the connection or abort the dial, and report nothing more: the address may be dialled again. */
+  /** Close the connection or abort the dial. No further event may be reported for that connection. */
   | { readonly kind: "drop"; readonly address: string }
   | {
       readonly kind: "settle";

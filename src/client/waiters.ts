@@ -12,7 +12,7 @@ export type CallResult = CallReply | CacheError;
 export interface Waiter {
   /** Exempts the call from load shedding, for callers that limit their own concurrency. @default false */
   readonly neverShed?: boolean;
-  /** The call is one step of a multi-step operation, so it may start while the client closes. */
+  /** Whether the call is part of a larger, running operation. Such a call may start during `close`. */
   readonly isSubCall?: boolean;
   /** @param address For a read: the node that answered. */
   settle(result: CallResult, address?: string): void;
