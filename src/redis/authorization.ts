@@ -27,7 +27,7 @@ const KEY_CLASSES: Readonly<Record<string, readonly CommandClass[]>> = {
   renamenx: ["read", "write", "delete"],
   // SETBIT returns the previous bit, so it also needs the `read` permission.
   setbit: ["read", "write"],
-  // These return members, or copy them to another key.
+  // These write commands also return a collection's members or copy them, so they need `read` too.
   ...Object.fromEntries(
     [
       ...["spop", "smove", "zpopmin", "zpopmax", "zmpop", "zrangestore"],
@@ -52,7 +52,7 @@ const ALL_KEYS: Readonly<Record<string, CommandClass>> = {
 /** Commands that list keys. Keys that the user may not see are omitted from the reply. */
 const LISTING: ReadonlySet<string> = new Set(["keys", "scan"]);
 
-/** Admin-only commands on shared channels and scripts, in addition to those that Redis flags as `admin`. */
+/** Commands that need the `admin` permission here, although Redis does not flag them as `admin`. */
 const FOR_ADMINS: ReadonlySet<string> = new Set([
   ...["pubsub|channels", "pubsub|numpat", "pubsub|numsub", "pubsub|shardchannels", "pubsub|shardnumsub"],
   ...["script|flush", "script|kill"],
@@ -77,7 +77,8 @@ function isGranted(spec: CommandSpec, request: Request, grants: Grants): boolean
   if (name === "client|tracking") return mayTrack(args, grants);
   if (flags.includes("admin") || FOR_ADMINS.has(name)) return mayUse(grants, "admin");
   if (name === "subscribe" || name === "psubscribe") {
-    // Each keyspace notification is checked against the key that it names (keyspace-notifications.ts).
+    // A keyspace notification channel needs only the `read` permission. Access to each key is checked later,
+    // when its notification is delivered (keyspace-notifications.ts).
     const mayHear = (channel: string): boolean =>
       isNotificationChannel(channel) ? mayUse(grants, "read") : mayUseKey(grants, "read", channel);
     return keysIn(spec, request).every(mayHear);
@@ -116,7 +117,7 @@ function mayTrack(args: readonly Uint8Array[], grants: Grants): boolean {
   return prefixes.length > 0 && prefixes.every((prefix) => mayUseKey(grants, "read", prefix));
 }
 
-/** Decodes an argument. Invalid UTF-8 matches only a user with access to all keys; the command rejects it. */
+/** Decodes an argument as UTF-8 for the permission check. Invalid bytes become U+FFFD and do not throw. */
 function text(bytes: Uint8Array | undefined): string {
   return bytes === undefined
     ? ""

@@ -1,7 +1,7 @@
-// The ring presented as a Redis Cluster slot map, in which every member is the master of the slots it owns.
-// If a member's Redis address is unknown (it runs no Redis server, or has not announced it yet), its slots go
-// to the next replica, or else to this node, which forwards. The map therefore covers all slots, and it is
-// recomputed from the ring whenever that changes.
+// Presents the cluster to Redis clients as a Redis Cluster slot map. Each node appears as the master of the
+// hash slots that it owns. If a node's Redis address is unknown, its slots are listed under their next
+// replica, or else under this node, which forwards the requests. The map therefore always covers all slots.
+// It is recomputed whenever slot ownership changes.
 
 import { createHash } from "node:crypto";
 import { type Address, parseAddress } from "../base/address.ts";
@@ -64,7 +64,7 @@ export class ClusterMap {
     return this.#made.nodes;
   }
 
-  /** The slots that the map shows as this node's, ascending. */
+  /** The hash slots for which the Redis Cluster map lists this node as the master, in ascending order. */
   ownSlots(): readonly Slot[] {
     const own = this.nodes().find(({ member }) => member === this.#view.self);
     const slots: Slot[] = [];
@@ -79,7 +79,7 @@ export class ClusterMap {
     const ranges = new Map<MemberId, [number, number][]>([[self, []]]);
     let last: { member: MemberId; range: [number, number] } | undefined;
     for (let slot = 0; slot < SLOT_COUNT && ring !== undefined; slot++) {
-      // Map the slot to its first replica that runs a Redis server, since a replica can serve reads locally.
+      // List the hash slot under its first replica that runs a Redis server, or else under this node.
       const member = ring.preferenceList(slot as Slot).find((id) => shown.has(id)) ?? self;
       if (last?.member === member) {
         last.range[1] = slot;

@@ -26,7 +26,7 @@ export class Call implements Waiter {
   readonly spec: CommandSpec;
   readonly request: Request;
   readonly keyspace: Keyspace;
-  /** Whether the connection has marked this call's keys as busy, so that later calls on them must wait. */
+  /** Whether this call has locked its keys within its connection, so that later calls on them must wait. */
   isOnKeys = false;
   /** Size of the value that the call read, even if the reply does not contain it. */
   valueBytes = 0;
@@ -84,8 +84,8 @@ export class Call implements Waiter {
   }
 
   /**
-   * Decodes an argument as a key, qualified with the selected database. `keyBytes` turns it back for a reply.
-   * @throws {CommandError} if it is invalid
+   * Decodes an argument as a key, and adds the internal prefix of the selected database.
+   * @throws {CommandError} if the key is invalid
    */
   key(index: number): string {
     return this.request.key(index);
@@ -149,7 +149,7 @@ export class Call implements Waiter {
     for (const action of this.#onWritten ?? []) action();
   }
 
-  /** Copies the reply's bytes, whose buffer will be reused, so that it can wait behind earlier replies. */
+  /** Copies the reply's bytes out of a reused buffer. Needed when the reply cannot be sent immediately. */
   keep(): void {
     if (this.#reply instanceof Uint8Array) this.#reply = Uint8Array.prototype.slice.call(this.#reply);
   }
@@ -184,14 +184,14 @@ export class Call implements Waiter {
 /** Limit on the in-flight key operations of one request. A node also limits the total over all clients. */
 const IN_FLIGHT_MAX = 2_048;
 /**
- * Operations that one request starts per event loop turn. Local reads complete synchronously, so without this
- * limit one request would block other clients.
+ * Maximum key operations that one request starts per event loop turn. Local reads complete synchronously, so
+ * without this limit a huge MGET would block other clients.
  */
 const STARTED_PER_TURN = 2_048;
 
 interface FanOutOptions {
   readonly done: (answers: readonly Answer[]) => void;
-  /** Reduces an answer to the part that is stored until all answers have arrived. Must copy any bytes. */
+  /** Selects the part of a result to keep until all results have arrived. Must copy any bytes it keeps. */
   readonly keep?: ((answer: Answer) => Answer) | undefined;
   /** Whether operations complete synchronously, as in a script. They then never yield to the event loop. */
   readonly isSynchronous?: boolean | undefined;
@@ -264,7 +264,7 @@ class FanOut<T> {
   }
 }
 
-/** Copies an answer's value, whose buffer will be reused, so that it can wait for other answers. */
+/** Copies a read result's value out of its reused buffer, so that the result can be kept for later. */
 function copyOf(answer: Answer): Answer {
   if (answer.kind !== "got" || answer.value.length === 0) return answer;
   return { ...answer, value: Uint8Array.prototype.slice.call(answer.value) };

@@ -36,7 +36,7 @@ export interface Services {
   readonly tracker: Tracker;
   readonly sweep: KeyScan;
   readonly databases: Databases;
-  /** The number of a database's keys that this node stores. */
+  /** Returns how many keys of the given database are stored on this node. */
   localKeyCount(database: number): number;
   readonly map: ClusterMap;
   readonly counters: ReturnType<typeof newCounters>;

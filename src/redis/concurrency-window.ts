@@ -6,9 +6,9 @@
 
 /** Target for answer bytes in flight. Enough for a 10 Gbit/s link with a few milliseconds of latency. */
 const BYTES_MAX = 8 * 1024 * 1024;
-/** Initial window, large enough that a typical pipeline does not wait. */
+/** The initial limit on in-flight operations, large enough that a typical pipeline does not wait. */
 const COUNT_FIRST = 32;
-/** Each answer multiplies the estimated answer size by this, so that a large answer is slowly forgotten. */
+/** Decay of the estimated reply size per reply, so that the effect of one large reply fades gradually. */
 const DECAY = 0.95;
 
 /** Limits in-flight operations so that their answers total about `BYTES_MAX`. */

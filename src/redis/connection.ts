@@ -31,11 +31,11 @@ import { isSubscriber, type Queued, type Session, type Tracking } from "./sessio
 
 /** Concurrent requests per connection, if replies are small. Further requests wait. */
 const RUNNING_MAX = 512;
-/** Unsent bytes above which no request starts until the client has read. */
+/** Backpressure: with more unsent reply bytes than this, the connection starts no new requests. */
 const OUTPUT_BYTES_HIGH = 1024 * 1024;
 /** Unsent bytes above which a push message (Pub/Sub or invalidation) closes the connection. */
 const OUTPUT_BYTES_MAX = 32 * 1024 * 1024;
-/** Unparsed input above which the socket is paused. */
+/** Backpressure: with more unparsed input bytes than this, the connection stops reading from its socket. */
 const INPUT_BYTES_HIGH = 64 * 1024;
 /** Limits on the number and total size of the commands queued between MULTI and EXEC. */
 const QUEUE_MAX = 10_000;
@@ -337,7 +337,7 @@ export class Connection implements Session, CallListener {
       if (error !== undefined) return refuse(error);
     }
     if (queue.length >= QUEUE_MAX || this.queueBytes + bytes > QUEUE_BYTES_MAX)
-      return refuse(`ERR a transaction may hold ${QUEUE_MAX} commands and ${QUEUE_BYTES_MAX} bytes`);
+      return refuse(`ERR a transaction may hold at most ${QUEUE_MAX} commands and ${QUEUE_BYTES_MAX} bytes`);
     // Copy the arguments, so that a long-lived transaction does not keep whole input chunks in memory.
     queue.push({ spec, request: Request.of(request.all) });
     this.queueBytes += bytes;
@@ -358,7 +358,7 @@ export class Connection implements Session, CallListener {
   #start(command: Command, call: Call): void {
     const isAlone = this.#running.length === 0;
     if (!call.isDone) {
-      // Not before now: a request is parsed while an EXEC that contains SELECT may still be running.
+      // Set the database now, not at parse time: an earlier EXEC with a SELECT may have changed it since.
       call.request.database = this.database;
       this.#starting = call;
       runHandler(command.handler, call, this.#context);

@@ -1,5 +1,5 @@
-// Commands on a whole numbered database: listing, counting and flushing. Commands on single keys need nothing
-// from here, because `Request.key` qualifies each key with its database.
+// Commands on a whole numbered database (see Redis' SELECT): listing, counting and flushing its keys.
+// Commands on single keys do not use this file: `Request.key` adds the database's prefix to each key.
 
 import { databaseOf, databasePrefix, headOfKey, isShortenedKey } from "../base/database-keys.ts";
 import { longKeyIn } from "../io/long-keys.ts";
@@ -10,14 +10,14 @@ import { CommandError, errorOf } from "./protocol/errors.ts";
 import { REPLY_BYTES_MAX } from "./protocol/reply.ts";
 import { NO_BYTES } from "./protocol/values.ts";
 
-/** The keys that a listing asks for. */
+/** Selects the keys that SCAN or KEYS lists: a database and a key prefix. */
 export interface KeyRange {
   readonly database: number;
-  /** The prefix of the client's keys. A page may also contain keys without it. */
+  /** The key prefix to search for. It only narrows the scan: the caller must still filter the results. */
   readonly prefix: string;
 }
 
-/** Lists, counts and flushes one database. Every method throws a `CommandError` if the cluster cannot. */
+/** Lists, counts and deletes the keys of a Redis database. Its methods throw `CommandError` on failure. */
 export class Databases {
   readonly #keyspace: CoreKeyspace;
   readonly #scan: KeyScan;
@@ -27,20 +27,20 @@ export class Databases {
     this.#scan = scan;
   }
 
-  /** Throws while a member of the cluster is too old for the database. */
+  /** Throws if the database is not 0 and some node runs a release without numbered databases. */
   check(database: number): void {
     const failure = database === 0 ? undefined : this.#keyspace.lackOfDatabases();
     if (failure !== undefined) throw new CommandError(errorOf(failure, false).text);
   }
 
-  /** Returns the next qualified keys: about `count`. */
+  /** Returns the next page of a scan: about `count` keys, each with its database's internal prefix. */
   async page(cursor: number, count: number, { database, prefix }: KeyRange): Promise<Page> {
     this.check(database);
     const page = await this.#scan.page(cursor, count, headOfKey(databasePrefix(database) + prefix));
     return { cursor: page.cursor, keys: await this.#qualified(database, page.keys) };
   }
 
-  /** A random qualified key, not uniformly distributed; `undefined` if there is none. */
+  /** Returns a random key with its database prefix, or `undefined` if there is none. Not uniformly random. */
   async randomKey(database: number): Promise<string | undefined> {
     for (const start of [this.#scan.randomCursor(), 0]) {
       let cursor = start;
@@ -54,7 +54,7 @@ export class Databases {
     return undefined;
   }
 
-  /** Up to `limit` keys that database 0 stores in the slot. */
+  /** Returns up to `limit` keys of database 0 in the given hash slot. */
   async keysInSlot(slot: number, limit: number): Promise<readonly string[]> {
     return this.#qualified(0, await this.#scan.keysInSlot(slot, limit));
   }
@@ -66,7 +66,7 @@ export class Databases {
 
   /** Deletes the database's keys that existed when the call began. */
   async flush(database: number): Promise<void> {
-    // The core keeps the other databases out of a clear (`core/invalidation/bulk-removals.ts`).
+    // Database 0 has no key prefix to invalidate, so use a clear request, which skips the other databases.
     if (database === 0) return this.#scan.clear({ isEveryDatabase: false });
     this.check(database);
     const upTo = (version: number): Promise<Answer> =>
@@ -76,9 +76,9 @@ export class Databases {
     if (answer.kind === "failed") throw new CommandError(errorOf(answer, true).text);
   }
 
-  /** Converts stored keys to qualified keys. Omits a long key whose entry has been removed meanwhile. */
+  /** Keeps the keys of one database, and restores very long keys from their shortened, stored form. */
   async #qualified(database: number, stored: readonly string[]): Promise<readonly string[]> {
-    // A node of an earlier release lists the keys of all databases.
+    // Filter by database here, because a node that runs an older release returns the keys of all databases.
     const keys = stored.filter((key) => databaseOf(key) === database);
     const shortened = keys.filter(isShortenedKey);
     if (shortened.length === 0) return keys;
@@ -108,6 +108,8 @@ export class Databases {
     const failure = failureOf(answers);
     if (failure !== undefined) throw new CommandError(errorOf(failure, false).text);
     if (length <= REPLY_BYTES_MAX) return keys;
-    throw new CommandError(`ERR the keys are over ${REPLY_BYTES_MAX} bytes: use SCAN with a smaller COUNT`);
+    throw new CommandError(
+      `ERR the listed keys total over ${REPLY_BYTES_MAX} bytes: use SCAN with a smaller COUNT`,
+    );
   }
 }

@@ -25,7 +25,7 @@ export interface Page {
   readonly cursor: number;
 }
 
-/** Progress of a scan: all slots below `slot` are done, as are the keys of `slot` up to `after`. */
+/** Progress of a scan: it has covered all hash slots below `slot`, and that slot's keys up to `after`. */
 interface Position {
   readonly slot: number;
   readonly after: string;
@@ -40,7 +40,7 @@ interface ScanRange {
 const HASHES = 2 ** 32;
 /** Size of the cursor cache. The oldest entries are dropped first. */
 const POSITIONS_MAX = 4_096;
-/** Retry rounds on other replicas before a page fails. */
+/** How often a failed scan request is retried on other replicas before the command fails. */
 const ROUNDS_MAX = 10;
 const ROUND_PAUSE_MS = 30;
 
@@ -69,7 +69,8 @@ export class KeyScan {
     let position = await this.#positionOf(cursor);
     const slots = this.#scope();
     const keys: string[] = [];
-    // Read on while a hash collision makes the cursor ambiguous. The store limits collisions, so this ends.
+    // A cursor holds the hash of the page's last key. If an earlier key has the same hash, read on until the
+    // cursor is unambiguous. The store limits hash collisions, so the loop ends.
     while (position.slot < SLOT_COUNT && (keys.length < count || this.#isAmbiguous(position))) {
       const limit = Math.min(SCAN_KEYS_MAX, Math.max(10, count - keys.length));
       position = await this.#advance(position, { slots, limit, prefix }, keys);
@@ -102,7 +103,7 @@ export class KeyScan {
     if (failure !== undefined) throw new CommandError(errorOf(failure, true).text);
   }
 
-  /** The cursor at the start of a random slot. */
+  /** Returns a SCAN cursor that points to the start of a random hash slot. */
   randomCursor(): number {
     const slots = this.#scope();
     return this.#numberOf({ slot: slots[Math.floor(Math.random() * slots.length)] ?? 0, after: "" });
@@ -132,7 +133,7 @@ export class KeyScan {
     return slot * 2 * HASHES + (after === "" ? 0 : HASHES + this.#hashes.hash32(after));
   }
 
-  /** Whether a hash collision makes this position's cursor resolve to an earlier key of the slot. */
+  /** Whether an earlier key has the same hash as this position's key, so that both get the same cursor. */
   #isAmbiguous(position: Position): boolean {
     const known = this.#positions.get(this.#numberOf(position));
     return known !== undefined && known < position.after;
@@ -189,7 +190,7 @@ export class KeyScan {
       },
       part,
     );
-    // Stop at the first slot that a replica has not finished. Later keys belong to a later page.
+    // End the page at the first hash slot that was only partly listed. The next page continues from there.
     let next: Position = { slot: end, after: "" };
     for (const { slots: batch, reply } of pages) {
       const slot = batch[reply.slotsDone];
@@ -204,7 +205,7 @@ export class KeyScan {
     return next;
   }
 
-  /** Queries one reachable replica per slot, and fails over to other replicas. */
+  /** Sends each batch of hash slots to one of its replicas. Retries a failed batch on other replicas. */
   async #eachBatch(
     start: (member: MemberId, slots: readonly Slot[], waiter: Waiter) => void,
     take: (answer: Answer, slots: readonly Slot[]) => void,

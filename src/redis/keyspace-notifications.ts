@@ -1,9 +1,9 @@
 // Keyspace notifications: publishes the key changes of the whole cluster to this node's Redis clients, on the
 // channels `__keyspace@DB__:KEY` and `__keyevent@DB__:EVENT`.
 //
-// While a client subscribes to such a channel, this node follows the feeds of all members, as the SDK's
-// `watch` does (`core/feeds/follower.ts`). Without such a client it sends nothing and has no timer. Redis has
-// no notification for a gap, so gaps go to a channel of their own.
+// This node polls all nodes for key changes (`core/feeds/follower.ts`), but only while a client subscribes to
+// such a channel. If changes may have been missed, it publishes a message on `__ringhold__:gap`, because
+// Redis has no notification for that case.
 
 import { mayUseKey } from "../base/acl-grants.ts";
 import type { MemberId } from "../base/ids.ts";
@@ -18,15 +18,18 @@ import { CommandError } from "./protocol/errors.ts";
 import type { PubSub } from "./pub-sub.ts";
 import type { Session } from "./session.ts";
 
-/** How long SUBSCRIBE waits for the feeds to open. After that it is confirmed, and a gap follows. */
+/**
+ * How long SUBSCRIBE waits for all nodes to start reporting key changes. On timeout it succeeds anyway, and a
+ * message on `__ringhold__:gap` later tells the client that it may have missed changes.
+ */
 const OPEN_MS_MAX = 2_000;
 
 export interface NotificationPorts {
   readonly view: ClusterView;
   readonly pubSub: PubSub;
-  /** Sends to a member or to this node. Returns false if the request cannot be sent. */
+  /** Sends a poll for key changes to a node, which may be this one. Returns false if it cannot be sent. */
   send(member: MemberId, request: PollRequest): boolean;
-  /** Above every feed number of this node's previous process. */
+  /** Where the IDs of this node's change streams start. Must exceed all IDs used before the last restart. */
   readonly firstFeed: number;
 }
 
@@ -39,7 +42,7 @@ export class KeyspaceNotifications {
   readonly flags = new NotificationFlags();
   readonly #ports: NotificationPorts;
   readonly #asked = new Map<number, Asked>();
-  /** Resumes the SUBSCRIBE commands that wait for the feeds to open. */
+  /** Callbacks that resume the SUBSCRIBE commands waiting for the nodes to start reporting key changes. */
   readonly #waiting = new Set<() => void>();
   #follower: Follower | undefined;
   #isOpen = false;
@@ -53,10 +56,10 @@ export class KeyspaceNotifications {
   }
 
   /**
-   * Starts following the cluster if needed, and resolves once later changes are reported. The caller must
-   * then subscribe at once, or following stops again.
+   * Starts polling the nodes for key changes if needed, and resolves once they report changes. The caller
+   * must then subscribe immediately, because polling stops when there are no subscribers.
    *
-   * @throws {CommandError} while a ring member runs an older version
+   * @throws {CommandError} if some node runs a release without keyspace notifications
    */
   async start(): Promise<void> {
     const { view } = this.#ports;
@@ -85,7 +88,7 @@ export class KeyspaceNotifications {
     if (asked?.member === member) asked.end(reply);
   }
 
-  /** Fails the polls to a member that has disconnected. */
+  /** Fails the pending requests for key changes that were sent to a node that has disconnected. */
   linkDown(member: MemberId): void {
     for (const asked of [...this.#asked.values()]) if (asked.member === member) asked.end(undefined);
   }
@@ -116,7 +119,7 @@ export class KeyspaceNotifications {
         items: (items) => {
           for (const item of items) this.#publish(item);
         },
-        // An older build has joined. The follower opens its feeds again after the upgrade, with a gap.
+        // A node with an older release refused the poll. Nothing to do: polling resumes after its upgrade.
         refused: () => {},
       },
     );
@@ -141,7 +144,7 @@ export class KeyspaceNotifications {
     };
     const end = (reply: PollReply | undefined): void => {
       cancel();
-      // This node answers its own polls synchronously, which a follower does not expect.
+      // Always call back asynchronously, as `Follower` expects. A poll of this node is answered at once.
       queueMicrotask(() => then(reply));
     };
     const timer = setTimeout(() => end(undefined), timeoutMs);

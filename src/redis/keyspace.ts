@@ -4,12 +4,12 @@
 // Retries are idempotent: they reuse the operation ID, so a write is applied once.
 //
 // Invariants:
-// 1. The core is never re-entered from one of its own steps. Requests and answers wait for `flush` in the
-//    event loop turn, so the clients' requests of one turn are batched into one step.
+// 1. The core is never called while it is running. Requests and answers are queued until `flush`, so the
+//    requests of one event loop turn reach the core as one batch.
 // 2. Every operation gets exactly one answer, at the latest `SWEEP_MS` after its deadline.
-// 3. A failure says `applied: "no"` only when every attempt did.
-// 4. `get` and `write` take qualified keys (`base/database-keys.ts`), and shorten the long ones.
-// 5. The cluster knows that numbered databases are in use before the first of their keys is written.
+// 3. A failure says `applied: "no"` only when no attempt can have written.
+// 4. `get` and `write` take keys with their database prefix, and shorten long keys (`base/database-keys.ts`).
+// 5. Before the first write to a database other than 0, all nodes are told that such databases are in use.
 
 import { databaseOf, databasePrefix, SHORTENED_LENGTH_MIN } from "../base/database-keys.ts";
 import { IdTable } from "../base/id-table.ts";
@@ -35,7 +35,7 @@ import { localFailure } from "./protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "./protocol/values.ts";
 import type { RequestMetrics } from "./server-dependencies.ts";
 
-/** The core's reply to a keyspace operation: a result or a failure. */
+/** The reply of the node's state machine to a read or write: a result or a failure. */
 export type Answer = Exclude<ClientReply, { kind: "pong" | "topology" | "topologyNews" | "overloaded" }>;
 
 export interface Waiter {
@@ -47,7 +47,7 @@ export interface Waiter {
 export interface Keyspace {
   /** Whether this is a transaction's private view, which no other client reads or writes. */
   readonly isPrivateView: boolean;
-  /** Whether operations are answered synchronously and block no other client, as in a script. */
+  /** Whether operations complete synchronously, as in a script, which runs in its own thread. */
   readonly isSynchronous?: boolean;
   get(key: string, want: Want, waiter: Waiter, read?: ReadMode): void;
   write(key: string, change: Change, waiter: Waiter): void;
@@ -71,14 +71,14 @@ export interface CoreKeyspacePorts {
   readonly write: WriteMode;
   /** Deadline for one operation, including its retries. */
   readonly timeoutMs: number;
-  /** A random positive ID of this server. With a sequence number it identifies a write, for deduplication. */
+  /** This Redis server's random client ID. Nodes detect a retried write by this ID and a sequence number. */
   readonly clientId: number;
   random(): number;
   /** Schedules {@link CoreKeyspace.flush} for the end of the event loop turn. */
   soon(): void;
 }
 
-/** In-flight operations above which connections should start no more ({@link CoreKeyspace.isFull}). */
+/** Backpressure: with this many operations in flight, connections should wait before starting more. */
 const IN_FLIGHT_HIGH = 16_384;
 /** Maximum requests passed to the node's state machine in one batch. */
 const BATCH_MAX = 1_024;
@@ -88,10 +88,10 @@ const SWEEP_MS = 50;
 const RETRY_MS_MIN = 5;
 const RETRY_MS_MAX = 100;
 
-/** Attempts at an operation that fails as overloaded, before the client gets the error (in about 30 ms). */
+/** Maximum attempts while a node reports overload. The client then gets the error, after about 30 ms. */
 const OVERLOADED_ATTEMPTS_MAX = 3;
 
-/** The answer to a write that the core cannot compute for a long key: see `storedChangeOf`. */
+/** The failure for an increment or collection edit of a key over 1,024 bytes (see `storedChangeOf`). */
 const NEEDS_EDIT = localFailure("ERR_UNSUPPORTED", "This command is not supported for long keys");
 
 interface Operation {
@@ -99,7 +99,7 @@ interface Operation {
   readonly request: Request;
   readonly to: MemberId | undefined;
   readonly waiter: Waiter;
-  /** Whether a value that is read keeps its metadata. */
+  /** Whether a read returns the value together with its metadata, such as tags, instead of stripping it. */
   readonly keepsMetadata: boolean;
   readonly sinceMs: number;
   readonly deadlineMs: number;
@@ -109,7 +109,7 @@ interface Operation {
 
 type Request = Exclude<ClientRequest, { kind: "ping" | "command" | "place" | "snapshot" | "recover" }>;
 
-/** The cluster's keys: sends operations to the node in batches, and handles retries and deadlines. */
+/** Reads and writes the cluster's keys through this node, with batching, retries and deadlines. */
 export class CoreKeyspace implements Keyspace {
   readonly isPrivateView = false;
   readonly #ports: CoreKeyspacePorts;
@@ -118,7 +118,7 @@ export class CoreKeyspace implements Keyspace {
   #asked: Operation[] = [];
   readonly #backingOff = new Map<Operation, NodeJS.Timeout>();
   #arrived: Answer[] = [];
-  /** The writes that wait for invariant 5; `undefined` unless this node is telling the cluster. */
+  /** Writes that wait while this node tells the others that databases other than 0 are in use. */
   #awaitingDatabases: Waiter[] | undefined;
   #opSeq = 0;
   #isFlushing = false;
@@ -157,7 +157,7 @@ export class CoreKeyspace implements Keyspace {
     else waiter.settle(failure);
   }
 
-  /** Reads the entry under a stored key, with its metadata. */
+  /** Reads an entry with its metadata. `key` must be in its stored form: already prefixed and shortened. */
   getStored(key: string, waiter: Waiter): void {
     const { read } = this.#ports;
     this.#start({ kind: "get", id: 0, key, read, want: "value", notAfter: 0 }, waiter, undefined, true);
@@ -176,7 +176,7 @@ export class CoreKeyspace implements Keyspace {
     waiter.settle(gotOf(alone, want));
   }
 
-  /** Returns the operation's sequence number. With `clientId` it identifies the write in the stored entry. */
+  /** Starts a write, and returns its sequence number. That number and `clientId` identify the write. */
   write(key: string, change: Change, waiter: Waiter): number {
     const opSeq = ++this.#opSeq;
     if (isOrdinary(key)) this.#write(key, change, waiter, opSeq);
@@ -184,7 +184,7 @@ export class CoreKeyspace implements Keyspace {
     return opSeq;
   }
 
-  /** Writes a long key, a key of a numbered database, or a transaction that may contain such keys. */
+  /** Slow path of `write`: for very long keys, keys of databases other than 0, and multi-key commits. */
   #writeReserved(key: string, change: Change, waiter: Waiter, opSeq: number): void {
     const keys = change.type === "commit" ? change.items.map((item) => item.key) : [key];
     const stored = storedChangeOf(key, change);
@@ -205,7 +205,7 @@ export class CoreKeyspace implements Keyspace {
     }
   }
 
-  /** Tells every member that numbered databases are in use (invariant 5). Concurrent writes share this. */
+  /** Tells all nodes that databases other than 0 are in use. Concurrent callers share one announcement. */
   #announce(database: number, waiter: Waiter): void {
     if (this.#awaitingDatabases !== undefined) {
       this.#awaitingDatabases.push(waiter);
@@ -225,7 +225,7 @@ export class CoreKeyspace implements Keyspace {
     return databaseOf(key) !== 0 || isLongKey(key) ? this.lackOfDatabases() : undefined;
   }
 
-  /** The failure for numbered databases and long keys while a member is too old for them. */
+  /** Returns a failure if some node's release lacks numbered databases and long keys; else `undefined`. */
   lackOfDatabases(): Failure | undefined {
     const { view } = this.#ports;
     if (view.allSupport(DATABASES)) return undefined;
@@ -271,7 +271,7 @@ export class CoreKeyspace implements Keyspace {
     else this.#start({ kind: "countDatabase", id: 0, slots, database }, waiter, to);
   }
 
-  /** Invalidates the keys with this prefix up to a version. Version 0 asks for the version to use. */
+  /** Invalidates the keys with this prefix, up to `version`. Pass 0 first to learn which version to pass. */
   invalidate(prefix: string, version: number, waiter: Waiter): void {
     this.#start(
       { kind: "invalidateUpTo", id: 0, tags: [], prefixes: [prefix], version, notAfter: 0 },
@@ -279,13 +279,13 @@ export class CoreKeyspace implements Keyspace {
     );
   }
 
-  /** Deletes the keys in these slots. */
+  /** Deletes the keys in the given hash slots. */
   clear(range: Pick<LocalClearRequest, "slots" | "isEveryDatabase">, waiter: Waiter): void {
     const operation = { opClient: this.#ports.clientId, opSeq: ++this.#opSeq, attempt: 1, begunAt: 0 };
     this.#start({ kind: "clear", id: 0, ...range, notAfter: 0, ...operation }, waiter);
   }
 
-  /** Queues a reply from the core. The next flush passes it to the operation's waiter. */
+  /** Queues a reply from the node's state machine. The next `flush` passes it to the operation's callback. */
   reply(message: ClientReply): void {
     const { kind } = message;
     if (kind === "pong" || kind === "topology" || kind === "topologyNews" || kind === "overloaded") return;
@@ -293,7 +293,10 @@ export class CoreKeyspace implements Keyspace {
     if (this.#arrived.length === 1 && !this.#isFlushing) this.#ports.soon();
   }
 
-  /** Sends the queued operations to the core, and delivers its answers. The core must not be running. */
+  /**
+   * Passes the queued operations to the node's state machine, and delivers its replies. Must not be called
+   * while the state machine is running.
+   */
   flush(): void {
     if (this.#isFlushing) return;
     this.#isFlushing = true;
@@ -339,7 +342,7 @@ export class CoreKeyspace implements Keyspace {
     this.#sweep ??= setTimeout(() => this.#sweepDeadlines(), SWEEP_MS);
   }
 
-  /** Sends up to `BATCH_MAX` queued operations. Those not addressed to a specific member go as one batch. */
+  /** Passes up to `BATCH_MAX` queued operations to the node's state machine, as one batch where possible. */
   #ask(): void {
     const { feed } = this.#ports;
     const asked = this.#asked;
@@ -411,7 +414,7 @@ export class CoreKeyspace implements Keyspace {
   }
 }
 
-/** Fast path: true only for a key of database 0 that is stored as it is. */
+/** Quick test for a key that is stored unchanged: it is short and has no database prefix. */
 function isOrdinary(key: string): boolean {
   return key.length < SHORTENED_LENGTH_MIN && key.charCodeAt(0) !== 0;
 }

@@ -3,25 +3,23 @@
 import { CommandError } from "./protocol/errors.ts";
 import { globPrefix } from "./protocol/glob.ts";
 
-/** Gets an empty message when notifications may have been lost. */
+/** The channel on which subscribers get an empty message when keyspace notifications may have been lost. */
 export const GAP_CHANNEL = "__ringhold__:gap";
 
 const CHANNEL_PREFIXES = ["__keyspace@", "__keyevent@"];
 
-/**
- * The event classes that the flag `A` stands for, and the other flags, in the order that Redis prints them.
- */
+/** The flags of `notify-keyspace-events` in Redis' order: those that the flag `A` includes, then the rest. */
 const CLASSES_OF_A = "g$lshzxetd";
 const OTHER_FLAGS = "nKEm";
 
-/** Whether the name can only be a notification channel. */
+/** Whether the channel name is one of those that carry keyspace notifications. */
 export function isNotificationChannel(name: string): boolean {
   return name === GAP_CHANNEL || CHANNEL_PREFIXES.some((prefix) => name.startsWith(prefix));
 }
 
 /**
- * Whether the pattern asks for notifications, as `__key*__:*` does. A wider pattern such as `*` does not:
- * it would make this node follow every change in the cluster for a client that may want none.
+ * Whether a PSUBSCRIBE pattern explicitly asks for keyspace notifications, as `__key*__:*` does. A catch-all
+ * pattern such as `*` does not count. Otherwise it would make this node poll for every change in the cluster.
  */
 export function isNotificationPattern(pattern: string): boolean {
   const start = globPrefix(pattern);

@@ -1,5 +1,5 @@
-// Converts a key change from a feed to a keyspace notification: its database, the client's key, and Redis'
-// name for the event. A replica sees values and not commands, so all writes of one type share one name.
+// Converts a key change that a node reported into a Redis keyspace notification: database, key and event
+// name. Nodes report values, not commands, so all writes to one type get the same event name, such as `hset`.
 
 import { clientKeyOf, databaseOf, isShortenedKey } from "../base/database-keys.ts";
 import { type CollectionKind, collectionKindOf } from "../core/collections/collection-format.ts";
@@ -26,14 +26,14 @@ const REMOVALS: Readonly<Record<"delete" | "expire" | "evict", RedisEvent>> = {
 
 export interface Notification {
   readonly database: number;
-  /** The whole key, as the clients of that database know it. */
+  /** The key as Redis clients see it: at full length, and without the internal database prefix. */
   readonly key: string;
   readonly event: string;
 }
 
 /**
- * Returns the item's notification; `undefined` if the flags disable it. Returns "gap" for a gap, and for a
- * long key that the reporting node did not know in full, because it deleted a value that it had missed.
+ * Converts a key change to its notification; `undefined` if `notify-keyspace-events` disables the event.
+ * Returns "gap" if changes may have been lost, or if only the shortened form of a very long key is known.
  */
 export function notificationOf(item: FeedItem, flags: NotificationFlags): Notification | "gap" | undefined {
   const { type, key: stored, format, payload: value } = item;

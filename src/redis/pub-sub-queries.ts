@@ -64,11 +64,15 @@ export class PubSubQueries {
   /** Sums the subscriber counts of all nodes. @throws {CommandError} if a node's answer was truncated */
   async #queryAll(query: Query): Promise<ReadonlyMap<string, number>> {
     if (query.names.length > LISTENED_MAX)
-      throw new CommandError(`ERR at most ${LISTENED_MAX} channels, received ${query.names.length}`);
+      throw new CommandError(
+        `ERR PUBSUB accepts at most ${LISTENED_MAX} channels, received ${query.names.length}`,
+      );
     const others = this.#ports.others().map((member) => this.#ask(member, query));
     const answers = await Promise.all(others);
     if (answers.some((answer) => answer?.isWhole === false))
-      throw new CommandError(`ERR a node has more than ${LISTENED_MAX} matching channels or patterns`);
+      throw new CommandError(
+        `ERR PUBSUB cannot answer: a node has more than ${LISTENED_MAX} matching channels or patterns`,
+      );
     const items = [this.#listenedTo(query), ...answers.map((answer) => answer?.items ?? [])].flat();
     const counts = new Map<string, number>();
     for (const { name, count } of items) {

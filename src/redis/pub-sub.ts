@@ -71,7 +71,7 @@ export class PubSub {
     return this.#notifiedChannels.size + this.#notifiedPatterns.size > 0;
   }
 
-  /** Delivers a keyspace notification to the subscribers on this node that asked for them and may see it. */
+  /** Delivers a keyspace notification to this node's subscribers for which `maySee` returns true. */
   notify(channel: Uint8Array, payload: Uint8Array, maySee: (session: Session) => boolean): void {
     const name = channelText(channel);
     for (const session of this.#channels.get(name) ?? [])

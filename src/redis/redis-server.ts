@@ -71,7 +71,7 @@ const TLS_MS_MAX = 2_000;
 const AUTH_MS_MAX = 2_500;
 /** Time for a rejected client to read its error. */
 const REJECTED_MS_MAX = 1_000;
-/** Limit on how often one event loop turn alternates between running operations and resuming connections. */
+/** Maximum rounds of running key operations and resuming connections within one event loop turn. */
 const ROUNDS_MAX = 64;
 /** Time budget per event loop turn. Remaining work yields to other I/O. */
 const TURN_MS_MAX = 5;
@@ -101,7 +101,7 @@ export interface RedisServerPorts
   /** Returns the time in Unix ms, corrected for this node's clock skew against the other nodes. */
   wallMs(): number;
   status(): NodeStatus;
-  /** The number of a database's keys that this node stores. */
+  /** Returns how many keys of the given database are stored on this node. */
   localKeyCount(database: number): number;
   /** Sends to a member or to this node, best effort. Returns false if the message cannot be sent. */
   tell(member: MemberId, message: RedisServerMessage | PollRequest): boolean;
@@ -166,7 +166,7 @@ export class RedisServerHandle {
       soon: () => this.#turnSoon(),
     });
     this.#pubSub = new PubSub((message) => this.#broadcast(message), ports.subscribers);
-    // In cluster mode, clients query every node and add up the answers themselves.
+    // In cluster mode, PUBSUB reports only this node: cluster clients query each node and sum the counts.
     const others = () => (options.isCluster ? [] : this.#others());
     this.#listeners = new PubSubQueries({ pubSub: this.#pubSub, others, tell: ports.tell });
     this.#notifications = new KeyspaceNotifications({
@@ -219,7 +219,7 @@ export class RedisServerHandle {
     return true;
   }
 
-  /** Handles the core's reply to one of this server's operations. */
+  /** Handles a reply from the node's state machine to a request of this Redis server. */
   reply(message: ClientReply): void {
     if (message.kind === "polled") this.#notifications.heard(this.#ports.view.self, message);
     else this.#keyspace.reply(message);
@@ -236,13 +236,13 @@ export class RedisServerHandle {
     this.#tracker.watch.linkChanged(member);
   }
 
-  /** Handles a member's disconnection, in which its key change notifications may have been lost. */
+  /** Handles a node's disconnection. Key change notifications from that node may have been lost. */
   linkDown(member: MemberId): void {
     this.#notifications.linkDown(member);
     this.#tracker.watch.linkChanged(member);
   }
 
-  /** Handles a change of the membership or the ring. */
+  /** Handles a change of the cluster's members or of the assignment of hash slots to them. */
   clusterChanged(): void {
     const { view, tell } = this.#ports;
     this.#tracker.watch.check();
@@ -251,7 +251,7 @@ export class RedisServerHandle {
       if (id !== view.self) tell(id, { kind: "doorAddress", address: this.address });
   }
 
-  /** Handles a message from another node's Redis server, or from a member's store. */
+  /** Handles a message from a node: its Redis address, Pub/Sub traffic, or key change notifications. */
   handleMessage(member: MemberId, message: Exclude<RedisServerMessage, { kind: "watch" }>): void {
     if (message.kind === "doorAddress") this.#map.setRedisServer(member, message.address);
     else if (
@@ -329,8 +329,9 @@ export class RedisServerHandle {
   }
 
   /**
-   * Alternates between flushing the core and resuming connections, then writes the replies. Work beyond
-   * `ROUNDS_MAX` or `TURN_MS_MAX` waits for the next event loop turn, so that other I/O is served.
+   * Does one event loop turn's work: runs queued key operations and resumes connections in a loop, then
+   * writes the replies. Work beyond `ROUNDS_MAX` or `TURN_MS_MAX` waits for the next turn, so that other I/O
+   * is served.
    */
   #turn(): void {
     this.#isTurnDue = false;

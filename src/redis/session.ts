@@ -24,7 +24,7 @@ export interface Tracking {
   readonly prefixes: readonly string[];
   /** Set by CLIENT CACHING: the next command is tracked in OPTIN mode, or not tracked in OPTOUT mode. */
   isExcepted: boolean;
-  /** Whether the redirect target has disconnected. */
+  /** Whether the connection that should receive this client's invalidations (REDIRECT) has closed. */
   isRedirectBroken: boolean;
 }
 

@@ -1,7 +1,8 @@
-// Runs transactions and scripts, and retries them after a conflict (`optimistic-commit.ts` makes one
-// attempt). Two things keep a busy key fast. The runs that wait on this node for the same keys execute one
-// after another on one private view, and are committed together. After a conflict with another node, the keys
-// are reserved before each attempt (`key-reservations.ts`).
+// Group commit and retries for transactions and scripts. `optimistic-commit.ts` makes each single attempt.
+//
+// Two techniques help when many clients write the same keys. First, transactions that wait on this node for
+// the same keys run one after another and are committed together. Second, after a conflict this node reserves
+// the keys before each retry, which delays other writers (`key-reservations.ts`).
 
 import { monotonicMs } from "../../io/clock.ts";
 import { sleep } from "../../io/timers.ts";
@@ -10,10 +11,10 @@ import { release, reserve } from "./key-reservations.ts";
 import { type AtomicRun, attempt, type Outcome } from "./optimistic-commit.ts";
 import type { KeyView } from "./transaction-view.ts";
 
-/** Attempts before a run gives up because of conflicting writes. */
+/** Maximum attempts to commit a transaction or script that keeps conflicting with other writes. */
 const ROUNDS_MAX = 64;
 const PAUSE_MS_MAX = 32;
-/** The most runs in one commit, and the time after which no further run joins it. The rest wait. */
+/** Maximum transactions and scripts in one group commit, and the time limit for adding more to it. */
 const BATCH_MAX = 256;
 const BATCH_MS_MAX = 5;
 
@@ -29,7 +30,7 @@ export function runAtomically<T>(atomic: AtomicRun<T>): Promise<Outcome<T>> {
   const { edits, keyspace } = atomic.context.services;
   // Lock the keys in sorted order to avoid deadlock.
   const keys = [...new Set(atomic.writes)].sort();
-  // A connection with WATCH or client-side caching needs a view of its own.
+  // A connection that uses WATCH or client-side caching cannot share a commit with other connections.
   const mayShare = keys.length > 0 && atomic.watched.size === 0 && atomic.keyspace === keyspace;
   const groups = mayShare ? (edits.groups as Map<string, Job[]>) : undefined;
   const name = JSON.stringify(keys);
@@ -46,13 +47,13 @@ export function runAtomically<T>(atomic: AtomicRun<T>): Promise<Outcome<T>> {
   });
 }
 
-/** Runs the jobs that wait for the same keys. Several share one view and one commit. */
+/** Runs the transactions and scripts (jobs) that wait for the same keys, and commits them in batches. */
 class GroupCommit {
   readonly #keys: readonly string[];
-  /** The jobs that have no outcome yet. Others are appended while earlier ones run. */
+  /** The transactions and scripts that have not finished. New ones may be appended at any time. */
   readonly #jobs: Job[];
   #batchMax = BATCH_MAX;
-  /** How many jobs, from the first, the latest attempt has run. */
+  /** Number of jobs at the front of `#jobs` that the latest commit attempt included. */
   #count = 1;
   /** The keys that the latest attempt tried to write. */
   #written: readonly string[] = [];
@@ -64,7 +65,7 @@ class GroupCommit {
     this.#jobs = jobs;
   }
 
-  /** Runs batches until no job is left, then calls `done` at once, before another job can be appended. */
+  /** Commits batches until the queue is empty. Then calls `done` synchronously, so that no job is missed. */
   async drain(done: () => void): Promise<void> {
     const { edits } = this.#jobs[0]!.atomic.context.services;
     while (this.#jobs.length > 0) {
@@ -87,7 +88,7 @@ class GroupCommit {
       if (round > 0 && reserved.length === 0)
         await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** (round - 1)));
       const outcome = await attempt({ ...atomic, run: (view, context) => this.#run(view, context) }, round);
-      // The commit of a key has ended its reservation.
+      // Committing a key ends its reservation, so only the keys that were not committed need a release.
       const committed = outcome?.kind === "done" ? this.#written : [];
       release(
         keyspace,
@@ -99,9 +100,9 @@ class GroupCommit {
     return { kind: "busy" };
   }
 
-  /** Runs jobs on the view, until the batch is full or its time is up. */
+  /** Runs queued jobs in order on one shared view of the keys, up to the batch's size and time limits. */
   async #run(view: KeyView, { services }: Context): Promise<readonly unknown[]> {
-    // A job that arrives later must not see values that were read before it arrived.
+    // Take only the jobs queued so far. A job that arrives later must not see values read before it arrived.
     const jobs = this.#jobs.slice(0, this.#batchMax);
     const results: unknown[] = [];
     let endMs = Number.POSITIVE_INFINITY;
@@ -112,7 +113,7 @@ class GroupCommit {
       endMs = Math.min(endMs, monotonicMs() + BATCH_MS_MAX);
       if (monotonicMs() > endMs) break;
     }
-    // If a read failed, the other jobs would each wait for the same failure.
+    // If a read failed, fail all jobs of the batch now. Otherwise each would wait for the same failure.
     if (view.failure !== undefined) this.#count = jobs.length;
     this.#written = [...view.writeSet.keys()];
     return results;
@@ -122,7 +123,7 @@ class GroupCommit {
     const isTooLarge =
       outcome.kind === "several" || (outcome.kind === "failed" && outcome.failure.code === "ERR_TOO_LARGE");
     if (isTooLarge && this.#count > 1) {
-      // Nothing was written. The jobs may fit into a commit one by one.
+      // The batch was too large to commit, and nothing was written. Retry with one job per commit.
       this.#batchMax = 1;
       return;
     }

@@ -1,13 +1,13 @@
-// Reservations of busy keys. An optimistic write conflicts whenever the key changes between its read and its
-// commit, so it would never succeed on a key that other nodes change all the time. After a conflict, the
-// writer therefore reserves its keys: their coordinators delay other writes until its commit arrives
-// (`core/write/key-queues.ts`). A reservation is only an optimization, so a failed one is ignored.
+// Key reservations: short locks on frequently written keys. An optimistic write fails if its key changes
+// between the read and the commit, so on such a key it might never succeed. After a conflict, the writer
+// therefore reserves its keys. The node that coordinates each key then delays other writes until the commit
+// arrives (`core/write/key-queues.ts`). Reserving is only an optimization, so a failure is ignored.
 
 import { RESERVATION_MS_MAX } from "../../core/write/key-queues.ts";
 import { ask } from "../command-call.ts";
 import type { Keyspace } from "../keyspace.ts";
 
-/** The most keys reserved for one commit. Each takes a round trip, while the first reservation runs out. */
+/** Maximum keys reserved for one commit. With more, the first reservation could expire before the commit. */
 const RESERVED_KEYS_MAX = 8;
 
 /** Reserves keys in sorted order, which avoids deadlock. Returns the keys that it reserved. */
@@ -22,7 +22,7 @@ export async function reserve(keyspace: Keyspace, keys: readonly string[]): Prom
   return reserved;
 }
 
-/** Ends the reservations of keys that were not written after all. Does not wait for an answer. */
+/** Releases the reservations of keys that the caller did not write. Does not wait for the replies. */
 export function release(keyspace: Keyspace, keys: readonly string[]): void {
   for (const key of keys) keyspace.write(key, { type: "reserve", holdMs: 0 }, { settle: () => {} });
 }

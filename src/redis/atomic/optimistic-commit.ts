@@ -1,13 +1,13 @@
 // Optimistic concurrency control for transactions and scripts. The commands run on a private view of the keys
-// (`transaction-view.ts`), and the write set is committed only if the keys still have the versions that were
-// read. Otherwise `group-commit.ts` retries the whole run.
+// (`transaction-view.ts`). Their writes are committed only if the keys still have the versions that were
+// read. Otherwise `group-commit.ts` runs the commands again.
 //
-// Written and watched keys are committed as one transaction. Keys that were only read are validated just
-// before the commit instead, so that a widely read key does not serialize all transactions. A run can write
-// only one key if the cluster has a node without transaction support, or if its keys exceed the limit.
+// The commit covers the written keys and the keys under WATCH. Keys that were only read are checked just
+// before the commit, so that a popular key does not force transactions to run one at a time. A commit is
+// limited to one key if some node lacks transaction support, or if there are too many keys.
 //
-// A read-only run validates its keys by reading their versions again (double collect). If no version has
-// changed, the values are a consistent snapshot.
+// A read-only transaction reads the versions of its keys a second time. If no version has changed, the values
+// are a consistent snapshot.
 
 import { randomUUID } from "node:crypto";
 import { TRANSACTIONS } from "../../core/capabilities.ts";
@@ -37,16 +37,19 @@ export interface AtomicRun<T> {
    * bypass this node's lock can conflict and cause a retry.
    */
   readonly writes: readonly string[];
-  /** Runs the commands on the view, once per attempt. Other side effects must wait for the commit. */
+  /** Runs the commands on `view`. Called again for each retry, so it must have no other side effects. */
   run(view: KeyView, context: Context): Promise<T>;
 }
 
-/** The result of a transaction or script. Only `done`, or a "maybe applied" failure, can have written. */
+/**
+ * The result of a transaction or script. Keys can have changed only if the result is `done`, or a failure
+ * with `applied: "maybe"`.
+ */
 export type Outcome<T> =
   | { readonly kind: "done"; readonly result: T }
   /** A watched key has changed. */
   | { readonly kind: "changed" }
-  /** The run writes several keys, and {@link canWriteSeveral} is false. */
+  /** Nothing was committed: there are too many keys, or some node does not support multi-key writes. */
   | { readonly kind: "several" }
   /** The transaction gave up, because every attempt conflicted with another write. */
   | { readonly kind: "busy" }
@@ -60,7 +63,7 @@ export async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<O
   const view = new KeyView({
     nowMs,
     valueBytesMax: services.valueBytesMax,
-    // Use quorum reads for retries and watched keys: a stale replica would fail every attempt.
+    // Retries and keys under WATCH use quorum reads. Reading one stale replica would cause endless conflicts.
     fetch: (key, waiter) =>
       keyspace.get(key, "entry", waiter, round === 0 && !watched.has(key) ? undefined : "quorum"),
   });
@@ -92,8 +95,8 @@ export async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<O
     view.done();
     return { kind: "done", result };
   }
-  // A version conflict. If the only written key is under WATCH, that key changed, so abort. Otherwise retry:
-  // the next attempt checks the watched keys again.
+  // The commit found a newer version of a key. Abort if this was a single-key commit of a key under WATCH.
+  // Otherwise retry, which checks the keys under WATCH again.
   if (committed === "changed")
     return !isMultiKey && [...writeSet.keys()].some((key) => watched.has(key))
       ? { kind: "changed" }
@@ -106,7 +109,7 @@ export function canWriteSeveral({ keyspace }: Pick<Services, "keyspace">, keys: 
   return keys <= TRANSACTION_KEYS_MAX && keyspace.view.allSupport(TRANSACTIONS);
 }
 
-/** The transaction's items: each write conditional on its version, and a version check per watched key. */
+/** Builds the items of a commit: a conditional write per written key, and a version check per WATCH key. */
 function itemsOf(
   writeSet: ReadonlyMap<string, PendingWrite>,
   watched: readonly string[],
@@ -150,7 +153,7 @@ async function commit(
   return answer.kind === "written" && answer.outcome !== false ? "written" : "changed";
 }
 
-/** Reads versions by quorum, 0 for absent keys. A stale replica would make every attempt fail. */
+/** Reads the current version of each key from a quorum of its replicas. An absent key has version 0. */
 export async function versionsOf(
   keyspace: Keyspace,
   keys: readonly string[],

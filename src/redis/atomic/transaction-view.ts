@@ -35,7 +35,7 @@ export class KeyView implements Keyspace {
   readonly isPrivateView = true;
   readonly isSynchronous: boolean;
   readonly #ports: KeyViewPorts;
-  /** The read set. A value is `undefined` if it did not fit in the cache. */
+  /** The entries that the transaction has read. `value` is `undefined` if it exceeded the memory limit. */
   readonly #read = new Map<string, Omit<GetReply, "value"> & { readonly value: Uint8Array | undefined }>();
   readonly #written = new Map<string, GetReply>();
   readonly #whenDone: (() => void)[] = [];
@@ -68,7 +68,7 @@ export class KeyView implements Keyspace {
     for (const action of this.#whenDone) action();
   }
 
-  /** The first read failure, if any. The run must then not commit. */
+  /** The first failure of a read, if any. A transaction with a failed read must not commit. */
   get failure(): Failure | undefined {
     return this.#failure;
   }

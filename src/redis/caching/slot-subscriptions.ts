@@ -1,12 +1,11 @@
-// Change subscriptions for client-side caching: subscribes to a slot before clients cache its keys, and
-// detects missed notifications.
+// Subscriptions to key changes, for client-side caching (CLIENT TRACKING).
 //
-// Before a tracking client reads a key, this node subscribes to the key's slot on every reachable replica
-// (slot-change-notifications.ts), so at least one replica reports any later write. Notifications have
-// sequence numbers, which a heartbeat checks for gaps. After a gap, a silent member or a change of membership
-// or ring, all earlier reads are invalidated (`onLost`) and the subscriptions start afresh, as a new round.
+// Before a caching client reads a key, this node subscribes to the key's hash slot on every reachable replica
+// (slot-change-notifications.ts). At least one replica then reports any later write. Notifications are
+// numbered, and a heartbeat detects missing numbers. If one is missing, a node goes silent, or the cluster
+// changes, then all cached keys are invalidated (`onLost`) and the subscriptions are created again.
 //
-// Bounds: 2 KiB per member; subscription requests time out after `ANSWER_MS_MAX`.
+// Bounds: 2 KiB of state per node. Subscription requests time out after `ANSWER_MS_MAX`.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { SlotSet } from "../../base/slot-set.ts";
@@ -14,11 +13,11 @@ import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { Changed, ChangedKey, Watch, Watching } from "../../core/messages/redis-server.ts";
 import { clearInterval, setInterval } from "../../io/timers.ts";
 
-/** Heartbeat interval: the longest that a client keeps a stale value because of a lost message. */
+/** Interval between checks for lost change notifications. It bounds how long a client's cache is stale. */
 const HEARTBEAT_MS = 250;
 /** A member that is silent for this long may have stopped reporting changes. */
 const SILENCE_MS_MAX = 1_000;
-/** Timeout for subscribing to a slot. After it the read proceeds, and its key is invalidated at once. */
+/** Timeout for subscribing to a hash slot. On timeout the client gets its value, then an invalidation. */
 const ANSWER_MS_MAX = 300;
 
 export interface SlotWatchPorts {
@@ -26,7 +25,7 @@ export interface SlotWatchPorts {
   /** Sends to a member or to this node. Returns false if the member has no link or runs an older version. */
   send(member: MemberId, message: Watch): boolean;
   nowMs(): number;
-  /** The first subscription round number. Every reset and every node restart begins a higher round. */
+  /** The initial epoch of the subscriptions. It rises with each reset and restart, to expose old messages. */
   readonly firstRound: number;
   onChanged(items: readonly ChangedKey[]): void;
   /** Called when changes may have been missed: all earlier reads must be invalidated. */
@@ -49,7 +48,7 @@ interface PendingRequest {
   readonly settle: (isAnswered: boolean) => void;
 }
 
-/** Keeps this node's subscriptions to changes in slots. Idle until {@link SlotWatch.start}. */
+/** Keeps this node subscribed to the key changes in hash slots. Idle until {@link SlotWatch.start}. */
 export class SlotWatch {
   readonly #ports: SlotWatchPorts;
   readonly #subscriptions = new Map<MemberId, Subscription>();
@@ -84,7 +83,7 @@ export class SlotWatch {
     for (const member of members) this.#ports.send(member, this.#message({ round: 0 }));
   }
 
-  /** Whether this node is subscribed to the slot's changes on every reachable replica. */
+  /** Whether this node is subscribed to the hash slot's key changes on every reachable replica. */
   isWatched(slot: Slot): boolean {
     const { view } = this.#ports;
     if (!this.isOn || view.ring === undefined) return false;
@@ -128,7 +127,7 @@ export class SlotWatch {
     return members.length > 0 && answers.every((isAnswered) => isAnswered) && round === this.#round;
   }
 
-  /** Handles a member's confirmation or change notification. */
+  /** Handles a message from a node: the confirmation of a subscription, or a list of changed keys. */
   heard(member: MemberId, message: Watching | Changed): void {
     if (message.round !== this.#round) return;
     const subscription = this.#subscriptions.get(member);
@@ -159,7 +158,7 @@ export class SlotWatch {
     for (const member of this.#subscriptions.keys()) this.#ports.send(member, this.#message({}));
   }
 
-  /** Handles a link that opened or closed: the member's notifications may have been lost. */
+  /** Resets the subscriptions when a node connects or disconnects, because notifications may be lost. */
   linkChanged(member: MemberId): void {
     if (this.#subscriptions.has(member)) this.#reset();
   }
@@ -203,7 +202,7 @@ export class SlotWatch {
     request.settle(true);
   }
 
-  /** Resets all subscriptions if the ring or its reachable members have changed. Returns whether it did. */
+  /** Resets all subscriptions if slot ownership or the set of reachable nodes changed. Returns true if so. */
   #maybeReset(): boolean {
     const members = this.#membersNow();
     if (members === this.#members) return false;

@@ -26,7 +26,7 @@ interface ReadResult {
   readonly read: Read;
   /** The version that the read returned; 0 for a miss. */
   readonly version: number;
-  /** Whether the key's slot is subscribed to, so that later changes will be reported. */
+  /** Whether this node is subscribed to the key's hash slot, and so will learn of later changes. */
   readonly isCovered: boolean;
 }
 
@@ -36,7 +36,7 @@ export type OnStale = (reader: number, key: string) => void;
 /** Records which clients have read each key, and reports their reads as stale when the key changes. */
 export class ReadTable {
   readonly #byKey = new Map<string, Map<number, Read>>();
-  /** The whole key for each shortened key in the table (`io/long-keys.ts`). */
+  /** Maps the shortened form of each key over 1,024 bytes to the full key (`io/long-keys.ts`). */
   readonly #longKeys = new Map<string, string>();
   readonly #onStale: OnStale;
   readonly #readsMax: number;
@@ -89,10 +89,10 @@ export class ReadTable {
   }
 
   /**
-   * Invalidates the readers of older versions.
+   * Invalidates a changed key for the clients that have read an older version of it.
    *
    * @param version The key's new version; 0 if its value was removed.
-   * @param except The writer, if it does not want to be notified (NOLOOP).
+   * @param except The client that wrote the key, if it does not want to be notified (NOLOOP).
    */
   changed(key: string, version: number, except: number | undefined): void {
     const readers = this.#byKey.get(key);
@@ -115,7 +115,7 @@ export class ReadTable {
     this.#keyUnits = 0;
   }
 
-  /** Removes a read, and returns its whole key. */
+  /** Stops tracking a key for one client. Returns the full key, even if the table holds a shortened form. */
   #remove(key: string, reader: number): string {
     const wholeKey = this.#longKeys.get(key) ?? key;
     const readers = this.#byKey.get(key);

@@ -35,7 +35,7 @@ const KEYS_PER_PUSH = 1_000;
 const FLUSH_MS = 50;
 /** Delay between attempts to subscribe to all slots for BCAST. */
 const BROADCAST_RETRY_MS = 500;
-/** Number of recent writes by NOLOOP connections that are remembered. */
+/** How many recent writes to remember for NOLOOP clients, which want no invalidation of their own writes. */
 const OWN_WRITES_MAX = 10_000;
 /** The channel on which a RESP2 connection receives invalidations. */
 const CHANNEL = "__redis__:invalidate";
@@ -43,13 +43,13 @@ const CHANNEL = "__redis__:invalidate";
 export interface TrackerPorts {
   readonly keyspace: CoreKeyspace;
   session(id: number): Session | undefined;
-  /** Identifies this Redis server as the writer in the operation IDs of its writes. */
+  /** The client ID that this Redis server puts on its writes. Used to recognize them in notifications. */
   readonly clientId: number;
 }
 
 /** Keeps the tracking connections and sends them invalidation messages. */
 export class Tracker {
-  /** The subscriptions to slots, to which the server passes change notifications and cluster changes. */
+  /** This node's subscriptions to key changes. The Redis server forwards notifications to this object. */
   readonly watch: SlotWatch;
   readonly #ports: TrackerPorts;
   readonly #sessions = new Map<number, Session>();
@@ -105,7 +105,7 @@ export class Tracker {
     clearTimeout(this.#broadcastTimer);
   }
 
-  /** Returns the keyspace for a tracking client's command. `reads` is true if its reply is cacheable. */
+  /** Returns the keyspace in which to run a command, wrapped if CLIENT TRACKING must record its accesses. */
   keyspaceOf(session: Session, reads: boolean): Keyspace {
     const { tracking } = session;
     if (tracking === undefined) return this.#ports.keyspace;
@@ -117,7 +117,7 @@ export class Tracker {
       : this.#ports.keyspace;
   }
 
-  /** Runs a read for a tracking client, and invalidates the key once it has a newer version than was read. */
+  /** Runs a read for a client that caches the result, and records it so that later changes invalidate it. */
   read(session: Session, qualified: string, read: (ended: (version: number) => void) => void): void {
     const key = storedKeyOf(qualified);
     const slot = slotOfKey(key);
@@ -146,7 +146,7 @@ export class Tracker {
   #broadcast(key: string, except: number | undefined): void {
     const parsed = parseStoredKey(key);
     const text = byteText(parsed.key);
-    // Of a shortened key only the beginning is known, so a longer prefix may match too.
+    // A very long key is reported by its beginning only. Assume a match if the prefix extends beyond that.
     const matches = (prefix: string): boolean =>
       text.startsWith(prefix) || (parsed.isShortened && prefix.startsWith(text));
     for (const session of this.#broadcasts) {
@@ -168,7 +168,7 @@ export class Tracker {
     for (const [id, keys] of stale) {
       const session = this.#sessions.get(id);
       if (session === undefined) continue;
-      // A change notification does not have the whole of a long key, so the client must flush its cache.
+      // Very long keys are reported in shortened form and cannot be named. Flush the client's whole cache.
       if ([...keys].some(isShortenedKey)) {
         this.#push(session, null);
         continue;
@@ -199,14 +199,14 @@ export class Tracker {
     if (this.#broadcasts.size > 0 && !this.watch.isWatchingAll) void this.#broadcastAgain();
   }
 
-  /** Resubscribes to all slots, then tells BCAST clients to flush their caches: they missed changes. */
+  /** Resubscribes to all hash slots. BCAST clients may have missed changes, so their caches are flushed. */
   async #broadcastAgain(): Promise<void> {
     const isWatching = await this.watch.watchAll();
     for (const session of this.#broadcasts) this.#push(session, null);
     if (!isWatching) this.#broadcastLater();
   }
 
-  /** Schedules another attempt to subscribe to all slots, because a member has not confirmed the last one. */
+  /** Schedules a retry of the subscription to all hash slots, after some node did not confirm it. */
   #broadcastLater(): void {
     this.#broadcastTimer ??= setTimeout(() => {
       this.#broadcastTimer = undefined;
@@ -214,7 +214,7 @@ export class Tracker {
     }, BROADCAST_RETRY_MS);
   }
 
-  /** Sends an invalidation after the in-flight replies, so that the client cannot cache a stale one later. */
+  /** Sends an invalidation after all pending replies, so that a stale reply cannot arrive after it. */
   #push(session: Session, keys: readonly Uint8Array[] | null): void {
     session.afterRunning(() => {
       const { tracking } = session;

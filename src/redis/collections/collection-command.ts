@@ -1,9 +1,9 @@
-// The common frame of hash, set and sorted set commands. A command is a function on open collections, and
-// this file reads its keys and writes what it changed. A command runs in one of three ways:
-// 1. A read of one key is an ordinary read.
-// 2. A change that the core implements, such as HSET, is sent to the key's coordinator in one request.
-// 3. Any other command, and any change of a long key, runs as a transaction on a private view of its keys, as
-//    it does in MULTI or a script.
+// Shared code of the hash, set and sorted set commands: reads a command's keys, decodes their collections,
+// and writes back those that the command changed. A command runs in one of three ways:
+// 1. A read-only command on one key is a plain read.
+// 2. A simple change, such as HSET, is sent in one request to the node that coordinates the key's writes.
+// 3. Any other command runs as a transaction, as it would in MULTI or a script. So does any change to a key
+//    over 1,024 bytes.
 
 import { Collection } from "../../core/collections/collection.ts";
 import { applyEdit, excessOf } from "../../core/collections/collection-edits.ts";
@@ -21,25 +21,25 @@ import { isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { CommandError, errorOf, replyToError, WRONG_TYPE } from "../protocol/errors.ts";
 import type { Reply } from "../protocol/reply.ts";
 
-/** The most members of all collections that one command reads. Combining more would stall the node. */
+/** Maximum total members of the collections that one command reads. More would stall the node. */
 const OPENED_MEMBERS_MAX = 262_144;
 
-/** A command's edit for the core, and the conversion of the edit's result into the reply. */
+/** A collection change that is sent as one write request, and a function that builds the Redis reply. */
 export interface NativeEdit {
   readonly edit: CollectionEdit;
   reply(result: number): Reply;
 }
 
 export interface CollectionCommand {
-  /** Returns the request as an edit of its first key; `undefined` if it has options that the core lacks. */
+  /** Converts the command to one write request on its first key; `undefined` if its options prevent that. */
   native?(call: Call): NativeEdit | undefined;
-  /** Runs the command on its keys. Throws a `CommandError` before it has saved anything. */
+  /** Runs the command. If it throws a `CommandError`, it must do so before it saves any collection. */
   run(call: Call, keys: CommandKeys): Reply;
 }
 
 export type CollectionCommands = Readonly<Record<string, CollectionCommand>>;
 
-/** The keys of one command, by the position of their argument. */
+/** Lets a command load and save the collections under its keys. A key is identified by argument index. */
 export class CommandKeys {
   /** The writes that the command has made, by key. */
   readonly writes = new Map<string, Change>();
@@ -56,8 +56,8 @@ export class CommandKeys {
   }
 
   /**
-   * Returns the key's collection, or an empty one of the first kind if the key is absent.
-   * @throws {CommandError} WRONGTYPE if the key holds none of these kinds
+   * Returns the collection under the key at argument `index`. An absent key gives an empty `kinds[0]`.
+   * @throws {CommandError} WRONGTYPE if the key's type is not one of `kinds`
    */
   open(index: number, ...kinds: readonly [CollectionKind, ...CollectionKind[]]): Collection {
     const key = this.#call.key(index);
@@ -66,10 +66,12 @@ export class CommandKeys {
       this.#opened.get(key) ?? (entry.found ? Collection.open(entry) : Collection.empty(kinds[0]));
     if (collection === undefined || !kinds.includes(collection.kind)) throw new CommandError(WRONG_TYPE);
     this.#opened.set(key, collection);
-    // An empty collection counts too, because an intersection looks up each member in every key.
+    // Count an empty collection as one member: an intersection still spends time on lookups in it.
     this.#openedMembers += Math.max(1, collection.size);
     if (this.#openedMembers > OPENED_MEMBERS_MAX)
-      throw new CommandError(`ERR the keys of one command may have ${OPENED_MEMBERS_MAX} members in total`);
+      throw new CommandError(
+        `ERR one command may read at most ${OPENED_MEMBERS_MAX} members of hashes, sets and sorted sets`,
+      );
     return collection;
   }
 
@@ -93,9 +95,7 @@ export class CommandKeys {
   }
 }
 
-/**
- * Returns the handler that runs a command on its call's keyspace. For a write, that must be a private view.
- */
+/** Builds a command's handler. If the command writes, the handler must be run inside a transaction. */
 export function keyHandlerOf(command: CollectionCommand): KeyHandler {
   return (call, { services }) => {
     const names = [...new Set(keyIndexes(call.spec, call.request).map((index) => call.key(index)))];
@@ -109,7 +109,7 @@ export function keyHandlerOf(command: CollectionCommand): KeyHandler {
       for (const { value } of entries.values()) call.valueBytes += value.length;
       runAndWrite(command, call, new CommandKeys(call, entries, services.valueBytesMax));
     };
-    // A single answer is used at once, so its value need not be copied.
+    // With one key, the value is used before its buffer is reused, so skip the copy that `forAll` makes.
     if (names.length === 1) call.keyspace.get(names[0]!, "entry", { settle: (answer) => run([answer]) });
     else forAll(call, names, (key, waiter) => call.keyspace.get(key, "entry", waiter), run);
     return undefined;
@@ -140,7 +140,7 @@ export function reading(
   return { run: (call, keys) => read(keys.open(1, kind), call) };
 }
 
-/** Builds a command that is always one edit of the core. */
+/** Builds a command, such as HDEL, that can always be sent as a single write request on one key. */
 export function editing(kind: CollectionKind, native: (call: Call) => NativeEdit): CollectionCommand {
   const run = (call: Call, keys: CommandKeys): Reply => {
     const { edit, reply } = native(call);
@@ -153,7 +153,7 @@ export function editing(kind: CollectionKind, native: (call: Call) => NativeEdit
   return { native, run };
 }
 
-/** Builds an edit whose reply is its result. */
+/** Builds a collection write request whose numeric result is returned unchanged as the Redis reply. */
 export function nativeEdit(
   kind: CollectionKind,
   operation: CollectionEdit["operation"],

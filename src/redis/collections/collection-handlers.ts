@@ -1,5 +1,5 @@
-// The handlers of all hash, set and sorted set commands for client connections. They choose among the three
-// ways to run a command that `collection-command.ts` describes.
+// The handlers of the hash, set and sorted set commands for client connections. Each runs its command as a
+// plain read, as one write request, or as a transaction (see `collection-command.ts`).
 
 import type { Failure } from "../../core/messages/replies.ts";
 import { isLongKey } from "../../io/long-keys.ts";
@@ -20,7 +20,8 @@ export const COLLECTION_HANDLERS: Readonly<Record<string, Handler>> = Object.fro
 function handlerOf(command: CollectionCommand): Handler {
   const onKeyspace = keyHandlerOf(command);
   const write = async (call: Call, context: Context): Promise<Reply> => {
-    // A value that the core computes would lack the metadata that holds a long key.
+    // A key over 1,024 bytes needs a transaction. Its full text is stored in the value's metadata, which the
+    // single-request path would not write.
     const native = call.spec.hasOneKey && isLongKey(call.key(1)) ? undefined : command.native?.(call);
     if (native !== undefined) {
       const key = call.key(1);
@@ -36,7 +37,10 @@ function handlerOf(command: CollectionCommand): Handler {
       : write(call, context);
 }
 
-/** Whether the core declined the edit: a number is beyond its range, or a node runs an earlier release. */
+/**
+ * Whether a rejected collection write should be retried as a transaction. That helps if a number was too
+ * large for the single-request path, or if some node runs a release without that path.
+ */
 function needsTransaction({ code, applied }: Failure): boolean {
   return code === "ERR_NOT_A_NUMBER" || (code === "ERR_UNSUPPORTED" && applied === "no");
 }
@@ -56,6 +60,7 @@ async function runAsTransaction(handler: Handler, call: Call, context: Context):
   });
   if (outcome.kind === "done") return outcome.result;
   if (outcome.kind === "failed") return errorOf(outcome.failure, isWrite(spec));
-  if (outcome.kind === "several") return new ErrorReply("ERR some nodes are too old for multi-key writes");
+  if (outcome.kind === "several")
+    return new ErrorReply("ERR some nodes run a release without multi-key writes: upgrade them");
   return new ErrorReply("BUSY The command conflicted with concurrent writes on every attempt: retry");
 }

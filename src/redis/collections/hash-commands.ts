@@ -1,5 +1,5 @@
-// The hash commands. A field's value has a format like any other value, so the SDK reads a Redis client's
-// text as a string, and a Redis client reads the SDK's numbers as decimal text.
+// The hash commands. Each field's value is stored with its format, such as text or number. An SDK client
+// therefore reads text from a Redis client as a string, and a Redis client reads an SDK number as digits.
 
 import { asciiBytes } from "../../base/ascii.ts";
 import { type Collection, textOf } from "../../core/collections/collection.ts";
@@ -29,7 +29,7 @@ import {
   valueAt,
 } from "./member-commands.ts";
 
-/** Longer text is no number. */
+/** A hash value with more bytes than this is rejected as not a number, without being parsed. */
 const NUMBER_BYTES_MAX = 256;
 
 function putFields(call: Call): NativeEdit {
@@ -91,7 +91,7 @@ const hincrbyfloat: CollectionCommand = {
   },
 };
 
-/** A field's value as text to parse: "0" for an absent field, and "" for a value that cannot be a number. */
+/** Returns a hash field's value for number parsing: "0" if it is absent, "" if it cannot be a number. */
 function numberText(hash: Collection, field: Uint8Array): string {
   const rank = hash.rankOf(field);
   if (rank < 0) return "0";

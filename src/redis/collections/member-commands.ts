@@ -1,7 +1,7 @@
-// What the commands of hashes, sets and sorted sets share: replies that list members, and the commands that
-// differ only in the kind of collection (removal, random members and scans).
+// Code shared by hashes, sets and sorted sets: building replies that list members, and the commands that work
+// alike on all three types (remove, pick at random, scan). A member's rank is its index in the collection.
 //
-// Replies contain copies of the members, because the buffer of a value that was read is reused afterwards.
+// Replies contain copies of the members, because the buffer that holds the collection is reused afterwards.
 
 import { type Collection, textOf } from "../../core/collections/collection.ts";
 import { type CollectionKind, NO_PAYLOAD } from "../../core/collections/collection-format.ts";
@@ -13,10 +13,10 @@ import { ReplyList } from "../protocol/reply-list.ts";
 import { formatScore, scoreReply } from "../protocol/scores.ts";
 import { type CollectionCommand, editing, nativeEdit } from "./collection-command.ts";
 
-/** The most members, with repeats, that a negative count may request. More would stall the node. */
+/** Maximum members that SRANDMEMBER and similar commands return for a negative count (allowing repeats). */
 const REPEATED_MAX = 262_144;
 
-/** The ranks from `from` up to, but not including, `to`. */
+/** Returns the integers from `from` up to, but not including, `to`, for use as member indexes. */
 export function ranksBetween(from: number, to: number): number[] {
   const ranks: number[] = [];
   for (let rank = from; rank < to; rank++) ranks.push(rank);
@@ -27,13 +27,13 @@ export function memberAt(collection: Collection, rank: number): Uint8Array {
   return collection.member(rank).slice();
 }
 
-/** The value of a hash field, or the score of a sorted set's member. `null` for rank -1. */
+/** The hash value or sorted set score of the member at index `rank`; `null` for -1 (member not found). */
 export function valueAt(collection: Collection, rank: number): Reply {
   if (rank < 0) return null;
   return collection.kind === "hash" ? collection.payload(rank).slice(1) : scoreReply(collection.score(rank));
 }
 
-/** The members at these ranks, each with its value or score if `withValues` is set. */
+/** Builds a reply that lists the members at these indexes, with their values or scores if `withValues`. */
 export function listOf(collection: Collection, ranks: readonly number[], withValues: boolean): Reply {
   const list = new ReplyList();
   for (const rank of ranks) {
@@ -43,7 +43,7 @@ export function listOf(collection: Collection, ranks: readonly number[], withVal
   return withValues ? new PairsReply(list.items) : list.items;
 }
 
-/** Looks up each argument after the key, and replies with what `convert` makes of its rank. */
+/** Looks up each member named in the request. `convert` turns its index (-1 if absent) into a reply item. */
 export function lookUpAll(collection: Collection, call: Call, convert: (rank: number) => Reply): Reply {
   const list = new ReplyList();
   for (const member of call.args.slice(2)) list.add(convert(collection.rankOf(member)));
@@ -57,7 +57,7 @@ export function countAt(call: Call, index: number): number {
   return count;
 }
 
-/** Picks up to `count` different ranks at random (a partial Fisher-Yates shuffle), or all ranks in order. */
+/** Picks `count` distinct random indexes below `size` (Fisher-Yates), or all of them if there are too few. */
 export function randomRanks(size: number, count: number): number[] {
   const ranks = ranksBetween(0, size);
   if (count >= size) return ranks;
@@ -72,7 +72,7 @@ export function randomRank(size: number): number {
   return Math.floor(Math.random() * size);
 }
 
-/** HDEL, SREM and ZREM. */
+/** Builds the command that removes members from a collection: HDEL, SREM or ZREM. */
 export function removeCommand(kind: CollectionKind): CollectionCommand {
   return editing(kind, (call) =>
     nativeEdit(
@@ -109,8 +109,8 @@ export function randomCommand(kind: CollectionKind, option?: string): Collection
 }
 
 /**
- * HSCAN, SSCAN and ZSCAN. They return all matching members at once, as Redis does for small collections: each
- * page would have to read the whole value again.
+ * Builds HSCAN, SSCAN or ZSCAN. The reply has all matching members in one page, as in Redis for small
+ * collections. Paging would save nothing, because a collection is stored and read as one value.
  */
 export function scanCommand(kind: CollectionKind): CollectionCommand {
   return {

@@ -38,7 +38,7 @@ const spop: CollectionCommand = {
     if (set.size === 0 || count === 0) return count === undefined ? null : new SetReply([]);
     const ranks = count === undefined ? [randomRank(set.size)] : randomRanks(set.size, count);
     const members = ranks.map((rank) => memberAt(set, rank));
-    // Remove the highest rank first, so that the other ranks stay valid.
+    // Remove from the highest index down, so that a removal does not shift the members still to be removed.
     for (const rank of ranks.sort((a, b) => b - a)) set.removeRanks(rank, rank + 1);
     keys.save(1, set);
     return count === undefined ? members[0]! : new SetReply(members);

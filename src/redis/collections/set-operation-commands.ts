@@ -34,7 +34,7 @@ interface Options {
   limit: number;
 }
 
-/** Like Redis, these turn the NaN from adding opposite infinities into 0. */
+/** Adds two scores. As in Redis, Infinity plus -Infinity gives 0 instead of NaN. */
 const sum: Aggregate = (total, score) => total + score || 0;
 const AGGREGATES: ReadonlyMap<string, Aggregate> = new Map([
   ["sum", sum],
@@ -44,7 +44,7 @@ const AGGREGATES: ReadonlyMap<string, Aggregate> = new Map([
 
 function combine(operation: Operation, sources: readonly Source[], aggregate: Aggregate = sum): Scored[] {
   if (operation === "diff") return difference(sources);
-  // Redis combines the smallest source first, which decides how sums of fractions are rounded.
+  // Combine the smallest set first, as Redis does. The order affects the rounding of summed scores.
   const ordered = sources.toSorted((a, b) => a.collection.size - b.collection.size);
   return operation === "union" ? union(ordered, aggregate) : intersection(ordered, aggregate);
 }
@@ -145,7 +145,7 @@ function sortedSetOf(members: readonly Scored[]): Collection {
   return set;
 }
 
-/** Parses the options from `first` on, and sets the weights of the sources. */
+/** Parses options such as WEIGHTS and LIMIT from argument `first` on. Stores the weights in `sources`. */
 function optionsOf(
   call: Call,
   first: number,

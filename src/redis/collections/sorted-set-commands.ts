@@ -84,7 +84,7 @@ const zadd: CollectionCommand = {
   },
 };
 
-/** The score that ZADD gives a member; `undefined` if a flag rules the change out. */
+/** The score that ZADD gives a member; `undefined` if NX, XX, GT or LT forbids the change. */
 function newScore(old: number | undefined, given: number, flags: ReadonlySet<string>): number | undefined {
   if (old === undefined) return flags.has("xx") ? undefined : given;
   if (flags.has("nx")) return undefined;
@@ -110,7 +110,7 @@ function rankCommand(isReverse: boolean): CollectionCommand {
 
 type End = "min" | "max";
 
-/** Removes up to `count` members from one end. Returns each with its score, the outermost first. */
+/** Pops up to `count` members with the lowest or highest scores. Returns [member, score] in pop order. */
 function pop(set: Collection, end: End, count: number): Reply[][] {
   const from = end === "min" ? 0 : Math.max(0, set.size - count);
   const to = Math.min(set.size, from + count);
@@ -151,7 +151,7 @@ const zmpop: CollectionCommand = {
   },
 };
 
-/** Parses an integer argument above 0. `name` is for the error. */
+/** Parses a positive integer argument. `name` is what the error message calls the argument. */
 export function positiveAt(call: Call, index: number, name: string): number {
   const value = parseInt64(call.word(index)) ?? 0n;
   if (value < 1n) throw new CommandError(`ERR ${name} should be greater than 0`);

@@ -14,7 +14,7 @@ type RangeType = "rank" | "score" | "lex";
 /** Finds a range in a sorted set: the ranks from `from` up to, but not including, `to`. */
 type Range = (set: Collection) => readonly [from: number, to: number];
 
-/** Converts one end of a range into the first rank inside it (lower end) or after it (upper end). */
+/** Finds the index in a sorted set at which a range starts (inclusive) or ends (exclusive). */
 type Bound = (set: Collection) => number;
 
 interface RangeOptions {
@@ -22,11 +22,11 @@ interface RangeOptions {
   isReverse: boolean;
   withScores: boolean;
   offset: number;
-  /** Negative for no limit. */
+  /** Maximum number of members to return (the LIMIT option). Negative means no limit. */
   limit: number;
 }
 
-/** Parses the arguments at `index` and `index + 1`. A reverse range names its upper end first. */
+/** Parses a range's two bounds, at arguments `index` and `index + 1`. If reversed, the upper one is first. */
 function rangeAt(call: Call, index: number, type: RangeType, isReverse = false): Range {
   if (type === "rank")
     return rankRange(Number(call.integer(index)), Number(call.integer(index + 1)), isReverse);
@@ -66,7 +66,8 @@ function lexBound(argument: Buffer, isUpper: boolean): Bound {
 }
 
 /**
- * Parses the options from `first` on. `fixed` is what the name of an older command, such as ZREVRANGE, says.
+ * Parses ZRANGE's options, starting at argument `first`. Older commands such as ZREVRANGE imply the range
+ * type and direction by their name, and pass them as `fixed`.
  */
 function rangeOptions(
   call: Call,
@@ -102,7 +103,7 @@ function rangeOptions(
   return options;
 }
 
-/** The ranks that a range selects, in the order of the reply. */
+/** Returns the indexes of the members in a range, after applying LIMIT, in the order of the reply. */
 function select(set: Collection, range: Range, { type, isReverse, offset, limit }: RangeOptions): number[] {
   const [from, to] = range(set);
   const skipped = type === "rank" ? 0 : offset;

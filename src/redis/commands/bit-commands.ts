@@ -125,7 +125,7 @@ function lcsTable(a: Uint8Array, b: Uint8Array): Uint32Array {
   return table;
 }
 
-/** Backtracks from the end of the table. The last match comes first, as in Redis. */
+/** Recovers the longest common subsequence from the table. Matches are listed last first, as in Redis. */
 function traceBack(
   a: Uint8Array,
   b: Uint8Array,

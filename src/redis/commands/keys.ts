@@ -54,7 +54,7 @@ function allowsExpiry({ nx, xx, gt, lt }: ExpireFlags, stored: StoredEntry, expi
   return !(gt && expiresAt <= current) && !(lt && expiresAt >= current);
 }
 
-/** Longest TTL that is sent as a duration. A longer one could overflow, so it is sent as an expiry time. */
+/** Longest TTL that EXPIRE sends as a duration. A longer one could overflow, so it is sent as a time. */
 const TOUCH_MS_MAX = 2 ** 48;
 
 function expire(unit: ExpiryUnit, name: string): KeyHandler {
@@ -105,7 +105,7 @@ const type: KeyHandler = (call) => {
   return undefined;
 };
 
-/** Finds a key's type. Reads only msgpack values, which may be collections or strings with metadata. */
+/** Finds a key's Redis type. Fetches the value only if it is stored as msgpack, which several types use. */
 export function readType(keyspace: Keyspace, key: string, done: (name: string | Failure) => void): void {
   const settle = (answer: Answer): void =>
     done(answer.kind === "got" ? typeName(answer) : (answer as Failure));
@@ -148,7 +148,7 @@ const memoryUsage: KeyHandler = (call) => {
 
 type CopyKind = "copy" | "move" | "rename" | "renamenx";
 
-/** Reads the source, writes the target and, except for COPY, deletes the source. Not atomic by itself. */
+/** Builds COPY, MOVE or RENAME from separate reads and writes. Atomic only when run in a transaction. */
 function copyTo(kind: CopyKind): KeyHandler {
   return (call, { services }) => {
     const source = call.key(1);

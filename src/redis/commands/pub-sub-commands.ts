@@ -12,7 +12,8 @@ import { channelBytes, channelText, PATTERNS_BYTES_MAX, SUBSCRIPTIONS_MAX } from
 import { type Session, subscriptionCount } from "../session.ts";
 
 /**
- * For each subscribing command: the method of `PubSub` that it calls, and the names that want notifications.
+ * For each subscribe command: the `PubSub` method that it calls, and a function that tells whether a channel
+ * or pattern asks for keyspace notifications.
  */
 const SUBSCRIBING = {
   subscribe: { method: "subscribe", wantsNotifications: isNotificationChannel },
@@ -20,14 +21,17 @@ const SUBSCRIBING = {
   ssubscribe: { method: "subscribeShard", wantsNotifications: (): boolean => false },
 } as const;
 
-/** For each unsubscribing command: the method of `PubSub` that it calls, and the session's subscriptions. */
+/** For each unsubscribe command: its `PubSub` method, and the session field with the subscriptions. */
 const UNSUBSCRIBING = {
   unsubscribe: { method: "unsubscribe", own: "channels" },
   punsubscribe: { method: "unsubscribePattern", own: "patterns" },
   sunsubscribe: { method: "unsubscribeShard", own: "shardChannels" },
 } as const;
 
-/** As in Redis, shard channels are counted apart from channels and patterns. */
+/**
+ * Builds the reply to one subscribe or unsubscribe, with the connection's number of subscriptions. As in
+ * Redis, shard channels have a separate count.
+ */
 function confirmation(kind: string, channel: string | null, session: Session): Reply {
   const { channels, patterns, shardChannels } = session;
   const isSharded = kind === "ssubscribe" || kind === "sunsubscribe";
@@ -61,8 +65,8 @@ function subscribing(kind: keyof typeof SUBSCRIBING): Handler {
         return confirmation(kind, name, session);
       });
     if (!names.some(wantsNotifications)) return new ManyReplies(subscribeAll());
-    // Confirm only when changes are being reported. The confirmations are pushed at once, so that no message
-    // overtakes them.
+    // Subscribe only once this node is receiving the cluster's key changes. Push the confirmations in the
+    // same tick as subscribing, so that no notification reaches the client before them.
     return services.notifications.start().then(() => {
       const isConnected = services.session(session.id) !== undefined;
       if (isConnected) for (const reply of subscribeAll()) session.push(reply);

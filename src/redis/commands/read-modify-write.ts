@@ -1,9 +1,9 @@
-// Read-modify-write by compare-and-set, for commands that the core does not implement (APPEND, SETRANGE,
-// GETEX, ...): read the entry, compute the change, write it conditionally on the version read, and retry on
-// conflict. Edits of one key are serialized on this node, so only writers elsewhere can conflict.
+// Read-modify-write by compare-and-set, for commands with no built-in cache operation (APPEND, SETRANGE,
+// GETEX, ...). It reads the entry, computes the new value, writes it if the version is unchanged, and retries
+// on conflict. This node runs such edits one at a time per key, so they never conflict with each other.
 //
-// The alternative was to implement each command in the core. An edit costs one more read, but the core stays
-// small, and a retried write stays idempotent: the same value under the same operation ID.
+// The alternative was to build each command into the node's state machine. That would save one read per
+// command, but make the state machine larger. Here, resending a write is also safe: its value is fixed.
 
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Change, Entry } from "../../core/messages/values.ts";
@@ -42,7 +42,7 @@ const PAUSE_MS_MAX = 32;
 
 /** A per-key FIFO lock for read-modify-writes. The connections' limits on in-flight calls bound its size. */
 export class EditQueue {
-  /** The transactions and scripts that wait for the same keys. Only `atomic/group-commit.ts` uses this. */
+  /** Queued transactions and scripts, grouped by the keys they write. Used by `atomic/group-commit.ts`. */
   readonly groups = new Map<string, unknown[]>();
   readonly #queues = new Map<string, (() => void)[]>();
 
@@ -96,7 +96,7 @@ class EditTask {
   /** The per-key lock; `undefined` in a transaction's private view, where no write can conflict. */
   readonly #queue: EditQueue | undefined;
   #rounds = 0;
-  /** The key, while it is reserved and no write has ended the reservation. */
+  /** Holds the key while this edit has it reserved (locked against other writers); otherwise empty. */
   #reserved: readonly string[] = [];
 
   constructor(call: Call, { services }: EditContext, plan: EditPlan) {
@@ -115,7 +115,7 @@ class EditTask {
       if (answer.kind === "failed") this.#end(errorOf(answer, true));
       else if (answer.kind === "got") this.#modify(answer);
     };
-    // Retry with a quorum read: a stale replica would fail every attempt.
+    // Retries use a quorum read. Reading one stale replica again would make every compare-and-set fail.
     this.#call.keyspace.get(this.#plan.key, "entry", { settle }, this.#rounds === 0 ? undefined : "quorum");
   }
 

@@ -62,7 +62,7 @@ async function keysOfType(call: Call, keys: readonly string[], wantedType: strin
   return keys.filter((_key, index) => types[index] === wantedType && wantedType !== "none");
 }
 
-/** Keys in one KEYS reply. More are refused, because they would stall the node for all clients. */
+/** Maximum keys in a KEYS reply. If more match, KEYS fails, because it would stall the node. */
 const KEYS_MAX = 1_000_000;
 
 const keys: Handler = async (call, { services, session }) => {

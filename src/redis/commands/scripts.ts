@@ -14,7 +14,7 @@ import type { Script } from "../scripts/script-cache.ts";
 import { errorLine } from "../scripts/status-and-error-replies.ts";
 import { parseReceiversKey, type ScriptRun } from "../scripts/worker-messages.ts";
 
-/** Limit on a script's reruns. It runs again each time that it reads a key not declared in KEYS. */
+/** Maximum reruns of a script. A script is rerun whenever it reads a key that is not declared in KEYS. */
 const DISCOVERIES_MAX = 100;
 /** Limit on the total size of the values that one script reads. */
 const ENTRIES_BYTES_MAX = 32 * 1024 * 1024;
@@ -23,7 +23,7 @@ interface Evaluation {
   readonly script: Script;
   readonly isReadOnly: boolean;
   readonly keys: readonly Buffer[];
-  /** The same keys, qualified with `database`. */
+  /** The script's KEYS as strings, each with the internal prefix of its database. */
   readonly names: readonly string[];
   readonly database: number;
   readonly args: readonly Buffer[];
@@ -50,7 +50,7 @@ function evaluate(findScript: (call: Call, context: Context) => Script, isReadOn
     if (outcome.kind === "failed") return errorOf(outcome.failure, true);
     if (outcome.kind === "several")
       return new ErrorReply(
-        "ERR the script writes too many keys, or some nodes are too old for multi-key writes",
+        "ERR the script writes too many keys, or some nodes must be upgraded to support multi-key writes",
       );
     return new ErrorReply("BUSY The script conflicted with concurrent writes on every attempt: retry");
   };
@@ -109,7 +109,7 @@ async function runOn(view: KeyView, context: Context, evaluation: Evaluation): P
   };
   for (let round = 0; round < DISCOVERIES_MAX; round++) {
     const result = await services.scripts.run({ ...script, run });
-    // A run that lacked a key is repeated, and so are its messages.
+    // A script that needed an unfetched key runs again. Skip its log messages now, to avoid duplicates.
     if (result.logged !== undefined && result.kind !== "missing")
       services.scriptLog.write(script.sha, result.logged);
     if (result.kind === "failed") return errorLine(result.text);
@@ -129,7 +129,9 @@ async function runOn(view: KeyView, context: Context, evaluation: Evaluation): P
     const problem = await read(view, result.keys, entries);
     if (problem !== undefined) return problem;
   }
-  return new ErrorReply(`ERR a script may read about ${DISCOVERIES_MAX} undeclared keys: name them in KEYS`);
+  return new ErrorReply(
+    `ERR the script reads too many undeclared keys (the limit is about ${DISCOVERIES_MAX}): pass them in KEYS`,
+  );
 }
 
 /** Reads the keys into `entries`. Returns an error if a read fails or the values are too large. */

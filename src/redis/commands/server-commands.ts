@@ -79,7 +79,7 @@ function infoSections({ services }: Context): Readonly<Record<string, Section>> 
   };
 }
 
-/** A line for each database of which this node stores keys. */
+/** Builds the Keyspace section of INFO: one line for each database that has keys on this node. */
 function keyspaceSection(services: Services): Section {
   const counts = Array.from({ length: DATABASE_COUNT }, (_, database) => services.localKeyCount(database));
   return counts.flatMap((keys, database) =>
@@ -112,10 +112,7 @@ const info: Handler = (call, context) => {
   return new VerbatimReply(texts.join("\r\n"));
 };
 
-/**
- * The settings that CONFIG GET reports. A node is configured by its own options, so CONFIG SET changes only
- * one.
- */
+/** The settings that CONFIG GET reports. CONFIG SET can change only `notify-keyspace-events`. */
 function configValues(services: Services): Readonly<Record<string, string>> {
   return {
     appendonly: "no",
@@ -142,7 +139,9 @@ const configGet: Handler = (call, { services }) => {
 
 const configSet: Handler = (call, { services }) => {
   if (call.count !== 4 || call.option(2) !== NOTIFY_SETTING)
-    return new ErrorReply("ERR CONFIG SET is not supported: a node is configured by its own options");
+    return new ErrorReply(
+      "ERR CONFIG SET is not supported, except for notify-keyspace-events alone: use the node's startup options",
+    );
   services.notifications.flags.set(call.word(3));
   return OK;
 };

@@ -124,7 +124,7 @@ const getset: KeyHandler = (call, context) => {
   }));
 };
 
-/** GETDEL. Deletes even an absent key, so that a concurrent `getOrSet` cannot store an outdated value. */
+/** GETDEL. Writes a delete even for an absent key, so that a cache load in progress cannot fill it later. */
 const getdel: KeyHandler = (call, context) =>
   edit(call, context, call.key(1), (stored) => ({
     reply: stored?.value ?? null,
@@ -173,7 +173,7 @@ const mget: KeyHandler = (call) => {
   );
 };
 
-/** A failure that stops MGET from fetching more values. */
+/** The failure that MGET reports when its reply exceeds the size limit. It stops further reads. */
 const REPLY_TOO_LARGE = localFailure("ERR_INVALID_ARGUMENT", `the reply is over ${REPLY_BYTES_MAX} bytes`);
 
 /** Parses the key-value pairs of MSET and MSETNX. If a key is repeated, its last value wins. */
@@ -214,7 +214,7 @@ const PARTLY_SET = new ErrorReply(
   "ERR another client set one of the keys during MSETNX; the other keys may have been set",
 );
 
-/** Builds the INCR and DECR handlers. They use the native increment, or a read-modify-write beyond 2^53. */
+/** Builds the INCR and DECR handlers. Numbers beyond 2^53 fall back to a slower read-modify-write. */
 function add(by: (call: Call) => bigint): KeyHandler {
   return (call, context) => {
     const key = call.key(1);

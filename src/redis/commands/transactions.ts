@@ -73,7 +73,7 @@ const unwatch: Handler = (_call, { session }) => {
   return OK;
 };
 
-/** @param handlerOf Looks up handlers. It is injected because EXEC is itself in the command table. */
+/** Builds MULTI, EXEC and related handlers. EXEC uses `handlerOf` to find each queued command's handler. */
 export function transactionCommands(
   handlerOf: (spec: CommandSpec) => Handler,
 ): Readonly<Record<string, Handler>> {
@@ -90,9 +90,7 @@ export function transactionCommands(
   return { multi, discard, watch, unwatch, exec };
 }
 
-/**
- * Gives each queued command the database that is selected when it runs. The connection checked each SELECT.
- */
+/** Sets the database of each queued command, following the SELECT commands queued before it. */
 function assignDatabases(queue: readonly Queued[], first: number): void {
   let database = first;
   for (const { spec, request } of queue) {
@@ -154,7 +152,9 @@ async function runTransaction(transaction: Transaction): Promise<Reply> {
   const isFlush = queue.some(({ spec }) => ["flushall", "flushdb"].includes(spec.name));
   if (canCommit && !isFlush) return runAtomic(transaction, written);
   if (watched.size > 0)
-    return new ErrorReply("EXECABORT a transaction with WATCH cannot flush all keys or use this many keys");
+    return new ErrorReply(
+      "EXECABORT a transaction with WATCH must be atomic, but this one has FLUSHALL, FLUSHDB or too many keys",
+    );
   return (await runWhere(transaction, () => true)).items;
 }
 
@@ -188,7 +188,7 @@ function slotCount({ queue, watched }: Transaction): number {
   return new Set(keys.map(slotOfKey)).size;
 }
 
-/** Runs the key commands atomically, then the commands with side effects, once. */
+/** Runs the commands on keys atomically. After the commit, runs the other commands, such as PUBLISH. */
 async function runAtomic(transaction: Transaction, writes: readonly string[]): Promise<Reply> {
   const { keyspace, context, watched } = transaction;
   const outcome = await runAtomically({
@@ -207,7 +207,7 @@ async function runAtomic(transaction: Transaction, writes: readonly string[]): P
   }
 }
 
-/** Runs the transaction's matching commands in order, and adds their replies to `replies`. */
+/** Runs the queued commands for which `isMatch` is true, in order, and adds their replies to `replies`. */
 async function runWhere(
   { queue, handlerOf, keyspace, context }: Transaction,
   isMatch: (queued: Queued) => boolean,

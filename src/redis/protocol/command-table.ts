@@ -18,7 +18,8 @@ export interface CommandSpec {
   readonly lastKey: number;
   readonly keyStep: number;
   /**
-   * The positions of shard channels, which COMMAND reports as keys so that cluster clients can route them.
+   * The argument positions of shard channels. COMMAND reports them as keys, so that cluster clients can route
+   * by them.
    */
   readonly channelPositions?: Pick<CommandSpec, "firstKey" | "lastKey" | "keyStep">;
   /** Index of the `numkeys` argument, as in EVAL; 0 if the command has none. */
@@ -269,7 +270,7 @@ export function keyIndexes(spec: CommandSpec, request: Arguments): number[] {
     const keys = /^\d{1,9}$/.test(request.text(keyCountAt)) ? Number(request.text(keyCountAt)) : 0;
     const isThere = keyCountAt + keys < count;
     const counted = isThere ? Array.from({ length: keys }, (_, index) => keyCountAt + 1 + index) : [];
-    // A command such as ZUNIONSTORE also has a key before the count.
+    // A command such as ZUNIONSTORE also has a destination key, before its `numkeys` argument.
     return firstKey === 0 ? counted : [firstKey, ...counted];
   }
   const indexes: number[] = [];

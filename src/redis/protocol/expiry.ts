@@ -1,5 +1,5 @@
-// Parses the expiry arguments of commands. Redis uses signed 64-bit milliseconds. Here an instant is a safe
-// integer, so later instants are clamped to the year 287,396.
+// Parses the expiry arguments of commands. Redis stores an expiry time as 64-bit milliseconds. Ringhold's
+// limit is 2^53 - 1 milliseconds (the year 287,396), and later times are clamped to it.
 
 import { CommandError } from "./errors.ts";
 import { isInt64, requireInt64 } from "./numbers.ts";

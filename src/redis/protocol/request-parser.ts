@@ -72,7 +72,7 @@ export class RequestParser {
   #length = -1;
   /** Start and end offsets of the arguments parsed so far, relative to `#start`. */
   #bounds: number[] = [];
-  /** Whether the request is too large; `#length` then counts down as its bytes are dropped. */
+  /** Whether an oversized request is being discarded. `#length` then counts the bytes left to discard. */
   #isSkipping = false;
   #error: RequestError | undefined;
 
@@ -267,7 +267,7 @@ export class RequestParser {
   }
 }
 
-/** Means that parsing can continue, whereas `undefined` means that more bytes are needed. */
+/** Returned by a parsing step when parsing can continue. A step that needs more bytes returns `undefined`. */
 const CONTINUE = Symbol("continue");
 
 function printable(byte: number): string {

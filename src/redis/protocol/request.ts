@@ -11,7 +11,7 @@ import { keyOfClient } from "./values.ts";
 export class Request {
   /** Number of arguments, including the command name. */
   readonly length: number;
-  /** The database of the request's keys. It is set before the request runs. */
+  /** The number of the Redis database that the request runs in. It is set just before the request runs. */
   database = 0;
   readonly #buffer: Buffer;
   readonly #start: number;
@@ -68,7 +68,7 @@ export class Request {
     return this.#firstKey;
   }
 
-  /** Decodes an argument as a key, qualified with its database. @throws {CommandError} if it is invalid */
+  /** Decodes an argument as a key, and adds its database's prefix. @throws {CommandError} if it is invalid */
   key(index: number): string {
     const from = this.#from(index);
     const to = this.#to(index);

@@ -6,10 +6,10 @@ import { DoubleReply } from "./reply.ts";
 
 const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 const INFINITY = /^[+-]?inf(?:inity)?$/i;
-/** Redis prints integers up to this size with all their digits. */
+/** Redis prints an integer score up to this magnitude in full, without an exponent. */
 const INTEGER_MAX = 2 ** 62;
 
-/** Parses one end of a range of scores. Unlike a score, it may be empty (0) or out of range. */
+/** Parses the min or max of a score range. As in Redis, "" means 0, and overflow gives Infinity. */
 export function parseScoreBound(text: string): number | undefined {
   if (INFINITY.test(text)) return text.startsWith("-") ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
   return text === "" || DECIMAL.test(text) ? Number(text) : undefined;
@@ -38,7 +38,7 @@ export function formatScore(score: number): string {
   const [mantissa = "", exponentText = ""] = scientific.split("e");
   const digits = mantissa.replace(".", "");
   const exponent = Number(exponentText);
-  // The score is `digits` times ten to this power.
+  // The score equals the integer `digits` times 10 ** `shift`.
   const shift = exponent - digits.length + 1;
   if (shift >= 0) return shift < 8 ? digits + "0".repeat(shift) : scientific;
   return shift > -7 || Math.abs(exponent) < 4 ? String(score) : scientific;

@@ -25,8 +25,8 @@ export const NOT_FOUND: GetReply = Object.freeze({
 });
 
 /**
- * Decodes a client's key, and qualifies it with its database. Commands use `Call.key`, which knows the
- * database. @throws {CommandError} if the key is empty, too long, not UTF-8 or reserved
+ * Decodes a key sent by a client, and adds the internal prefix of its database. Commands use `Call.key`.
+ * @throws {CommandError} if the key is empty, too long, not UTF-8 or reserved
  */
 export function keyOfClient(bytes: Buffer, database: number): string {
   const { length } = bytes;
@@ -38,7 +38,7 @@ export function keyOfClient(bytes: Buffer, database: number): string {
   throw new CommandError("ERR keys that begin with \\x00db:NN: are reserved for the other databases");
 }
 
-/** The bytes by which clients know a qualified key. */
+/** Converts an internal key to the bytes that a client sees, by removing its database prefix. */
 export function keyBytes(key: string): Buffer {
   return Buffer.from(clientKeyOf(key));
 }
@@ -50,7 +50,7 @@ export function byteText(key: string): string {
   return key;
 }
 
-/** Decodes the bytes of a Latin-1 text as UTF-8, dropping an incomplete last character. */
+/** Decodes a key prefix, given as one character per byte, as UTF-8. Drops an incomplete last character. */
 export function keyPrefix(text: string): string {
   return new TextDecoder("utf-8", { ignoreBOM: true }).decode(Buffer.from(text, "latin1"), { stream: true });
 }

@@ -2,13 +2,13 @@
 
 import type { LuaStack, Native } from "./lua-stack.ts";
 
-/** Adding this constant to a double rounds it and puts its low 32 bits in the low word of the sum. */
+/** Adding this to a double rounds it to an integer, which can then be read from the sum's low 32 bits. */
 const ROUNDING_BIAS = 2 ** 52 + 2 ** 51;
 const SCRATCH = new DataView(new ArrayBuffer(8));
 
 const rotate = (bits: number, by: number): number => (bits << by) | (bits >>> -by);
 
-/** The functions of `bit`. JavaScript's shifts, like the library's, use the low five bits of the count. */
+/** The functions of Lua's `bit` library. Shift counts are taken modulo 32, as in the original library. */
 export const BIT: Readonly<Record<string, Native>> = {
   tobit: unary((bits) => bits),
   bnot: unary((bits) => ~bits),

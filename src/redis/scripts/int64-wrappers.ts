@@ -14,7 +14,7 @@ const UINT64_MAX = 2n ** 64n - 1n;
 
 /** Matches a `string.format` directive: `%%`, a conversion with flags, width and precision, or a bad one. */
 const CONVERSION = /%(?:%|([-+ #0]{0,5})(?![-+ #0])(\d{0,2})(?:\.(\d{0,2}))?([diouxX])|[-+ #.\d]*.?)/gs;
-/** Matches `0x` without digits, which this build's C library parses as 0 and Redis' C library rejects. */
+/** Matches `0x` without digits. The C library in our Lua binary parses it as 0, but Redis rejects it. */
 const BARE_PREFIX = /^\s*[-+]?0x\s*$/i;
 const RADIXES: Readonly<Record<string, number>> = { d: 10, i: 10, u: 10, o: 8, x: 16, X: 16 };
 
@@ -134,7 +134,10 @@ function hasWideArgument(stack: LuaStack): boolean {
   return false;
 }
 
-/** Whether a number needs 64-bit formatting. Negative ones do: Redis prints them with 16 hex digits. */
+/**
+ * Whether an integer argument needs 64-bit formatting: it is above 2^31 - 1 or negative. Negative numbers
+ * count because Redis prints them with 16 hex digits for `%x`.
+ */
 function isWide(stack: LuaStack, index: number): boolean {
   if (index > stack.count) return false;
   const value = stack.number(index);

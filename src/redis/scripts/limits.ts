@@ -4,9 +4,9 @@
 export const SCRIPT_BYTES_MAX = 64 * 1024 * 1024;
 /** Limit on the Lua instructions of one script. Reaching it takes a few tenths of a second. */
 export const SCRIPT_STEPS_MAX = 50_000_000;
-/** Limits on the `redis.log` messages of one run, and on each one's bytes. The rest is dropped. */
+/** Maximum `redis.log` messages per script run, and maximum bytes per message. The excess is dropped. */
 export const LOGGED_MAX = 16;
 export const LOGGED_BYTES_MAX = 1_000;
 
-/** The error of a script that was stopped. In Redis, only SCRIPT KILL stops a script, hence the wording. */
+/** Redis' error text for a killed script. Also used when a script is stopped for exceeding a limit. */
 export const KILLED = "Script killed by user with SCRIPT KILL.";

@@ -1,8 +1,8 @@
-// The stack of a Lua call, for library functions written in TypeScript. Such a function works on Lua's own
-// values in place, so it sees keys of every type, and its errors name the function and the script's line as
-// those of a C function do.
+// Access to the Lua stack, for Lua library functions written in TypeScript. These functions use Lua values
+// directly, without converting them to JavaScript. Their errors name the function and the script's line, like
+// the errors of Lua's own C functions.
 //
-// Methods that raise a Lua error leave by an exception that must not be caught.
+// A method that raises a Lua error throws a JavaScript exception, which the caller must not catch.
 
 import { type LuaExports, type Pointer, TYPE } from "./lua-exports.ts";
 
@@ -12,7 +12,7 @@ import { type LuaExports, type Pointer, TYPE } from "./lua-exports.ts";
  */
 export type Native = (stack: LuaStack, original: () => number) => number;
 
-/** Functions by library and name; `_G` is the library of the global functions. */
+/** Lua functions, by library name and then function name. Global functions go under the name `_G`. */
 export type Libraries = Readonly<Record<string, Readonly<Record<string, Native>>>>;
 
 /** The Lua VM is damaged, usually out of memory: it must not be used any more. */
@@ -21,7 +21,7 @@ export class LuaBroken extends Error {}
 /** The memory of a VM, which all its stacks share. */
 export class LuaHeap {
   readonly lua: LuaExports;
-  /** Four bytes where Lua reports the length of a string. */
+  /** Address of a 4-byte output parameter, into which Lua's C API writes the length of a string. */
   readonly lengthPointer: Pointer;
   #bytes = Buffer.alloc(0);
 

@@ -39,7 +39,10 @@ export interface LuaLimits {
 export type Host = (name: string, args: readonly LuaValue[]) => LuaValue;
 
 export interface LuaSetup {
-  /** Lua source to run at startup. It receives `bind`, and returns the function for {@link Lua.call}. */
+  /**
+   * Lua source to run at startup. It must return the function that {@link Lua.call} will call. Its argument
+   * is `bind(name)`, which makes a JavaScript function callable from Lua.
+   */
   readonly boot: string;
   /** Functions to add to Lua's standard libraries before the `boot` code runs. */
   readonly libraries: Libraries;
@@ -66,7 +69,7 @@ const PAGE_BYTES = 65_536;
 const HOOK_STEPS = 10_000;
 const MASK_COUNT = 8;
 const MULTRET = -1;
-/** Pseudo-index of the upvalue that holds a host function's name. */
+/** Lua C API index of a closure's first upvalue, which holds the name of the JavaScript function to call. */
 const FIRST_UPVALUE = -10_003;
 const GLOBALS = -10_002;
 /** LUA_ERRRUN, a runtime error. Any other status is treated as a memory error. */
@@ -115,7 +118,7 @@ export class Lua {
   }
 
   /**
-   * Calls the function that the boot chunk returned, which must not raise errors of its own.
+   * Calls the Lua function that the startup code (`boot`) returned. That function must not raise errors.
    *
    * @throws {LuaStopped} at the instruction limit
    * @throws {LuaBroken} when the VM is out of memory or damaged
@@ -188,7 +191,7 @@ export class Lua {
     return 1;
   }
 
-  /** Enforces the instruction limit. Past it, every instruction raises an error, so `pcall` cannot go on. */
+  /** Enforces the instruction limit. Beyond it every instruction fails, so `pcall` cannot bypass it. */
   #checkSteps(state: Pointer): undefined {
     this.#steps += HOOK_STEPS;
     if (this.#steps < this.#limits.stepsMax) return;

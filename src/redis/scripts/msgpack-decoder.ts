@@ -4,7 +4,7 @@
 import { toInt32 } from "./c-integers.ts";
 import type { LuaStack } from "./lua-stack.ts";
 
-/** An array or map on the Lua stack that is still being decoded. For a map, `count` includes the keys. */
+/** An array or map that is still being decoded. For a map, `count` counts both keys and values. */
 interface OpenTable {
   readonly isMap: boolean;
   readonly count: number;
@@ -32,7 +32,7 @@ export function unpackLimit(stack: LuaStack): number {
 function unpackPart(stack: LuaStack, part: { readonly limit: number; readonly offset: number }): number {
   const { limit, offset } = part;
   const bytes = stack.checkBytes(1);
-  // The message shows the input's length in place of the limit, because Redis' message does too.
+  // Printing the input's length as the "limit" is deliberate: Redis' error message has the same mistake.
   if (offset < 0 || limit < 0)
     stack.fail(`Invalid request to unpack with offset of ${offset} and limit of ${bytes.length}.`);
   if (offset > bytes.length) stack.fail(`Start offset ${offset} greater than input length ${bytes.length}.`);
@@ -72,7 +72,7 @@ class Decoder {
     } while (open.length > 0);
   }
 
-  /** Pops the decoded value into the innermost open table, and each completed table into its parent. */
+  /** Moves the value just decoded into its enclosing table. If that completes the table, repeats for it. */
   #store(open: OpenTable[]): void {
     const { lua, state } = this.#stack;
     for (let table = open.at(-1); table !== undefined; table = open.at(-1)) {

@@ -13,7 +13,7 @@ const NESTING_MAX = 16;
 
 const [NIL, FALSE, TRUE, FLOAT32, FLOAT64, UINT8, INT8] = [0xc0, 0xc2, 0xc3, 0xca, 0xcb, 0xcc, 0xd0];
 
-/** The MessagePack tags of strings, arrays or maps: the "fix" tag, and the 8, 16 and 32-bit length tags. */
+/** The MessagePack type bytes for one type (string, array or map), from its shortest form to its longest. */
 interface Family {
   readonly short: number;
   readonly shortMax: number;
@@ -70,7 +70,7 @@ class Encoder {
       this.output.byte(value & 0xff);
       return;
     }
-    // Double a negative number's magnitude before choosing its size, to leave room for the sign bit.
+    // A negative number needs one more bit for its sign, so choose its size from twice its magnitude.
     const span = value < 0 ? -2 * value - 1 : value;
     // The tags for integers of 1, 2, 4 and 8 bytes are consecutive.
     const rank = span > 0xffff_ffff ? 3 : span > 0xffff ? 2 : span > 0xff ? 1 : 0;

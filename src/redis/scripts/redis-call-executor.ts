@@ -1,4 +1,4 @@
-// One run of a Lua script. Its commands use the normal handlers, on the entries prefetched for the script.
+// Executes the `redis.call` commands of one Lua script run, with the normal handlers and prefetched keys.
 
 import { KeyView } from "../atomic/transaction-view.ts";
 import { checkAccess } from "../authorization.ts";
@@ -174,7 +174,7 @@ function nameOf(request: Request): string {
   return (hasSubcommand ? `${name} ${request.text(1)}` : name).slice(0, QUOTED_BYTES_MAX);
 }
 
-/** Copies bytes out of their backing buffer, all of which `postMessage` would otherwise clone. */
+/** Copies bytes into a buffer of their own. `postMessage` would otherwise clone the whole backing buffer. */
 function copyBytes(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes);
 }

@@ -3,7 +3,7 @@
 import type { Logger } from "../server-dependencies.ts";
 import type { Logged } from "./worker-messages.ts";
 
-/** Lines per period, over all scripts. Further messages are counted, and the next line reports the count. */
+/** Rate limit: maximum `redis.log` lines per `PERIOD_MS`, for all scripts. Excess lines are only counted. */
 const LINES_MAX = 100;
 const PERIOD_MS = 10_000;
 
@@ -20,7 +20,7 @@ export class ScriptLog {
     this.#nowMs = nowMs;
   }
 
-  /** @param script The script's SHA-1. */
+  /** Writes the `redis.log` messages of one script run to the node's log. `script` is the script's SHA-1. */
   write(script: string, { messages, dropped }: Logged): void {
     const nowMs = this.#nowMs();
     if (nowMs >= this.#periodEndMs) {

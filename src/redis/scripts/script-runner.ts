@@ -14,7 +14,7 @@ import type { ScriptJob, ScriptResult } from "./worker-messages.ts";
 
 /** Time limit for one script. The worker thread is terminated when a script exceeds it. */
 export const SCRIPT_MS_MAX = 1_000;
-/** A job that has waited this long fails with BUSY when the script ahead of it is terminated. */
+/** When a script is killed, queued scripts that have waited this long fail with BUSY instead of running. */
 const WAIT_MS_MAX = 2_000;
 /** Timeout for a new thread's first job, which includes loading Lua and the commands. */
 const START_MS_MAX = 10_000;
@@ -34,7 +34,7 @@ const LIMITS = { maxOldGenerationSizeMb: (4 * SCRIPT_BYTES_MAX) / 2 ** 20 };
 /** Queues script jobs for the worker thread, and replaces the thread when a script times out. */
 export class ScriptRunner {
   readonly #nowMs: () => number;
-  /** The thread's source, loaded with the first script because it includes Lua. */
+  /** The worker thread's source code. It includes Lua, so it is loaded only when the first script runs. */
   #program: string | undefined;
   #thread: Worker | undefined;
   /** Unfinished jobs in arrival order. The first `#posted` of them have been sent to the worker thread. */
@@ -95,7 +95,7 @@ export class ScriptRunner {
   }
 
   #take(thread: Worker, result: ScriptResult): void {
-    // Ignore a terminated thread: its jobs have moved to the next one.
+    // Ignore results from a terminated thread: its jobs have already failed or moved to a new thread.
     if (thread !== this.#thread) return;
     this.#isUp = true;
     clearTimeout(this.#timer);
@@ -111,7 +111,10 @@ export class ScriptRunner {
     this.#thread ??= this.#start();
   }
 
-  /** Terminates the worker thread and fails its running script. Other jobs are requeued unless too old. */
+  /**
+   * Terminates the worker thread and fails its running script. Queued scripts stay queued, unless they have
+   * waited for too long.
+   */
   #end(text: string): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
@@ -131,6 +134,7 @@ export class ScriptRunner {
 }
 
 function messageOf(error: Error & { readonly code?: string }): string {
-  if (error.code === "ERR_WORKER_OUT_OF_MEMORY") return `OOM a script may use ${SCRIPT_BYTES_MAX} bytes`;
+  if (error.code === "ERR_WORKER_OUT_OF_MEMORY")
+    return `OOM the script exceeded its memory limit of ${SCRIPT_BYTES_MAX} bytes`;
   return `ERR the script worker thread crashed: ${error.message}`;
 }

@@ -24,7 +24,7 @@ function pack(stack: LuaStack): number {
     else if (isInteger(field)) output.integer(toUint64(stack.checkNumber(index++)), field.size);
     else {
       const bytes = stack.checkText(index++);
-      // The error names the argument after the faulty one, to match an off-by-one mistake in Redis.
+      // `index` already points at the next argument. That is deliberate: Redis' error is off by one too.
       if (bytes.length < field.size) stack.failArgument(index, "string too short");
       output.chars(bytes.slice(0, field.size || bytes.length));
       if (field.kind === "zero-terminated") output.byte(0);

@@ -18,7 +18,7 @@ import { untilZero } from "./status-and-error-replies.ts";
 import { STRUCT } from "./struct-library.ts";
 import type { Logged, ScriptJob, ScriptResult } from "./worker-messages.ts";
 
-/** The VM's memory never shrinks, so a VM that has grown beyond this is replaced. */
+/** A Lua VM whose memory has grown beyond this is replaced, because WebAssembly memory never shrinks. */
 const VM_BYTES_MAX = 32 * 1024 * 1024;
 /** Levels of `redis.log`. */
 const LOG_NOTICE = 2;
@@ -66,12 +66,12 @@ export class ScriptHost {
       this.#lua = undefined;
       return failed(
         id,
-        withPosition(`OOM ${error.message}: a script may use ${SCRIPT_BYTES_MAX} bytes`, sha, 1),
+        withPosition(`OOM ${error.message}: a script may use at most ${SCRIPT_BYTES_MAX} bytes`, sha, 1),
       );
     }
   }
 
-  /** Keeps a message of `redis.log`. Like Redis by default, it ignores the levels below LOG_NOTICE. */
+  /** Buffers a `redis.log` message. Levels below LOG_NOTICE are ignored, as in Redis by default. */
   #log([level, ...parts]: readonly LuaValue[]): void {
     if (level !== LOG_NOTICE && level !== LOG_WARNING) return;
     if (this.#messages.length >= LOGGED_MAX) {
@@ -127,7 +127,7 @@ export class ScriptHost {
 
 const NOTHING = { reply: new Uint8Array(0), writeSet: new Map(), published: [] };
 
-/** Blanks the shebang, which is not Lua, and preserves the line numbers. */
+/** Removes a script's `#!` line, which is not valid Lua. Keeps the newline, so line numbers do not shift. */
 function withoutShebang(source: string): string {
   return source.replace(/^#![^\n]*/, "");
 }

@@ -43,7 +43,7 @@ export interface Published {
   readonly isSharded: boolean;
 }
 
-/** Names a channel or a shard channel in {@link ScriptRun.receivers}. */
+/** Builds the map key under which {@link ScriptRun.receivers} holds a channel's subscriber count. */
 export function receiversKey(channel: string, isSharded: boolean): string {
   return `${isSharded ? "s" : "c"}${channel}`;
 }
@@ -53,7 +53,7 @@ export function parseReceiversKey(key: string): { readonly channel: string; read
   return { channel: key.slice(1), isSharded: key.startsWith("s") };
 }
 
-/** The messages of `redis.log` in one run, and the number of those beyond the limit. */
+/** The `redis.log` messages of one script run, and how many more were dropped for exceeding the limit. */
 export interface Logged {
   readonly messages: readonly { readonly severity: "notice" | "warning"; readonly text: string }[];
   readonly dropped: number;
