@@ -118,7 +118,7 @@ export function decodeFrame(frame: Uint8Array, source: Source, limits?: Partial<
   }
 }
 
-/** Fast path for a frame that is one column-encoded group: skips the msgpack scan. Otherwise `undefined`. */
+/** Fast path: extracts the data of a frame that has only one column-encoded batch; else `undefined`. */
 function onlyRun(frame: Uint8Array): { readonly code: number; readonly bytes: Uint8Array } | undefined {
   const start = HEAD_BYTES + RUN_HEAD_BYTES;
   if (frame.length < start || frame[0] !== ARRAY_32 || readUint32(frame, 1) !== 2) return undefined;

@@ -18,19 +18,19 @@
 import { check, InvalidField } from "./field-codecs.ts";
 
 /**
- * Consecutive frames share a block of this size until it is full. Larger than most frames, and small enough
- * to be garbage-collected soon.
+ * Size of the buffers (blocks) into which small frames are encoded, one after another. It is larger than most
+ * frames, yet small enough that a buffer is soon full and can be garbage-collected.
  */
 const BLOCK_BYTES = 64 * 1024;
-/** A frame does not start in a block with less room than this, because outgrowing a block costs a copy. */
+/** With less free space than this, a new frame starts in a new buffer, to avoid being copied midway. */
 const ROOM_BYTES_MIN = 4 * 1024;
 /**
- * Pool of blocks from large frames that were sent. Allocating off-heap memory for each frame would keep the
- * garbage collector busy. Further blocks, and larger ones, are not pooled.
+ * Maximum number and size of the buffers that are kept for reuse after a large frame was sent. Allocating
+ * off-heap memory for each large frame would keep the garbage collector busy.
  */
 const SPARES_MAX = 4;
 const SPARE_BYTES_MAX = 4 * 1024 * 1024;
-/** A pooled block is reused only if it is at most this many times the size needed. */
+/** A pooled buffer is reused only if it is at most this many times the size needed. */
 const SPARE_EXCESS = 4;
 /** Up to this many bytes, a loop is faster than `TypedArray.set`. */
 const LOOP_BYTES_MAX = 24;
@@ -49,7 +49,7 @@ export class PackedWriter {
   #view = new DataView(this.#bytes.buffer);
   #start = 0;
   #end = 0;
-  /** While a large frame has a buffer of its own: the shared buffer in which later frames continue. */
+  /** The buffer shared by small frames, saved here while a large frame is written to a buffer of its own. */
   #shared: { readonly bytes: Uint8Array<ArrayBuffer>; readonly end: number } | undefined;
   readonly #spares: Uint8Array<ArrayBuffer>[] = [];
   #scratch: Scratch = new Float64Array(256);
@@ -126,7 +126,7 @@ export class PackedWriter {
     this.#copy(bytes);
   }
 
-  /** Writes a column of `count` numbers. `widthMin` 1 forces a byte per number even if all are equal. */
+  /** Writes a column of `count` numbers. Equal numbers take no bytes each, unless `widthMin` is 1. */
   numbers(values: Scratch, count: number, widthMin: 0 | 1 = 0): void {
     this.#ensure(9 + 8 * count);
     let least = values[0]!;
@@ -197,7 +197,7 @@ export class PackedWriter {
     if (encoder.encodeInto(values.join(""), room).read === total) {
       this.#end += total;
     } else {
-      // Not ASCII, so the byte lengths differ: rewind. The frame may have moved to another block.
+      // Some text is not ASCII, so the lengths written above are wrong. Rewind and write the texts as bytes.
       this.#end = this.#start + start;
       this.bytes(values.map((value) => encoder.encode(value)));
     }
@@ -245,7 +245,7 @@ export class PackedWriter {
 
   #ensure(count: number): void {
     if (this.#bytes.length - this.#end < count)
-      // Leave as much spare room as is already written, not counting this write, which may be huge.
+      // Grow geometrically, but by the bytes written so far: doubling a huge `count` would waste memory.
       this.#replace(Math.max(BLOCK_BYTES, this.length + count + Math.max(this.length, ROOM_BYTES_MIN)));
   }
 
@@ -257,7 +257,7 @@ export class PackedWriter {
     const written = this.#bytes.subarray(this.#start, this.#end);
     const isOwnBlock = bytesMin > BLOCK_BYTES;
     if (isOwnBlock) this.#shared ??= { bytes: this.#bytes, end: this.#start };
-    // Only a frame with a buffer of its own may use the pool: recycling a shared one would corrupt frames.
+    // Only large frames use pooled buffers. Small frames share a buffer, so it could not be reused safely.
     this.#use((isOwnBlock ? this.#takeSpare(bytesMin) : undefined) ?? new Uint8Array(bytesMin));
     this.#bytes.set(written);
     this.#start = 0;
@@ -277,7 +277,7 @@ export class PackedWriter {
   }
 }
 
-/** The bytes per number that hold integer offsets up to `range`; 8 means doubles. */
+/** Returns the bytes needed for an unsigned integer up to `range`: 1, 2, 4, or 8 (stored as a double). */
 function widthOf(range: number): number {
   if (range < 0x100) return 1;
   if (range < 0x1_0000) return 2;
@@ -328,7 +328,7 @@ export class PackedReader {
     return out;
   }
 
-  /** Reads a column. Returns whether its base and width alone prove that all values are safe integers. */
+  /** Reads a column of numbers into `out`. Returns true if the encoding guarantees safe integers. */
   #column(out: Scratch, count: number, { min, max, expected }: NumberRange): boolean {
     const head = this.byte();
     const width = head & 0x0f;
@@ -348,7 +348,7 @@ export class PackedReader {
       for (let index = 0; index < count; index++, at += 8) out[index] = this.#view.getFloat64(at, true) + 0;
     }
     const most = base + (width === 4 ? 0xffff_ffff : (1 << (8 * width)) - 1);
-    // Check each value unless base and width prove the range. The comparisons also reject NaN.
+    // Check each value's range, unless the encoding cannot represent one outside it. This also rejects NaN.
     if (!(width < 8 && base >= min && most <= max))
       for (let index = 0; index < count; index++) check(out[index]! >= min && out[index]! <= max, expected);
     return width < 8 && Number.isSafeInteger(base) && most <= Number.MAX_SAFE_INTEGER;

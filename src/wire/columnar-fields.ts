@@ -45,7 +45,7 @@ export function choice<T extends string>({ numbers, values }: Constant<T>) {
 
 export const FORMAT = below(4);
 
-/** Reusable arrays for decoding, one per column. Their contents are valid only within one group. */
+/** Reusable arrays for decoding, one per column. Decoding the next batch of messages overwrites them. */
 class ScratchPool {
   readonly #columns: Scratch[] = [];
   #next = 0;
@@ -119,7 +119,7 @@ export function writeRingIds(run: readonly { readonly ringId: RingId }[], out: P
 
 const RING_ID_PATTERN = /^[0-9a-f]{16}$/;
 
-/** Caches the last column with a single ring ID: it is the same in every frame until the ring changes. */
+/** The last decoded ring ID (which identifies a slot assignment) and its bytes. It rarely changes. */
 let lastRing: { readonly id: RingId; readonly column: Uint8Array } | undefined;
 
 export function readRingIds(bytes: PackedReader, count: number): readonly RingId[] {
@@ -134,7 +134,7 @@ export function readRingIds(bytes: PackedReader, count: number): readonly RingId
   return repeated(lastRing.id, count);
 }
 
-/** A loop, because `Array.prototype.fill` calls into V8's runtime, which is slow for short arrays. */
+/** Returns `count` copies of `id`. Uses a loop, because `Array.prototype.fill` is slow for short arrays. */
 function repeated(id: RingId, count: number): readonly RingId[] {
   const ids = new Array<RingId>(count);
   for (let index = 0; index < count; index++) ids[index] = id;

@@ -1,7 +1,7 @@
-// Columnar encoding of the frequent message kinds: `[-number, bytes]`, where the bytes hold the count and
-// then one packed column (`column-packing.ts`) per field. Compared with an array per message, this saves the
-// headers, most of the space of constant fields such as the ring id, and a general decoder's branch per
-// value.
+// Columnar encoding of the frequent message kinds. Consecutive messages of one kind form a group, encoded as
+// `[-kind number, bytes]`. The bytes hold the message count, then one column per field (`column-packing.ts`).
+// This is smaller and faster to decode than a msgpack array per message: values need no headers, and a field
+// that is equal in all messages is stored once.
 //
 // Invariants:
 // 1. Every message takes at least one byte (its id), so a group cannot announce more messages than it has
@@ -155,7 +155,7 @@ function setOf(message: WriteRequest) {
 const WANTS_VERSION = CONDITION.values.length;
 const CONDITION_AND_WANT = below(2 * WANTS_VERSION);
 
-/** Columns for `set` requests that a replica may forward. Other writes are rare and are encoded singly. */
+/** Columnar codec for `set` requests. Other writes, and sets that forbid forwarding, use plain msgpack. */
 const writeColumns: Columns<WriteRequest> = {
   takes: ({ change, isDecidedHere }) => change.type === "set" && !isDecidedHere,
   write(run, out) {
@@ -289,7 +289,7 @@ const readReply: Columns<ReadReplicaReply> = {
     write(run, out, (message) => READ_STATUS.numbers[message.status]);
     write(run, out, (message) => (message.counts ? 1 : 0));
     write(run, out, (message) => message.clearedVersion);
-    // The entry exists: `takes` admits only replies that have one.
+    // Every reply here has an entry, because `takes` above excludes the replies without one.
     const entries = run.map((message) => message.entry!);
     writeEntries(entries, out);
   },
@@ -352,7 +352,7 @@ const replicate: Columns<Replicate> = {
   },
 };
 
-/** Columns for Paxos accept messages of a single operation. Batches are encoded singly. */
+/** Columnar codec for Paxos accept messages with one operation. Those with several use plain msgpack. */
 const decide: Columns<Decide> = {
   takes: ({ operations }) => operations.length === 0,
   write(run, out) {
@@ -452,9 +452,9 @@ export function writeRun(columns: Columns<Message>, run: readonly Message[], out
 }
 
 /**
- * Reads the messages of a group.
+ * Decodes a column-encoded group of messages of one kind.
  *
- * @param countMax Messages that the frame may still hold.
+ * @param countMax How many more messages the frame may contain before it exceeds its limit.
  * @throws {InvalidField}
  */
 export function readRun(columns: Columns<Message>, bytes: PackedReader, countMax: number): Message[] {

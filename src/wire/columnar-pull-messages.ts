@@ -1,10 +1,9 @@
-// Columnar encoding (`columnar-messages.ts`) of `pull` and `pulled`, which carry anti-entropy and slot
-// transfers. The lists of all messages in a run are concatenated into one column, and their lengths form
-// another. Comparing a slot that is equal on both nodes thus takes about 11 bytes in the request and 4 in the
-// reply.
+// Columnar encoding (`columnar-messages.ts`) of the messages `pull` and `pulled`, with which replicas compare
+// and copy hash slots. For a field that is a list, one column holds the items of all messages, and another
+// holds the list lengths. Comparing an unchanged slot takes about 11 bytes in the request and 4 in the reply.
 //
-// Invariant: the lists of a run hold at most FRAME_ITEMS_MAX values, and those of a message what `schema.ts`
-// allows.
+// Limits: the lists of consecutive messages hold at most FRAME_ITEMS_MAX values in total. Each single list
+// has the limit that `schema.ts` sets.
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Pull, PullReply, SlotDigest } from "../core/messages/replicas.ts";

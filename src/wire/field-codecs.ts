@@ -43,8 +43,8 @@ export class InvalidField extends Error {
 }
 
 /**
- * Throws {@link InvalidField} unless `condition` holds. Pass a prebuilt `expected`: building the string costs
- * more than the check.
+ * Throws {@link InvalidField} unless `condition` holds. `expected` describes a valid value, for the error
+ * message. Build that string once in advance: building it per call would cost more than the check.
  */
 export function check(condition: boolean, expected: string): asserts condition {
   if (!condition) throw new InvalidField(`expected ${expected}`);
@@ -150,9 +150,9 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 const BYTE_ORDER_MARK = 0xfeff;
 
 /**
- * Text of at most `bytesMax` bytes in UTF-8. Text that begins with a byte order mark travels as bytes,
- * because msgpackr drops the mark from some texts (those over 64 bytes, where its native part is not
- * installed), and a key must not depend on that.
+ * The codec of a text of at most `bytesMax` bytes in UTF-8. Text that begins with a byte order mark is sent
+ * as raw bytes, because msgpackr would sometimes drop the mark and so alter a key. (It does so for texts over
+ * 64 bytes, when its native add-on is not installed.)
  */
 export function text(bytesMax: number, bytesMin = 0): Field<string> {
   const expected = `text of ${bytesMin} to ${bytesMax} bytes`;
@@ -207,7 +207,7 @@ export const key: Field<string> = text(KEY_BYTES_MAX, 1);
 /** A key, a key prefix or a scan cursor, which may be empty. */
 export const keyPart: Field<string> = text(KEY_BYTES_MAX);
 
-/** A short ASCII name that matches `pattern`. @param bytesMax For names of nearly fixed length */
+/** The codec of an ASCII name that matches `pattern`. `bytesMax`, if given, is a fixed size estimate. */
 function matching<T extends string>(pattern: RegExp, expected: string, bytesMax?: number): Field<T> {
   return {
     ...(bytesMax === undefined ? { weigh: weighText } : { bytesMax }),
@@ -239,7 +239,7 @@ export const ringIdOrNone: Field<RingId | ""> = matching(
 );
 /** Zones, cluster names, cluster IDs: 0 to 64 characters. */
 export const shortName: Field<string> = matching(/^[A-Za-z0-9._-]{0,64}$/, "a short name");
-/** The name of a build: its release version and source revision. */
+/** The codec of a node's software version: its release number and source revision. */
 export const buildName: Field<string> = matching(/^[A-Za-z0-9.+_-]{1,64}$/, "the name of a build");
 /** `host:port`, or "" where there is none. No spaces and no control characters: it ends up in logs. */
 export const address: Field<string> = matching(/^[\x21-\x7e]{0,300}$/, "an address");

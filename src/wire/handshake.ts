@@ -74,7 +74,7 @@ import {
 import { FAILURE_TEXT_MAX, HANDSHAKE_BYTES_MAX } from "./limits.ts";
 import { errorCode } from "./message-part-codecs.ts";
 
-/** Oldest and newest protocol version this build speaks. Two sides use the newest that both have. */
+/** The oldest and newest protocol version that this release supports. Peers use the newest common one. */
 export const PROTOCOL_MIN = 1;
 export const PROTOCOL_MAX = 1;
 
@@ -100,7 +100,7 @@ const REPORTS = "reports";
 export const FORMATION = "formation";
 
 /**
- * The optional features of this build, beyond its protocol version. A connection uses those that both ends
+ * The optional features (capabilities) that this release supports. A connection uses those that both ends
  * announce. For example, `overloaded` means that a client understands the `overloaded` message.
  */
 export const CAPABILITIES: readonly string[] = Object.freeze([
@@ -192,7 +192,7 @@ export interface RingIdentity {
   readonly replicas: number;
 }
 
-/** The ring parameters of this build for the given replication factor. */
+/** Returns this release's hash ring parameters for the given replication factor. */
 export function ringIdentity(replicas: number): RingIdentity {
   const { capPercent } = ringParameters(replicas);
   return { slotCount: SLOT_COUNT, capPercent, hashVersion: HASH_VERSION, replicas };
@@ -203,7 +203,7 @@ export interface Hello {
   readonly protocolMin: number;
   readonly protocolMax: number;
   readonly capabilities: readonly string[];
-  /** Whether the dialer has a secret. */
+  /** Whether the connecting side has a secret with which to authenticate. */
   readonly isSecured: boolean;
   readonly nonce: Uint8Array;
   readonly identity: Identity;
@@ -229,12 +229,12 @@ export interface Ready {
   readonly proof: Uint8Array;
 }
 
-/** The acceptor's reply: the negotiated protocol, its capabilities and its identity. */
+/** The accepting node's handshake reply: the negotiated protocol, its capabilities and its identity. */
 export interface Welcome {
   readonly protocol: number;
   readonly capabilities: readonly string[];
   readonly identity: Identity;
-  /** The user's permissions; `undefined` unless the dialer is a user. */
+  /** The permissions of the user who connects; `undefined` unless the client authenticated as a user. */
   readonly grants?: Grants | undefined;
 }
 
@@ -246,7 +246,7 @@ export interface Refused {
 
 export type HandshakeMessage = Hello | Challenge | Proof | Ready | Refused;
 
-/** The capability list, with room for later versions. The first release accepts only 32 names of 32 bytes. */
+/** The codec of the capability list. Keep the list within 32 names of 32 bytes: the first release's limit. */
 const capabilities = list(text(64, 1), 128);
 const version = integer(1, 0xffff);
 const identity: Field<Identity> = struct<Identity>({
@@ -273,7 +273,7 @@ const grants = struct<Grants>({
 });
 const welcomeFields = { protocol: version, capabilities, identity };
 const welcome = struct<Omit<Welcome, "grants">>(welcomeFields);
-/** The welcome for a dialer that authenticated as a user, which also carries the user's permissions. */
+/** The codec of the handshake reply to a client that authenticated as a user. It adds the permissions. */
 const userWelcome = struct<Welcome & { readonly grants: Grants }>({ ...welcomeFields, grants });
 
 const nonce: Field<Uint8Array> = {
@@ -350,12 +350,12 @@ function parsed<T>(field: Field<T>, raw: unknown): T | undefined {
   }
 }
 
-/** The input of a proof: the handshake frames exactly as sent. */
+/** The handshake data that an HMAC authentication proof covers: the frames exactly as they were sent. */
 export interface Transcript {
   readonly path: Path;
   readonly hello: Uint8Array;
   readonly challenge: Uint8Array;
-  /** The encoded welcome for the acceptor's proof; empty for the dialer's proof. */
+  /** The encoded reply of the side that accepts the connection. Empty in the other side's HMAC input. */
   readonly welcome: Uint8Array;
   /** The TLS channel binding (RFC 9266); empty without TLS. */
   readonly binding?: Uint8Array | undefined;
@@ -373,7 +373,7 @@ export interface Mismatch {
   readonly code: ErrorCode;
   /** The reason reported locally. */
   readonly reason: string;
-  /** The reason sent to the peer, if not `reason`: a process of another cluster learns nothing about ours. */
+  /** Sent to the peer in place of `reason`, so that a peer from another cluster learns nothing about ours. */
   readonly told?: string;
 }
 
@@ -381,8 +381,8 @@ export interface Mismatch {
 export type Introduction = Pick<Hello, "protocolMin" | "protocolMax" | "identity">;
 
 /**
- * Why `mine` and `theirs` cannot share a link on `path`; `undefined` when they can. The reason names both
- * values, and reads the same on either side.
+ * Checks that this process and a peer are compatible, and that the peer may use the URL path `path`. Returns
+ * `undefined` if so. Otherwise returns a reason that is worded to make sense in the logs of both sides.
  */
 export function checkHello(mine: Introduction, theirs: Introduction, path: Path): Mismatch | undefined {
   const foreign = clusterMismatch(mine.identity, theirs.identity);
@@ -460,12 +460,12 @@ function selfMismatch(mine: Identity, theirs: Identity): string | undefined {
   return isSelf && mine.generation === theirs.generation ? reachedItself(mine) : undefined;
 }
 
-/** The reason with which a node refuses itself. A dialer that receives it has dialled its own address. */
+/** The refusal text for a node that has connected to itself. The connecting side recognizes this text. */
 export function reachedItself(identity: Pick<Identity, "role" | "id" | "address" | "clientId">): string {
   return `${nameOf(identity)} reached itself`;
 }
 
-/** `node n1 (127.0.0.1:7400)` or `client 77`. */
+/** Names a node or client in error messages, as in `node n1 (127.0.0.1:7400)` or `client 77`. */
 function nameOf({
   role,
   id,

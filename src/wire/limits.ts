@@ -31,22 +31,25 @@ export const MEMBERS_MAX = 4_096;
 /** Maximum secret fingerprints in one message: the number of secrets that a node may accept at once. */
 export const FINGERPRINTS_MAX = 4;
 
-/** Maximum slots in one request; more make it invalid. Only `catchUpReply` may name all slots. */
+/** Maximum hash slots that one message may list. Only the message `catchUpReply` is exempt. */
 export const SLOTS_MAX = 1_024;
 
 /** Keys in one scan reply, and the largest limit a scan may ask for. */
 export const SCAN_KEYS_MAX = 1_000;
 
-/** Maximum tags, and maximum prefixes, in one invalidation message. The sender splits longer lists. */
+/** Maximum tags in one invalidation message, and likewise key prefixes. The sender splits longer lists. */
 export const RULES_MAX = 1_000;
 
 /** Keys in one change notification; the sender splits longer lists. */
 export const CHANGED_KEYS_MAX = 1_000;
-/** Maximum changed keys in one reply to a near cache's poll. */
+/** Maximum changed keys in one reply to a client that polls for changes to update its in-process cache. */
 export const FOLLOWED_MAX = 16_384;
-/** Maximum key events or channel messages in one reply to a poll. */
+/** Maximum key change events or pub/sub messages in one reply to a subscriber's poll. */
 export const FEED_ITEMS_MAX = 1_000;
-/** Maximum writes that a client may report to a replica, in one message, as missing on other replicas. */
+/**
+ * A client that writes directly to all replicas later reports which writes failed to reach one of them. This
+ * is the maximum number of such writes in one report.
+ */
 export const LACKING_MAX = 1_024;
 /** Maximum pub/sub channels or patterns in one message between Redis servers. */
 export const LISTENED_MAX = 10_000;
@@ -56,10 +59,10 @@ export const DECIDED_OPERATIONS_MAX = 1_024;
 
 export const TRANSACTION_KEYS_MAX = 100;
 
-/** Maximum entries in one slot-copy reply. Senders stop at 128, so this limit leaves headroom. */
+/** Maximum entries per reply when a node copies a hash slot from another. Senders currently stop at 128. */
 export const PULL_ENTRIES_MAX = 512;
 
-/** Request ids in one `overloaded` message; the sender splits a longer list. */
+/** Maximum rejected request IDs in one `overloaded` message. The sender splits a longer list. */
 export const REFUSED_IDS_MAX = 4_096;
 
 /** Maximum characters of an error message. The sender truncates a longer one. */
@@ -71,30 +74,30 @@ export const VALUE_BYTES_MAX_DEFAULT = 8 * 1024 * 1024;
 /** Bounds of one WebSocket link, see {@link resolveLinkLimits}. */
 export interface LinkLimits {
   /**
-   * Largest frame in bytes by path, both ways. A larger one that is received closes the link (1009). A single
-   * message that needs more is dropped by its sender.
+   * Maximum frame size in bytes, for each connection type. Receiving a larger frame closes the connection
+   * (WebSocket code 1009). A sender drops any single message that would exceed the limit.
    */
   readonly frameBytesMax: Readonly<Record<Path, number>>;
-  /** Send buffer of one link in bytes, by path. Past it the peer is a slow consumer and is disconnected. */
+  /** Maximum unsent bytes per connection, by connection type. A peer that exceeds it is disconnected. */
   readonly outputBytesMax: Readonly<Record<Path, number>>;
   /**
-   * Backpressure: bytes of unsent replies to all clients of a node together. Past it the node produces no
-   * large replies, and none for clients that have some queued. Clients that have not read a whole reply for
-   * two seconds are disconnected until there is room.
+   * Backpressure: maximum bytes of unsent replies, summed over all clients of a node. Above it, the node
+   * holds back large replies, and all replies to clients that already have unsent ones. Until it is below the
+   * limit, it also disconnects clients that have not read a whole reply for two seconds.
    */
   readonly unreadBytesMax: number;
   /** How long a client may leave replies unread while its requests are paused, before it is disconnected. */
   readonly readerStallMs: number;
   /**
-   * Bytes of partially received frames from all clients of a node together. Past it the client with the
-   * oldest partial frame is disconnected, once that frame is a second old, until there is room.
+   * Maximum bytes of partially received frames, summed over all clients of a node. While it is exceeded, the
+   * node disconnects the client with the oldest partial frame, if that frame is at least a second old.
    */
   readonly unfinishedBytesMax: number;
-  /** Milliseconds from the connection to the end of the handshake. Past it the connection is cut. */
+  /** Time limit for the handshake of a new connection. A slower connection is closed. */
   readonly handshakeMs: number;
-  /** Connections in the handshake at once on one node. Further ones are refused with HTTP 503. */
+  /** Maximum concurrent handshakes on one node. Further connections are refused with HTTP 503. */
   readonly handshakesMax: number;
-  /** Connections of one node, all paths together. Further ones are refused with HTTP 503. */
+  /** Maximum connections of one node, of all types together. Further ones are refused with HTTP 503. */
   readonly connectionsMax: number;
 }
 

@@ -61,7 +61,7 @@ import {
 } from "./field-codecs.ts";
 import { MEMBERS_MAX, TRANSACTION_KEYS_MAX } from "./limits.ts";
 
-/** A value format is already its wire number. */
+/** The codec of a value's format. The format is already a small integer, so it is sent unchanged. */
 export const format = integer(0, 3) as Field<ValueFormat>;
 export const writeMode = oneOf<WriteMode>({ async: 0, quorum: 1, all: 2 });
 export const readMode = oneOf<ReadMode>({ one: 0, quorum: 1 });
@@ -154,7 +154,7 @@ const changeTouch = struct<{ ttlMs: number }>({ ttlMs: millis });
 const putFields = { value, format, expiresAt: millis, condition, ifVersion: count };
 const changePut = struct<Omit<Extract<Change, { type: "put" }>, "type">>(putFields);
 
-/** Decodes `[by, ttlMs]`. Not a `struct`, whose access to fields by name is slow for so frequent a write. */
+/** Decodes an increment, `[by, ttlMs]`. Hand-written, because the generic `struct` codec is slower. */
 function parseIncrement(raw: unknown): Extract<Change, { type: "increment" }> {
   check(Array.isArray(raw) && raw.length >= 2, "an array of at least 2 fields");
   return { type: "increment", by: finite.parse(raw[0]), ttlMs: millis.parse(raw[1]) };

@@ -108,7 +108,7 @@ function nested<M extends Message>(kinds: readonly M["kind"][]): Field<M> {
   };
 }
 
-/** An invalidation rule: a tag or prefix, and the version up to which it is invalidated. */
+/** The codec of an invalidation rule: entries with this tag or key prefix are invalid up to this version. */
 function rule<T>(what: Field<T>): Field<readonly [T, number]> {
   const pair = struct<{ name: T; version: number }>({ name: what, version: positive });
   return {
@@ -126,7 +126,7 @@ interface Schema<M> {
   readonly code: number;
   readonly kind: string;
   readonly fields: readonly (readonly [name: string, field: Field<unknown>])[];
-  /** The variable-size fields. */
+  /** The fields whose encoded size varies, which must be measured to estimate a message's size. */
   readonly varying: readonly (readonly [name: string, field: Field<unknown>])[];
   /** Validates constraints between fields. */
   isConsistent(message: M): boolean;
@@ -501,8 +501,8 @@ export function packMessage(message: Message): unknown[] {
 }
 
 /**
- * Fast path for `write`, the most frequent kind that is not encoded in columns: increments, for example. The
- * general loop, which accesses fields by name, is slower. The order is that of the kind's schema.
+ * Hand-written encoder for `write` messages that are not column-encoded, such as increments. They are
+ * frequent, and the generic encoder is slower. The field order must match the schema of `write`.
  */
 function packWrite(message: WriteRequest): unknown[] {
   return [
@@ -555,7 +555,7 @@ function weighMessage(message: Message, cost: FrameCost): void {
   cost.bytes += MESSAGE.bytes;
   cost.items += MESSAGE.items;
   switch (message.kind) {
-    // Fast path for the most frequent kinds: the table lookup would take longer than all the rest.
+    // Fast path for the most frequent message kinds: looking up their schema would dominate the cost.
     case "written":
     case "replicated":
       return;
@@ -608,7 +608,7 @@ function parseField<T>(kind: string, name: string, field: Field<T>, raw: unknown
   }
 }
 
-/** Where a message came from: the path of its link, and whether a client or a node sent it. */
+/** Where a message came from: the type of its connection, and whether a client or a node sent it. */
 export interface Source {
   readonly path: Path;
   readonly from: "client" | "node";
@@ -619,11 +619,11 @@ const FROM_CLIENTS = kindsOf(REQUESTS);
 const TO_CLIENTS = kindsOf(REPLIES);
 const BETWEEN_NODES = kindsOf(PEER);
 const OF_MEMBERS = kindsOf(GOSSIP);
-/** Two nodes with little traffic send gossip on their data link too: see `ONE_LINK` in `handshake.ts`. */
+/** Message kinds allowed on a data connection between nodes. It may carry gossip too (see `ONE_LINK`). */
 const ON_DATA_LINKS = new Set([...BETWEEN_NODES, ...OF_MEMBERS]);
 const NOTHING: ReadonlySet<string> = new Set<string>();
 
-/** The message kinds that `source` may send. Clients may send none on the paths between nodes. */
+/** The message kinds that `source` may send. A client may send nothing on a node-to-node connection. */
 export function allowedFrom(source: Source): ReadonlySet<string> {
   if (source.path === "client") return source.from === "client" ? FROM_CLIENTS : TO_CLIENTS;
   if (source.from === "client") return NOTHING;
