@@ -16,7 +16,6 @@ const PART_FILE_NAME = /^snapshot-\d{16}\.ringhold\.part$/;
 
 export interface FolderOwner {
   readonly node: string;
-  /** The cluster's name. */
   readonly cluster: string;
 }
 
@@ -24,7 +23,7 @@ export interface FolderOwner {
 export class DataFolder {
   readonly path: string;
   readonly #lock: FolderLock;
-  /** The newest snapshot that this process found or wrote. A newer one was written by another node. */
+  /** The newest snapshot that this process found or wrote. Any newer file must come from another node. */
   #latest: string | undefined;
 
   private constructor(path: string, lock: FolderLock) {
@@ -73,9 +72,10 @@ export class DataFolder {
   }
 
   /**
-   * Adds a snapshot and removes the oldest ones. When `write` or the disk fails, nothing has changed.
+   * Adds a snapshot and removes the oldest ones. If `write` or the disk fails, the folder is left unchanged.
    *
-   * @param wallMs The snapshot's time, which names the file; raised if needed to follow the newest file
+   * @param wallMs The snapshot's time, used in the file name. It is raised if needed, so that the new file
+   * sorts last.
    * @throws {CacheError} ERR_INVALID_OPTION when another node has taken the folder
    */
   async add(wallMs: number, write: (handle: FileHandle) => Promise<void>): Promise<string> {
@@ -93,7 +93,8 @@ export class DataFolder {
       } finally {
         await handle.close();
       }
-      // If another node takes the folder after this check, it deletes the .part file and the rename fails.
+      // Check that this node still holds the folder's lock. If another node takes the lock after this check,
+      // that node deletes the .part file, so the rename fails safely.
       await this.#confirmOwnership();
       await rename(part, file);
       this.#latest = file;
@@ -117,7 +118,10 @@ export class DataFolder {
     return this.#lock.release();
   }
 
-  /** Throws if another node has taken the folder. Recreates a missing lock if no newer snapshot exists. */
+  /**
+   * Throws if another node has taken the folder. Recreates a deleted lock file, unless another node has
+   * written a snapshot since.
+   */
   async #confirmOwnership(): Promise<void> {
     const state = await this.#lock.check();
     if (state === "own") return;

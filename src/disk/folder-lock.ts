@@ -41,7 +41,7 @@ export class FolderLock {
   private constructor(file: string, text: string) {
     this.#file = file;
     this.#text = text;
-    // Errors are ignored: the next snapshot detects a deleted folder.
+    // Refresh the lock file's timestamp. Errors are ignored: the next snapshot reports a deleted folder.
     this.#timer = setInterval(() => void this.#touch().catch(() => {}), TOUCH_MS).unref();
   }
 
@@ -55,7 +55,7 @@ export class FolderLock {
     return new FolderLock(file, text);
   }
 
-  /** Describes the process last seen to have taken over the lock; `undefined` if none has. */
+  /** A description of the process that has taken this lock from this process; `undefined` if none has. */
   get newOwner(): string | undefined {
     return this.#rival;
   }
@@ -104,7 +104,8 @@ async function removeIfStale(file: string): Promise<void> {
   const owner = parseOwner(text);
   const isAlive = owner?.machine === machine() ? processState(owner) !== "gone" : await isTouched(file);
   if (isAlive) throw new FolderTaken(describe(owner));
-  // Another process may also have found the lock stale, and already replaced it with its own.
+  // Another process may have replaced the stale lock file with its own meanwhile. So move the file aside
+  // first, and put it back if it is not the stale one.
   const removed = `${file}.${randomBytes(6).toString("hex")}`;
   await rename(file, removed).catch(ignoreMissing);
   if ((await readText(removed)) !== text) await link(removed, file).catch(() => {});
@@ -128,7 +129,7 @@ function describe(owner: Owner | undefined): string {
   return `node ${owner.node} (process ${owner.pid}${where})`;
 }
 
-/** Identifies the machine or container (PID namespace). Start times tell PIDs apart across reboots. */
+/** Identifies the machine or container that this process runs in, by host name and PID namespace. */
 function machine(): string {
   return `${hostname()} ${namespace()}`;
 }

@@ -1,5 +1,5 @@
-// The snapshot file format: pure functions that encode and decode it. Every later release must be able to
-// read in full what a released build has written.
+// The snapshot file format: pure functions that encode and decode it. Every release must be able to read the
+// snapshots of all earlier releases.
 //
 // - File: "RINGHOLD\r\n", 0x1a, "\n"; the format number; then frames, ending with an `end` frame.
 // - Frame: a 16-byte header with kind (1 byte), flags (1), slot (2), length, payload checksum and a checksum
@@ -7,8 +7,9 @@
 //
 // Frame kinds:
 // - head: JSON that identifies the node and its cluster.
-// - slot: all or part (a piece) of one hash slot: the versions up to which its entries were purged (`floor`)
-//   and cleared, then entries. A damaged piece loses only its own slot.
+// - slot: all or part (a piece) of one hash slot. It starts with two versions: the highest one ever evicted
+//   or removed from the slot (`floor`), and the one up to which the slot was cleared. The entries follow. A
+//   damaged piece loses only its own slot.
 // - rules: JSON with the invalidation rules, as known after all slots were written.
 // - end: the frame and entry counts, and the offset of the rules.
 //
@@ -28,24 +29,24 @@ export const PREAMBLE_BYTES = MAGIC.length + 4;
 export const FRAME = { head: 1, slot: 2, rules: 3, end: 4 } as const;
 export const FRAME_HEADER_BYTES = 16;
 export const END_BYTES = FRAME_HEADER_BYTES + 24;
-/** Larger than any entry, that is, the largest configurable value plus its key. */
+/** Size limit of a frame's payload. It has room for the largest configurable value plus its key. */
 const PAYLOAD_BYTES_MAX = 512 * 1024 * 1024;
 
 const SLOT_HEADER_BYTES = 16;
 const ENTRY_HEADER_BYTES = 48;
 const NO_VALUE = 0xffff_ffff;
-/** Frame flag that marks the last piece of a slot. */
+/** Frame flag that marks the last frame of a hash slot. A large slot spans several frames. */
 const IS_LAST = 1;
 
 /** The entries of one hash slot that one frame holds. A large slot is split into several such pieces. */
 export interface SlotPiece {
   readonly slot: Slot;
-  /** Whether this is the slot's last frame. Only there are the `floor` and `cleared` versions final. */
+  /** Whether this is the hash slot's last frame. Earlier frames may have outdated `floor` and `cleared`. */
   readonly isLast: boolean;
   readonly floor: number;
   readonly cleared: number;
   readonly count: number;
-  /** Each entry is valid until the next is read. Iterating throws {@link DamagedSnapshot} at a bad one. */
+  /** The frame's entries. The iterator reuses one object, and throws {@link DamagedSnapshot} on bad data. */
   readonly entries: Iterable<PackedEntry>;
 }
 
@@ -91,7 +92,7 @@ export function checkPreamble(bytes: Buffer): void {
 /** Encodes consecutive frames into one write buffer, which grows when an entry does not fit. */
 export class FrameBuffer {
   #bytes: Buffer;
-  /** Double buffering: the buffer last returned by `take`, which is filled next. */
+  /** The spare one of two alternating buffers. `take` returned it last, and will start to fill it next. */
   #taken: Buffer | undefined;
   #view: DataView;
   #at = 0;
@@ -200,7 +201,7 @@ export class FrameBuffer {
     this.#at += FRAME_HEADER_BYTES;
   }
 
-  /** Finishes the frame by writing its header. @param word The frame's kind, flags and slot. */
+  /** Finishes the frame by writing its header. `word` packs the frame's kind, flags and hash slot number. */
   #end(word: number): void {
     const from = this.#frameAt;
     const length = this.#at - from - FRAME_HEADER_BYTES;
@@ -230,7 +231,7 @@ export class FrameBuffer {
 
 export interface FrameHeader {
   readonly kind: number;
-  /** Whether the frame is the last piece of its slot. Only meaningful for slot frames. */
+  /** Whether this is the last frame of its hash slot. Only meaningful for frames of kind `slot`. */
   readonly isLast: boolean;
   readonly slot: Slot;
   readonly length: number;
@@ -276,7 +277,7 @@ export function readEnd(payload: Buffer): SnapshotEnd {
   return { frames, entries, rulesAt };
 }
 
-/** Decodes a slot frame into views of `payload`. @throws {DamagedSnapshot} when it is malformed */
+/** Decodes a hash slot's frame without copying. @throws {DamagedSnapshot} when it is malformed */
 export function readSlot({ slot, isLast }: FrameHeader, payload: Buffer): SlotPiece {
   checkFormat(payload.length >= SLOT_HEADER_BYTES);
   const view = new DataView(payload.buffer, payload.byteOffset, payload.length);

@@ -8,7 +8,6 @@ import { checkFormat, isCount } from "./snapshot-format.ts";
 
 /** Which node wrote the snapshot, and when. */
 export interface SnapshotHead {
-  /** The cluster's name. */
   readonly cluster: string;
   readonly genesisId: string;
   readonly node: MemberId;
@@ -18,7 +17,7 @@ export interface SnapshotHead {
   readonly members: readonly FormerMember[];
 }
 
-/** @throws {DamagedSnapshot} when a field of the head is missing or invalid */
+/** Parses the snapshot's first frame. @throws {DamagedSnapshot} when a field is missing or invalid */
 export function parseHead(raw: unknown): SnapshotHead {
   const { cluster, genesisId, node, wallMs, members } = objectOf(raw);
   checkFormat(typeof cluster === "string" && typeof genesisId === "string");

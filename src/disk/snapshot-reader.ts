@@ -1,6 +1,7 @@
 // Loads a snapshot into a store. The end frame is read first: it shows that the file is complete and locates
 // the invalidation rules, which are applied before any entry. The slots then follow in one pass. A damaged
-// slot is skipped entirely: loading it without all its tombstones could revive deleted values.
+// hash slot is skipped entirely, because its lost part may hold tombstones (records of deletes). Without
+// them, deleted values could come back.
 
 import { type FileHandle, open } from "node:fs/promises";
 import type { InvalidationRules } from "../core/store/invalidation-rules.ts";
@@ -75,8 +76,8 @@ export class SnapshotReader {
   }
 
   /**
-   * Loads everything into the store, which must be empty. Does not expire entries: that needs a clock that
-   * has been checked against the cluster's.
+   * Loads the snapshot into the store, which must be empty. Expired entries are loaded too, because this
+   * node's clock cannot be trusted until it has been compared with the other nodes' clocks.
    */
   async load(store: Store): Promise<Loaded> {
     const rules = this.#rules;
@@ -89,7 +90,7 @@ export class SnapshotReader {
     return { head: this.head, rules, preparedKeys, entries, bytes, slotsDamaged };
   }
 
-  /** Yields slot pieces in file order, and stops where the file becomes unreadable. */
+  /** Yields the content of each hash slot frame in file order. Stops where the file becomes unreadable. */
   async *pieces(): AsyncGenerator<SlotPiece | DamagedPiece, void> {
     const frames = this.#frames;
     while (frames.at < this.#end.rulesAt) {
@@ -164,7 +165,7 @@ function pieceOf({ header, payload, isIntact }: Frame): SlotPiece | DamagedPiece
   return isIntact ? readSlot(header, payload) : { slot: header.slot, isDamaged: true };
 }
 
-/** After a damaged frame header the next frame cannot be located, so the rest of the file is lost. */
+/** Swallows a {@link DamagedSnapshot} error, so that loading ends at the damage. Rethrows other errors. */
 function ignoreDamage(error: unknown): undefined {
   if (!(error instanceof DamagedSnapshot)) throw error;
 }
@@ -180,7 +181,7 @@ class FrameReader {
   /** The buffered part of the file, which starts at a frame boundary. */
   #chunk: Chunk;
   #offset = 0;
-  /** The pending read of the file's next chunk. It starts at the first frame that `#chunk` cuts off. */
+  /** The read-ahead of the next file chunk. It starts at the first frame that is incomplete in `#chunk`. */
   #next: Promise<Chunk> | undefined;
 
   constructor(handle: FileHandle, position: number) {

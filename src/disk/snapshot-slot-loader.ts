@@ -22,7 +22,7 @@ export class SlotLoader {
   readonly #store: Store;
   readonly #times: LoadTimes;
   readonly #damaged = new Set<Slot>();
-  /** The slot whose last frame has not been read yet, and its entry count so far. */
+  /** The hash slot that is partly loaded (it spans several frames), and its entry count so far. */
   #open: { readonly slot: Slot; readonly entries: number } | undefined;
   #last = -1;
   entries = 0;
@@ -52,7 +52,7 @@ export class SlotLoader {
     this.#store.raiseFloor(slot, piece.floor);
   }
 
-  /** Merges a piece into the store. Returns its entry count; `undefined` if an entry is invalid. */
+  /** Adds one frame's entries to the store. Returns their count; `undefined` if an entry is invalid. */
   #merge({ slot, count, entries }: SlotPiece): number | undefined {
     const store = this.#store;
     const { writtenMs } = this.#times;
@@ -84,7 +84,7 @@ export class SlotLoader {
   }
 }
 
-/** Decodes the key into a string. The value stays a view of the read buffer. */
+/** Converts an encoded entry to an `Entry`. The value is not copied: it points into the read buffer. */
 function unpack(entry: PackedEntry): Entry {
   const { version, origin, expiresAt, format, opClient, opSeq, opAttempt } = entry;
   const { view, keyAt, keyBytes, valueAt, valueBytes } = entry;

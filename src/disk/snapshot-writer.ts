@@ -12,20 +12,20 @@ import type { SnapshotHead } from "./snapshot-metadata.ts";
 import { StoreEncoder } from "./store-encoder.ts";
 
 const BUFFER_BYTES = 1024 * 1024;
-/** The buffer is written out at this size, which leaves enough room for nearly any next frame. */
+/** The buffer is written to the file once it holds this much. The spare 256 KiB fit almost any frame. */
 const FLUSH_BYTES = BUFFER_BYTES - 256 * 1024;
-/** Length of a time slice, and so the longest delay of a request, unless a slice encodes a large value. */
+/** How long the snapshot writer runs before it yields to the event loop. A large value can take longer. */
 export const SLICE_MS = 0.2;
-/** Sleep between time slices while clients are served. A million entries then take about a minute. */
+/** The snapshot writer's sleep between bursts of work while the node serves clients. */
 const SLEEP_MS = 10;
-/** Target duration of a snapshot. A writer that is behind sleeps less, or large stores would take hours. */
+/** The time in which a snapshot should finish. The writer shortens its sleeps when it falls behind. */
 const TARGET_DURATION_MS = 300_000;
 const SLEEP_MS_MIN = 2;
 /** Maximum invalidation rules per frame. */
 const RULES_MAX = 1_000;
 
 export interface WriteOptions {
-  /** Whether to sleep between slices: clients are being served and the snapshot is not urgent. */
+  /** Whether the writer should sleep between bursts: clients are active and the snapshot is not urgent. */
   shouldThrottle(): boolean;
   /** Aborts the write, which leaves the file unusable. */
   readonly signal?: AbortSignal;
@@ -77,7 +77,10 @@ class Output {
     this.#handle = handle;
   }
 
-  /** Starts a write once the previous one ends, whose buffer is then reusable. Rejects if that one failed. */
+  /**
+   * Waits for the previous write, then starts this one in the background. The previous write's buffer can
+   * then be reused. Rejects if the previous write failed.
+   */
   async write(bytes: Buffer): Promise<void> {
     await this.#writing;
     this.bytes += bytes.length;

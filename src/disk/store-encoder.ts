@@ -1,7 +1,7 @@
-// Encodes a store into snapshot frames, slot by slot, while the node keeps running. A slot that fits in one
-// frame (a piece) is a point-in-time copy. A larger slot may change between pieces, which is safe: each key
-// is written with a version that it really had, and the last piece records up to which version entries were
-// removed meanwhile.
+// Encodes a store into snapshot frames, slot by slot, while the node keeps running. A hash slot that fits in
+// one frame is a point-in-time copy. A larger slot spans several frames (pieces), and may change between
+// them. That is safe for two reasons. Each key is written with a version that it really had. And the slot's
+// last frame records the highest version that was removed from the slot meanwhile.
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Entry } from "../core/messages/values.ts";
@@ -11,7 +11,7 @@ import type { FrameBuffer } from "./snapshot-format.ts";
 /** A large slot is split into snapshot frames of about this size. Encoding one takes under a millisecond. */
 const PIECE_BYTES = 128 * 1024;
 
-/** An incremental scan of the store: each step encodes one slot or one piece of a slot. */
+/** Encodes a store incrementally. Each call of `step` encodes one hash slot, or a part of a large one. */
 export class StoreEncoder {
   readonly #store: Store;
   readonly #frames: FrameBuffer;
@@ -46,7 +46,7 @@ export class StoreEncoder {
     return this.#slot / SLOT_COUNT;
   }
 
-  /** Writes one slot, or a piece of one. */
+  /** Encodes one frame: the next hash slot, or the next part of a large one. */
   step(): void {
     const slot = this.#slot as Slot;
     const store = this.#store;
@@ -66,12 +66,12 @@ export class StoreEncoder {
     this.#slot++;
   }
 
-  /** Returns whether the whole slot fitted in one piece. */
+  /** Encodes as many of the hash slot's entries as fit in one frame. Returns whether all of them fitted. */
   #writeSlot(slot: Slot): boolean {
     const store = this.#store;
     const count = store.pack?.(slot, this.#taker) ?? this.#writeEntries(slot);
     if (count === store.digest(slot).count) return true;
-    // `heads` lists keys in the order they were encoded, so those after the first `count` are unwritten.
+    // Remember the keys that did not fit. `heads` lists keys in encoding order, so skip the first `count`.
     this.#rest = Array.from(store.heads(slot), ({ key }) => key).slice(count);
     return false;
   }
