@@ -24,7 +24,7 @@ function applicationFolder(facts: ProcessFacts): string {
   }
 }
 
-/** The entry script's folder; `undefined` without a script, or if a tool such as `next` is the script. */
+/** The folder of the entry script; `undefined` if there is no script, or it is in node_modules. */
 function entryFolder({ argv: [, script], env }: ProcessFacts): string | undefined {
   // Under PM2 the script is a wrapper, and `pm_exec_path` names the application's real entry script.
   const entry = basename(script ?? "").startsWith("ProcessContainer") ? env.pm_exec_path : script;

@@ -30,7 +30,7 @@ export function ownClientOptions(
   { url, address, zone, credentials, readOwnReplica }: RunningServer,
   given: CacheOptions,
 ): ResolvedClientOptions {
-  // Secrets and certificates are read at each connection, because the node may have reloaded its files.
+  // Pass the secrets as a function, so that each new connection gets the node's latest reloaded secrets.
   const secret =
     credentials.secrets.length === 0 ? undefined : () => credentials.secrets as readonly string[];
   return {

@@ -1,8 +1,9 @@
 // Spawns a background process that outlives this one, to run the cache shared by an application's processes.
 //
-// A launcher starts it and exits at once (a double fork), because PM2 kills all descendants of a worker. It
-// inherits no environment, because NODE_OPTIONS, NODE_UNIQUE_ID and the variables of `node --watch` would
-// make it act as a part of the application.
+// The process manager PM2 kills all descendants of a worker. So a short-lived launcher starts the background
+// process and exits at once (a double fork). The background process inherits no environment variables except
+// LD_LIBRARY_PATH. With NODE_OPTIONS, NODE_UNIQUE_ID or the variables of `node --watch`, it would act as a
+// part of the application.
 
 import { spawn } from "node:child_process";
 import type { Socket } from "node:net";
@@ -10,7 +11,10 @@ import { basename } from "node:path";
 import { ignoreError } from "../io/ignore-socket-error.ts";
 import { type HostPlan, readLine, type StartReport } from "./host-messages.ts";
 
-/** Spawns the cache process with descriptor 3 as stdin and stdout: a real stdin closes on launcher exit. */
+/**
+ * The script of a short-lived launcher, which spawns the cache process and exits. It passes its file
+ * descriptor 3 on as stdin and stdout, because the launcher's own stdin is closed when the launcher exits.
+ */
 const LAUNCHER = `require("node:child_process")
   .spawn(process.execPath, ["-", process.argv[1]], { detached: true, stdio: [3, 3, "ignore"] })
   .unref()`;

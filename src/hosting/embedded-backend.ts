@@ -10,7 +10,7 @@ import { Siblings } from "./local-node-registry.ts";
 import { placeNode } from "./port-conflict-fallback.ts";
 import { stopOnSignals } from "./stop-on-signals.ts";
 
-/** The default wait for the node to join. It exceeds the 5 s that a cluster found by DNS needs to form. */
+/** How long `createCache` waits for its node to join. Forming a new cluster through DNS takes 5 s. */
 const READY_TIMEOUT_MS_DEFAULT = 10_000;
 const POLL_MS = 50;
 
@@ -29,7 +29,7 @@ export async function openEmbeddedBackend({ client, node, waits }: BackendPlan):
   void server.ended.then(forgetSignals);
   server.ready.then(
     () => void server.ended.then(siblings.add(server.address)),
-    // The node was stopped before it had joined.
+    // Ignore the rejection, which means that the node stopped before it joined the cluster.
     () => {},
   );
   return { client: ownClientOptions(server, client), release: () => server.stop() };
@@ -51,8 +51,8 @@ async function joinCluster(plan: JoinPlan, deadlineMs: number): Promise<RunningS
     await sleep(POLL_MS, settled.signal);
     const errors = server.seedErrors();
     const refusal = refusalOf([...errors.values()]);
-    // Restart the node if another worker's node, added as a seed, has exited: a new cluster forms only when
-    // all seeds answer.
+    // The extra seeds are nodes of other workers on this machine. If one of those workers has exited, restart
+    // this node without that seed, because a new cluster forms only when all seeds answer.
     const isStuck = extraSeeds.some((seed) => errors.has(seed) && !siblings.addresses().includes(seed));
     if (refusal === undefined && !isStuck) continue;
     await server.stop();
@@ -62,7 +62,7 @@ async function joinCluster(plan: JoinPlan, deadlineMs: number): Promise<RunningS
   return server;
 }
 
-/** Returns an error if every seed has refused the node, which only a change of configuration can fix. */
+/** Returns an error if every seed node rejected this node. Only a configuration change can fix that. */
 function refusalOf(errors: readonly Error[]): CacheError | undefined {
   const isRefusal = (error: Error): error is CacheError =>
     error instanceof CacheError && (error.code === "ERR_UNAUTHORIZED" || error.code === "ERR_PROTOCOL");

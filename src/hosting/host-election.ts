@@ -1,15 +1,16 @@
 // Elects the one process that hosts an application's local cache, without timeouts.
 //
-// A candidate listens on a Unix socket of its own in the rendezvous folder. A claim is a symbolic link to
-// such a socket, named by a number, and the highest claim is the host's. If the socket behind the highest
-// claim refuses connections, its process has ended, and the candidate tries to create the next claim.
+// Each candidate process listens on its own Unix socket in a shared temp folder. To become the host, it
+// creates a claim: a symbolic link to its socket, with a number as its name. The process with the highest
+// number is the host. If the host's socket refuses connections, the host has ended, and the candidates race
+// to create the next number.
 //
 // Invariants:
 // 1. A socket listens before it is claimed and until its node has stopped. The kernel accepts connections
 //    for a paused process too, so a slow host is never taken for a dead one.
 // 2. Creating a link is atomic, so each number has one winner.
-// 3. The highest claim is never removed. A late candidate may create a lower one again, but then sees that
-//    it is not the highest.
+// 3. The highest claim is never removed. A slow candidate may recreate a lower claim that was removed, but it
+//    then sees the higher claim and gives up.
 
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -24,7 +25,7 @@ const DEAD = ["ECONNREFUSED", "ECONNRESET", "ENOENT"];
 
 /** The symbolic link and socket that mark this process as the elected host of the local cache. */
 export interface Claim {
-  /** Whether the winner's link and socket still exist. If not, another process may win the election. */
+  /** Whether this host's symbolic link and socket still exist. If not, another process may become host. */
   isHeld(): boolean;
   /** Updates the timestamps of the election's files, so that temp file cleaners do not delete them. */
   touch(): void;
@@ -35,7 +36,7 @@ export function connectToHost(folder: string): Promise<Socket | undefined> {
   return connectToClaim(folder, highestClaim(folder));
 }
 
-/** Tries to become the local cache's host, listening on `server`. Resolves to `undefined` if it loses. */
+/** Tries to become the process that hosts the local cache. Resolves to `undefined` if another one is. */
 export async function maybeClaim(folder: string, server: Server): Promise<Claim | undefined> {
   const previous = highestClaim(folder);
   const rival = await connectToClaim(folder, previous);
@@ -72,7 +73,7 @@ async function connectToClaim(folder: string, claim: number): Promise<Socket | u
   }
 }
 
-/** The number of the newest election link (claim) in the folder; 0 if there is none. */
+/** Each elected host creates a numbered symbolic link. Returns the highest number, or 0 if none exists. */
 function highestClaim(folder: string): number {
   return Math.max(0, ...claimsIn(folder));
 }
@@ -81,7 +82,7 @@ function claimsIn(folder: string): number[] {
   return readdirSync(folder).map(Number).filter(Number.isInteger);
 }
 
-/** Deletes an earlier host's election link, and the socket file that a killed host leaves behind. */
+/** Deletes an earlier cache host's numbered symbolic link, and its socket file if that was left behind. */
 function removeClaim(folder: string, claim: number): void {
   for (const name of [targetOf(join(folder, String(claim))), String(claim)])
     if (name !== undefined) rmSync(join(folder, name), { force: true });

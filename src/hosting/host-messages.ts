@@ -5,7 +5,7 @@ import type { Socket } from "node:net";
 import type { CacheError } from "../base/errors.ts";
 import type { NodeOptions } from "../server/options.ts";
 
-/** The settings of a process that may host the local cache. Passed to it as a command-line argument. */
+/** The settings for hosting the local cache. The background process gets them as a JSON argument. */
 export interface HostPlan {
   readonly application: string;
   readonly folder: string;

@@ -8,14 +8,15 @@ import { type Address, DEFAULT_PORT, isIpAddress, isLoopbackHost, parseAddress }
 import { lookUp } from "../server/links/dns.ts";
 
 /**
- * Returns the addresses on which this machine's node could listen; at least one, the best first. Seed
- * addresses on this machine are preferred, because a new cluster forms only when all its seeds answer.
+ * Returns one or more addresses on which this node could listen, the best first. If some seed addresses
+ * belong to this machine, returns those: a new cluster forms only when a node answers at every seed address.
  * Otherwise returns the local IP address that routes to a seed, with that seed's port.
  */
 export async function ownAddresses(seeds: readonly string[]): Promise<readonly Address[]> {
   const parsed = seeds.flatMap((seed) => parseAddress(seed) ?? []);
   const all = (await Promise.all(parsed.map(resolveSeed))).flat();
-  // A machine's own name often resolves to loopback, where the other seeds could not reach it.
+  // Prefer non-loopback addresses. A machine's own name often resolves to loopback, which other machines
+  // cannot reach.
   const targets = preferring(all, ({ host }) => !isLoopbackHost(host));
   const interfaces = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
   const own = targets.filter(
@@ -26,7 +27,8 @@ export async function ownAddresses(seeds: readonly string[]): Promise<readonly A
     const host = await sourceOfRoute(target);
     if (host !== undefined) return [{ host, port: target.port }];
   }
-  // Fall back to any external interface: a new service's DNS name may not resolve until an instance is up.
+  // No seed is routable, so use any external interface. That is normal for the first instance of a new
+  // service, whose DNS name may not resolve yet.
   const external = interfaces.filter(({ internal, address }) => !internal && !address.startsWith("fe80:"));
   const host = preferring(external, ({ address }) => isIPv4(address))[0]?.address ?? "127.0.0.1";
   return [{ host, port: parsed[0]?.port ?? DEFAULT_PORT }];

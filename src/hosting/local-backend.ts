@@ -43,9 +43,12 @@ export async function openLocalBackend({ client, node: options, waits }: Backend
 
 const ADVICE = "set TMPDIR to a writable folder, or set RINGHOLD_URL or RINGHOLD_JOIN";
 
-/** Returns the options that a single local node uses. Validates all, so mistakes show in development. */
+/**
+ * Picks the options that apply to a local cache. Also validates the others, so that a mistake in the
+ * production settings already shows in development.
+ */
 function applicableOptions(options: NodeOptions): HostPlan["node"] {
-  // Validate with a dummy secret, because a non-loopback address is rejected without one.
+  // Add a dummy secret for the validation, which otherwise rejects a non-loopback `listen` address.
   resolveNodeOptions({ ...options, secret: "-".repeat(16) }, () => "local");
   const { cluster, memory, valueBytesMax, data, snapshotEvery, write, read } = options;
   return { cluster, memory, valueBytesMax, data: data && resolve(data), snapshotEvery, write, read };

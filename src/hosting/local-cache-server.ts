@@ -11,7 +11,7 @@ import { type RunningServer, startServer } from "../server/node.ts";
 import { type Claim, maybeClaim } from "./host-election.ts";
 import { encodeLine, type HostPlan } from "./host-messages.ts";
 
-/** How long the cache outlives a process that ended without `close()`: enough for a restart. */
+/** How long the cache keeps running after a client exits without `close()`, so the client can restart. */
 const LINGER_MS = 10_000;
 const CHECK_MS = 500;
 const TOUCH_MS = 3_600_000;
@@ -29,7 +29,8 @@ export class LocalHost {
   #ended = Promise.resolve();
 
   /**
-   * Stands for election, and starts the node if elected. Resolves to `undefined` if there is another host.
+   * Tries to become the one process that hosts the local cache, and then starts the cache node. Resolves to
+   * `undefined` if another process is the host.
    *
    * @throws {CacheError} ERR_INVALID_OPTION naming the option
    */
@@ -87,7 +88,7 @@ export class LocalHost {
     if (this.#greeting !== undefined) socket.write(this.#greeting);
   }
 
-  /** Handles a client's `close()`. The last client stays connected until the node has stopped. */
+  /** Disconnects a client that called `close()`. If the cache is now unused, stops the node first. */
   #onGoodbye(socket: Socket): void {
     this.#clients.delete(socket);
     if (this.#isUnused()) void this.stop();

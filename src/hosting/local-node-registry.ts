@@ -1,8 +1,8 @@
 // A registry of the embedded nodes on this machine that have the same seeds: one file each in a temp folder.
 //
-// A starting worker uses them as extra seeds. After a rolling restart, all running workers may be on random
-// ports, so a new worker gets the configured seed port. Without the registry its only seed would be itself,
-// and it would start a second cluster.
+// A starting worker process uses the registered nodes as extra seeds. This matters after a rolling restart,
+// when all running workers may listen on random ports. The configured seed port is then free, and the next
+// worker takes it. Without the registry, that worker would find only itself and start a second cluster.
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -8,11 +8,11 @@ import { isWildcardHost, type NodeOptions, type ResolvedNodeOptions } from "../s
 import { ownAddresses } from "./listen-address-discovery.ts";
 import { warn } from "./warn.ts";
 
-/** @throws {CacheError} ERR_INVALID_OPTION naming the option */
+/** Starts the node, avoiding ports and folders in use. @throws {CacheError} ERR_INVALID_OPTION */
 export async function placeNode(given: NodeOptions, resolved: ResolvedNodeOptions): Promise<RunningServer> {
   const places = await placesOf(given, resolved);
   let options = given;
-  // The loop ends, because each retry drops one listen address, the data folder or the Redis port.
+  // Retry without the address, Redis port or data folder that is in use. Each retry drops one, so this ends.
   for (;;) {
     try {
       return await openServer({ ...options, ...places[0] });
@@ -51,7 +51,7 @@ async function defaultListens({ advertise, seeds }: ResolvedNodeOptions): Promis
   return [{ host: advertise.host.includes(":") ? "::" : "0.0.0.0", port: advertise.port }];
 }
 
-/** If the error says that a port or folder is already in use, returns the name of the option that set it. */
+/** For an error about a port or folder already in use, returns the option's name, such as "listen". */
 function takenOption(error: unknown): unknown {
   if (!(error instanceof CacheError)) return undefined;
   const { option, systemCode, reason } = error.details;

@@ -7,7 +7,7 @@ import type { TlsOptions } from "../io/link.ts";
 import type { NodeOptions } from "../server/options.ts";
 import { readTextFile, secretLines } from "../server/security/secret.ts";
 
-/** Options not allowed inside `node`: they come from the environment or from top-level options. */
+/** Node options that `createCache` rejects in `options.node`, because they are configured elsewhere. */
 const RESERVED = ["join", "bootstrap", "cluster", "secret", "secretFile"] as const;
 
 /** Node options that an environment variable can set as text: `logLevel` is RINGHOLD_LOG_LEVEL. */
@@ -23,9 +23,13 @@ const NUMBER_OPTIONS = [
 
 /** Options of `createCache`: those of `connect`, and those of a node that it may start. */
 export interface CreateCacheOptions extends CacheOptions {
-  /** Whether the process may exit while the cache is open. An embedded node keeps it alive. @default true */
+  /**
+   * Whether the process may exit while the cache is open. An embedded node always keeps the process alive,
+   * whatever this option says.
+   * @default true
+   */
   readonly unref?: boolean | undefined;
-  /** Options of the node, if `createCache` starts one. Ignored with RINGHOLD_URL. */
+  /** Options for the cache node that `createCache` may start. Ignored when RINGHOLD_URL is set. */
   readonly node?: Omit<NodeOptions, (typeof RESERVED)[number]> | undefined;
 }
 
@@ -89,7 +93,7 @@ function nodeSecret(given: CacheOptions["secret"], variable: Variables): NodeOpt
 
 function clientCredentials(url: string, given: CacheOptions, variable: Variables): CacheOptions {
   const tls = given.tls ?? clientTls(variable);
-  // The URL contains the user and the secret.
+  // A URL with "@" has its own user and secret, so ignore those in the environment.
   if (url.includes("@")) return { tls };
   return { tls, user: variable("USER"), secret: given.secret ?? clientSecret(variable) };
 }

@@ -7,9 +7,9 @@ import { setTimeout } from "../io/timers.ts";
 import type { RunningServer } from "../server/node.ts";
 
 const SIGNALS = ["SIGTERM", "SIGINT"] as const;
-/** A repeated signal is ignored for this long, because npm forwards a Ctrl-C that the process also got. */
+/** How long to ignore a repeat of the signal. Under npm, one Ctrl-C arrives twice: npm forwards it too. */
 const ECHO_MS = 500;
-/** The nodes of this process, shared by all copies of this module. */
+/** The `globalThis` key of the set of running nodes, so that all copies of this package share one set. */
 const NODES = Symbol.for("ringhold.nodes");
 
 /** Stops the node on SIGTERM or SIGINT. Returns a function that removes the signal handlers. */
@@ -18,10 +18,12 @@ export function stopOnSignals(server: RunningServer): () => void {
   shared[NODES] ??= new Set();
   const nodes = shared[NODES].add(server);
   const onSignal = (signal: NodeJS.Signals): void => {
-    // Act only if no other signal handler remains. With several nodes, the last handler stops them all.
+    // Leave the shutdown to the application if it has its own handler for this signal. Each embedded node
+    // registers this handler too, so the last one to run stops all nodes.
     if (process.listenerCount(signal) === 0) void stopAndExit([...nodes], signal);
   };
-  // Run first and only once: some libraries handle a signal only if theirs is the sole remaining listener.
+  // Run before the other listeners, and unregister at once. Some libraries handle a signal only if theirs is
+  // the sole remaining listener.
   for (const signal of SIGNALS) process.prependOnceListener(signal, onSignal);
   return () => {
     nodes.delete(server);
