@@ -4,7 +4,7 @@
 // secrets may be valid at once, for rotation without downtime. Their proofs are concatenated, and one match
 // is enough.
 //
-// Only the user knows a user's secret. The node stores two derived keys, and learns no more from a proof:
+// A node never sees a user's secret. It stores only two keys derived from the secret, `stored` and `server`:
 //
 // - salted = HMAC(secret, "ringhold user 1" name)
 // - client = HMAC(salted, "client")
@@ -18,8 +18,8 @@
 //
 // Invariants:
 // 1. Every comparison is constant-time.
-// 2. Verification takes the same steps whether or not the user exists or any part of the proof is right. Only
-//    the proof's length, which its sender knows, decides how many.
+// 2. Verification takes the same steps whether or not the user exists or any part of the proof is right. The
+//    number of steps depends only on the proof's length, which its sender knows anyway.
 
 import { createHash, createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import type { Grants } from "../base/acl-grants.ts";
@@ -30,7 +30,7 @@ export type SecretBytes = string | Uint8Array;
 /** The currently valid secrets, the active one first. */
 export type SecretList = readonly SecretBytes[];
 
-/** Maximum secrets that are valid at once. Rotation needs two; the others are headroom. */
+/** The most cluster secrets that can be valid at once. Rotating a secret needs only two. */
 export const SECRETS_MAX = 4;
 
 /** Keys per user: the current one and, during rotation, the next. */
@@ -84,7 +84,7 @@ export function proveSecrets(ring: SecretList, input: Uint8Array): Uint8Array {
   return Buffer.concat(ring.slice(0, SECRETS_MAX).map((secret) => hmac(secret, input)));
 }
 
-/** Those of the given secrets that the proof was made with, in order; none for a wrong proof. */
+/** Returns the secrets in `ring` that the peer's HMAC proof matches, in order; none for a wrong proof. */
 export function secretsProved(ring: SecretList, input: Uint8Array, proof: Uint8Array): SecretList {
   const parts = partsOf(proof);
   return ring.filter((secret) => {
@@ -103,7 +103,7 @@ export function proveUser(name: string, ring: SecretList, input: Uint8Array): Ui
   return Buffer.concat(proofs);
 }
 
-/** Verifies the server signature: whether the peer is a node that holds this user's keys. */
+/** Client side of SCRAM: verifies the server signature, which shows that the node has this user's keys. */
 export function isNodeOfUser(name: string, ring: SecretList, input: Uint8Array, proof: Uint8Array): boolean {
   const fits = ring.map((secret) => isEqual(hmac(derive(name, secret).server, input), proof));
   return fits.includes(true);
@@ -127,7 +127,7 @@ export function userKeyProved(
   return proved;
 }
 
-/** The server signature, which a node returns to a user after verifying the user's proof. */
+/** Computes the SCRAM server signature, with which a node authenticates itself to a user's client. */
 export function proveNode(key: UserKey, input: Uint8Array): Uint8Array {
   return hmac(key.server, input);
 }
@@ -143,7 +143,7 @@ export function userKeyOf(user: User | undefined, name: string, secret: Uint8Arr
   return found;
 }
 
-/** Those of the given secrets that equal a plaintext password: one or none. */
+/** Returns the secret in `ring` that equals the plaintext password, as a list; empty if none does. */
 export function matchingSecrets(ring: SecretList, secret: Uint8Array): SecretList {
   return ring.filter((own) => isEqual(Buffer.from(own), secret));
 }

@@ -8,7 +8,8 @@ import type { Now } from "../core/state-machine.ts";
 import { original, queueMicrotask } from "./timers.ts";
 
 const { now: readWall } = original("Date");
-// Taken from the prototype, because fake timers shadow `now` on the object itself. Bun has it only there.
+// Get the real `performance.now` from the prototype, because fake timers override it on the object. Bun has
+// no `now` on the prototype, hence the default.
 const { now: readMonotonic = performance.now } = Object.getPrototypeOf(performance) as Partial<
   typeof performance
 >;
@@ -61,7 +62,7 @@ export function wallMs(): number {
   return readWall();
 }
 
-/** Like {@link wallMs}, with sub-millisecond precision unless the clock was set since the process started. */
+/** Unix time with fractions of a millisecond. Uses whole milliseconds if the system clock was changed. */
 export function preciseWallMs(): number {
   const now = readNow();
   const preciseMs = performance.timeOrigin + now.monoMs;

@@ -6,7 +6,7 @@ import xxhash from "xxhash-wasm";
 import type { Hashes } from "../base/hash.ts";
 import { xxh32 } from "../base/xxh32.ts";
 
-// An exception to the rule against module-level state: the module never changes once it is loaded.
+// Caches the loaded WebAssembly module. This global is safe, because it is set once and never changes.
 let loading: Promise<Hashes> | undefined;
 
 /** Resolves to the xxHash functions: the same frozen object on every call. */

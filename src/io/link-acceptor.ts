@@ -37,14 +37,15 @@ export interface AcceptorOptions {
    * Returns this node's identity. Called at each handshake, because the cluster ID may become known later.
    */
   readonly identity: () => LocalIdentity;
-  /** A connecting peer must prove that it knows one of these secrets. A function is called per handshake. */
+  /** The secrets that a connecting peer may use. If this is a function, each handshake calls it. */
   readonly secret?: SecretBytes | SecretList | (() => SecretList) | undefined;
   /** Looks up users, which have their own secrets. @default no users */
   readonly findUser?: FindUser | undefined;
   readonly limits?: LinkLimits | undefined;
   /**
-   * For mutual TLS: returns the CAs (PEM) that must have signed a dialling node's server certificate, for its
-   * advertised address. Needs a server with `requestCert`. @default nodes need no certificate
+   * For mutual TLS: returns the trusted CAs, in PEM. A connecting node must present a certificate from one of
+   * them that covers its advertised address. The server needs `requestCert`.
+   * @default no certificate needed
    */
   readonly nodeAuthorities?: (() => string | Uint8Array) | undefined;
   readonly onLink: (link: Link) => LinkHandlers;

@@ -18,12 +18,15 @@ import { tlsChannelBinding } from "./tls-channel-binding.ts";
 import { WebSocketLink, webSocketLimits } from "./websocket-link.ts";
 
 /**
- * TCP connect timeout per IP address. The kernel would retransmit after one and three seconds; redialling is
- * faster when a host has just come up or a partition has just healed. A name's addresses are tried in turn,
- * all but the last for 250 ms each.
+ * TCP connect timeout per IP address. It is short because the kernel resends a lost SYN only after a second,
+ * so a new attempt finds a recovered host sooner. If a DNS name has several addresses, they are tried in
+ * turn, and all but the last get only 250 ms.
  */
 const CONNECT_MS_MAX = 500;
-/** Set explicitly, because Node.js 26 would wait 500 ms, when the whole dial has already failed. */
+/**
+ * How long to try one IP address of a DNS name before trying the next. Node.js 26 defaults to 500 ms, but by
+ * then `CONNECT_MS_MAX` has already failed the whole connection attempt.
+ */
 const NEXT_ADDRESS_MS = 250;
 /** The most IP addresses that one dial tries. If a name has more, each dial picks a random subset. */
 const ADDRESSES_MAX = 6;
@@ -70,8 +73,8 @@ class Dial {
       followRedirects: false,
       lookup: ip === undefined ? lookUpSubset : fixedLookup(ip),
       autoSelectFamilyAttemptTimeout: NEXT_ADDRESS_MS,
-      // WebSocket masking protects naive proxies from browser scripts. No browser speaks this protocol, and a
-      // zero mask saves a copy and a pass over every frame at both ends.
+      // Use an all-zero WebSocket mask, which saves a copy and a pass over every frame at both ends. A random
+      // mask only protects proxies from browser scripts, and no browser speaks this protocol.
       generateMask: (mask) => mask.fill(0),
       finishRequest: (request) => {
         request.on("socket", (socket) => {
@@ -112,7 +115,7 @@ class Dial {
       else if (isUnavailable) this.#fail("ERR_UNREACHABLE", `it answered with HTTP status ${status}`);
       else this.#fail("ERR_PROTOCOL", `it answered with HTTP status ${status} and is not a Ringhold node`);
     });
-    // This check comes last, because an abort settles the dial synchronously.
+    // Handle an already aborted signal last, because `#abort` cleans up the fields that are set above.
     if (signal?.aborted === true) this.#abort();
   }
 
@@ -124,7 +127,7 @@ class Dial {
     const begin = () => {
       clearTimeout(this.#connectTimer);
       if (this.#isSettled) return;
-      // Check after pending I/O is read: the connection may have completed while this process was paused.
+      // On timeout, let pending I/O run first: the socket may have connected while this process was paused.
       this.#connectTimer = setTimeout(() => setImmediate(check), CONNECT_MS_MAX);
       if (this.#options.unref === true) this.#connectTimer.unref();
     };
@@ -206,7 +209,7 @@ class Dial {
   }
 }
 
-/** Resolves a name to at most {@link ADDRESSES_MAX} addresses, from a random offset if it has more. */
+/** A DNS lookup that returns at most {@link ADDRESSES_MAX} addresses: a random subset if there are more. */
 const lookUpSubset: LookupFunction = (name, options, callback) => {
   dns.lookup(name, options, (error, found, family) => {
     if (!Array.isArray(found) || found.length <= ADDRESSES_MAX) {
@@ -252,7 +255,7 @@ function classify(error: Error): { readonly code: ErrorCode; readonly problem: s
   return { code: "ERR_UNREACHABLE", problem: `${words} (${system === "" ? error.message : system})` };
 }
 
-/** Older versions of Bun report a successful upgrade as an ordinary response. */
+/** The error text for old versions of Bun, which treat a WebSocket upgrade as an ordinary HTTP response. */
 const NO_UPGRADES =
   "this runtime's node:http cannot open a WebSocket: use Node.js, Deno, or Bun 1.5 or later";
 

@@ -2,11 +2,12 @@
 // the messages and rules). The machines do no I/O; they use only randomness and HMAC.
 //
 // Invariants:
-// 1. An acceptor with a secret reveals only its nonce until it has verified the dialer's proof.
-// 2. A dialer with a secret accepts only a peer that proves the secret; a dialer without one sends no proof.
+// 1. If the accepting side has a secret, it reveals only its nonce until it has verified the peer's proof.
+// 2. If the connecting side has a secret, the peer must prove that it knows the secret too. If the connecting
+//    side has none, it sends no proof.
 // 3. All failed proofs take the same path, including those of unknown users (`auth-proofs.ts`): compute,
 //    compare in constant time, refuse with the same message.
-// 4. Only holders of the cluster's secret are nodes; a user is a client, whatever role it claims.
+// 4. Only a peer with the cluster's secret can act as a node. A peer that logs in as a user is a client.
 
 import { randomBytes } from "node:crypto";
 import { COMMAND_SECRET_ADVICE } from "../base/connect-advice.ts";
@@ -64,7 +65,7 @@ export type HandshakeStep =
       readonly frame: Uint8Array | undefined;
     };
 
-/** The dialer's credentials. */
+/** The credentials of the side that opens the connection. */
 export interface DialerProof {
   /** The secret, or a list with the current secret first. The peer needs to know only one of them. */
   readonly secret?: SecretBytes | SecretList | undefined;
@@ -72,9 +73,9 @@ export interface DialerProof {
   readonly user?: string | undefined;
 }
 
-/** The credentials that an acceptor accepts. */
+/** The credentials that the server side of a handshake accepts. */
 export interface AcceptorProof {
-  /** The cluster's secrets. All are accepted; the reply uses the first one that the dialer knows. */
+  /** The cluster's valid secrets. This side proves itself with the first one that the peer also knows. */
   readonly secret?: SecretBytes | SecretList | undefined;
   /** Looks up a user by name. @default no users */
   readonly findUser?: FindUser | undefined;
@@ -86,8 +87,8 @@ const NOTHING = new Uint8Array(0);
 const WRONG_SECRET = "The secrets of the two sides differ";
 const WRONG_USER = "Wrong user name or secret";
 const NO_SECRET_HERE =
-  "The dialling side has a secret and this cluster has none: remove it there, or give it to every node with --secret-file or RINGHOLD_SECRET";
-const NO_SECRET_THERE = `This cluster asks for a secret and the dialling side has none: ${COMMAND_SECRET_ADVICE}`;
+  "The connecting side has a secret and this cluster has none: remove it there, or give it to every node with --secret-file or RINGHOLD_SECRET";
+const NO_SECRET_THERE = `This cluster asks for a secret and the connecting side has none: ${COMMAND_SECRET_ADVICE}`;
 
 /** The handshake state machine of the side that opened the connection. */
 export class DialerHandshake {
@@ -165,7 +166,7 @@ export class DialerHandshake {
     return { kind: "done", remote: remoteIdentity(theirs, access), frame: undefined };
   }
 
-  /** Fingerprints of the secrets that the acceptor proved; `undefined` when it proved none. */
+  /** Verifies the server's proof. Returns fingerprints of the secrets it matches; `undefined` if invalid. */
   #check(welcome: Uint8Array, proof: Uint8Array): readonly string[] | undefined {
     if (this.#challenge === undefined) return undefined;
     const input = proofInput("acceptor", this.#transcript(welcome));
@@ -262,8 +263,8 @@ export class AcceptorHandshake {
     const mismatch = checkHello(this.#mine, hello, this.#path);
     if (mismatch !== undefined) {
       const { code, reason } = mismatch;
-      // A node with a secret may leave details out of the refusal, because clusters that share a secret
-      // should not learn about each other.
+      // If this node has a secret, send the peer a vaguer reason that omits this cluster's name and ID. Two
+      // clusters that share a secret should not learn about each other.
       return refusal(code, reason, this.#isSecured() ? mismatch.told : undefined);
     }
     const protocol = commonProtocol(this.#mine, hello);
@@ -311,7 +312,7 @@ function introduction(local: LocalIdentity): Introduction {
   return { protocolMin: PROTOCOL_MIN, protocolMax: PROTOCOL_MAX, identity };
 }
 
-/** Converts the accepting side's welcome to an introduction whose version range is the chosen version. */
+/** Converts the server's handshake reply to the form that the compatibility check (`checkHello`) takes. */
 function asIntroduction({ protocol, identity }: Welcome): Introduction {
   return { protocolMin: protocol, protocolMax: protocol, identity };
 }

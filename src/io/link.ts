@@ -51,13 +51,13 @@ export interface RemoteIdentity extends LocalIdentity {
 
 /** The authenticated principal of a link. Fixed for the link's lifetime, whatever a message claims. */
 export interface Access {
-  /** The user that the dialer authenticated as; "" for the cluster's secret, or when no secret is set. */
+  /** The user that the connecting side logged in as; "" for the cluster's secret, or if no secret is set. */
   readonly user: string;
   /** The user's permissions; `undefined` permits everything. */
   readonly grants: Grants | undefined;
   /**
-   * Fingerprints of the cluster secrets, or of the user's key, with which the peer authenticated. Empty when
-   * no secret is set, and on a client that logged in as a user.
+   * Fingerprints (short hashes) of the secrets or the user key with which the peer authenticated. Empty if
+   * authentication is off. Also empty at the client's end of a connection that logged in as a user.
    */
   readonly provedBy: readonly string[];
 }
@@ -92,7 +92,7 @@ export interface Link {
 
 /** A link's callbacks. None of them may throw. */
 export interface LinkHandlers {
-  /** Receives one frame's validated messages, in order. Copy their byte arrays to keep them for long. */
+  /** Receives one frame's validated messages, in order. To keep a message's bytes for long, copy them. */
   onMessages(messages: readonly Message[]): void;
   /**
    * Called exactly once, with this side's reason ("closed", "terminated", "protocol: ...", "slow reader") or
@@ -101,7 +101,7 @@ export interface LinkHandlers {
   onClose(reason: string): void;
   /** Called for a message that was not sent because it exceeds the frame size limit by itself. */
   onOversized?(message: Message, reason: string): void;
-  /** Called after messages were copied into a large frame, so that their buffers can be reused. */
+  /** Called once these messages have been copied into a large frame. The caller may reuse their buffers. */
   onLargeWritten?(messages: readonly Message[]): void;
 }
 

@@ -1,8 +1,8 @@
-// Redis keys above the core's limit of 1,024 bytes. Commands use the whole key. Where an operation enters the
-// core, the key is shortened with its SHA-256 (`base/database-keys.ts`), and the whole key is added to the
-// entry's metadata, from which listings and exports read it.
+// Supports Redis keys that are longer than the store's limit of 1,024 bytes. Such a key is stored under a
+// shortened form that includes its SHA-256 (`base/database-keys.ts`). The full key goes into the entry's
+// metadata, where key listings and exports find it. A "qualified" key is a full key with its database prefix.
 //
-// A separate entry for the whole key could be evicted without the value, or the value without it.
+// The full key is not kept in an entry of its own, because eviction could then separate it from its value.
 
 import { createHash } from "node:crypto";
 import { isShortenedKey, SHORTENED_LENGTH_MIN, shortenedKey } from "../base/database-keys.ts";
@@ -10,24 +10,27 @@ import { hasMetadata, longKeyOf, withMetadata } from "../core/entry-metadata.ts"
 import { type Change, type Entry, VALUE_FORMAT } from "../core/messages/values.ts";
 import { KEY_BYTES_MAX } from "../wire/limits.ts";
 
-/** The longest key of a Redis client. A metadata header holds less than 64 KiB. */
+/** The longest key that a Redis client may use. It must fit in an entry's metadata (under 64 KiB). */
 export const LONG_KEY_BYTES_MAX = 60 * 1024;
 
 type Value = Pick<Entry, "format" | "value">;
 
-/** Whether a qualified key is stored shortened: it is too long, or could be mistaken for a shortened one. */
+/** Whether a key must be shortened for storage: it is too long, or it already looks like a shortened key. */
 export function isLongKey(qualified: string): boolean {
   if (qualified.length < SHORTENED_LENGTH_MIN) return false;
   return Buffer.byteLength(qualified) > KEY_BYTES_MAX || isShortenedKey(qualified);
 }
 
-/** The key under which the core stores a qualified key. */
+/** Returns the key to use in the store: the key itself, or a hashed short form if it is too long. */
 export function storedKeyOf(qualified: string): string {
   if (!isLongKey(qualified)) return qualified;
   return shortenedKey(qualified, createHash("sha256").update(qualified).digest("base64url"));
 }
 
-/** The qualified key in the entry under a shortened key; `undefined` if the entry has none, or another. */
+/**
+ * Reads the full key from the metadata of an entry that is stored under a shortened key. Returns `undefined`
+ * if the metadata has no full key, or one that does not shorten to `stored`.
+ */
 export function longKeyIn(stored: string, { format, value }: Value): string | undefined {
   if (!hasMetadata(format, value)) return undefined;
   const qualified = Buffer.from(longKeyOf(value)).toString();
@@ -35,8 +38,9 @@ export function longKeyIn(stored: string, { format, value }: Value): string | un
 }
 
 /**
- * Converts a write of a qualified key to the write of its stored key. Returns `undefined` for a long key if
- * the core would compute the value, which would then lack the key. The command must read, modify and write.
+ * Prepares a write for the store: if its key is too long, adds the full key to the value's metadata. Returns
+ * `undefined` for an increment or edit of a long key, because the node computes that value and would omit the
+ * full key. The Redis command must then do its own read-modify-write.
  */
 export function storedChangeOf(qualified: string, change: Change): Change | undefined {
   if (change.type === "commit") {
@@ -48,7 +52,7 @@ export function storedChangeOf(qualified: string, change: Change): Change | unde
   return computesValue && isLongKey(qualified) ? undefined : change;
 }
 
-/** Adds a long key to the metadata of a value that has none. Returns other writes unchanged. */
+/** If the key is too long for the store, returns the write with the full key in its value's metadata. */
 function withKey<Write extends Value>(qualified: string, write: Write): Write {
   if (write.value === undefined || !isLongKey(qualified)) return write;
   const metadata = { staleMs: 0, loadMs: 0, tags: [], longKey: Buffer.from(qualified) };

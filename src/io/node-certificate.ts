@@ -2,10 +2,11 @@
 // servers, and issued for the node's advertised address. So a client certificate from the same CA cannot act
 // as a node, and a node's certificate is useless at another address.
 //
-// A dialling node presents its server certificate as its client certificate. OpenSSL then requires
-// `clientAuth`, which CAs omit from server certificates. This file ignores that error. OpenSSL reports only
-// its last error, so it may hide an "untrusted CA" error, and this file verifies the chain again. OpenSSL's
-// later checks (signatures, dates, weak algorithms, name constraints) must have passed.
+// A dialling node presents its server certificate as its client certificate. OpenSSL then reports an error,
+// because server certificates usually lack the `clientAuth` usage. This file ignores that error. But OpenSSL
+// reports only its last error, so an earlier "untrusted CA" error could be hidden. This file therefore
+// verifies the chain itself. OpenSSL checks signatures, dates, weak algorithms and name constraints after the
+// usage, so those errors are never hidden.
 
 import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";

@@ -63,7 +63,7 @@ function readLinuxInfo(pid: number): ProcessInfo | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-    // The main thread can be a zombie while other threads are exiting. The sockets stay open until then.
+    // A zombie main thread with other threads left counts as running: the process still has its sockets.
     const isEnding = fields[0] === "Z" && Number(fields[17]) > 1;
     return { startTime: fields[19] ?? "", state: isEnding ? "running" : stateOfLetter(fields[0] ?? "") };
   } catch {

@@ -1,10 +1,11 @@
 // Limits the memory of replies buffered for slow readers. Each connection may buffer 1 MiB plus one reply
 // (`websocket-link.ts`), which adds up over many connections, so all connections of a server share one limit.
-// Above it:
-// - No large reply is produced, and none at all for a connection that has replies buffered.
-// - Connections that have read nothing for two seconds are closed, longest first, until there is room.
+// While that limit is exceeded:
+// - The server pauses the connections that get large replies, and those that already have replies buffered.
+// - Connections that have read nothing for two seconds are closed, longest idle first, until there is room.
 //
-// Each connection may exceed the limit by one reply, until its replies are known to be large.
+// The server learns that a connection gets large replies only from the first one. So each connection can
+// overshoot the limit by one reply.
 
 /** While buffered replies exceed the memory limit, a client that reads nothing for this long is closed. */
 const GRACE_MS = 2_000;
@@ -36,14 +37,15 @@ export class OutputBufferLimit {
   setBuffered(reader: Reader, bytes: number): void {
     const before = this.#readers.get(reader);
     this.#bytes += bytes - (before?.bytes ?? 0);
-    // Only a shrinking buffer shows that the peer is reading. Otherwise its stall timer keeps running.
+    // Restart the reader's idle timer only if its buffer is new or has shrunk, which shows that it is
+    // reading.
     const hasProgressed = before === undefined || bytes < before.bytes;
     if (hasProgressed) this.#readers.delete(reader);
     if (bytes > 0)
       this.#readers.set(reader, { bytes, sinceMs: hasProgressed ? this.#nowMs() : before.sinceMs });
   }
 
-  /** Whether the limit is still exceeded after closing overdue readers as needed. */
+  /** Disconnects stalled readers while the buffer limit is exceeded. Returns whether it is still exceeded. */
   isFull(): boolean {
     while (this.#bytes > this.#bytesMax) {
       const [oldest] = this.#readers;

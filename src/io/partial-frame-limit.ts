@@ -1,10 +1,9 @@
-// Limits the memory of partly received client frames (slowloris protection). A frame may be twice the largest
-// value, and ws buffers it until it is complete, so all connections of a server share one limit. Above it,
-// the connection with the oldest partial frame is closed, but only after one second: legitimate frames within
-// a data centre take tens of milliseconds.
+// Limits the memory of partly received client frames (slowloris protection). The `ws` library buffers each
+// frame until it is complete, and a frame may be twice the size of the largest value. So all connections of a
+// server share one limit. When it is exceeded, the connection with the oldest partial frame is closed, once
+// that frame is a second old. A legitimate frame takes only tens of milliseconds in a data centre.
 //
-// Polled twice a second, from the bytes read since each connection's last frame; receiving does no
-// accounting.
+// Usage is computed twice a second from each socket's byte counter, so receiving data costs nothing extra.
 
 export const POLL_INTERVAL_MS = 500;
 /** How long a frame may take to arrive while partly received frames exceed their memory limit. */
@@ -13,7 +12,7 @@ const GRACE_MS = 1_000;
 const UNFINISHED_BYTES_MIN = 4 * 1024;
 
 export interface Writer {
-  /** The partial frame: its bytes so far, and its offset in the stream (`since`), which identifies it. */
+  /** The frame being received: `bytes` have arrived, and it starts at offset `since` of the byte stream. */
   readonly unfinished: { readonly bytes: number; readonly since: number };
   terminate(reason: string): void;
 }
@@ -28,7 +27,7 @@ export class PartialFrameLimit {
     this.#bytesMax = bytesMax;
   }
 
-  /** Closes connections with overdue frames until the total is within the limit. `nowMs` is monotonic. */
+  /** Closes the slowest senders until partly received frames fit the memory limit. `nowMs` is monotonic. */
   poll(writers: Iterable<Writer>, nowMs: number): void {
     const before = this.#writers;
     const unfinished = [...writers].flatMap((writer) => {

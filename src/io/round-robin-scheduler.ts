@@ -8,13 +8,16 @@ import { setImmediate, setTimeout } from "./timers.ts";
 
 /** The budget of reply bytes per event loop turn. Copying and sending this much takes under 0.5 ms. */
 const TURN_BYTES = 256 * 1024;
-/** The most connections served per event loop turn. The byte budget alone misses asynchronous replies. */
+/**
+ * The most connections served per event loop turn. The limit on reply bytes per turn is not enough, because
+ * it does not count replies that are produced asynchronously.
+ */
 const TURN_STEPS_MAX = 64;
 
 /** Poll interval while all connections are blocked. */
 const BLOCKED_POLL_MS = 25;
 
-/** Handles some of one connection's requests, and returns the bytes of the replies produced. */
+/** A queued callback: handles some of one connection's requests, and returns the size of the replies. */
 export type Step = () => number;
 
 /** Serves waiting connections in FIFO order, up to a budget of bytes and connections per event loop turn. */
@@ -28,13 +31,13 @@ export class RoundRobinScheduler {
     this.#isBlocked = isBlocked;
   }
 
-  /** Runs the step once in a later loop turn, however often it is queued. */
+  /** Queues a connection's callback for a later event loop turn. Does nothing if it is already queued. */
   next(step: Step): void {
     this.#waiting.add(step);
     this.#schedule();
   }
 
-  /** Cancels the step. */
+  /** Removes a connection's callback from the queue. */
   leave(step: Step): void {
     this.#waiting.delete(step);
   }
@@ -42,7 +45,7 @@ export class RoundRobinScheduler {
   #schedule(): void {
     if (this.#isDue || this.#waiting.size === 0) return;
     this.#isDue = true;
-    // An immediate scheduled from within another one runs in the next turn.
+    // When called from a `setImmediate` callback, this runs in the next event loop turn, not the current one.
     setImmediate(this.#onTurn);
   }
 
@@ -55,7 +58,7 @@ export class RoundRobinScheduler {
       setTimeout(this.#onTurn, BLOCKED_POLL_MS).unref();
       return;
     }
-    // A step that queues itself again goes to the back of the queue.
+    // A callback that queues itself again is added at the end of this set, so the others run first.
     for (const step of this.#waiting) {
       this.#waiting.delete(step);
       bytes += step();

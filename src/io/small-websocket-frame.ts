@@ -8,13 +8,13 @@ const MASK_BYTES = 4;
 /** Length marker: a 16-bit length follows. */
 const LONGER = 126;
 
-/** Node's buffer pool serves sizes below 4 KiB; larger frames would need their own allocation. */
+/** The largest payload sent as one buffer. It is below 4 KiB, so Node's buffer pool can provide it. */
 export const SHORT_FRAME_BYTES_MAX = 4_000;
 
 /**
  * Encodes a payload of at most {@link SHORT_FRAME_BYTES_MAX} bytes as a WebSocket frame.
  *
- * @param isMasked True for the dialling side. The mask is zero (see `link-dial.ts`).
+ * @param isMasked True on the side that opened the connection, which must mask its frames. The mask is zero.
  */
 export function shortFrame(frame: Uint8Array, isMasked: boolean): Buffer {
   const { length } = frame;

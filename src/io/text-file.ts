@@ -23,7 +23,7 @@ export function decodeText(bytes: Uint8Array): string {
   return (text.endsWith(CTRL_Z) ? text.slice(0, -1) : text).replaceAll(/\r+\n|\r/g, "\n");
 }
 
-/** Detects the encoding as in RFC 4627: text starts with ASCII, so in UTF-16 one of its first bytes is 0. */
+/** Detects the encoding by the byte order mark, or else by a zero byte, as ASCII has in UTF-16. */
 export function encodingOf([first, second]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";
   if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0 && second !== undefined))

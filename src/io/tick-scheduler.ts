@@ -16,7 +16,7 @@ export interface TickSchedulerPorts {
   nowMs(): number;
   /** The monotonic time at which the state machine needs its next tick. */
   deadline(): number;
-  /** Runs the state machine's timers. @param lateMs How overdue they are; 0 if they were deferred. */
+  /** Runs the state machine's due timers. `lateMs` is how late this call is, or 0 after a process pause. */
   tick(lateMs: number): void;
 }
 
@@ -27,7 +27,7 @@ export class TickScheduler {
   #timer: NodeJS.Timeout | undefined;
   /** The deadline that the timer is set for; `Infinity` when no timer is set. */
   #armedForMs = Number.POSITIVE_INFINITY;
-  /** Counts the calls of {@link hold}, so that ticks resume only when the latest hold ends. */
+  /** The number of calls to {@link hold}. If calls overlap, only the latest one resumes the timer ticks. */
   #holds = 0;
   #isHolding = false;
   #keepsAlive = true;
@@ -37,12 +37,12 @@ export class TickScheduler {
     this.#ports = ports;
   }
 
-  /** Whether ticks are being deferred after a process pause. One tick follows the deferral. */
+  /** Whether timer ticks are suspended because the process has just stalled. A tick runs when they resume. */
   get isHolding(): boolean {
     return this.#isHolding;
   }
 
-  /** Defers ticks, because this process has just stalled. */
+  /** Suspends timer ticks for two event loop turns after a stall, so that waiting replies are read first. */
   hold(): void {
     this.#isHolding = true;
     const hold = ++this.#holds;
@@ -52,11 +52,11 @@ export class TickScheduler {
   #release(hold: number): void {
     if (this.#isStopped || hold !== this.#holds) return;
     this.#isHolding = false;
-    // Tick without checking the deadline: after a pause it has usually passed, and early ticks are harmless.
+    // Run the timers even if no deadline has passed. After a pause one usually has, and an early run is safe.
     this.#ports.tick(0);
   }
 
-  /** Sets the timer to the state machine's deadline, unless it already fires earlier. Call after a step. */
+  /** Sets the timer to the state machine's next deadline, unless it is set earlier. Call after each input. */
   arm(nowMs: number): void {
     if (this.#isStopped || this.#isHolding) return;
     const deadlineMs = this.#ports.deadline();
@@ -96,13 +96,13 @@ export class TickScheduler {
 
   readonly #onTurnEnd = (): void => this.#turns.end(this.#ports.nowMs());
 
-  /** The estimated time that the current input has waited for the event loop. */
+  /** Estimates how long the message now being handled was delayed by a busy event loop. */
   waitedMs(nowMs: number): number {
     this.enterTurn(nowMs);
     return this.#turns.waitedMs(nowMs);
   }
 
-  /** The part of a round trip ending now that may be event loop lag in this process. */
+  /** Estimates how much of a just-finished request's latency came from this process's event loop lag. */
   ownMs(nowMs: number): number {
     this.enterTurn(nowMs);
     return this.#turns.ownMs(nowMs);

@@ -60,15 +60,15 @@ const LARGE_REPLY_BYTES = 64 * 1024;
 /** Decay factor, per reply, of the remembered peak reply size. */
 const REPLY_PEAK_DECAY = 0.95;
 
-/** A client holds back small batches until its last frame is answered. A batch of this size never waits. */
+/** With this many requests queued, a client sends them without waiting for replies to its last frame. */
 const BATCH_MESSAGES = 64;
 /** A client sends its queued messages as soon as there are this many, without waiting to batch more. */
 const FULL_FRAME_MESSAGES = 128;
 /** The longest that a client delays a small batch of requests while its previous frame is unanswered. */
 const BATCH_DELAY_MS = 1;
-/** A client delays small batches only while its last, unanswered frame had more messages than this. */
+/** A client delays requests to batch them only if its last, unanswered frame had over this many messages. */
 const FEW_MESSAGES = 4;
-/** The send buffer limit is checked once per this many queued messages, and for every large message. */
+/** A connection checks its send buffer limit after this many queued messages, and after each large one. */
 const CHECK_MESSAGES = 64;
 const CHECK_BYTES = 16 * 1024;
 
@@ -81,8 +81,8 @@ export function webSocketLimits(maxPayload: number) {
     perMessageDeflate: false,
     maxPayload,
     maxFragments: 64,
-    // The most socket reads that one frame may take: one per KiB. A legitimate read may be as small as one
-    // TCP segment (about 1.4 KiB). The limit stops a peer that wastes memory by sending a frame byte by byte.
+    // Limit the chunks (socket reads) buffered for one frame, so that a peer cannot waste memory by sending
+    // it byte by byte. One chunk per KiB is enough, because a TCP segment carries about 1.4 KiB.
     maxBufferedChunks: Math.max(1_024, Math.ceil(maxPayload / 1_024)),
     closeTimeout: CLOSE_TIMEOUT_MS,
   };
@@ -94,11 +94,11 @@ export interface LinkParts {
   readonly path: Path;
   readonly remote: RemoteIdentity;
   readonly limits: LinkLimits;
-  /** The scheduler and send buffer limit shared by a node's client connections; else `undefined`. */
+  /** The scheduler and send buffer limit that a node's client connections share. Only those have it. */
   readonly sharing: { readonly turns: RoundRobinScheduler; readonly unread: OutputBufferLimit } | undefined;
   /** Whether this side has opened the connection. */
   readonly isDialler: boolean;
-  /** The owner's set of open links. This link is in it from start to close. */
+  /** An optional set of open connections. This one adds itself when it starts, and leaves when it closes. */
   readonly register: Set<WebSocketLink> | undefined;
 }
 
@@ -114,7 +114,7 @@ export class WebSocketLink implements Link, Writer {
   #state: "open" | "closing" | "closed" = "open";
   /** The first close reason that this side recorded, which `onClose` reports. */
   #reason: string | undefined;
-  /** Messages queued in this event loop turn. The next two fields are upper bounds on their encoded size. */
+  /** Outgoing messages not yet sent. `#queuedBytes` and `#queuedItems` bound their encoded size. */
   #queue: Message[] = [];
   #queuedBytes = 0;
   #queuedItems = 0;
@@ -123,13 +123,13 @@ export class WebSocketLink implements Link, Writer {
   #isReceiving = false;
   /** The socket's `bytesRead` at the end of the last complete frame. */
   #bytesReadBefore: number;
-  /** The number of messages in the last frame sent; reset when any frame arrives. */
+  /** The number of messages in the last frame sent, or 0 once the peer has sent any frame back. */
   #unanswered = 0;
   #batchTimer: NodeJS.Timeout | undefined;
   #portion = 1;
-  /** Decaying peak of recent read reply sizes, in bytes. */
+  /** The size in bytes of the largest recent reply to a read. It decays with each smaller reply. */
   #replyBytesPeak = 0;
-  /** Received messages held back by backpressure. Only on a link that serves requests. */
+  /** Client requests that were received but not yet handled, because the send buffer is full. */
   #inbox: readonly Message[] = [];
   #isDelivering = false;
 
@@ -164,7 +164,8 @@ export class WebSocketLink implements Link, Writer {
   }
 
   /**
-   * The partly received frame. Empty while reading is paused, since the delay is then not the peer's fault.
+   * The size and stream offset of the frame being received, for detecting slow senders. The size is 0 while
+   * this side has paused reading, because the delay is then not the sender's fault.
    */
   get unfinished(): Writer["unfinished"] {
     const { socket, webSocket } = this.#parts;
@@ -190,7 +191,7 @@ export class WebSocketLink implements Link, Writer {
     }
   }
 
-  /** Schedules a flush for the end of this event-loop turn. A small batch may wait for a reply instead. */
+  /** Schedules sending for the end of this event loop turn. A busy client waits up to 1 ms to batch more. */
   #scheduleFlush(): void {
     const isBusy = this.#isClient && this.#unanswered > FEW_MESSAGES;
     if (isBusy && this.#queue.length < BATCH_MESSAGES && this.#queuedBytes < CHECK_BYTES) {
@@ -293,7 +294,7 @@ export class WebSocketLink implements Link, Writer {
     });
   }
 
-  /** Nothing is buffered and reading is not paused, so a short frame needs no completion callback. */
+  /** Whether the socket has no backpressure. A small frame can then be sent without a completion callback. */
   #isFlowing(): boolean {
     const { webSocket } = this.#parts;
     return webSocket.readyState === webSocket.OPEN && webSocket.bufferedAmount === 0 && !webSocket.isPaused;
@@ -315,7 +316,7 @@ export class WebSocketLink implements Link, Writer {
 
   #receive(data: Uint8Array, isBinary: boolean): void {
     if (this.#state !== "open") return;
-    // Only a node's client links need `bytesRead`, and reading it costs more than the rest of this method.
+    // Reading `bytesRead` is slow, so do it only where it is needed: on a node's connections to clients.
     if (this.#parts.sharing !== undefined) this.#bytesReadBefore = this.#parts.socket.bytesRead;
     this.#unanswered = 0;
     this.#isReceiving = true;
@@ -323,7 +324,7 @@ export class WebSocketLink implements Link, Writer {
     this.#isReceiving = false;
     if (this.#queue.length === 0) return;
     if (this.#parts.sharing !== undefined) this.#flush();
-    // On a client, defer the flush: these replies may trigger more requests, which can share the frame.
+    // Otherwise send later: the messages just received may trigger more, which can share one frame.
     else if (!this.#isFlushDue) this.#scheduleFlush();
   }
 
@@ -348,7 +349,7 @@ export class WebSocketLink implements Link, Writer {
     return this.#replyBytesPeak > LARGE_REPLY_BYTES;
   }
 
-  /** Delivers received messages, now or in this link's round-robin turn. */
+  /** Handles the received requests now. A connection with large replies must first wait for its turn. */
   #scheduleDelivery(): void {
     const { sharing } = this.#parts;
     if (sharing === undefined || !this.#hasLargeReplies()) {
@@ -391,7 +392,10 @@ export class WebSocketLink implements Link, Writer {
     );
   }
 
-  /** Chooses how many requests to handle next, so their replies fit the send buffer. At most doubles. */
+  /**
+   * Sets how many requests to handle next: few enough for their replies to fit the send buffer, and at most
+   * twice as many as last time.
+   */
   #choosePortion(): void {
     const portion = Math.floor(OUTPUT_LOW_BYTES / Math.max(1, this.#replyBytesPeak));
     this.#portion = Math.max(1, Math.min(PORTION_MESSAGES_MAX, 2 * this.#portion, portion));
@@ -402,7 +406,8 @@ export class WebSocketLink implements Link, Writer {
     if (this.#state !== "open" || webSocket.isPaused === isPaused) return;
     if (isPaused) webSocket.pause();
     else webSocket.resume();
-    // Detect a stalled reader by the socket's idle timeout, which resets even on a partly sent frame.
+    // While paused, use the socket's idle timeout to detect a peer that has stopped reading. Any progress
+    // resets that timeout, even within one large frame.
     socket.setTimeout(isPaused ? limits.readerStallMs : 0, this.#onStalled);
   }
 
@@ -440,7 +445,7 @@ export class WebSocketLink implements Link, Writer {
 
 const NO_MESSAGES: readonly Message[] = Object.freeze([]);
 
-/** A close frame holds at most 123 bytes of reason, and ours are ASCII. */
+/** Length limit for a WebSocket close reason. The protocol allows 123 bytes, and our reasons are ASCII. */
 const CLOSE_REASON_MAX = 120;
 
 function describeError(error: Error): string {
