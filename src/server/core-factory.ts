@@ -37,7 +37,7 @@ export interface NodeMachine extends Machine<Input, Effect> {
   isServing?(now: Now): boolean;
 }
 
-/** Builds the core of a node; for tests. */
+/** Builds a node's state machine. Tests supply their own function, to use a test double. */
 export type CreateCore = (options: NodeCoreOptions, now: Now) => NodeMachine;
 
 export interface CoreSetup {
@@ -48,7 +48,7 @@ export interface CoreSetup {
   readonly snapshots: Snapshots | undefined;
 }
 
-/** Returns the core's options. A node that bootstraps a cluster gets a new random cluster ID. */
+/** Returns the state machine's options. A node that creates a cluster gets a new random cluster ID. */
 export function coreOptions(
   options: ResolvedNodeOptions,
   address: string,
@@ -74,7 +74,7 @@ export function coreOptions(
   });
 }
 
-/** Returns the factory of a real core, which uses the store loaded from a snapshot if there is one. */
+/** Returns a factory for the node's state machine. It uses the store from a snapshot, if one was loaded. */
 export function realCore(
   { options: { memoryBytes }, hashes, logger, snapshots }: CoreSetup,
   watch: StoreWatch,

@@ -1,5 +1,5 @@
-// The node's shell: the I/O around its core state machine. Wires together core, driver, links, events and
-// metrics, and can start, drain and close them. The lifecycle (node.ts) decides when.
+// Builds everything that a running node needs around its I/O-free state machine (the core): timers,
+// connections, events and metrics. It can start, drain and close them; node.ts decides when.
 
 import type { Server } from "node:http";
 import type { CacheError } from "../base/errors.ts";
@@ -37,7 +37,7 @@ import { SlotWatchers } from "./slot-change-notifications.ts";
 import type { Snapshots } from "./snapshots.ts";
 import { Driver } from "./state-machine-driver.ts";
 
-/** How often a `/safez` request checks whether the other members have replied. */
+/** How often the `/safez` endpoint checks for the other nodes' answers to "is it safe to stop a node?". */
 const SAFETY_POLL_MS = 5;
 
 /** The settings and resources of a node whose ports are already bound. */
@@ -80,7 +80,7 @@ export class NodeComponents {
   #messagesDropped = 0;
   #loopLateMsMax = 0;
 
-  /** Creates the core; nothing runs until {@link NodeComponents.start}. */
+  /** Creates the node's state machine. Nothing runs until {@link NodeComponents.start}. */
   constructor(setup: ShellSetup, listener: ShellListener) {
     const { options, credentials, logger, snapshots } = setup;
     const now = readNow();
@@ -144,7 +144,7 @@ export class NodeComponents {
     return this.#dashboard;
   }
 
-  /** Tells the core to leave the ring. */
+  /** Starts to hand this node's data over to the other nodes, in order to leave the cluster permanently. */
   leave(): void {
     this.#driver.feed({ kind: "leave" });
   }
@@ -192,7 +192,7 @@ export class NodeComponents {
     return this.#core.genesisId;
   }
 
-  /** Why the last discovery round found no cluster at each seed. */
+  /** For each seed address, why the last attempt to join a cluster through it failed. */
   seedErrors(): ReadonlyMap<string, Error> {
     return this.#seedDiscovery.problems;
   }
@@ -241,7 +241,7 @@ export class NodeComponents {
     return this.#core.lineage;
   }
 
-  /** Stops the core and closes any remaining connections. */
+  /** Stops the node's state machine and closes any remaining connections. */
   stop(): void {
     this.#rotation.stop();
     this.#endpoint.gate.stop();

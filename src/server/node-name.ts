@@ -1,5 +1,6 @@
-// The default node name, derived from the advertised address. A process restarted at that address is the same
-// member and gets its slots back at once, instead of waiting as a new member until the old one is evicted.
+// The default node name, derived from the advertised address. A process that restarts at the same address
+// thus has the same name, and gets its hash slots back at once. Under a new name, it would have to wait until
+// the cluster had removed the old member.
 
 import { createHash, randomBytes } from "node:crypto";
 import { type Address, formatAddress } from "../base/address.ts";
@@ -19,7 +20,7 @@ export function nameByAddress(listen: Address, advertise: Address | undefined): 
   return asName(createHash("sha256").update(formatAddress(address)).digest("hex").slice(0, 16));
 }
 
-/** The advertised address; `undefined` if there is none, which is reported when the node starts to listen. */
+/** The advertised address, or `undefined` if none can be chosen. Startup reports that error later. */
 function knownAddress(listen: Address, advertise: Address | undefined): Address | undefined {
   try {
     return advertisedAddress(listen, advertise);

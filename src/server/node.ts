@@ -7,8 +7,7 @@
 //   requests are rejected so that clients fail over, in-flight requests are answered (up to a timeout), and
 //   then the links close. Clients that still wait retry on another node, and retried writes are deduplicated.
 // - leave: transfers its slots first, then stops.
-// - a bug: the core threw. It is never stepped again, and everything closes at once: peers treat it as a
-//   crash.
+// - a bug: the node's state machine threw. Everything closes at once, and peers treat that as a crash.
 
 import type { Server } from "node:http";
 import type { Server as NetServer } from "node:net";
@@ -36,7 +35,7 @@ import type { Snapshots } from "./snapshots.ts";
 
 /** How long a stop waits for requests in flight. Most end within a replica's timeout (150 ms). */
 const DRAIN_MS_MAX = 2_000;
-/** How long a stop waits for links to close. A link destroys its own socket after a second. */
+/** How long shutdown waits for connections to close. Each one force-closes its socket after a second. */
 const CLOSE_MS_MAX = 1_500;
 /** Default timeout for `leave` to transfer the node's slots. */
 const LEAVE_MS_DEFAULT = 300_000;
@@ -50,8 +49,8 @@ export interface RunningServer {
   /** `host:port` for Redis clients; `undefined` when the node has no Redis server. */
   readonly redisAddress: string | undefined;
   /**
-   * Resolves once the node is in the ring and serving. If the node ends first, rejects with ERR_CLOSED or
-   * with the internal error that stopped it.
+   * Resolves once the node has joined the cluster and serves requests. If the node ends first, rejects with
+   * ERR_CLOSED or with the internal error that stopped it.
    */
   readonly ready: Promise<void>;
   /**
@@ -67,7 +66,7 @@ export interface RunningServer {
   readonly zone: string;
   /** Reads the node's own replica of a key, for clients in the same process. */
   readonly readOwnReplica: InProcessReads["read"];
-  /** Why the last discovery round found no cluster at each seed. Empty once a cluster is found. */
+  /** For each seed address, why the last attempt to join through it failed. Empty once a cluster is found. */
   seedErrors(): ReadonlyMap<string, Error>;
   /**
    * Transfers the node's slots to the other nodes, leaves the ring permanently, and stops.
@@ -85,8 +84,8 @@ export interface RunningServer {
 }
 
 /**
- * Starts a node and resolves as soon as it listens; {@link RunningServer.ready} resolves once it is in the
- * ring. The node keeps retrying the seeds in `join` for as long as it runs.
+ * Starts a node and resolves as soon as it listens; {@link RunningServer.ready} resolves once it has joined a
+ * cluster. The node keeps retrying the seeds in `join` for as long as it runs.
  *
  * @param createCore Replaces the core, for tests.
  * @throws {CacheError} ERR_INVALID_OPTION naming the option (`listen` also when the address cannot be bound)
@@ -96,8 +95,8 @@ export async function openServer(options: NodeOptions = {}, createCore?: CreateC
 }
 
 /**
- * Starts a node and resolves once it is in the ring and serving. After `readyTimeout` it also resolves, with
- * a warning, if the node is still copying slots or the cluster is unavailable.
+ * Starts a node and resolves once it has joined a cluster and serves requests. After `readyTimeout` it also
+ * resolves, with a warning, if the node is still copying data or the cluster is unavailable.
  *
  * @param createCore Replaces the core, for tests.
  * @throws {CacheError} ERR_INVALID_OPTION naming the option (`listen` also when the address cannot be bound);
@@ -114,7 +113,7 @@ export async function startServer(
     await server.readyWithin(resolved.readyTimeoutMs);
     return server;
   } catch (error) {
-    // The node is not in the ring, so it has no slots to transfer, even with `leaveOnStop`.
+    // Close without handing data over, even with `leaveOnStop`: the node never joined, so it owns no data.
     await server.close();
     throw error;
   }
@@ -165,7 +164,7 @@ class NodeServer implements RunningServer {
     }
   }
 
-  /** Binds the ports, then builds the node, which needs its address. Early connections wait until then. */
+  /** Binds the ports, then builds the node with the bound address. Connections are queued in between. */
   static async #listen(prepared: Omit<ShellSetup, "address" | "redis">): Promise<NodeServer> {
     const { options, credentials, connectionsMax } = prepared;
     const redisModule = options.redis === undefined ? undefined : await import("../redis/redis-server.ts");
@@ -289,14 +288,15 @@ class NodeServer implements RunningServer {
   }
 
   /**
-   * Whether startup should succeed although the node is not ready, because a restart would make things worse.
-   * That is so during an outage, which this new node may end, and while the node is copying slots, which a
-   * restart would make it copy again.
+   * Whether startup should succeed although the node is not ready. Failing would make a supervisor restart
+   * the process, which is harmful in two cases. During an outage, this node may be the replacement that ends
+   * it. And a node that is copying data would have to start the copy again.
    */
   #mayStartUnready(): boolean {
     const { id, change, members, slotsWarming, slotsUnavailable = 0 } = this.status();
     if (slotsUnavailable > 0) return this.#options.recover !== "never";
-    // A new node takes the dead for suspects at first, so its own plan may still have it enter the ring.
+    // A node cannot finish joining while a member is down. A new node first sees dead members only as
+    // suspected, so it may still list itself as joining. Check for such members here.
     const isBlocked = members.some(
       ({ ringState, liveness, isReachable }) => isInRing(ringState) && liveness !== "alive" && !isReachable,
     );
@@ -304,7 +304,7 @@ class NodeServer implements RunningServer {
   }
 
   async #stop(): Promise<void> {
-    // A node that was never in the ring has no slots to transfer, and one that is closing has no time left.
+    // Skip leaving the cluster if the node never joined it, or if it is already closing its connections.
     if (this.#options.leaveOnStop && this.#isReady && this.#closing === undefined) {
       try {
         await this.#leaveRing(LEAVE_MS_DEFAULT);
@@ -334,7 +334,7 @@ class NodeServer implements RunningServer {
     });
   }
 
-  /** Drains and shuts down. Peer links close last, because the final writes still need replicating. */
+  /** Finishes in-flight requests and shuts down. Peer connections close last, to replicate final writes. */
   async #close(): Promise<void> {
     this.#logger.info({}, "stopping");
     this.#http.close();
@@ -368,7 +368,7 @@ class NodeServer implements RunningServer {
     this.#ready.resolve();
   }
 
-  /** Closes the node after it has left the ring. A remote `leave` command has no local caller to do that. */
+  /** Shuts the node down once it has left the cluster, whether the `leave` came from here or from the CLI. */
   #onReleased(): void {
     this.#released.resolve();
     void this.close();

@@ -35,7 +35,7 @@ import { type NodeTls, type NodeTlsFiles, withHiddenKey } from "./security/tls.t
 
 const MEMORY_BYTES_DEFAULT = 256 * 1024 * 1024;
 const MEMORY_BYTES_MIN = 1024 * 1024;
-/** Maximum size of a value, as a fraction of `memory`. With its key, an entry may take at most half. */
+/** A value's maximum size as a fraction of `memory`. Value and key together must fit in half of it. */
 const VALUE_SHARE_MAX = 0.49;
 /** The most memory that the store can address. A node uses one core, so larger machines run several nodes. */
 export const MEMORY_BYTES_MAX = 32 * 1024 ** 3;
@@ -74,15 +74,15 @@ export interface NodeOptions {
   readonly bootstrap?: boolean | undefined;
   /**
    * Failure domain, such as a rack. A key's replicas go to different zones where possible.
-   * @default the advertised host, so that each machine is a zone. No zone on 127.0.0.1, or in a cluster that
-   * does not use machines as zones.
+   * @default the advertised host, so that each machine is a zone. There is no default zone on 127.0.0.1, or
+   * in a cluster that was created by a release without per-machine zones.
    */
   readonly zone?: string | undefined;
   /** This node's share of the slots relative to other nodes, an integer from 1 to 64. @default 1 */
   readonly weight?: number | undefined;
   /** Memory for entries and their metadata, in bytes or as `"256mb"`; at least 1 MiB. @default "256mb" */
   readonly memory?: number | string | undefined;
-  /** Replicas of each key, 1 to 7. Must be the same on all nodes of a cluster. @default 3 */
+  /** The number of copies of each key, 1 to 7. Must be the same on all nodes of a cluster. @default 3 */
   readonly replicas?: number | undefined;
   /** The default write mode, which decides when a write is acknowledged. @default "quorum" */
   readonly write?: WriteMode | undefined;
@@ -148,8 +148,9 @@ export interface NodeOptions {
    */
   readonly recover?: RecoverMode | undefined;
   /**
-   * How long to wait for the node to become ready, in ms or as `"30s"`; 0 waits forever. A new node replaces
-   * a dead one within seconds, but waits for an eviction (`deadGrace`) while dead nodes outnumber new ones.
+   * How long to wait for the node to become ready, in ms or as `"30s"`; 0 waits forever. A new node normally
+   * replaces a dead one within seconds. If there are more dead nodes than new ones, it must wait until the
+   * cluster removes the dead ones, which takes `deadGrace`.
    * @default 30000
    */
   readonly readyTimeout?: number | string | undefined;
@@ -288,8 +289,7 @@ export function resolveNodeOptions(
     recover: input.recover ?? "replaced",
     defaultWrite: input.write ?? "quorum",
     defaultRead: input.read ?? "one",
-    // Cap the setting at the largest value that fits in memory, so that a client that sends a larger value
-    // gets a "too large" error.
+    // Cap the value size limit at what fits in memory, so that a larger value gets a "too large" error.
     valueBytesMax: Math.min(valueBytesMax, Math.floor(memoryBytes * VALUE_SHARE_MAX)),
     membership: membershipPart(input),
     replication: part("replication", input.replication, REPLICATION_DEFAULTS),

@@ -31,7 +31,7 @@ export interface RedisWiring
   readonly credentials: Credentials;
   readonly core: NodeMachine;
   readonly driver: Driver;
-  /** Returns the node's store; `undefined` if a test has replaced the core. */
+  /** Returns the node's store; `undefined` if a test has replaced the node's state machine. */
   store(): Store | undefined;
 }
 
@@ -65,7 +65,7 @@ export function newRedisServer(
 
 /** Returns the Redis server's fast path for reading the local replica. It reads the clock once per batch. */
 function localReader(core: NodeMachine, driver: Driver): RedisServerPorts["getAlone"] {
-  // Consecutive reads share one clock reading, which a microtask clears afterwards.
+  // Read the clock once for a run of consecutive reads. A microtask then clears the cached time.
   let cachedNow: Now | undefined;
   const clearCachedNow = (): void => {
     cachedNow = undefined;

@@ -2,9 +2,9 @@
 // changes in this node's store.
 //
 // A Redis server (the watcher) subscribes to slots. It is then notified of every write, expiry and eviction
-// in those slots, and when they are cleared. The changes of one event loop turn are batched. Nothing is
-// retransmitted: messages have sequence numbers from a random start, so the watcher notices a lost message or
-// subscription. It then subscribes again, with a higher round number.
+// in those slots, and when they are cleared. The changes of one event loop turn are batched. Lost messages
+// are not sent again. Instead, messages have sequence numbers, which start at random for each subscription. A
+// watcher that sees a gap subscribes again, with a higher `round` number.
 //
 // Bounds: 2 KiB per watcher, and one watcher per member. Above `CHANGES_MAX` changes in one batch, the
 // message invalidates everything.
@@ -41,7 +41,7 @@ interface Watcher {
   seq: number;
 }
 
-/** Holds the slot subscriptions, and sends each watcher the store's changes in its slots. */
+/** Tracks which Redis servers subscribe to which hash slots, and notifies them of changed keys. */
 export class SlotWatchers implements StoreWatch {
   readonly #ports: SlotWatchersPorts;
   readonly #watchers = new Map<MemberId, Watcher>();
@@ -60,7 +60,7 @@ export class SlotWatchers implements StoreWatch {
     return this.#watchers.size;
   }
 
-  /** Subscribes a member to slot changes and returns the reply. Ignores a request that is outdated. */
+  /** Subscribes a node to key changes in some hash slots and returns the reply. Ignores stale requests. */
   take(member: MemberId, { id, round, isAll, slots }: Watch): Watching {
     const known = this.#watchers.get(member);
     if (round === 0) this.forget(member);

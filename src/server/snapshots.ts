@@ -95,7 +95,7 @@ export class Snapshots {
     return problem === undefined ? totals : { ...totals, problem };
   }
 
-  /** Reports all further changes of the store to `watch`. */
+  /** Sets the listener that is told of all changes to the store from now on. */
   watchWith(watch: StoreWatch): void {
     this.#watch.target = watch;
   }
@@ -145,7 +145,7 @@ export class Snapshots {
 
   #schedule(): void {
     const { snapshotEveryMs } = this.#options;
-    // After shutdown the folder may belong to another node.
+    // Schedule nothing once the node is stopping, because another node may then take over the data folder.
     if (snapshotEveryMs === 0 || this.#abort.signal.aborted) return;
     this.#timer = setTimeout(() => {
       const isDue = this.#source?.lineage !== undefined;
@@ -215,7 +215,7 @@ async function load(
   }
 }
 
-/** A proxy for the store's change listener, which does not exist yet when the snapshot is loaded. */
+/** Forwards store changes to a listener that is set later: the store is created before its listener. */
 class LateWatch implements StoreWatch {
   target = NO_WATCH;
 

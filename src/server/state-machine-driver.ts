@@ -7,11 +7,12 @@
 // 3. Any overdue timer tick (io/tick-scheduler.ts). It comes last so that the failure detector does not
 //    suspect peers whose replies were only unread.
 //
-// A stall between a step and the sending of its reply is undetectable. The late reply is still not a stale
-// read, because the value was read between the client's call and the reply.
+// A stall after the core has produced a reply, but before the reply is sent, cannot be detected in time. That
+// is harmless: the value was still current at some moment during the client's call.
 //
-// Invariants: a step's effects are executed before the next step. An input caused by an effect (a link that
-// breaks during a send) waits in a queue. Any exception is a bug, and the machine is never stepped again.
+// Invariants: all effects of one input are executed before the next input. An input that an effect causes,
+// such as a connection that breaks during a send, waits in a queue. Any exception is a bug, after which the
+// core gets no more inputs.
 
 import { assertNever } from "../base/assert.ts";
 import type { MemberId } from "../base/ids.ts";
@@ -22,37 +23,37 @@ import { TickScheduler } from "../io/tick-scheduler.ts";
 import { clearInterval, setInterval } from "../io/timers.ts";
 import { HEARTBEAT_MS, StallDetector } from "./resources/stall-detector.ts";
 
-/** A message to a member, or to the node at an address if `to` is "". */
+/** The state machine's instruction to send a message to member `to`, or to `address` if `to` is "". */
 export type SendEffect = Extract<Effect, { kind: "send" }>;
 
 export type PublishEffect = Extract<Effect, { kind: "publish" }>;
 
-/** The callbacks through which the driver executes the core's effects. None of them may throw. */
+/** The callbacks that do the I/O that the node's state machine asks for. None of them may throw. */
 export interface DriverPorts {
   /** Reads the monotonic clock and the wall clock. */
   now(): Now;
   send(effect: SendEffect): void;
   redial(member: MemberId, path: "peer" | "gossip"): void;
   unlink(hasClients: boolean): void;
-  /** Dials these seed addresses to find the cluster. Must report the result as exactly one `looked` input. */
+  /** Connects to these seed addresses to find a cluster. Must report back with one `looked` input. */
   look(at: readonly string[]): void;
   /** Sends a reply to a client. `isPart` is true if another node records the metrics for this call. */
   reply(client: ClientHandle, message: ClientReply, nowMs: number, isPart?: boolean): void;
   publish(effect: PublishEffect): void;
-  /** Delivers an SDK client's pub/sub message to the Redis clients of this node. */
+  /** Delivers a message that was published through Ringhold's SDK to this node's Redis subscribers. */
   onMessage?(channel: string, payload: Uint8Array): void;
   onEvent(event: NodeEvent): void;
   onReleased(): void;
   /** Called every {@link HEARTBEAT_MS}, with the event loop lag. */
   onBeat(lateMs: number): void;
-  /** Called when the core throws, which is a bug. The core is never stepped again. */
+  /** Called when the node's state machine throws, which is a bug. It gets no more inputs after that. */
   onFatal(error: unknown, inputKind: Input["kind"]): void;
 }
 
-/** Limit on the inputs queued while the state machine handles one. More would mean an infinite loop. */
+/** The most inputs that may queue up while the state machine is busy. More indicates an infinite loop. */
 const PENDING_MAX = 10_000;
 
-/** Runs the core. Idle until {@link Driver.start}; does nothing after {@link Driver.stop}. */
+/** Runs the node's state machine in real time, from {@link Driver.start} until {@link Driver.stop}. */
 export class Driver {
   readonly #core: Machine<Input, Effect>;
   readonly #ports: DriverPorts;
@@ -79,7 +80,7 @@ export class Driver {
     this.#scheduler.arm(this.#ports.now().monoMs);
   }
 
-  /** Stops the driver permanently: no step or effect follows. Idempotent. */
+  /** Stops the state machine permanently: it gets no more inputs and causes no more I/O. Idempotent. */
   stop(): void {
     this.#isStopped = true;
     this.#pending.length = 0;
@@ -87,7 +88,7 @@ export class Driver {
     this.#scheduler.stop();
   }
 
-  /** Feeds one input to the core. During a step, the input is queued until the step's effects are done. */
+  /** Passes one input to the state machine, or queues it if another input is still being processed. */
   feed(input: Input): void {
     if (this.#isStopped) return;
     if (this.#isStepping) {
@@ -103,15 +104,16 @@ export class Driver {
     this.#scheduler.enterTurn(now.monoMs);
     const stallMs = this.#watch.enter(now.monoMs);
     if (stallMs > 0) this.#stalled(stallMs, now);
-    // After an event loop stall, drop timer ticks until the sockets are read. The scheduler resends the tick.
+    // After an event loop stall, skip timer ticks until waiting messages are read. A new tick follows then.
     if (input.kind === "tick" && this.#scheduler.isHolding) return;
     this.#run(input, now);
     this.#scheduler.arm(now.monoMs);
   }
 
   /**
-   * Returns the current time for a direct read of the core's state, after telling the core of any event loop
-   * stall. Returns `undefined` if the core must not be read: it is processing an input, or has stopped.
+   * Call this before reading the state machine's data directly. It reports any event loop stall to the state
+   * machine, and returns the current time. Returns `undefined` if reading is unsafe, because the state
+   * machine is processing an input or has stopped.
    */
   look(): Now | undefined {
     if (this.#isStopped || this.#isStepping) return undefined;

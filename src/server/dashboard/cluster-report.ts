@@ -1,7 +1,7 @@
 // Collects the dashboard's cluster report by polling the other nodes. One polling round serves all open
-// dashboards (single-flight), and none runs while no dashboard is open. Results are cached, so each dashboard
-// gets only what it has not seen. If nothing is new, the dashboard's request waits (long polling), because
-// sending an HTTP response costs more than another polling round.
+// dashboards (single-flight), and none runs while no dashboard is open. The results of each round are kept,
+// so a browser is sent only the rounds that it has not seen. If nothing is new, the browser's request is held
+// open (long polling): an empty HTTP response would cost more than another round.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
@@ -20,18 +20,18 @@ import {
 } from "../../dashboard/report.ts";
 import { clearTimeout, setTimeout, sleep } from "../../io/timers.ts";
 
-/** How long the result of a polling round is reused. */
+/** How long the reports from one poll of the other nodes are reused before polling again. */
 const FRESH_MS = 800;
 /** Long-poll timeout, after which the dashboard gets a report with nothing new. */
 const LONG_POLL_MS = 2_500;
-/** How long a round waits for replies. */
+/** How long one poll of the other nodes waits for their reports. */
 const REPLY_TIMEOUT_MS = 300;
 /** A silent node's last report is shown for this many polling rounds, since the node may only be busy. */
 const RECENT_ROUNDS = 3;
 const IDLE_MS = 60_000;
-/** With more members than this, the dashboard polls less often and its charts start without history. */
+/** In a cluster with more nodes than this, the dashboard polls less often and loads no chart history. */
 const MEMBERS_WITH_HISTORY = 64;
-/** Responses cached per polling round; further ones are built per request. */
+/** How many different JSON responses are cached between two polls of the nodes. Others are built anew. */
 const ANSWERS_MAX = 4;
 /** Maximum slot transfers (source and target pairs) in a report; more would be unreadable. */
 const MOVES_MAX = 100;
@@ -45,7 +45,7 @@ export interface ClusterReportPorts {
   tell(member: MemberId, message: ReportMessage): boolean;
 }
 
-/** A node's reported data, each item tagged with the round in which it arrived. */
+/** The data that one node has reported. Each item is paired with the number of the poll that fetched it. */
 interface CachedReport {
   last: NodeReport;
   round: number;
@@ -59,12 +59,12 @@ export class ClusterReports {
   readonly #reports = new Map<string, CachedReport>();
   /** Members that were asked for their report and have not replied yet. */
   readonly #asked = new Set<MemberId>();
-  /** Cached JSON responses of this polling round, keyed by the last round that the dashboard has seen. */
+  /** Cached JSON responses, keyed by the number of the last poll that the requesting browser has seen. */
   readonly #answers = new Map<number, string>();
   #round = 0;
   /** The number of the oldest polling round whose results are still cached. */
   #firstRound = 1;
-  /** The last polling round that brought a change, and a summary of the cluster's state in that round. */
+  /** The number of the last poll of the nodes that found a change. `#summary` is used to detect changes. */
   #changedRound = 0;
   #summary = "";
   #endedMs = 0;
@@ -76,7 +76,7 @@ export class ClusterReports {
     this.#ports = ports;
   }
 
-  /** The changes since the dashboard's last round (0 for everything), as a {@link ClusterReport} in JSON. */
+  /** Returns a JSON {@link ClusterReport} of the changes since poll number `round`. Pass 0 for everything. */
   async since(round: number): Promise<string> {
     const untilMs = this.#ports.nowMs() + LONG_POLL_MS;
     await this.#refresh();
@@ -95,7 +95,7 @@ export class ClusterReports {
     return !this.#isUnknown(round) && round >= this.#changedRound;
   }
 
-  /** Whether the polling round that a dashboard last saw is not cached, so that it needs a full report. */
+  /** Whether a browser needs a full report, because the last poll that it saw is not in the cache. */
   #isUnknown(round: number): boolean {
     return round < this.#firstRound || round > this.#round;
   }
@@ -131,10 +131,10 @@ export class ClusterReports {
       this.#ports.tell(from, { kind: "report", text });
       return;
     }
-    // Accept any report from a member that was asked, even a late answer to an earlier request.
+    // Ignore reports that were not requested. A late reply to an earlier request counts as requested.
     if (!this.#asked.delete(from)) return;
     const report = parseReport(Buffer.from(message.text).toString());
-    // Use the authenticated member ID, not the one in the report.
+    // Store the report under the sender's authenticated ID, because the ID inside it could be forged.
     if (report !== undefined) this.#cache({ ...report, id: from });
     if (this.#asked.size === 0) this.#end();
   }
@@ -152,7 +152,7 @@ export class ClusterReports {
     return this.#inFlight;
   }
 
-  /** Records whether this round changed anything. Values that always change, such as uptime, are ignored. */
+  /** Records whether the latest poll of the nodes found a change. Ignores uptime and similar values. */
   #noteChanges(): void {
     const { members, change } = this.#ports.status();
     const nodes = [...this.#reports.values()].map(({ last, round }) => [
@@ -220,7 +220,7 @@ function newIn({ last, samples, journal }: CachedReport, since: number): NodeRep
   };
 }
 
-/** Under-replicated slots by owner: those with a replica that is not alive or not yet in sync. */
+/** Counts, per owner node, the hash slots that have a replica that is not alive or not yet in sync. */
 function underReplicatedByOwner(
   { ring }: ClusterView,
   { members }: NodeStatus,
@@ -237,7 +237,7 @@ function underReplicatedByOwner(
   return counts;
 }
 
-/** The slot transfers of the ring change in progress, grouped by source and target. */
+/** The hash slots that are being moved between nodes, grouped by source node and target node. */
 function movesOf(view: ClusterView): readonly Move[] {
   const { ring, previousRing } = view;
   const counts = new Map<string, { to: MemberId; from: MemberId; slots: number }>();

@@ -35,13 +35,13 @@ export function lineOf(event: NodeEvent): Line | undefined {
     case "overload":
       return event.isOverloaded
         ? about("", "is overloaded and refuses calls", "bad")
-        : about("", "takes all calls again", "good");
+        : about("", "is no longer overloaded", "good");
     case "stalled":
       return event.ms < 1_000 ? undefined : about("", `stalled for ${(event.ms / 1000).toFixed(1)} s`, "bad");
     case "clockOff":
       return event.isOff
         ? about("", "has a wrong clock, and takes no writes", "bad")
-        : about("", "has the right time again", "good");
+        : about("", "has a correct clock again", "good");
     case "filledFromFew":
       return about("", "may have lost acknowledged writes: too few copies were left", "bad");
     case "availability":
@@ -58,7 +58,7 @@ export function lineOf(event: NodeEvent): Line | undefined {
       return about("", `discarded its data to join the new cluster${also}`, "bad");
     }
     case "leaving":
-      return about("", "begins to leave", "news");
+      return about("", "begins to leave the cluster", "news");
     default:
       return undefined;
   }
@@ -68,13 +68,13 @@ function about(member: string, what: string, degree: Line["degree"]): Line {
   return { member, what, degree };
 }
 
-/** Maximum members that the event log tracks. Beyond that, the log may omit an event of an old member. */
+/** The most nodes for which the log remembers past events. Beyond that, it may skip a node's event. */
 const MEMBERS_MAX = 2_048;
 
 /** A bounded log of human-readable cluster events. */
 export class Journal {
   readonly #entries: JournalEntry[] = [];
-  /** Event type and member pairs already seen, most recent last. */
+  /** The strings "<event type> <member ID>" of the events seen so far, the most recent last. */
   readonly #seen = new Set<string>();
 
   note(event: NodeEvent, atMs: number): void {
@@ -83,7 +83,7 @@ export class Journal {
     if (line !== undefined && !isFirst) this.#add({ ...line, atMs });
   }
 
-  /** Whether this is the first event about a member, which reports its existing state and not a change. */
+  /** Whether this is a member's first status event. That event gives its initial state and is not logged. */
   #isFirstEvent(event: NodeEvent): boolean {
     if (event.type !== "memberLiveness" && event.type !== "memberRingState") return false;
     const about = `${event.type} ${event.member}`;

@@ -1,4 +1,4 @@
-// Key lookups and scans for the dashboard, as an in-process client of the core.
+// Looks up and lists keys for the dashboard, by sending client requests to this node's state machine.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId } from "../../base/ids.ts";
@@ -12,7 +12,7 @@ import type { Input } from "../../core/state-machine.ts";
 import type { KeyReport } from "../../dashboard/report.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 
-/** The dashboard's client handle: link handles start at 1, and the Redis server's is 0. */
+/** The ID that routes replies to the dashboard. Client connections use 1 and up, the Redis server 0. */
 export const DASHBOARD_HANDLE = -1;
 
 const LOOKUP_MS_MAX = 2_000;
@@ -43,7 +43,7 @@ export interface KeyLookupPorts {
   wallMs(): number;
 }
 
-/** Sends the dashboard's reads to the core, and matches the replies to them. */
+/** Sends the dashboard's reads to this node's state machine, and matches the replies to them. */
 export class KeyLookup {
   readonly #ports: KeyLookupPorts;
   readonly #waiting = new Map<number, (answer: Answer) => void>();
@@ -80,7 +80,7 @@ export class KeyLookup {
     return this.#call(member, request, (answer) => answer as ScanReply | Failure);
   }
 
-  /** Handles a reply of the core. The reply's bytes are valid only during this call. */
+  /** Handles the reply to one of the dashboard's requests. Its bytes are valid only during this call. */
   reply(message: ClientReply): void {
     if (message.kind === "got" || message.kind === "scanned" || message.kind === "failed")
       this.#waiting.get(message.id)?.(message);
@@ -94,7 +94,7 @@ export class KeyLookup {
     return this.#lastId;
   }
 
-  /** Sends a request and converts its answer with `read`, before the answer's buffer is reused. */
+  /** Sends a request and decodes the reply with `read` at once, because the reply's buffer is then reused. */
   async #call<T>(
     to: MemberId,
     request: Extract<ClientRequest, { kind: "get" | "scan" }>,

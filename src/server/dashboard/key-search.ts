@@ -25,7 +25,7 @@ export interface KeySearchPorts {
   monoMs(): number;
 }
 
-/** Slots to scan on one member. The first slot resumes after the key `after`. */
+/** Hash slots whose keys to list on one node. In the first slot, the listing starts after key `after`. */
 interface Batch {
   readonly member: MemberId;
   readonly slots: readonly Slot[];
@@ -41,7 +41,7 @@ export class KeySearch {
     this.#ports = ports;
   }
 
-  /** Lists the SDK's keys that begin with `prefix`. The caller checks the user's permissions. */
+  /** Lists the cache keys that begin with `prefix`. The caller must check the user's permissions. */
   async find(prefix: string): Promise<SearchReport> {
     if (this.#running >= SEARCHES_MAX)
       return { keys: [], hasMore: false, problem: "Too many searches are running: try again in a moment" };
@@ -84,7 +84,7 @@ export class KeySearch {
     return { keys, hasMore, problem: `Only ${percent} % of the slots were searched: ${reason}` };
   }
 
-  /** Assigns each slot to its first usable replica that has not failed, and omits slots that have none. */
+  /** Groups the hash slots by the first healthy replica that can list them. Omits slots that have none. */
   #plan(slots: readonly Slot[], failed: ReadonlySet<MemberId>): Batch[] {
     const { view } = this.#ports;
     const { ring } = view;

@@ -19,7 +19,7 @@ const CENSUS_MS = 10_000;
 export interface OwnReportPorts {
   coreStatus(): NodeStatus;
   readonly view: ClusterView;
-  /** The node's store; `undefined` when a test supplies the core. */
+  /** The node's store; `undefined` if a test has replaced the node's state machine. */
   store(): Store | undefined;
   clients(): number;
   readonly metrics: RequestMetrics;
@@ -51,7 +51,7 @@ export class OwnReport {
 
   note(event: NodeEvent): void {
     this.#journal.note(event, this.nowMs);
-    // Discard the cached key statistics: after a ring change, this node may own different slots.
+    // Discard the cached key statistics when hash slots are reassigned: this node may now own other keys.
     if (event.type === "ringChanged") this.#census = undefined;
   }
 
@@ -60,7 +60,7 @@ export class OwnReport {
     this.#journal.say(what, degree, this.nowMs);
   }
 
-  /** Called on each heartbeat; takes a sample when one is due. */
+  /** Called every 100 ms with the event loop lag. Records a traffic sample when one is due. */
   beat(lateMs: number): void {
     this.#lateMs = Math.max(this.#lateMs, lateMs);
     const atMs = this.nowMs;

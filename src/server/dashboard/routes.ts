@@ -58,7 +58,7 @@ async function searchAnswer(
 ): Promise<Answer> {
   if (Buffer.byteLength(prefix) > KEY_BYTES_MAX)
     return { status: 400, type: TEXT, body: `Invalid prefix: pass at most ${KEY_BYTES_MAX} bytes\n` };
-  // A user who may read the prefix as a key may read every key that begins with it.
+  // Permissions are granted by prefix, so checking the search prefix as a key covers all matching keys.
   if (mayUseKey(grants, "read", prefix)) return json(JSON.stringify(await sources.search(prefix)));
   const problem = "Your user may not list these keys: search within a prefix that it may read";
   return json(JSON.stringify({ keys: [], hasMore: false, problem } satisfies SearchReport));

@@ -5,7 +5,7 @@ import { metricsOf, sumOfTime } from "../../dashboard/metrics.ts";
 import { SAMPLE_MS, SAMPLES_MAX, type Sample } from "../../dashboard/report.ts";
 import { BUCKETS_MS, type RequestTotals } from "../observability/request-metrics.ts";
 
-/** The number of samples averaged for `status`: enough to be steady, few enough to be current. */
+/** How many of the latest traffic samples are averaged for the rates in the node's status. */
 const RECENT = 4;
 
 /** The current values of the node's counters and gauges. */

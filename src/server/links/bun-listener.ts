@@ -1,7 +1,7 @@
-// Makes a node's HTTP server work on Bun. Bun's `http.Server` parses the connections that it accepts in
-// native code. If `connection-limiter.ts` waits for the first bytes, that parser also reads the WebSocket
-// frames, and answers them with "400 Bad Request". Connections that a `net.Server` accepts and passes on do
-// not reach it.
+// Makes a node's HTTP server work on Bun. Bun's `http.Server` parses accepted connections in native code.
+// When `connection-limiter.ts` holds a connection until its first bytes arrive, that native parser also reads
+// the WebSocket frames, and answers "400 Bad Request". So a plain `net.Server` accepts the connections
+// instead and passes them on, which bypasses the native parser.
 
 import type { Server } from "node:http";
 import { createServer } from "node:net";
@@ -19,7 +19,7 @@ export function listenThroughTcpServer(server: Server): void {
   }
   const tcp = createServer({ noDelay: true, allowHalfOpen: true });
   tcp.maxConnections = server.maxConnections;
-  // The HTTP server starts to enforce its timeouts on "listening".
+  // Forward the TCP server's events. The HTTP server needs "listening" to start enforcing its timeouts.
   for (const event of ["connection", "listening", "error"])
     tcp.on(event, (argument: unknown) => server.emit(event, argument));
   const closeHttp = server.close.bind(server);

@@ -1,6 +1,7 @@
-// Client connections: passes requests to the core and replies back, and records their metrics. While
-// draining, it rejects new requests so that clients fail over to another node, and still answers those in
-// flight. Requests are authorised against the identity from the handshake; denied ones never reach the core.
+// Manages client connections: passes requests to the node's state machine (the core), sends the replies, and
+// records metrics. During shutdown, requests in flight are still answered, but new ones are rejected so that
+// clients fail over. Requests are authorised against the identity from the handshake; denied ones never reach
+// the core.
 
 import { NumberMap } from "../../base/number-map.ts";
 import { TOPOLOGY_NEWS } from "../../core/capabilities.ts";
@@ -54,26 +55,26 @@ interface CurrentBatch {
   readonly handle: ClientHandle;
   readonly sinceMs: number;
   readonly requests: readonly ClientRequest[];
-  /** The IDs of the requests in this batch that the core has already answered. */
+  /** The IDs of the requests in this batch that the node has already answered. */
   readonly answered: number[];
-  /** Each request's kind by ID, for metrics. Built lazily, since most replies reveal their request's kind. */
+  /** Maps request IDs to request kinds, for metrics. Built only if a reply's type does not show the kind. */
   kinds: ReadonlyMap<number, RequestKind> | undefined;
 }
 
 /**
- * In-flight requests per connection: twice the client library's limit per link. A frame that would exceed it
- * is rejected, so that one client cannot use up the node's capacity.
+ * The most in-flight requests on one connection, so that one client cannot use up the node's capacity. A
+ * batch of requests that would exceed it is rejected. It is twice the client library's own limit.
  */
 export const CONNECTION_PENDING_MAX = 16_384;
 /** The retry delay sent to a client that exceeds {@link CONNECTION_PENDING_MAX}. */
 const RETRY_AFTER_MS = 100;
 
-/** Routes requests and replies between client links and the core. */
+/** Passes requests from client connections to the node's state machine, and sends the replies back. */
 export class ClientLinks {
   readonly #ports: ClientLinksPorts;
   readonly #clients = new Map<ClientHandle, Client>();
   #batch: CurrentBatch | undefined;
-  /** The kind of the first request in the current batch. Metrics count the batch's rejections under it. */
+  /** The metrics label for requests rejected as overloaded: the kind of the current batch's first request. */
   #batchKind: RequestKind = "get";
   #lastHandle = 0;
   #isDraining = false;
@@ -108,7 +109,7 @@ export class ClientLinks {
     };
   }
 
-  /** Sends a reply, if the client is still connected. Records no metrics if another node records the call. */
+  /** Sends a reply if the client is still connected. Updates the call metrics unless `isPart` is set. */
   reply(handle: ClientHandle, message: ClientReply, nowMs: number, isPart = false): void {
     const client = this.#clients.get(handle);
     if (client === undefined) return;
@@ -118,7 +119,7 @@ export class ClientLinks {
     }
     client.link.send(asSeenBy(client.link, message));
     if (message.kind === "pong" || message.kind === "topology" || message.kind === "topologyNews") return;
-    // Polls for events are not tracked as in flight: a node that stops must not wait for them.
+    // Long polls for watch and pub/sub events do not count as in flight, so shutdown does not wait for them.
     if (message.kind === "polled") return;
     const arrival = this.#settle(handle, client, message.id);
     if (isPart) return;
@@ -129,15 +130,15 @@ export class ClientLinks {
     }
   }
 
-  /** Sends a topology update to every client, or the whole topology to those that do not support updates. */
+  /** Tells all clients that the cluster topology changed. Older clients get all of it instead of a delta. */
   publish({ topology, news }: PublishEffect): void {
     for (const { link } of this.#clients.values())
       link.send(link.remote.capabilities.includes(TOPOLOGY_NEWS) ? news : topology);
   }
 
   /**
-   * Marks a request as answered, and returns its arrival record. Returns `undefined` if the request was
-   * answered synchronously, or if the client used the same request ID twice.
+   * Marks a request as answered, and returns its kind and arrival time. Returns `undefined` if the request
+   * was answered synchronously, or if the client used the same request ID twice.
    */
   #settle(handle: ClientHandle, client: Client, id: number): Arrival | undefined {
     const arrival = client.inFlightCount === 0 ? undefined : client.inFlight?.get(id);
@@ -151,7 +152,7 @@ export class ClientLinks {
     return arrival;
   }
 
-  /** Rejects requests as overloaded, in one message if the client supports that. */
+  /** Replies "overloaded" to several requests: in one message, or one per request for an older client. */
   #refused(handle: ClientHandle, client: Client, message: Overloaded): void {
     const isKnown = client.link.remote.capabilities.includes("overloaded");
     if (isKnown) client.link.send(message);
@@ -216,8 +217,8 @@ export class ClientLinks {
   }
 
   /**
-   * Rejects a batch that exceeds the connection's in-flight limit, except for pings, polls and lease
-   * releases.
+   * Rejects a batch of requests that exceeds the connection's in-flight limit. Pings, long polls for events
+   * and releases of leases are still handled.
    */
   #refuseExcess(handle: ClientHandle, client: Client, requests: readonly ClientRequest[]): void {
     const ids: number[] = [];
@@ -230,7 +231,7 @@ export class ClientLinks {
     this.#refused(handle, client, { kind: "overloaded", ids, retryAfterMs: RETRY_AFTER_MS });
   }
 
-  /** Records the requests that the core did not answer synchronously. */
+  /** Records the requests that were not answered synchronously as in flight. */
   #noteUnanswered(handle: ClientHandle, requests: readonly ClientRequest[], batch: CurrentBatch): void {
     const client = this.#clients.get(handle);
     const { answered, sinceMs } = batch;
@@ -259,7 +260,7 @@ export class ClientLinks {
     if (access.grants === undefined && !received.some(isForged)) return received;
     return received.filter((request) => {
       const reason = isForged(request)
-        ? "A direct write must carry the client ID of its connection"
+        ? "A write sent directly to a replica must carry the client ID of its connection"
         : denialReason(request, access);
       if (reason === undefined || request.kind === "ping") return true;
       link.send(notApplied(request.id, { code: "ERR_FORBIDDEN", message: reason }));
@@ -269,7 +270,7 @@ export class ClientLinks {
     });
   }
 
-  /** Rejects requests while the node is draining. Returns the pings, which are still answered. */
+  /** Rejects requests while the node is shutting down. Returns the pings, which are still answered. */
   #refuse(client: Client, requests: readonly ClientRequest[]): readonly ClientRequest[] {
     return requests.filter((request) => {
       if (request.kind === "ping") return true;

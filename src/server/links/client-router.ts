@@ -1,5 +1,6 @@
-// Routes client traffic within a node. Requests go to the core, except those for a snapshot. The core's
-// replies go to the client links, the Redis server or the dashboard, according to their client handle.
+// Routes client traffic within a node. Requests go to the node's state machine, except requests to write a
+// snapshot. Each reply goes back to where its request came from: a client connection, the Redis server or the
+// dashboard.
 
 import type { ClientReply, CommandReply } from "../../core/messages/replies.ts";
 import type { ClientHandle, Input } from "../../core/state-machine.ts";
@@ -23,7 +24,7 @@ export interface ClientRouterPorts {
   redis(): RedisServerHandle | undefined;
 }
 
-/** Delivers client requests, and the core's replies and topology updates. */
+/** Routes client requests to the node's state machine, and its replies and topology updates to clients. */
 export class ClientRouter {
   readonly #ports: ClientRouterPorts;
 
@@ -31,7 +32,7 @@ export class ClientRouter {
     this.#ports = ports;
   }
 
-  /** Handles snapshot requests, and feeds the rest to the core. */
+  /** Passes an input to the node's state machine, except a request to write a snapshot, which runs here. */
   feed(input: Input): void {
     const { snapshots, driver } = this.#ports;
     const isForDisk = input.kind === "client" && input.request.kind === "snapshot";
@@ -40,7 +41,7 @@ export class ClientRouter {
     else driver.feed(input);
   }
 
-  /** Delivers a reply of the core to the dashboard, the Redis server or a client link. */
+  /** Delivers a reply to where its request came from: the dashboard, the Redis server or a connection. */
   reply(client: ClientHandle, message: ClientReply, atMs: number, isPart?: boolean): void {
     const ports = this.#ports;
     if (client === DASHBOARD_HANDLE) ports.dashboard.lookup.reply(message);

@@ -20,14 +20,14 @@ import { ignoreError } from "../../io/ignore-socket-error.ts";
 import { RoundRobinScheduler } from "../../io/round-robin-scheduler.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 
-/** Maximum IP addresses tracked. At the limit, those without connections are forgotten, failures included. */
+/** The most IP addresses tracked. At the limit, the records of those with no open connection are deleted. */
 const ADDRESSES_MAX = 10_000;
 /** Time for a new connection to authenticate, including its TLS handshake. After that it is closed. */
 const UNAUTHENTICATED_MS_MAX = 4_500;
 const SWEEP_INTERVAL_MS = 250;
 /** Timed-out connections to close per event loop turn. Closing this many takes half a millisecond. */
 const CLOSES_MAX = 8;
-/** The cost reported to the scheduler per new connection. Infinity limits it to one per event loop turn. */
+/** The scheduler cost of a new connection. It is infinite, so only one is handled per event loop turn. */
 const WHOLE_TURN = Number.POSITIVE_INFINITY;
 /** Unauthenticated connections per address: enough for many clients reconnecting from behind one NAT. */
 const UNAUTHENTICATED_PER_ADDRESS_MAX = 512;
@@ -180,7 +180,8 @@ export class ConnectionGate {
     if (this.#open >= connectionsMax) return "total";
     if (source.open >= connectionsPerAddressMax) return "address";
     if (source.unauthenticated >= UNAUTHENTICATED_PER_ADDRESS_MAX) return "strangers";
-    // After failed logins, an address may have only as many pending logins as it has rate-limit tokens.
+    // Each failed login takes a token from the address's bucket. While the bucket is not full, the address
+    // may have only one unauthenticated connection per remaining token.
     const tokens = this.#refill(source);
     return tokens < FAILURES_MAX && source.unauthenticated + 1 > tokens ? "back-off" : undefined;
   }

@@ -49,20 +49,20 @@ export async function listen(server: Server, address: Address, option = "listen"
 }
 
 /**
- * Returns the address to bind for a configured one. A socket on `0.0.0.0` accepts only IPv4, so a node that
- * advertises an IPv6 address would be unreachable there. It binds `::` instead, which accepts both families.
+ * Returns the address to bind, normally the configured one. If that is `0.0.0.0` (IPv4 only) but the node
+ * advertises an IPv6 address, returns `::` instead, which accepts both IPv4 and IPv6.
  */
 export function bindAddress(given: Address, advertisedHost: string): Address {
   if (given.host !== "0.0.0.0" || isIP(advertisedHost) !== 6) return given;
-  // Without IPv6 on this machine, the advertised address belongs to a proxy that forwards over IPv4.
+  // Keep `0.0.0.0` if this machine has no IPv6: the advertised address must then be a proxy's.
   const hasIpv6 = Object.values(networkInterfaces()).some((list) => list?.some((at) => at.family === "IPv6"));
   return hasIpv6 ? { host: "::", port: given.port } : given;
 }
 
 /**
- * Queues incoming connections while the node is starting. Call it before `listen`. To release them, first
- * call the returned function, which restores the server's listeners. Then call the function that it returns,
- * which emits the queued connections. More listeners may be added between these two calls.
+ * Queues incoming connections while the node is starting. Call it before `listen`. Release them in two steps:
+ * `const emit = restore()` puts the server's listeners back, and `emit()` hands them the queued connections.
+ * `restore` is the returned function. More listeners may be added between the two steps.
  */
 export function holdConnections(server: Server): () => () => void {
   const listeners = server.listeners("connection") as ((socket: Socket) => void)[];

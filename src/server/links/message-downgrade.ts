@@ -15,7 +15,7 @@ export function downgradeFor<M extends Message>({ remote }: Link, message: M): M
   return withoutMetadata(message) as M;
 }
 
-/** Omits the Redis server's reserved keys for an older client, which would list them as they are stored. */
+/** Hides internal keys (numbered Redis databases, long keys) from clients too old to decode their names. */
 export function downgradeScan({ remote }: Link, reply: ScanReply): ScanReply {
   if (remote.capabilities.includes(DATABASES)) return reply;
   return { ...reply, keys: reply.keys.filter((key) => !isReservedKey(key)) };

@@ -21,7 +21,7 @@ export interface ChannelLimits {
   readonly messagesMax: number;
   /** Maximum estimated bytes queued. Above it the oldest messages are dropped, but never the newest. */
   readonly bytesMax: number;
-  /** Age at which a queued message is dropped, because its sender has timed out by then. */
+  /** A queued message is dropped at this age, because the request that it belongs to has timed out. */
   readonly ageMsMax: number;
   /** Initial and maximum backoff between dials. */
   readonly backoffMsMin: number;
@@ -40,7 +40,7 @@ export const CHANNEL_LIMITS: ChannelLimits = Object.freeze({
 });
 
 export interface ChannelPorts {
-  /** Opens a link and passes it to the channel's owner; rejects with the reason on failure. */
+  /** Opens a connection, which reaches this channel through `add`. Rejects with the reason on failure. */
   dial(address: string): Promise<unknown>;
   nowMs(): number;
   /** Returns a random number in [0, 1), for jitter. */
@@ -61,7 +61,7 @@ interface QueuedMessage {
 export class Channel {
   readonly #ports: ChannelPorts;
   readonly #limits: ChannelLimits;
-  /** Open links, oldest first. All lead to the same process of the member. */
+  /** The open connections, oldest first. All lead to the same process: a peer's restart replaces them. */
   readonly #links: Link[] = [];
   /** When the newest link opened. */
   #openedMs = 0;
@@ -90,9 +90,7 @@ export class Channel {
     return this.#links;
   }
 
-  /**
-   * Whether there is no link, queued message or dial, so that discarding the channel loses only its backoff.
-   */
+  /** Whether the channel has no connection, connection attempt or queued message, and so may be discarded. */
   get isIdle(): boolean {
     return this.#links.length === 0 && this.#queue.length === 0 && !this.#isDialing;
   }

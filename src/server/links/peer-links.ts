@@ -3,18 +3,18 @@
 // Invariants:
 // 1. A link belongs to the member authenticated in its handshake. Everything received on it is from that
 //    member, whatever a message claims, and nothing for another member is sent on it.
-// 2. The core gets `isUp: true` whenever a link for a member and path opens, and `isUp: false` when the last
-//    one closes. When a newer process of the member connects it gets both, because messages in flight to the
-//    old process are lost.
+// 2. The node's state machine (the core) gets `isUp: true` whenever a link opens, and `isUp: false` when a
+//    member's last link on that path closes. When a restarted member connects, the core gets both, because
+//    messages in flight to the old process are lost.
 // 3. A link authenticated with a revoked secret is replaced. The new link opens first, if the peer has a
 //    valid secret.
 // 4. No message crosses a link whose ends have different cluster IDs. A node without a cluster ID adopts one
 //    only from a node that it dialled itself, along with that node's membership table. It rejects incoming
 //    links, but tells the core who dialled.
 //
-// Gossip has its own link, to avoid head-of-line blocking of probes behind data. Most pairs in a large
-// cluster exchange little data, so gossip shares the data link until that one backs up or the failure
-// detector finds it silent. From then on the pair has two links.
+// Gossip shares the data link at first, because most pairs of nodes in a large cluster exchange little data.
+// If the data link backs up or stops answering, gossip gets a link of its own, so that failure detection
+// probes do not wait behind data.
 
 import { assert } from "../../base/assert.ts";
 import { areRivals } from "../../base/cluster-id.ts";
@@ -39,23 +39,23 @@ import { notApplied } from "./rejection-replies.ts";
 /** The two kinds of link between nodes: `peer` carries data, and `gossip` carries membership messages. */
 export type NodePath = "peer" | "gossip";
 
-/** Limit on the outgoing data channels, and separately on gossip channels. At it, idle ones are dropped. */
+/** The most peers to keep a send queue for, separately for data and gossip. Idle queues are then dropped. */
 const CHANNELS_MAX = 1_024;
-/** Maximum data (or gossip) connections to one member; both sides may dial. The oldest is closed first. */
+/** The most connections to one member, separately for data and gossip. Beyond it, the oldest is closed. */
 const LINKS_MAX = 4;
 
-/** Grace period of a link being replaced, for messages in flight and for the new link to open. */
+/** How long a connection with a revoked secret stays open, so that its replacement can connect first. */
 const RENEW_MS = 3_000;
 
-/** Gossip uses a member's data connection only while that has at most this many unsent bytes. */
+/** Gossip shares the data connection to a node only while its send buffer holds less than this. */
 const SHARED_BUFFERED_BYTES_MAX = 64 * 1024;
 
 export interface PeerLinksPorts {
   /** Returns this node's ID, generation and cluster ID ("" while unknown). */
   self(): { readonly id: MemberId; readonly generation: number; readonly genesisId: string };
-  /** Whether this node, which has no cluster yet, would join the cluster with this ID. @default always */
+  /** Whether this node would join the cluster with this ID. Asked only before it has one. @default always */
   wouldJoin?(genesisId: string): boolean;
-  /** Opens a link, optionally to one `ip` of a name. `onLink` is called once, before any message arrives. */
+  /** Connects to `address`, at `ip` if that is given. Calls `onLink` once, before any message arrives. */
   dial(address: string, path: NodePath, onLink: (link: Link) => LinkHandlers, ip?: string): Promise<unknown>;
   /** Passes an input to the node's state machine: synchronously, unless that is processing another input. */
   feed(input: Input): void;
@@ -70,7 +70,7 @@ export interface PeerLinksPorts {
   refusal(requestId: number): Failure;
 }
 
-/** Owns the channels to all members, validates new links, and feeds their messages to the core. */
+/** Manages the connections to all other nodes, and passes their messages to the node's state machine. */
 export class PeerLinks {
   readonly #ports: PeerLinksPorts;
   /** The outgoing channels, by path and then by member. */
@@ -82,7 +82,7 @@ export class PeerLinks {
     this.#ports = ports;
   }
 
-  /** Sends a message at once if a link is open. Otherwise queues it for a dial, and may drop it. */
+  /** Sends a message to another node. With no open connection, it is queued and may later be dropped. */
   send(effect: SendEffect): void {
     if (this.#isClosed) return;
     const { to, address, path, message } = effect;
@@ -90,7 +90,7 @@ export class PeerLinks {
     this.#memberChannel(isShared ? "peer" : path, to).send(message, address);
   }
 
-  /** The member's data link, if gossip may share it; otherwise `undefined`. */
+  /** Returns the data connection to the member if gossip can be sent over it too; otherwise `undefined`. */
   #sharedLink(member: MemberId): Link | undefined {
     const link = this.#members.peer.get(member)?.link;
     if (link === undefined || this.#members.gossip.get(member)?.link !== undefined) return undefined;
@@ -99,7 +99,7 @@ export class PeerLinks {
       : undefined;
   }
 
-  /** Sends without dialling. Returns false if no link is open or the member does not support the message. */
+  /** Sends over an open connection. Returns false if there is none, or the member's release is too old. */
   tell(
     member: MemberId,
     message: RedisServerMessage | PollRequest | ReportMessage | Secrets | About,
@@ -111,8 +111,8 @@ export class PeerLinks {
   }
 
   /**
-   * Closes the member's connections on this path and dials again. If gossip was sharing the data connection,
-   * that stays open and a separate gossip connection is dialled.
+   * Replaces the data or gossip connections to a member that has stopped answering on them. If gossip was
+   * sharing the data connection, the data connection stays open and a separate one is opened for gossip.
    */
   redial(member: MemberId, path: NodePath): void {
     const shared = path === "gossip" ? this.#sharedLink(member) : undefined;
@@ -126,7 +126,7 @@ export class PeerLinks {
     channel.dialNow();
   }
 
-  /** Closes all links and drops their queued messages, because this node has abandoned its cluster. */
+  /** Closes all peer connections and drops queued messages. Called when this node gives up its cluster. */
   unlink(): void {
     const links = this.#allLinks();
     for (const channel of this.#allChannels()) channel.close();
@@ -135,8 +135,8 @@ export class PeerLinks {
   }
 
   /**
-   * Dials a seed address, and keeps a gossip link if the peer is in this node's cluster or this node has none
-   * yet. Resolves to the peer's identity.
+   * Connects to a seed address, and resolves to the identity of the node there. The connection is kept for
+   * gossip if that node is in this node's cluster, or has a cluster that this node can still join.
    *
    * @throws {CacheError} when the address is unreachable or the peer is rejected
    */
@@ -158,23 +158,23 @@ export class PeerLinks {
   /** Validates and registers a link that another node opened, and returns its handlers. */
   accept(link: Link): LinkHandlers {
     const rejection = this.#rejectionOf(link, false);
-    // This node has no cluster yet. Tell its state machine who connected before that peer gets the handshake
-    // reply: nodes that start together rely on this order to elect the creator of the cluster.
+    // If this node has no cluster yet, tell its state machine who connected. That must happen before the peer
+    // gets the handshake reply: nodes that start together rely on this order to elect the cluster's creator.
     if (rejection === TOO_EARLY) this.#ports.feed({ kind: "called", by: introductionOf(link) });
     return rejection === undefined ? this.#open(link) : this.#reject(link, rejection);
   }
 
-  /** From now on, rejects forwarded requests; other traffic continues. */
+  /** From now on, rejects the client requests that other nodes forward here. Other traffic continues. */
   drain(): void {
     this.#isDraining = true;
   }
 
-  /** Sends to every member that has an open data link and supports the message. */
+  /** Sends the fingerprints of this node's secrets to every connected member whose release supports that. */
   tellAll(message: Secrets): void {
     for (const member of this.#members.peer.keys()) this.tell(member, message);
   }
 
-  /** Replaces the links whose credentials are no longer valid. */
+  /** Reconnects the peer connections whose secret has been revoked, and closes them after a grace period. */
   renew(isValid: (access: Access) => boolean): void {
     const stale = this.#allLinks().filter(({ remote }) => !isValid(remote.access));
     for (const { path, remote } of stale) {
@@ -229,7 +229,8 @@ export class PeerLinks {
   }
 
   /**
-   * Fails a forwarded request that the member's release does not support, so that another node may run it.
+   * Fails a client request that could not be forwarded because the target node's release is too old. The
+   * error tells the caller to try another node.
    */
   #failUnsupportedForward(member: MemberId, message: NodeMessage): void {
     if (message.kind !== "forward") return;
@@ -244,7 +245,7 @@ export class PeerLinks {
     const onLink = (link: Link): LinkHandlers => {
       rejection = this.#rejectionOf(link, true);
       if (rejection !== undefined) return this.#reject(link, rejection);
-      // A different member now has this address. Keep the connection to it, but fail the dial for `member`.
+      // If another node now has this address, keep the connection, but report that `member` was not reached.
       if (link.remote.id !== member) rejection = temporary(`is member ${link.remote.id} now`);
       return this.#open(link);
     };
@@ -271,7 +272,7 @@ export class PeerLinks {
     if (self.genesisId === "" && this.#ports.wouldJoin?.(genesisId) === false) return SUPERSEDED;
     if (genesisId !== "" && areRivals(genesisId, self.genesisId)) return RIVAL;
     if (self.genesisId !== "" && genesisId !== "" && genesisId !== self.genesisId) {
-      return permanent(`belongs to another cluster (genesis ${genesisId}, here ${self.genesisId})`);
+      return permanent(`belongs to another cluster (cluster ID ${genesisId}, expected ${self.genesisId})`);
     }
     const current = this.#members[link.path as NodePath].get(id)?.link;
     if (current !== undefined && current.remote.generation > generation) {
@@ -283,8 +284,8 @@ export class PeerLinks {
   #reject(link: Link, rejection: Rejection): LinkHandlers {
     const { reason } = rejection;
     this.#ports.trace("link rejected", { ...describe(link), reason });
-    // If the peer's cluster split from this one, close gracefully, so that the peer still gets the handshake
-    // reply and learns of this cluster.
+    // If the peer is in a cluster that split from ours, close gracefully instead of destroying the socket.
+    // The peer must still get the handshake reply, which tells it that our cluster exists.
     if (rejection === RIVAL) link.close();
     else link.terminate(reason);
     if (rejection === RIVAL) this.#ports.feed({ kind: "rival", node: introductionOf(link) });
@@ -328,8 +329,8 @@ export class PeerLinks {
         start = end;
         continue;
       }
-      // The cast is safe: the decoder accepts only gossip and peer messages from nodes. Messages that the
-      // router handles itself, such as dashboard reports, are passed on one by one instead of in a batch.
+      // The cast is safe: the decoder accepts only gossip and peer messages from nodes. Consecutive data
+      // messages are passed on as one batch. Others, such as dashboard reports, go one by one.
       const data = taken as readonly PeerMessage[];
       if (!isUnbatched(first)) while (end < taken.length && !isUnbatched(taken[end]!)) end++;
       const batch = end - start === data.length ? data : undefined;
@@ -341,8 +342,8 @@ export class PeerLinks {
 
   /**
    * Whether the messages come from this node's cluster. A node that has no cluster yet accepts only a full
-   * membership table, and then adopts the sender's cluster ID. It does not adopt the ID at the handshake,
-   * because the sender could die before sending the member list.
+   * membership table, and then adopts the sender's cluster ID. Adopting the ID earlier, at the handshake,
+   * could leave this node in a cluster with no known members if the sender died.
    */
   #isOfCluster(link: Link, messages: readonly Message[]): boolean {
     const { id, genesisId } = link.remote;
@@ -357,14 +358,14 @@ export class PeerLinks {
     );
     if (!isTable || genesisId === "") return false;
     this.#ports.feed({ kind: "genesis", genesisId });
-    // This node has just joined a cluster, so close its links to nodes outside it. Those nodes still believe
-    // that this node has no cluster, and would accept its gossip.
+    // This node has just joined a cluster. Close its connections to nodes of other clusters: their handshake
+    // said that this node had no cluster, so they would still accept its gossip.
     for (const other of this.#allLinks())
       if (other.remote.genesisId !== genesisId) this.#terminate(other, "it belongs to another cluster");
     return true;
   }
 
-  /** Rejects forwarded requests while the node is draining, and returns the other messages. */
+  /** During shutdown, rejects the client requests that other nodes forward. Returns the other messages. */
   #refuseForwards(link: Link, messages: readonly Message[]): readonly Message[] {
     return messages.filter((message) => {
       if (message.kind !== "forward") return true;
@@ -379,7 +380,7 @@ export class PeerLinks {
     link.terminate(reason);
   }
 
-  /** Removes the link, and tells the core if it was the member's last on its path. Idempotent. */
+  /** Removes a connection. If it was the member's last of its kind, tells the state machine. Idempotent. */
   #forget(link: Link): void {
     const path = link.path as NodePath;
     const member = link.remote.id as MemberId;
@@ -390,7 +391,7 @@ export class PeerLinks {
   }
 }
 
-/** Whether the message is never batched: gossip, and messages that are handled outside the core. */
+/** Whether a received message is delivered singly: gossip, and all that bypasses the state machine. */
 function isUnbatched(message: Message): boolean {
   const { kind } = message;
   const isForShell = kind === "secrets" || kind === "about" || isReport(message);
@@ -402,7 +403,7 @@ export function isReport(message: Message): message is ReportMessage {
   return message.kind === "askReport" || message.kind === "report";
 }
 
-/** Whether the message is for this node's Redis server, or subscribes to this node's key changes. */
+/** Whether a message from another node belongs to the Redis server, such as pub/sub or key tracking. */
 export function isForRedisServer(message: Message): message is RedisServerMessage {
   const { kind } = message;
   return (
@@ -436,7 +437,7 @@ function permanent(reason: string): Rejection {
 }
 
 /** The rejection for a dialled peer that has not joined or created a cluster yet. */
-const CLUSTERLESS = temporary("knows no cluster yet");
+const CLUSTERLESS = temporary("has not joined a cluster yet");
 const TOO_EARLY = temporary("connected before this node had joined a cluster");
 
 const RIVAL = temporary("is in a cluster that split from this one");

@@ -42,7 +42,7 @@ export class PeerRouter {
     this.#builds.set(self, BUILD);
   }
 
-  /** Delivers an input from a peer link to the component that handles it, by default the core. */
+  /** Routes an input from another node to the component that handles it, by default the state machine. */
   feed(input: Input): void {
     const { driver, rotation, dashboard } = this.#ports;
     if (input.kind === "peer") {
@@ -60,7 +60,7 @@ export class PeerRouter {
     else this.#onLinkDown(input.member);
   }
 
-  /** Sends a Redis server message to a member or to this node itself. Returns false if it cannot be sent. */
+  /** Sends a message for the Redis server to a node, which may be this one. Returns false if it cannot. */
   tell(member: MemberId, message: RedisServerMessage | PollRequest): boolean {
     if (member !== this.#self) return this.#ports.peers.tell(member, message);
     if (message.kind === "poll")
@@ -95,7 +95,10 @@ export class PeerRouter {
     else this.#ports.redis()?.handleMessage(from, message);
   }
 
-  /** Delivers a Redis client's message. This node's own Redis server has told its clients already. */
+  /**
+   * Delivers a message that a Redis client published to this node's Redis and SDK subscribers. If it was
+   * published on this node, the Redis subscribers have it already.
+   */
   #onPublish(from: MemberId, message: Publish): void {
     const { driver, redis, subscribers } = this.#ports;
     const { channel: name, payload } = message;

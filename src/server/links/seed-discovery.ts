@@ -29,7 +29,8 @@ export interface SeedDiscoveryPorts {
   /** The members that are not dead, by `host:port`. */
   liveMembers(): ReadonlyMap<string, NodeIdentity>;
   /**
-   * Dials one IP address of the seed `at`. Resolves to the peer's identity; `undefined` for this node itself.
+   * Connects to `ip`, one address of the seed name `at`. Resolves to the identity of the node that answers,
+   * or to `undefined` if this node has reached itself.
    *
    * @throws {CacheError} when the address is unreachable or the peer is rejected
    */
@@ -48,7 +49,7 @@ interface Answer {
 interface Round {
   readonly live: ReadonlyMap<string, NodeIdentity>;
   readonly hadCluster: boolean;
-  /** The dials of this round by IP address and port, so that names with a common address share one dial. */
+  /** This attempt's connections by IP address and port, so that seed names with one address share one. */
   readonly calls: Map<string, Promise<Answer>>;
 }
 
@@ -69,7 +70,7 @@ export class SeedDiscovery {
     this.#lookUp = ports.lookUp ?? lookUp;
   }
 
-  /** Why the last discovery round found no cluster at each seed. This node's own address is not listed. */
+  /** For each seed address except this node's own, why the last attempt to join through it failed. */
   get problems(): ReadonlyMap<string, Error> {
     return this.#problems;
   }
@@ -130,7 +131,7 @@ export class SeedDiscovery {
     if (this.#dialsInFlight >= DIALS_MAX) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     this.#dialsInFlight++;
     try {
-      // Skip this dial if another seed has answered meanwhile: its membership table lists all other nodes.
+      // Skip this seed if the node has meanwhile joined through another one, which told it of all members.
       if (!look.hadCluster && this.#ports.hasCluster())
         return { ip, who: new Error("was skipped, because another seed had answered") };
       return { ip, who: await this.#ports.meet(at, ip) };
@@ -143,7 +144,8 @@ export class SeedDiscovery {
   }
 
   /**
-   * Whether a seed is this machine's host name, which often resolves to an address the node is not bound to.
+   * Whether a seed address is this node's own host name and port. Connecting cannot always show that, because
+   * a host name often resolves to an IP address on which the node does not listen.
    */
   #isOwnName({ host, port }: Address, ips: readonly string[]): boolean {
     const own = hostname().toLowerCase();
@@ -171,5 +173,5 @@ function isRefusal(error: Error): error is CacheError {
 
 function clusterless(at: string, met: readonly NodeIdentity[]): CacheError {
   const names = met.map(({ id }) => id).join(", ");
-  return new CacheError("ERR_UNREACHABLE", `${at} (${names}) knows no cluster yet`);
+  return new CacheError("ERR_UNREACHABLE", `${at} (${names}) has not joined a cluster yet`);
 }

@@ -1,6 +1,6 @@
-// The name of this build: its release and commit. The bundler injects it (`esbuild.config.ts`).
+// The release and commit of the running code. The bundler injects them (`esbuild.config.ts`).
 
 declare const BUILD_NAME: string | undefined;
 
-/** The build name that nodes report to each other; "sources" when running unbundled. */
+/** The release and commit of the running code, or "sources" if it is not bundled. Nodes exchange it. */
 export const BUILD: string = typeof BUILD_NAME === "undefined" ? "sources" : BUILD_NAME;

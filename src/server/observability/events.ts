@@ -39,24 +39,24 @@ const LOG_LINES: Record<NodeEvent["type"], readonly [level: EventDescription["le
   waitingForSeeds: ["warn", "no cluster yet: waiting for these nodes"],
   ringChanged: ["info", "ring changed"],
   peerReachable: ["info", "peer reachable"],
-  fillStarted: ["info", "filling slots"],
-  fillFinished: ["info", "filled slots"],
+  fillStarted: ["info", "copying slots from other replicas"],
+  fillFinished: ["info", "finished copying slots from other replicas"],
   settled: ["info", "settled"],
   filledFromFew: [
     "warn",
     "slots are in sync again, but were copied from too few replicas: writes may be lost",
   ],
-  hintStored: ["debug", "hint stored"],
-  hintsReplayed: ["info", "hints replayed"],
+  hintStored: ["debug", "hint stored: an unreachable replica missed a write"],
+  hintsReplayed: ["info", "hints replayed: sent a replica the writes that it had missed"],
   hintsDropped: ["warn", "hints dropped, their slots will be synced instead"],
-  caughtUp: ["info", "caught up"],
+  caughtUp: ["info", "caught up with missed writes"],
   readRepaired: ["debug", "read repaired"],
   writeReissued: ["debug", "write re-issued with a newer version"],
-  writeDeduplicated: ["debug", "repeated write recognised"],
+  writeDeduplicated: ["debug", "recognised a retried write, and did not apply it again"],
   noQuorum: ["debug", "no quorum"],
   clockOff: ["error", "this node's clock is off: it coordinates no writes until the clock is set right"],
   versionRefused: ["warn", "refused a version from the future: the member's clock is ahead"],
-  evicting: ["warn", "evicting a member that is gone"],
+  evicting: ["warn", "evicting a dead member from the cluster"],
   availability: ["error", "the cache is unavailable: too many nodes are missing, see ringhold status"],
   majorityRecovered: ["warn", "the majority is lost: continuing in a new cluster without the missing nodes"],
   clusterSuperseded: ["warn", "another cluster has replaced this one: discarding all data and joining it"],
@@ -81,17 +81,17 @@ const COUNTERS: Record<NodeEvent["type"], readonly [counter: string, help: strin
   clockLeapt: ["clock_leaps_total", "Times the wall clock went forward by a second or more at once"],
   genesis: ["genesis_total", "Clusters that this node bootstrapped or discovered"],
   waitingForSeeds: ["seed_waits_total", "Times this node logged that it is waiting for its seeds"],
-  ringChanged: ["ring_changes_total", "Rings this node has used"],
-  peerReachable: ["peer_reachability_changes_total", "Changes of whether a peer's data link works"],
+  ringChanged: ["ring_changes_total", "Times this node switched to a new slot assignment"],
+  peerReachable: ["peer_reachability_changes_total", "Times a peer became reachable or unreachable"],
   fillStarted: ["fills_started_total", "Times this node began to copy slots from other replicas"],
   fillFinished: ["filled_entries_total", "Entries copied from other replicas into new or empty slots"],
-  settled: ["settled_total", "Rings for which all slots of this node became in sync"],
+  settled: ["settled_total", "Slot reassignments after which this node had all its data in sync"],
   filledFromFew: [
     "slots_filled_from_few_total",
     "Slots marked in sync although they were copied from too few replicas",
   ],
-  hintStored: ["hints_stored_total", "Hints stored for unreachable replicas"],
-  hintsReplayed: ["hints_replayed_total", "Hints that reached their target"],
+  hintStored: ["hints_stored_total", "Writes recorded for an unreachable replica (hinted handoff)"],
+  hintsReplayed: ["hints_replayed_total", "Missed writes delivered to a replica by hinted handoff"],
   hintsDropped: ["hints_dropped_total", "Hints dropped, by reason"],
   caughtUp: ["catch_ups_total", "Times this node fetched the writes that it had missed"],
   readRepaired: ["read_repairs_total", "Replicas brought up to date by a read"],
@@ -110,7 +110,7 @@ const COUNTERS: Record<NodeEvent["type"], readonly [counter: string, help: strin
     "clusters_superseded_total",
     "Times this node discarded its data to join a newer cluster",
   ],
-  leaving: ["leaves_total", "Times this node began to leave"],
+  leaving: ["leaves_total", "Times this node began to leave the cluster"],
   released: ["releases_total", "Times this node finished transferring its slots and left"],
 };
 
@@ -169,7 +169,7 @@ function detailsOf(event: NodeEvent): Partial<EventDescription> | undefined {
   }
 }
 
-/** Logs events and passes them to a listener. Counts them by metric name and label value, a bounded set. */
+/** Logs each node event, counts it for the metrics, and passes it to the application's listener. */
 export class EventRecorder {
   readonly #logger: NodeLogger;
   readonly #listener: ((event: NodeEvent) => void) | undefined;

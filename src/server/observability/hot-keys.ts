@@ -51,7 +51,7 @@ export class HotKeys {
   }
 
   write(writer: MetricWriter): void {
-    const help = "Share of this node's reads that its busiest keys take, from samples";
+    const help = "Estimated share of this node's reads that go to its most read keys";
     writer.metric("ringhold_hot_key_share", "gauge", help);
     for (const [key, share] of this.top()) writer.sample("ringhold_hot_key_share", { key }, share);
   }

@@ -21,8 +21,9 @@ import { DEFAULT_USER } from "../security/users.ts";
 import { METRICS_CONTENT_TYPE, type MetricsOptions } from "./prometheus.ts";
 
 /**
- * Request timeout. Longer than the connection limiter's authentication timeout, so that the limiter acts
- * first: it closes a burst of connections in small batches, whereas `node:http` closes them all at once.
+ * HTTP request timeout. It is longer than the login timeout in connection-limiter.ts, so that the limiter
+ * closes stalled connections first. The limiter works in small batches; `node:http` would close all at once
+ * and block the event loop.
  */
 const REQUEST_MS_MAX = 5_000;
 /** Keep-alive timeout. */
@@ -40,7 +41,7 @@ export interface Verdict {
 export interface HttpPages {
   /** Liveness probe: the process is running. */
   health(): Verdict;
-  /** Readiness probe: the node is in the ring and serving. */
+  /** Readiness probe: the node has joined a cluster and serves requests. */
   ready(): Verdict;
   /** Whether the cluster can lose any one node now without losing data. */
   safe(): Promise<Verdict>;
@@ -116,7 +117,7 @@ export interface HttpGuard {
   onAuthenticated?(remoteAddress: string): void;
 }
 
-/** Serves `pages`, with authentication if a secret is set. Unauthenticated connections get no keep-alive. */
+/** Serves the HTTP endpoints, with authentication if a secret is set. Keep-alive requires a login. */
 export function servePages(server: Server, pages: HttpPages, guard: HttpGuard): void {
   const ending = new WeakSet<object>();
   server.on("request", (request: IncomingMessage, response: ServerResponse) => {
@@ -124,7 +125,7 @@ export function servePages(server: Server, pages: HttpPages, guard: HttpGuard): 
     if (ending.has(request.socket)) return;
     const access = guard.isSecured ? accessIn(request.headers.authorization, guard) : OPEN_ACCESS;
     if (access !== undefined) guard.onAuthenticated?.(remoteOf(request));
-    // Count a failed login on any path, because the response reveals whether the credentials were right.
+    // Count wrong credentials even on public endpoints, because the response shows whether they were right.
     else if (request.headers.authorization !== undefined) guard.onWrongSecret?.(remoteOf(request));
     const answer = answerTo(pages, guard, request, access);
     // Request bodies are never read, so a connection that sent one cannot carry another request.
@@ -134,7 +135,7 @@ export function servePages(server: Server, pages: HttpPages, guard: HttpGuard): 
     else
       answer.then(
         (late) => respond(late, request, response, isLast),
-        // A rejected promise here is a bug. Drop the connection, and the browser retries.
+        // The handler fails only on a bug. Drop the connection; the dashboard then retries.
         () => request.socket.destroy(),
       );
   });
@@ -150,7 +151,7 @@ function respond(answer: Answer, request: IncomingMessage, response: ServerRespo
     ...(isLast ? { connection: "close" } : {}),
     ...answer.headers,
   });
-  // Node adds a second to `keepAliveTimeout`, which only newer versions can disable. Set the exact timeout.
+  // Set the idle timeout directly, because Node.js waits a second longer than `keepAliveTimeout` says.
   response.once("finish", () => request.socket.setTimeout(IDLE_MS_MAX));
   response.end(request.method === "HEAD" ? undefined : body);
 }
@@ -166,14 +167,19 @@ function answerTo(
   if (request.headers.origin !== undefined)
     return { status: 403, type: TEXT, body: "Cross-origin requests are not allowed\n" };
   if (request.method !== "GET" && request.method !== "HEAD") {
-    return { status: 405, type: TEXT, body: "Only GET and HEAD\n", headers: { allow: "GET, HEAD" } };
+    return {
+      status: 405,
+      type: TEXT,
+      body: "Only GET and HEAD are allowed\n",
+      headers: { allow: "GET, HEAD" },
+    };
   }
   const { path, host } = targetOf(request);
   if (path === "/healthz") return verdict(pages.health());
   if (path === "/readyz") return verdict(pages.ready());
   if (path === "/safez") return pages.safe().then(verdict);
-  // DNS rebinding protection: a rebinding page sends no Origin, but its own name as Host. Without a secret,
-  // nodes listen on loopback only, so any other Host is rejected.
+  // DNS rebinding protection: a malicious web page can reach this port under its own domain name, without an
+  // Origin header. A node without a secret listens on loopback only, so reject any other Host header.
   if (!guard.isSecured && !isLocalHostHeader(host))
     return {
       status: 403,
@@ -213,11 +219,11 @@ function verdict({ isGood, line }: Verdict): Answer {
 
 function accessIn(header: string | undefined, guard: HttpGuard): Access | undefined {
   const [, scheme = "", given = ""] = /^(Bearer|Basic) +(.+)$/i.exec(header ?? "") ?? [];
-  // Node decodes headers as Latin-1: convert the token back to bytes. A missing token counts as a wrong one.
+  // Treat all but Basic as a Bearer token, which may be empty. Node.js decoded its bytes as Latin-1.
   if (scheme.toLowerCase() !== "basic") return guard.accessOf(DEFAULT_USER, Buffer.from(given, "latin1"));
   const pair = Buffer.from(given, "base64");
   const colon = pair.indexOf(":");
-  // An empty name (`curl -u :SECRET`) means the cluster's secret, as with Redis clients.
+  // An empty user name (`curl -u :SECRET`) logs in with the cluster's secret.
   const name = colon === 0 ? DEFAULT_USER : pair.toString("utf8", 0, Math.max(0, colon));
   return guard.accessOf(name, pair.subarray(colon + 1));
 }

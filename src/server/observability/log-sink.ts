@@ -103,7 +103,7 @@ function reopen(): number {
   return openSync(`/proc/self/fd/${STDERR}`, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY);
 }
 
-/** Opens, writes and closes standard error each time, because a logger has no `close` method. */
+/** Writes through a new non-blocking descriptor for stderr, and closes it at once so that none leaks. */
 function writeReopened(bytes: Uint8Array): number {
   const file = reopen();
   try {

@@ -33,7 +33,7 @@ export function createLogger(
   const logGap = (lines: number) =>
     logger[level === "error" ? "error" : "warn"](
       { lines },
-      "lines are missing here: the log could not be written",
+      "log lines were dropped here, because the log output was blocked",
     );
   const logger = pino(options, destination ?? new LogSink(stderrWriter(), logGap));
   return logger;

@@ -6,7 +6,7 @@ import type { EventRecorder } from "./events.ts";
 import { type MetricsOptions, MetricWriter } from "./prometheus.ts";
 import type { RequestMetrics } from "./request-metrics.ts";
 
-/** The counters and gauges that are kept outside the core. */
+/** The counters and gauges that the I/O layer keeps, as opposed to those of the node's state machine. */
 export interface ShellCounts {
   readonly clients: number;
   readonly peerLinks: number;
@@ -55,14 +55,14 @@ function writeStatus(writer: MetricWriter, status: NodeStatus): void {
   const earlier = new Set(Object.values(status.lacking ?? {}).flat());
   const earlierHelp = "Members that have to be upgraded before all new features are enabled";
   writer.gauge("ringhold_members_to_upgrade", earlierHelp, earlier.size);
-  writer.gauge("ringhold_ready", "1 when in the ring and answering", Number(status.isReady));
+  writer.gauge("ringhold_ready", "1 when the node has joined and serves requests", Number(status.isReady));
   writer.gauge("ringhold_safe", "1 when every slot has all its copies", Number(status.isSafe));
   writer.metric("ringhold_members", "gauge", "Members in this node's view, by liveness");
   for (const liveness of LIVENESS) {
     const count = status.members.filter((member) => member.liveness === liveness).length;
     writer.sample("ringhold_members", { liveness }, count);
   }
-  const pinnedHelp = "Bytes of pinned entries and locks; writes fail at half of the budget";
+  const pinnedHelp = "Bytes of pinned entries and locks, which may use half of the store's memory";
   const skewSeconds = status.clockSkewMs / 1000;
   const gauges: readonly (readonly [string, string, number])[] = [
     ["slots_warming", "Slots that this node is still copying from other replicas", status.slotsWarming],
@@ -77,8 +77,8 @@ function writeStatus(writer: MetricWriter, status: NodeStatus): void {
     ["store_bytes", "Bytes of entries and their metadata", store.bytes],
     ["store_bytes_max", "Memory budget for entries", store.bytesMax],
     ["store_pinned_bytes", pinnedHelp, store.pinnedBytes ?? 0],
-    ["hints", "Hints held for unreachable replicas", hints.count],
-    ["hint_bytes", "Bytes of hints held for unreachable replicas", hints.bytes],
+    ["hints", "Missed writes recorded for unreachable replicas (hinted handoff)", hints.count],
+    ["hint_bytes", "Bytes of the records kept for hinted handoff", hints.bytes],
     ["requests_pending", "Requests in flight on this node", status.pending],
     ["clock_skew_seconds", "Clock skew of this node relative to the other members", skewSeconds],
     ["uptime_seconds", "Time since the node started", status.uptimeMs / 1000],
@@ -112,7 +112,7 @@ function writeCpu(writer: MetricWriter, cpu: CpuStatus): void {
 
 function writeShell(writer: MetricWriter, shell: ShellCounts): void {
   writer.gauge("ringhold_clients", "Clients connected", shell.clients);
-  writer.gauge("ringhold_peer_links", "Links to other nodes, all paths", shell.peerLinks);
+  writer.gauge("ringhold_peer_links", "Data and gossip connections to other nodes", shell.peerLinks);
   const droppedHelp = "Messages to other nodes that were dropped unsent";
   writer.counter("ringhold_peer_messages_dropped_total", droppedHelp, shell.messagesDroppedTotal);
   writer.metric("ringhold_connections_refused_total", "counter", "Connections refused, by reason");

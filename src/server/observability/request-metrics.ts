@@ -10,7 +10,7 @@ import type { MetricWriter } from "./prometheus.ts";
 export type RequestKind = Exclude<ClientRequest["kind"], "ping">;
 export type RequestOutcome = "ok" | ErrorCode;
 
-/** The kinds of request that have metrics. One-way notifications (`confirm`, `use`) and polls have none. */
+/** The kinds of request that have metrics. Long polls and one-way messages (`confirm`, `use`) have none. */
 const KINDS = [
   "get",
   "write",
@@ -27,7 +27,7 @@ const KINDS = [
   "await",
   "post",
 ] as const satisfies RequestKind[];
-/** Request kinds that wait for another client, so that their latency says nothing about the node. */
+/** Requests that wait for another client to release a lock or load a value, and so are slow by design. */
 const WAITING: ReadonlySet<string> = new Set<RequestKind>(["claim", "await"]);
 const OUTCOMES: readonly RequestOutcome[] = ["ok", ...ERROR_CODES];
 /** Upper bounds of the latency buckets: from a local read to a write that waited until its deadline. */
@@ -48,7 +48,7 @@ export interface RequestTotals {
   readonly errors: number;
   readonly hits: number;
   readonly misses: number;
-  /** Latency histogram over {@link BUCKETS_MS}. Omits waits for a lock or for another client's load. */
+  /** Request counts per latency bucket ({@link BUCKETS_MS}). Omits requests that wait for another client. */
   readonly times: readonly number[];
 }
 
@@ -99,7 +99,7 @@ export class RequestMetrics {
 
   /** Writes the request metrics for every kind, omitting error codes that never occurred. */
   write(writer: MetricWriter): void {
-    writer.metric("ringhold_requests_total", "counter", "Requests of clients answered, by kind and outcome");
+    writer.metric("ringhold_requests_total", "counter", "Client requests answered, by kind and outcome");
     for (const [kind, { outcomes }] of this.#kinds) {
       for (const [index, outcome] of OUTCOMES.entries()) {
         const count = outcomes[index] ?? 0;

@@ -1,17 +1,17 @@
-// Allocates memory for entries on demand, and only while the system has some to spare. Node.js needs headroom
-// for frames, values in transit and its heap, and dies if an allocation fails. When only that headroom is
-// left, the store evicts instead.
+// Allocates memory for entries on demand, and only while the system has some to spare. Node.js crashes if one
+// of its own allocations fails, so some memory is kept free for its heap and network buffers. When only that
+// reserve is left, the store evicts entries instead of growing.
 
 import type { AllocateMemory } from "../../core/store/segment-pool.ts";
 import type { NodeLogger } from "../observability/logger.ts";
 import { type MemoryLimit, memoryLimits, tightestLimit } from "./memory-limits.ts";
 
-/** Memory kept free for Node.js itself. Network buffers and uncollected garbage can take half of it. */
+/** Memory that the store leaves free for Node.js itself, such as its network buffers and garbage. */
 const SPARE_BYTES = 64 * 2 ** 20;
 /** Minimum interval between warnings; the store retries a refused allocation about every second. */
 const WARN_INTERVAL_MS = 10 * 60_000;
 
-/** Memory that a node needs beyond its `memory` option: twice the process's startup size, plus headroom. */
+/** Memory that a node needs on top of its `memory` option: 128 MiB for the process, plus a free reserve. */
 const OVERHEAD_BYTES = 128 * 2 ** 20 + SPARE_BYTES;
 
 /** Warns when a system memory limit is too low for the node's `memory` option. */
@@ -20,10 +20,10 @@ export function warnIfMemoryLimitLow(memoryBytes: number, logger: NodeLogger, li
   const neededBytes = memoryBytes + OVERHEAD_BYTES;
   if (smallest === undefined || smallest.bytes >= neededBytes) return;
   const facts = { memoryBytes, neededBytes, limitBytes: smallest.bytes, limitOf: smallest.of };
-  logger.warn(facts, "the memory limit is too low for `memory`: values will be evicted before it is used up");
+  logger.warn(facts, "the memory limit is too low for `memory`: raise the limit, or lower that option");
 }
 
-/** Returns the store's allocator, which refuses and warns when the system is short of memory. */
+/** Returns the store's allocator, which warns and returns `undefined` if the system is low on memory. */
 export function entryAllocator(
   logger: NodeLogger,
   nowMs: () => number,

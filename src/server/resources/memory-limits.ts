@@ -63,7 +63,7 @@ function containerLimits(read: ReadText): readonly MemoryLimit[] {
   );
 }
 
-/** Returns the directories of a cgroup and its ancestors. In a container, the root may be its own cgroup. */
+/** Returns the directories of a cgroup and its ancestors, including `top`, which may have limits too. */
 export function foldersUpTo(top: string, path: string | undefined): readonly string[] {
   if (path === undefined) return [];
   const folders = [top];

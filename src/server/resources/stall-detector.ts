@@ -1,20 +1,20 @@
 // Detects event loop stalls: a long garbage collection, a blocking call in the embedding program, SIGSTOP, a
-// paused virtual machine. A stalled node must not trust its timers (the replies they wait for are unread in
-// the sockets), and may have missed writes; so the core is told how long the stall lasted.
+// paused virtual machine. After a stall, timeouts may fire although the replies are waiting in the sockets,
+// and the node may have missed writes. So the node's state machine is told how long the stall lasted.
 //
 // Two checks, both in monotonic time, because neither catches everything:
 // 1. A heartbeat timer every 100 ms. If it fires more than 100 ms late, the loop stalled for that long,
 //    however busy it looked.
-// 2. Every input to the driver. The heartbeat guarantees an observation every 100 ms, so a gap of more than
-//    200 ms before an input is a stall. This matters after SIGSTOP: the process wakes inside epoll and reads
-//    its sockets before running timers, so it would answer a request before seeing the late heartbeat.
+// 2. A check before each input to the state machine. The heartbeat runs every 100 ms, so more than 200 ms
+//    without any activity is a stall. This matters after SIGSTOP, when the process reads its sockets before
+//    it runs timers. Without this check, it would answer a request before it noticed the late heartbeat.
 //
 // A stall that an input has reported is not reported again by the next heartbeat.
 
-/** Interval of the timer that measures event loop lag. A longer one would miss stalls of 200 ms. */
+/** Interval of the timer that measures event loop lag. It is short enough to detect any stall of 200 ms. */
 export const HEARTBEAT_MS = 100;
 
-/** Event loop lag above this counts as a stall. The threshold is above the pause of a minor GC. */
+/** Event loop lag above this counts as a stall. Routine (minor) garbage collections are shorter. */
 export const LATE_MS_MAX = 100;
 
 /** Detects event loop stalls. Reads no clock itself: callers pass monotonic milliseconds. */

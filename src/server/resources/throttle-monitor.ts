@@ -3,7 +3,7 @@
 import { type CpuStatus, THROTTLED_SHARE_MAX, throttledShare } from "../../core/status.ts";
 import type { NodeLogger } from "../observability/logger.ts";
 
-/** The period over which CPU throttling is averaged. A shorter one would warn of every garbage collection. */
+/** CPU throttling is averaged over this long, so that one garbage collection does not cause a warning. */
 const WINDOW_MS = 10_000;
 /** The shortest time between two warnings. */
 const WARNING_SPACING_MS = 60_000;
@@ -13,7 +13,7 @@ export class ThrottleMonitor {
   readonly #read: () => CpuStatus;
   readonly #logger: NodeLogger;
   #status: CpuStatus;
-  /** The start of the current window; `undefined` until the first {@link review}. */
+  /** The time and counters at the start of the averaging period; unset until the first {@link review}. */
   #window: { readonly sinceMs: number; readonly status: CpuStatus } | undefined;
   #warnedMs = Number.NEGATIVE_INFINITY;
 
@@ -28,7 +28,7 @@ export class ThrottleMonitor {
     return this.#status;
   }
 
-  /** Takes a sample. Returns whether the process was throttled since the previous one. */
+  /** Reads the cgroup's counters. Returns whether the CPU quota paused the process since the last call. */
   sample(): boolean {
     const before = this.#status;
     this.#status = this.#read();

@@ -32,21 +32,24 @@ export function denialReason(request: ClientRequest, access: Access): string | u
     case "write": {
       const { change, key } = request;
       if (change.type !== "commit") return onKey(classOf(change), key, access);
-      // Authorize each key in the transaction. The request's own `key` only names an internal record.
+      // Check every key that the transaction writes. `request.key` is internal, and needs no permission.
       const objections = change.items.map((item) => onKey(classOfItem(item), item.key, access));
       return objections.find((objection) => objection !== undefined);
     }
     case "scan":
-      // A scan's cursor reveals a key name, so the scan must stay within the user's key prefixes.
+      // Require a prefix that the user may read. Filtering the results is not enough, because the returned
+      // cursor contains a key name.
       if (mayUse(grants, "read") && hasGrantedPrefix(grants, request.prefix)) return undefined;
       return denied(access, `list keys that begin with ${show(request.prefix)}`);
     case "follow":
-      // The change feed reveals hashes of all changed keys, so it needs read permission on all keys.
+      // Following all key changes reveals hashes of the changed keys, so it needs read permission on all
+      // keys.
       return mayUseAllKeys(grants, "read") ? undefined : denied(access, "follow the changes of all keys");
     case "post":
       return onKey("write", request.channel, access);
     case "poll": {
-      // Only opening a feed names a topic. A connection can read no feeds but its own.
+      // Only the request that opens a subscription (it has a `plan`) needs a check. Later polls can read only
+      // the subscriptions that their own connection opened.
       const { plan } = request;
       if (plan === undefined) return undefined;
       if (mayUseKey(grants, "read", plan.type === "keyspace" ? "" : plan.name)) return undefined;
@@ -68,7 +71,7 @@ export function denialReason(request: ClientRequest, access: Access): string | u
       return onKey("read", request.key, access);
     case "invalidateAll":
     case "invalidateUpTo":
-      // Tagged entries may be under any prefix, so invalidating a tag needs permission for all keys.
+      // Any key may carry a tag, so invalidating by tag needs the delete permission on all keys.
       if (request.tags.length > 0 && !mayUseAllKeys(grants, "delete"))
         return denied(access, "invalidate tags");
       if (mayUse(grants, "delete") && request.prefixes.every((prefix) => hasGrantedPrefix(grants, prefix)))

@@ -103,7 +103,7 @@ export class Credentials {
       : undefined;
   }
 
-  /** Whether an earlier authentication still holds: its secret is accepted and its grants are unchanged. */
+  /** Whether a past login is still valid: its secret is still accepted and its permissions are the same. */
   isValid(access: Access): boolean {
     if (!this.isSecured) return true;
     const { user: name, grants, provedBy } = access;

@@ -1,8 +1,9 @@
 // Tracks secret rotation. Nodes exchange the fingerprints of their secrets, so that a node that missed a
 // rotation step is reported before the next step would lock it out.
 //
-// The majority's list is taken as the cluster's (this node's own when there is no majority); a member with a
-// different list is behind. Fingerprints are sent only over authenticated links.
+// The list of fingerprints (hashes) that most members have counts as the correct one. Without a majority,
+// this node's own list does. A member with a different list is reported as `behind`. Fingerprints are sent
+// only over authenticated links.
 
 import { equalLists } from "../../base/acl-grants.ts";
 import type { MemberId } from "../../base/ids.ts";
@@ -27,8 +28,9 @@ export class SecretRotationTracker {
   }
 
   /**
-   * Reports the members whose secret fingerprints differ from the majority's; `own` are this node's. Dead
-   * members are forgotten. Suspected members are kept, because they would not resend their fingerprints.
+   * Reports the members whose secrets differ from the majority's. `own` lists this node's secret
+   * fingerprints. Deletes the records of dead members. It keeps those of members only suspected to be dead,
+   * because a member sends its fingerprints again only when it reconnects or its secrets change.
    */
   status(own: readonly string[], members: readonly Pick<MemberStatus, "id" | "liveness">[]): SecretsStatus {
     const present = new Set(members.filter(({ liveness }) => liveness !== "dead").map(({ id }) => id));
@@ -44,7 +46,7 @@ export class SecretRotationTracker {
   }
 }
 
-/** The fingerprint list held by a majority of members; this node's own list if there is no majority. */
+/** Returns the list of secret fingerprints that most members have, or `own` if there is no majority. */
 function majorityList(lists: readonly (readonly string[])[], own: readonly string[]): readonly string[] {
   const counts = new Map<string, number>();
   for (const list of lists) counts.set(list.join(), (counts.get(list.join()) ?? 0) + 1);

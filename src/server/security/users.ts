@@ -101,7 +101,7 @@ function parseClasses(value: unknown, user: string): readonly CommandClass[] {
   const given = bounded(value, `${user}: classes`, COMMAND_CLASSES.length);
   for (const name of given) {
     if (!COMMAND_CLASSES.includes(name as CommandClass))
-      throw new BadUsers(`${user}: classes must be of ${COMMAND_CLASSES.join(", ")}`);
+      throw new BadUsers(`${user}: classes must be among ${COMMAND_CLASSES.join(", ")}`);
   }
   return COMMAND_CLASSES.filter((name) => given.includes(name));
 }
@@ -156,5 +156,5 @@ function record(value: unknown, at: string, fields: readonly string[]): Record<s
 /** Checks that the value is an array of 1 to `lengthMax` items. */
 function bounded(value: unknown, at: string, lengthMax: number): readonly unknown[] {
   if (Array.isArray(value) && value.length >= 1 && value.length <= lengthMax) return value;
-  throw new BadUsers(`${at} must be a list of 1 to ${lengthMax}`);
+  throw new BadUsers(`${at} must be a list of 1 to ${lengthMax} items`);
 }
