@@ -1,4 +1,4 @@
-// bentocache L2 driver: the layer that all instances of an application share.
+// Ringhold driver for bentocache's L2 layer, the cache that all instances of an application share.
 
 import type { Cache } from "../index.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
@@ -23,7 +23,7 @@ export interface RingholdDriverOptions {
 export function ringholdDriver(options: RingholdDriverOptions) {
   return {
     options,
-    /** bentocache calls this with the options above, merged with the options that it gives every driver. */
+    /** Creates the driver. bentocache passes in `options`, merged with its defaults such as `prefix`. */
     factory: ({ cache, prefix = "" }: RingholdDriverOptions): RingholdDriver =>
       new RingholdDriver(cache, prefix.replace(/:+$/, "")),
   };

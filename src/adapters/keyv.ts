@@ -3,11 +3,11 @@
 // The two versions call the same methods with different meanings:
 //
 //                        Keyv 5                    Keyv 6
-//   keys, both ways      begin with the namespace  come without it
+//   keys in and out      include the namespace     omit the namespace
 //   default namespace    "keyv"                    none
 //   deleteMany returns   one boolean               a boolean for each key
 //
-// An entry has the same name in the cluster with both, so an application keeps its entries when it upgrades.
+// The adapter stores an entry under the same key for both versions, so entries survive a Keyv upgrade.
 
 import { EventEmitter } from "node:events";
 import type { Cache } from "../index.ts";
@@ -26,8 +26,8 @@ export interface KeyvRingholdEntry {
 }
 
 /**
- * A store for `new Keyv({ store })`. Takes the cache, or a view of it for a part of the keys. Each Keyv needs
- * a store of its own.
+ * A store for `new Keyv({ store })`. It takes a cache, or a `cache.view(prefix)` to use only keys with that
+ * prefix. Each Keyv instance needs its own store.
  *
  * @example
  * ```ts
@@ -36,7 +36,7 @@ export interface KeyvRingholdEntry {
  * ```
  */
 export class KeyvRinghold extends EventEmitter {
-  /** Keyv 5 enables `iterator` only for a fixed list of dialects, and reads the dialect from here. */
+  /** Poses as a Redis store, because Keyv 5 enables `iterator` only for store types that it knows. */
   readonly opts = { dialect: "redis", url: "" };
   /** The key namespace, which Keyv assigns when it is given this store. */
   namespace: string | undefined;
@@ -74,7 +74,7 @@ export class KeyvRinghold extends EventEmitter {
     return true;
   }
 
-  /** Returns `true` for each entry. Keyv 5's types declare no result, but its callers get the list. */
+  /** Stores the entries and returns `true` for each. This `void` overload exists for Keyv 5's types. */
   setMany(entries: KeyvRingholdEntry[]): Promise<void>;
   setMany(entries: KeyvRingholdEntry[]): Promise<boolean[]>;
   async setMany(entries: KeyvRingholdEntry[]): Promise<unknown> {
@@ -116,7 +116,7 @@ export class KeyvRinghold extends EventEmitter {
 
   #prefix(): string {
     if (this.namespace) return `${this.namespace}:`;
-    // Without a prefix of some kind, a plain `new Keyv({ store }).clear()` would empty the cluster.
+    // Keyv 6 has no default namespace, so use "keyv:". With no prefix, `clear()` would empty the cluster.
     return this.#isKeyv6 && !this.#isView ? "keyv:" : "";
   }
 

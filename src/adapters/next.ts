@@ -1,10 +1,12 @@
 // Next.js cache handlers, for `"use cache"` entries and for pages, routes and fetched data. All servers of an
 // application serve the same content, and a tag revalidated on one server is revalidated on all.
 //
-// Entries are invalidated in two ways. An entry's own tags are cluster tags, so `invalidateTags` from any
-// client removes it at once. In addition, the time of each tag's revalidation is recorded. Next.js needs that
-// for soft tags (those of the route that reads an entry), for stale-while-revalidate, and for an entry whose
-// rendering began before the revalidation and that is stored after it.
+// Entries are invalidated in two ways. First, each entry is stored with its Next.js tags as Ringhold tags, so
+// any client can remove it at once with `invalidateTags`. Second, the handlers record when each tag was last
+// revalidated, and check that time on every read. The recorded time covers three further cases:
+// - soft tags, which belong to the route that reads an entry and are not stored with the entry;
+// - stale-while-revalidate;
+// - an entry that began rendering before the revalidation, but was stored after it.
 //
 // While the cluster is unreachable, reads miss and pages are rendered again.
 
@@ -41,7 +43,7 @@ export interface ComponentCacheHandler {
   expireTags(...tags: string[]): Promise<void>;
 }
 
-/** Prevents an unhandled rejection if connecting fails. Calls that await the returned promise still fail. */
+/** Returns the cache as a promise that causes no unhandled rejection. Awaiting it can still throw. */
 function opening(cache: Cache | Promise<Cache>): Promise<Cache> {
   const opened = Promise.resolve(cache);
   opened.catch(() => undefined);
@@ -97,7 +99,8 @@ export function componentCacheHandler(
       if (pending.get(key) === stored) pending.delete(key);
     },
     async refreshTags() {},
-    // Infinity makes Next.js pass the route's implicit (soft) tags to `get`, which checks their expiry.
+    // Returning Infinity tells Next.js that `get` checks tag expiry itself. Next.js then passes the route's
+    // implicit tags ("soft tags") to `get`.
     getExpiration: async () => Number.POSITIVE_INFINITY,
     updateTags: (tags, durations) =>
       records.revalidate(tags, durations && (durations.expire ?? Number.POSITIVE_INFINITY)),
@@ -168,7 +171,7 @@ export function pageCacheHandler(
   };
 }
 
-/** Returns the Next.js build ID as a key prefix, because a cached page only works with its own build. */
+/** Returns the Next.js build ID, for use in keys: a cached page works only with the build that made it. */
 function buildIn(folder: string | undefined): string {
   if (folder === undefined) return "";
   try {
@@ -232,7 +235,7 @@ class PageCacheHandler {
 
 /** Backdates a page so that Next.js treats it as stale: it serves the page once more and refreshes it. */
 function backdated(page: Omit<StoredPage, "tags">): Omit<StoredPage, "tags"> {
-  // Cached `fetch` data can stay fresh for any length of time, so give it the earliest possible date.
+  // Cached `fetch` data may have any revalidation period. Use the earliest date, which is always stale.
   if (page.value?.kind === "FETCH") return { ...page, lastModified: Number.MIN_SAFE_INTEGER };
   return { ...page, lastModified: nowMs() - 2000, cacheControl: { ...page.cacheControl, revalidate: 1 } };
 }

@@ -75,7 +75,7 @@ export function instrument(cache: Cache): Cache {
   return wrap(cache);
 }
 
-/** Binds a callback to the active span. It would otherwise run in the context of the socket's reply. */
+/** Binds a callback to the active span. Otherwise the span is lost when a socket event invokes it. */
 function inThisSpan(argument: unknown): unknown {
   return typeof argument === "function" ? context.bind(context.active(), argument) : argument;
 }

@@ -6,7 +6,10 @@
 import type { Cache } from "../index.ts";
 import { Counters, msLeft, type Window } from "./internal/fixed-window-counters.ts";
 
-/** The shortest rate limit window. A window of 0 would never end here, but the libraries expect it to. */
+/**
+ * The shortest window. Rate limiter libraries expect a window of 0 ms to end at once, but this adapter's
+ * counters treat 0 as "never ends".
+ */
 const WINDOW_MS_MIN = 1;
 
 export interface RateLimitStoreOptions {
@@ -143,7 +146,7 @@ class FastifyStore {
     report(this.#counters.refund(this.#prefix + key, Math.max(WINDOW_MS_MIN, timeWindow)), done);
   }
 
-  /** Returns the store for one route. `route` is typed loosely, as the library's declared type is wrong. */
+  /** Returns the store for one Fastify route. `route` is an `object`, as the plugin's type is wrong. */
   child(route: object): FastifyStore {
     const options: FastifyLimitOptions = route;
     const { method, url } = options.routeInfo ?? {};
@@ -157,7 +160,7 @@ class FastifyStore {
     return { current: window.count, ttl: ttl || msLeft(window) };
   }
 
-  /** Returns the lockout for a client that is `beyond` calls over the limit, or 0 for no lockout. */
+  /** Returns how many ms to block a client that is `beyond` calls over the limit; 0 means no extra block. */
   #penaltyMs(beyond: number, timeWindow: number): number {
     if (beyond <= 0) return 0;
     if (this.#options.continueExceeding) return timeWindow;
@@ -172,7 +175,7 @@ function report(result: Promise<Window | undefined>, done: CountCallback): void 
   );
 }
 
-/** Caps the exponential backoff, which doubles with each call, at one year. */
+/** The longest time that a client is blocked by exponential backoff: one year. */
 const PENALTY_MS_MAX = 365 * 24 * 3_600_000;
 
 /** The parts of rate-limiter-flexible that this adapter uses. */
@@ -190,8 +193,8 @@ export interface FlexibleLibrary<Options, Limiter> {
 type StoreBase = new (options: object) => { readonly points: number };
 
 /**
- * The limiter of rate-limiter-flexible for this cache: takes the options of `RateLimiterRedis`, with the
- * cache as `storeClient`.
+ * Returns a rate-limiter-flexible limiter class that counts in Ringhold. The class takes the same options as
+ * `RateLimiterRedis`, with a Ringhold cache as `storeClient`.
  *
  * @example
  * ```ts

@@ -1,5 +1,5 @@
-// Driver for unstorage, and so for Nitro and Nuxt. They import a driver by module name and pass it options
-// from their configuration, hence the default export and `url` as an alternative to `cache`.
+// Driver for unstorage, the storage layer of Nitro and Nuxt. These frameworks load a driver by module name,
+// so it is the default export. Their configuration cannot hold a client, so the driver also accepts a `url`.
 
 import { type Cache, type CacheOptions, connect } from "../index.ts";
 import { asBuffer } from "./internal/buffers.ts";

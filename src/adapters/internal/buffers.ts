@@ -1,6 +1,6 @@
 // The cache returns bytes as a Uint8Array; libraries for Node.js expect a Buffer.
 
-/** Returns a Buffer over the same memory for bytes, and any other value as it is. */
+/** Converts a Uint8Array to a Buffer without copying. Returns any other value unchanged. */
 export function asBuffer(value: unknown): unknown {
   return value instanceof Uint8Array ? Buffer.from(value.buffer, value.byteOffset, value.length) : value;
 }

@@ -11,7 +11,7 @@ export interface Window {
   readonly endsAt: number;
 }
 
-/** An application's key generator may return a number, such as a user id. */
+/** A rate limit key. It may be a number, because applications often use a numeric user ID. */
 type Key = string | number;
 
 /** Counters for keys of any length. A `windowMs` of 0 means that the window never ends. */
@@ -25,7 +25,8 @@ export class Counters {
   /** Increments the counter, and starts a new window if none is active. */
   async add(key: Key, { by, windowMs }: { readonly by: number; readonly windowMs: number }): Promise<Window> {
     const name = this.#nameOf(key);
-    // The two requests are pipelined. The read may run before the increment and so see no current window.
+    // Send the increment and the read of the expiry time together, to save a round trip. If the read runs
+    // first, it may find no current window; the increment then starts a new one.
     const [count, entry] = await Promise.all([
       this.#cache.increment(name, by, { ttl: ttlOf(windowMs) }),
       this.#cache.getEntry<number>(name),
@@ -56,7 +57,7 @@ export class Counters {
     const name = this.#nameOf(key);
     const options = { ttl: ttlOf(windowMs) };
     const count = await this.#cache.increment(name, -1, options);
-    // Undo the decrement: since the read, the window has ended or another refund brought the count to 0.
+    // Undo a decrement below 0. The window ended, or another refund ran, after the count was read.
     if (count < 0) await this.#cache.increment(name, 1, options);
     return { ...window, count: Math.max(0, count) };
   }

@@ -1,6 +1,6 @@
-// Wraps a cache with the semantics that key-value libraries expect: any string is a key, and a ttl that has
-// already passed deletes the entry. An entry whose key had to be hashed stores its key beside its
-// value, so that listing returns the key that the library wrote.
+// Wraps a cache with the semantics that key-value libraries expect: any string is a valid key, and a TTL that
+// has already passed deletes the entry. Keys that Ringhold would reject are hashed. Such an entry stores the
+// original key with its value, so that listing can return the original key.
 
 import type { Cache, Ttl } from "../../index.ts";
 import { headOf, isHashed, nameOf } from "./long-key-hashing.ts";
@@ -16,7 +16,7 @@ export interface StoreEntry {
   readonly ttl?: Ttl | undefined;
 }
 
-/** The stored value of a hashed key. The original key is JSON-encoded to preserve unpaired surrogates. */
+/** What is stored under a hashed key: the original key (as JSON, to keep invalid Unicode) and the value. */
 type KeyedValue = readonly [keyJson: string, value: unknown];
 
 /** The cache operations that adapters need, for keys of any length. Cache errors pass through unchanged. */
@@ -83,7 +83,10 @@ export class LibraryStore {
     for await (const names of this.#pages(prefix)) await this.deleteMany(await this.#keysOf(names, prefix));
   }
 
-  /** Returns the keys that begin with `prefix`, in no order. Reads a value only to recover a hashed key. */
+  /**
+   * Returns the keys that begin with `prefix`, unordered. For a hashed key, it reads the original key from
+   * the entry.
+   */
   async keys(prefix = ""): Promise<string[]> {
     const keys: string[] = [];
     for await (const names of this.#pages(prefix)) keys.push(...(await this.#keysOf(names, prefix)));
@@ -97,7 +100,10 @@ export class LibraryStore {
     }
   }
 
-  /** Yields pages of stored keys that match the first 128 code points of `prefix`. Callers check the rest. */
+  /**
+   * Yields pages of stored keys that may begin with `prefix`. Hashed keys keep only their first 128 code
+   * points, so callers must compare a longer prefix with the original key.
+   */
   async *#pages(prefix: string): AsyncGenerator<readonly string[], void> {
     let names: string[] = [];
     for await (const name of this.#cache.keys({ prefix: headOf(prefix) })) {

@@ -1,10 +1,10 @@
-// Maps the keys of other libraries to cluster keys ("names"). Libraries allow any string as a key, such as a
-// URL of several kilobytes; the cluster accepts 1 to 1,024 bytes of valid Unicode, including a view's prefix.
+// Maps the keys of other libraries to valid Ringhold keys. Libraries allow any string as a key, such as a URL
+// of several kilobytes. Ringhold accepts 1 to 1,024 bytes of valid Unicode, including any key prefix.
 //
 // 1. A key that the cluster accepts is used unchanged, so that other programs and releases find the entry.
-// 2. Any other key becomes its head (the first 128 code points) plus its SHA-256 digest. The head keeps the
-//    entry inside the prefixes that are listed, cleared or granted to a user.
-// 3. A key that looks like a hashed name is hashed too, so no key can be crafted to reach another's entry.
+// 2. Any other key becomes its first 128 code points plus its SHA-256 digest. Keeping the start of the key
+//    lets listing, clearing and access control by prefix still work.
+// 3. A key that looks already hashed is hashed too, so a crafted key cannot collide with a hashed one.
 
 import { createHash } from "node:crypto";
 import type { Cache } from "../../index.ts";
@@ -13,7 +13,7 @@ const KEY_BYTES_MAX = 1024;
 const DIGEST_LABEL = "~ringhold-sha256:";
 const DIGEST_LENGTH = 64;
 
-/** Matches a key's first 128 code points: at most 512 of a key's 1,024 bytes, leaving room for a prefix. */
+/** Matches the part of a long key that is kept unhashed: the first 128 code points (at most 512 bytes). */
 const HEAD = /^\P{Surrogate}{0,128}/u;
 
 /** Returns the cluster key for a library's key: the key itself if it is valid, otherwise a hashed form. */
@@ -33,12 +33,15 @@ export function headOf(key: string): string {
   return HEAD.exec(key)?.[0] ?? "";
 }
 
-/** Returns whether `cache` is a view (it adds a key prefix): only a view rejects a key of maximum length. */
+/**
+ * Returns whether `cache` adds a key prefix, as `cache.view(prefix)` does. It tests a key of maximum length,
+ * which becomes too long if a prefix is added.
+ */
 export function isView(cache: Cache): boolean {
   return !isKeyOf(cache, "k".repeat(KEY_BYTES_MAX));
 }
 
-/** Returns whether `cache` accepts the key. `view()` validates its argument as a key, without I/O. */
+/** Returns whether the key is valid for `cache`. It calls `view(key)` only to validate without any I/O. */
 function isKeyOf(cache: Cache, key: string): boolean {
   try {
     cache.view(key);

@@ -1,5 +1,5 @@
-// Revalidation times of Next.js tags: one record per tag, checked on every read of an entry. A record must
-// outlive the entries that it invalidates, so it never expires, whatever the client's default ttl.
+// Stores when each Next.js tag was last revalidated: one record per tag, checked on every read of an entry.
+// The records never expire, because an invalidated entry would look fresh again once its record was gone.
 
 import { createHash } from "node:crypto";
 import type { Cache } from "../../index.ts";
@@ -7,7 +7,10 @@ import type { Cache } from "../../index.ts";
 /** Longer keys are hashed. Next.js keys can be long, because they contain the cached function's arguments. */
 const KEY_CHARACTERS_MAX = 200;
 
-/** The cluster's limits on tags per entry and tag size. The adapter itself checks tags that exceed them. */
+/**
+ * Ringhold's limits on the number of tags per entry and on a tag's size. Tags beyond these limits are not
+ * stored as Ringhold tags, but their revalidation times are still checked on reads.
+ */
 const TAGS_MAX = 64;
 const TAG_BYTES_MAX = 255;
 
@@ -44,12 +47,12 @@ export class TagRecords {
     return records.some(({ stale }) => stale > timestamp) ? "stale" : "fresh";
   }
 
-  /** Marks the tags' entries as stale. @param expire Seconds for which they may still be served. */
+  /** Marks all entries with these tags as stale. They may still be served for `expire` seconds. */
   async revalidate(tags: readonly string[], expire = 0): Promise<void> {
     const cache = await this.#cache;
     const now = nowMs();
     const names = tags.map((tag) => this.#nameOf(tag));
-    // Read the tags' previous records, so that an entry that has already expired does not become stale again.
+    // Carry over each tag's previous expiry cutoff. Otherwise expired entries could be served again as stale.
     const earlier = expire === 0 ? [] : await cache.getMany<TagRecord>(names, { near: false });
     const entries = names.map((key, index) => {
       const floor = expire === 0 ? now : floorOf(earlier[index], now);
@@ -64,7 +67,7 @@ export class TagRecords {
   }
 }
 
-/** Returns the time by the clock that Next.js uses. */
+/** Returns the Unix time in milliseconds, computed from `performance.now()` as Next.js does. */
 export function nowMs(): number {
   return Math.round(performance.timeOrigin + performance.now());
 }
@@ -75,7 +78,7 @@ export function shortened(key: string): string {
   return isUsable ? key : createHash("sha256").update(key).digest("hex");
 }
 
-/** Returns the tags of an entry that fit the cluster's limits. */
+/** Returns those Next.js tags that can be stored as Ringhold tags, which are limited in size and number. */
 export function ownTags(tags: readonly string[]): readonly string[] {
   return tags.filter(isClusterTag).slice(0, TAGS_MAX);
 }
