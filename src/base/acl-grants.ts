@@ -1,6 +1,6 @@
-// Access control lists (ACL): a user is granted command classes on key prefixes. Nodes enforce the grants on
-// each authenticated connection. Clients receive their own, so that they can reject a bulk call before
-// sending any of it.
+// Access control lists (ACL): a user may run certain classes of commands on certain key prefixes. Nodes
+// enforce these grants on each authenticated connection. A client is also told its user's grants, so that it
+// can reject a forbidden bulk call before sending any part of it.
 //
 // Two rules: anything not granted is denied, and a command on keys also needs a matching prefix.
 
@@ -18,8 +18,8 @@ export const COMMAND_CLASSES = ["read", "write", "delete", "admin", "cluster"] a
 export type CommandClass = (typeof COMMAND_CLASSES)[number];
 
 /**
- * Limits on a user's prefixes and on the bytes of each, so that the grants fit in the handshake. A users file
- * that exceeds them is rejected.
+ * The most key prefixes that one user can be granted, and the most bytes per prefix. The limits keep the
+ * grants small enough for the connection handshake. A users file that exceeds them is rejected.
  */
 export const PREFIXES_MAX = 16;
 export const PREFIX_BYTES_MAX = 128;
@@ -31,7 +31,7 @@ export interface Grants {
   readonly prefixes: readonly string[];
 }
 
-/** Whether the command class is granted, ignoring key prefixes. `undefined` grants permit everything. */
+/** Whether the user may run this class of commands, ignoring key prefixes. True if `grants` is undefined. */
 export function mayUse(grants: Grants | undefined, commandClass: CommandClass): boolean {
   return grants === undefined || grants.classes.includes(commandClass);
 }
@@ -46,7 +46,7 @@ export function mayUseAllKeys(grants: Grants | undefined, commandClass: CommandC
   return grants === undefined || (grants.classes.includes(commandClass) && grants.prefixes.includes(""));
 }
 
-/** Whether the key, or every key with this prefix, falls under a granted prefix. */
+/** Whether the user's grants cover this key. Given a key prefix, whether they cover all keys under it. */
 export function hasGrantedPrefix(grants: Grants | undefined, keyOrPrefix: string): boolean {
   return grants === undefined || grants.prefixes.some((prefix) => keyOrPrefix.startsWith(prefix));
 }

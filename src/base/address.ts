@@ -31,8 +31,9 @@ export function formatAddress(address: Address): string {
 }
 
 /**
- * Parses a seed list: `"a:7400,b:7400"`, `"ringhold://a,b"`, or an array of such strings. Returns distinct
- * `host:port` strings in the given order, or `bad` for an invalid address or too many ({@link SEEDS_MAX}).
+ * Parses a list of seed addresses: `"a:7400,b:7400"`, `"ringhold://a,b"`, or an array of such strings.
+ * Returns distinct `host:port` strings in the given order. Returns `{ bad }` instead if an address is
+ * invalid, or if there are more than {@link SEEDS_MAX}.
  */
 export function parseSeeds(
   input: string | readonly string[],
@@ -65,9 +66,9 @@ export function isLoopbackHost(host: string): boolean {
 const LOGIN = /^(\s*ringholds?:\/\/)([^:@/]*):([^@/]+)@(.*)$/s;
 
 /**
- * Splits `ringhold://user:secret@host` into user and secret (still percent-encoded) and the URL without them.
- * The user is "" in `ringhold://:secret@host`, which gives the cluster's secret. `undefined` if the URL has
- * no credentials in either form.
+ * Splits `ringhold://user:secret@host` into the user, the secret (both still percent-encoded) and the URL
+ * without them. An empty user means that the secret is the cluster's shared secret. Returns `undefined` if
+ * the URL has no credentials.
  */
 export function splitLogin(
   url: string,

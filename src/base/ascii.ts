@@ -1,5 +1,5 @@
-// Converts short ASCII strings, such as numbers and generated names, to bytes and back. A plain loop and
-// `apply` are four to seven times faster than spread arguments or a callback per character.
+// Converts short ASCII strings to bytes and back. It uses a plain loop and `String.fromCharCode.apply`, which
+// are four to seven times faster than spread arguments or a callback per character.
 
 export function asciiBytes(text: string): Uint8Array {
   const bytes = new Uint8Array(text.length);
@@ -7,7 +7,7 @@ export function asciiBytes(text: string): Uint8Array {
   return bytes;
 }
 
-/** Decodes ASCII bytes. For at most a few thousand bytes, because each becomes a call argument. */
+/** Decodes ASCII bytes. Pass at most a few thousand: each byte becomes a function argument on the stack. */
 export function asciiText(bytes: Uint8Array): string {
   // The cast is safe: `apply` accepts any array-like, although its type says otherwise.
   return String.fromCharCode.apply(undefined, bytes as unknown as number[]);

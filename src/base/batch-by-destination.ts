@@ -1,5 +1,5 @@
-// Groups items by destination into batches of bounded size, for requests about many slots that are spread
-// over the nodes.
+// Groups items by destination into batches of bounded size. For example, a request about many hash slots is
+// split into batches for the nodes that store them.
 
 export interface Batch<Item, To> {
   readonly to: To;

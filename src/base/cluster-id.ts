@@ -1,10 +1,14 @@
-// Cluster IDs (`genesisId`). A new cluster gets 16 random hex digits. The first eight are its "family", which
-// survives a restart from snapshots. A node keeps only snapshots of its own family.
+// Cluster IDs (`genesisId`). A new cluster gets 16 random hex digits. The first eight are called its family,
+// and stay the same when the cluster restarts from snapshots. A node keeps only snapshots of its own family.
 //
-// When a cluster loses its majority, the remaining nodes can found a replacement. Its ID has the form
-// ID_ROOT_PARENT_TIME: the original cluster's family, the second half of the replaced cluster's random
-// digits, and the founding time in base 36. After a split brain, two running clusters can have the same root.
-// They are called rivals, and the one founded later wins.
+// When a cluster loses the majority of its nodes, the remaining nodes can create a replacement cluster. The
+// replacement's ID has the form ID_ROOT_PARENT_TIME:
+// - ID is 16 hex digits, as for a new cluster.
+// - ROOT is the family of the original cluster.
+// - PARENT is hex digits 9 to 16 of the replaced cluster's ID.
+// - TIME is the creation time, in base 36.
+//
+// After a split brain, two running clusters can have the same ROOT. The one created later wins.
 
 const FAMILY_LENGTH = 8;
 const RANDOM_LENGTH = 16;
@@ -14,13 +18,16 @@ export function familyOf(id: string): string {
   return id.slice(0, FAMILY_LENGTH);
 }
 
-/** The ID of a cluster restarted from snapshots of cluster `former`: only hex digits 9 to 16 are new. */
+/** Returns the new ID for a cluster that restarts from snapshots: the old ID with new hex digits 9 to 16. */
 export function restartedId(former: string, random: string): string {
   const [, ...ancestry] = former.split(SEPARATOR);
   return [familyOf(former) + random.slice(FAMILY_LENGTH), ...ancestry].join(SEPARATOR);
 }
 
-/** The ID of a cluster that replaces cluster `parent` at `wallMs`: `id` plus a suffix naming the parent. */
+/**
+ * Returns the ID for a cluster that replaces the failed cluster `parent`. It is `id` plus a suffix that
+ * records the original cluster, the parent and the creation time `wallMs`.
+ */
 export function successorId(id: string, parent: string, wallMs: number): string {
   const foundedMs = Math.max(Math.floor(wallMs), foundedMsOf(parent) + 1);
   return [id.slice(0, RANDOM_LENGTH), rootOf(parent), tagOf(parent), foundedMs.toString(36)].join(SEPARATOR);
@@ -31,18 +38,18 @@ export function areRivals(one: string, other: string): boolean {
   return one !== other && rootOf(one) === rootOf(other) && foundedMsOf(one) + foundedMsOf(other) > 0;
 }
 
-/** Whether cluster `one` wins a split brain against `other`: same original cluster, but founded later. */
+/** Whether cluster `one` wins against `other` after a split brain. The cluster created later wins. */
 export function outranks(one: string, other: string): boolean {
   const laterByMs = foundedMsOf(one) - foundedMsOf(other);
   return areRivals(one, other) && (laterByMs > 0 || (laterByMs === 0 && one > other));
 }
 
-/** Whether the cluster `id` directly replaced `parent`. */
+/** Whether cluster `id` was created as the direct replacement of the failed cluster `parent`. */
 export function isChildOf(id: string, parent: string): boolean {
   return id.split(SEPARATOR)[2] === tagOf(parent);
 }
 
-/** When a cluster replaced its parent, in Unix ms; 0 for an original cluster. */
+/** Returns when this cluster was created to replace a failed one, in Unix ms; 0 if it replaced none. */
 export function foundedMsOf(id: string): number {
   return Number.parseInt(id.split(SEPARATOR)[3] ?? "0", 36) || 0;
 }

@@ -1,19 +1,25 @@
-// What an error advises when a client cannot connect. A program and the `ringhold` command take their secret
-// and their address from different places, so each needs its own advice.
+// The advice in connection error messages. Applications pass the secret and the address as options to
+// `connect`, while the `ringhold` command takes them from flags. So each gets different advice.
 
-/** Nodes of every release send this text when a secret is missing. `connect` reads neither of the two. */
+/**
+ * The advice that a node sends to a client that gave no secret. It applies only to the `ringhold` command, so
+ * the client library replaces this text. Nodes of every release send exactly these words.
+ */
 export const COMMAND_SECRET_ADVICE = "give it with --secret-file or RINGHOLD_SECRET";
 const PROGRAM_SECRET_ADVICE = "give it in the option secret, or in the URL as ringhold://:SECRET@host";
 
-/** The end of the message of `connect` when no seed has a listening node. */
+/** Appended to the error message of `connect` when no node is listening at any of the given addresses. */
 export const START_ADVICE = ": check the address, or start a local cluster with `npx ringhold cluster start`";
 
-/** Rewrites a node's reason for a refusal for a program that uses the client. */
+/** In a node's reason for refusing a connection, replaces advice on CLI flags with advice on options. */
 export function adviceForProgram(reason: string): string {
   return reason.replace(COMMAND_SECRET_ADVICE, PROGRAM_SECRET_ADVICE);
 }
 
-/** Rewrites a client's error message for the `ringhold` command, which adds its own advice on starting. */
+/**
+ * Adapts a client error message for the CLI: names flags instead of options, and removes the advice to start
+ * a cluster, because the CLI adds its own.
+ */
 export function adviceForCommand(message: string): string {
   return message.replaceAll(PROGRAM_SECRET_ADVICE, COMMAND_SECRET_ADVICE).replace(START_ADVICE, "");
 }

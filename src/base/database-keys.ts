@@ -1,16 +1,16 @@
-// The stored keys of the Redis server's numbered databases and long keys. Both are ordinary entries under
-// reserved keys, so replication, repair, eviction and snapshots need not know of them.
+// Maps the keys of Redis clients to stored keys. Redis has numbered databases and allows very long keys, but
+// Ringhold's store has neither. Such keys are therefore encoded as ordinary keys with a reserved form, so
+// replication, repair, eviction and snapshots need no special cases:
 //
-//   database 0          the key itself, as in the SDK
-//   database 1 to 15    "\0db:01:" and the key
-//   over 1,024 bytes    the first 256 characters of the above, "\0#" and its SHA-256. The entry's metadata
-//   has
-//                       the whole key (`io/long-keys.ts`)
+//   database 0          the key itself, as in Ringhold's own client (the SDK)
+//   database 1 to 15    a prefix such as "\0db:01:", then the key
+//   over 1,024 bytes    the first 256 characters of the prefixed key, "\0#", then its SHA-256
 //
-// A *qualified key* has its database's prefix and is not shortened yet. The prefix has no braces, so it
-// preserves hash tags. Snapshots contain stored keys, so these forms are frozen.
+// A long key is kept in full in its entry's metadata (`io/long-keys.ts`). A *qualified key* is a key with its
+// database prefix, before any shortening. The prefix has no braces, so it does not affect Redis hash tags.
+// Snapshots contain stored keys, so this encoding must never change.
 
-/** The number of databases, as in a default Redis. */
+/** The number of Redis databases that clients can `SELECT`: 16, as in Redis's default configuration. */
 export const DATABASE_COUNT = 16;
 
 const MARK = "\0db:";
@@ -19,20 +19,26 @@ const PREFIXES: readonly string[] = Array.from({ length: DATABASE_COUNT }, (_, d
 );
 const PREFIX_LENGTH = PREFIXES[1]!.length;
 
-/** Characters that a shortened key keeps. They take at most 769 bytes, and cover any ACL prefix. */
+/**
+ * How many leading characters of a long key are kept when the key is shortened for storage. They fit the key
+ * size limit (at most 769 bytes), and include any key prefix that access control checks.
+ */
 const HEAD_LENGTH = 256;
 const DIGEST_MARK = "\0#";
-/** The mark, and a SHA-256 in base64url. */
+/** Length of a shortened key's suffix: a separator plus the key's SHA-256 (43 characters of base64url). */
 const TAIL_LENGTH = DIGEST_MARK.length + 43;
-/** No shortened key is shorter than this, and no key of fewer characters exceeds 1,024 bytes. */
+/**
+ * The minimum length of a key that was shortened for storage. A key with fewer characters is within the
+ * 1,024-byte limit, so it never needs shortening.
+ */
 export const SHORTENED_LENGTH_MIN = HEAD_LENGTH + TAIL_LENGTH;
 
-/** A stored key, as a Redis client knows it. */
+/** The Redis database number and client-visible key that a stored key encodes. */
 export interface DatabaseKey {
   readonly database: number;
-  /** The client's key; only its beginning if `isShortened`. */
+  /** The key as the Redis client sent it, or only its beginning if `isShortened` is true. */
   readonly key: string;
-  /** Whether the key is too long to be stored as it is. `longKeyIn` (`io/long-keys.ts`) has all of it. */
+  /** Whether the key was too long and is stored shortened. `longKeyIn` reads the full key from the entry. */
   readonly isShortened: boolean;
 }
 
@@ -43,34 +49,34 @@ export function parseStoredKey(stored: string): DatabaseKey {
   return { database: databaseOf(stored), key, isShortened };
 }
 
-/** The text with which the database's stored keys begin; "" for database 0. */
+/** Returns the prefix of all stored keys in this Redis database; "" for database 0. */
 export function databasePrefix(database: number): string {
   return PREFIXES[database]!;
 }
 
-/** The database of a stored key, a qualified key or a prefix of either. */
+/** Returns the number of the Redis database that the key's prefix encodes; 0 if it has no such prefix. */
 export function databaseOf(key: string): number {
   if (key.charCodeAt(0) !== 0) return 0;
   return Math.max(0, PREFIXES.indexOf(key.slice(0, PREFIX_LENGTH)));
 }
 
-/** Whether the prefix stands for a whole database other than 0. */
+/** Whether the text is exactly the key prefix of one of the Redis databases 1 to 15. */
 export function isDatabasePrefix(prefix: string): boolean {
   return prefix.length === PREFIX_LENGTH && databaseOf(prefix) !== 0;
 }
 
-/** A qualified key without its database's prefix. */
+/** Removes the database prefix from a key, which gives the key as the Redis client sent it. */
 export function clientKeyOf(qualified: string): string {
   return databaseOf(qualified) === 0 ? qualified : qualified.slice(PREFIX_LENGTH);
 }
 
-/** The beginning of a qualified key that its shortened form keeps. Never splits a surrogate pair. */
+/** Returns the start of a long key, which is kept when the key is shortened. Never splits a character. */
 export function headOfKey(qualified: string): string {
   const isInPair = (qualified.charCodeAt(HEAD_LENGTH - 1) & 0xfc00) === 0xd800;
   return qualified.slice(0, isInPair ? HEAD_LENGTH + 1 : HEAD_LENGTH);
 }
 
-/** The stored form of a long key. @param digest The SHA-256 of `qualified`, in base64url */
+/** Returns a long key shortened for storage. `digest` is the SHA-256 of the full key, in base64url. */
 export function shortenedKey(qualified: string, digest: string): string {
   return headOfKey(qualified) + DIGEST_MARK + digest;
 }
@@ -80,12 +86,15 @@ export function isShortenedKey(key: string): boolean {
   return (extra === 0 || extra === 1) && key.startsWith(DIGEST_MARK, key.length - TAIL_LENGTH);
 }
 
-/** Whether only the Redis server uses this stored key. The SDK neither accepts nor lists it. */
+/**
+ * Whether the key is reserved for Redis clients: it is in database 1 to 15, or is a shortened long key.
+ * Ringhold's own client neither accepts nor lists such keys.
+ */
 export function isReservedKey(key: string): boolean {
   return databaseOf(key) !== 0 || isShortenedKey(key);
 }
 
-/** A stored key as the dashboard and the metrics show it: `(db 1) user:7`, or `SELECT ...(3q2x7wE)`. */
+/** Formats a stored key for display, such as `(db 1) user:7`. A shortened key ends in `...(HASH)`. */
 export function describeKey(stored: string): string {
   const { database, key, isShortened } = parseStoredKey(stored);
   return `${database === 0 ? "" : `(db ${database}) `}${key}${isShortened ? `...(${stored.slice(-7)})` : ""}`;

@@ -5,7 +5,7 @@
  * `undefined` if none is within a third of its length. Ties go to the earlier candidate.
  */
 export function nearestName(name: string, candidates: readonly string[]): string | undefined {
-  // A name this long is not a typo, and the comparison is quadratic.
+  // Skip very long names: they are unlikely to be typos, and edit distance takes quadratic time.
   if (name.length > 64) return undefined;
   let nearest: string | undefined;
   let nearestDistance = Number.POSITIVE_INFINITY;

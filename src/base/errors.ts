@@ -24,7 +24,7 @@ export const ERROR_CODES = [
 
 export type ErrorCode = (typeof ERROR_CODES)[number];
 
-/** Whether a failed write may have taken effect: `"no"` is certain, `"maybe"` is not. */
+/** Whether a failed write took effect: `"no"` if it certainly did not, `"maybe"` if that is unknown. */
 export type Applied = "no" | "maybe";
 
 /** Structured context of an error, for logs and programs. Never contains a cached value or a secret. */
@@ -57,9 +57,9 @@ export class CacheError extends Error {
 }
 
 /**
- * Creates a {@link CacheError} without a stack trace, for calls that fail asynchronously by the thousand.
- * Capturing the stack is most of an error's cost (20 of 22 microseconds), and it would show only the client's
- * internals.
+ * Creates a {@link CacheError} without a stack trace, for cases where thousands of calls fail at once.
+ * Capturing the stack takes 20 of the 22 microseconds that an error costs. For an asynchronous failure, the
+ * stack would show only the client's internals anyway.
  */
 export function cacheErrorWithoutStack(
   code: ErrorCode,

@@ -1,13 +1,13 @@
-// Estimates the queueing delay of inputs (messages and calls) from the length of event-loop turns (event-loop
-// lag). An input read in this turn arrived, on average, halfway through the previous turn, and has also
-// waited since this turn began. If the loop was idle between the turns, the previous turn adds nothing.
+// Estimates how long an input (a message or a call) waited for the event loop before it was processed. On
+// average, an input arrived halfway through the previous event-loop turn. So the estimate is half of the
+// previous turn, plus the current turn so far. The previous turn is ignored if the loop was idle after it.
 //
-// A process that is starved of CPU sees longer turns, which count as delay too. The cost is two comparisons
-// per input and one immediate per turn.
+// CPU starvation makes turns longer, so it also shows up as delay. Measuring costs two comparisons per input
+// and one `setImmediate` per turn.
 
 /**
- * A gap between two event-loop turns counts as idle time if it exceeds both this and half of the previous
- * turn. Shorter gaps come from preemption by the operating system, or from decoding a large frame.
+ * The event loop counts as idle if the gap between two turns is longer than this, and also longer than half
+ * of the previous turn. Shorter gaps come from OS preemption, or from decoding a large message.
  */
 const IDLE_GAP_MS = 2;
 
@@ -20,7 +20,10 @@ export class EventLoopLag {
   /** Duration of the previous event loop turn; 0 if the loop has been idle since. */
   #previousTurnMs = 0;
 
-  /** Records an input. Returns true for the first of an event-loop turn; call {@link end} after that turn. */
+  /**
+   * Records that an input is being processed. Returns true if it is the first input of this event-loop turn.
+   * The caller must then call {@link end} when the turn is over.
+   */
   enter(nowMs: number): boolean {
     if (this.#isOpen) return false;
     this.#isOpen = true;
@@ -37,8 +40,8 @@ export class EventLoopLag {
   }
 
   /**
-   * How much of a request's round trip, ending now, may be this process's own event-loop lag rather than
-   * network or server time: the current event-loop turn so far, plus the whole previous one.
+   * Returns the most time that this process's own event-loop lag may have added to a reply that it handles
+   * now. That is the current event-loop turn so far, plus the whole previous turn.
    */
   ownMs(nowMs: number): number {
     return nowMs - this.#beganMs + this.#previousTurnMs;

@@ -1,5 +1,5 @@
-// Hash functions. CRC16 maps keys to slots, exactly as Redis Cluster does. xxHash serves everything else
-// (node seeds, ring IDs, digests, the store's index), and is injected because it is a WebAssembly module.
+// Hash functions. CRC16 maps keys to hash slots, exactly as Redis Cluster does. xxHash is used for everything
+// else, such as ring IDs and the store's index. Callers pass xxHash in, because it is a WebAssembly module.
 
 import { SLOT_COUNT, type Slot } from "./ids.ts";
 
@@ -8,8 +8,8 @@ export interface Hashes {
   /** xxHash32 of the text's UTF-8 bytes: an unsigned 32-bit integer. */
   hash32(text: string, seed?: number): number;
   /**
-   * Fast path of {@link Hashes.hash32} for unseeded ASCII text, given as little-endian words. Absent if it
-   * would be no faster than hashing the string.
+   * A faster {@link Hashes.hash32} for ASCII text that is packed into little-endian 32-bit words. It takes no
+   * seed. An implementation omits it if it would be no faster than hashing the string.
    */
   readonly hashWords32?: (words: Int32Array, length: number) => number;
   /** xxHash64 of the text's UTF-8 bytes: 16 lower-case hex digits. */
@@ -18,8 +18,8 @@ export interface Hashes {
 
 /**
  * CRC16-XMODEM: polynomial 0x1021, initial value 0, no reflection (Redis Cluster specification, appendix A).
- * Four consecutive tables for slicing-by-4 (Kounavis and Berry 2005): a byte's contribution when 0, 1, 2 or 3
- * more bytes follow.
+ * The array holds four lookup tables, so that four bytes are processed at a time (slicing-by-4, Kounavis and
+ * Berry 2005). Table n gives a byte's contribution to the CRC when n more bytes follow it.
  */
 const CRC16_TABLES = buildCrc16Tables();
 
@@ -97,7 +97,7 @@ export function slotOfKey(key: string): Slot {
   return (crc16(key) & (SLOT_COUNT - 1)) as Slot;
 }
 
-/** The MurmurHash3 finaliser: spreads each input bit over all 32 output bits, alike on every engine. */
+/** Scrambles a 32-bit integer with the MurmurHash3 finaliser: each input bit affects all output bits. */
 export function mix32(value: number): number {
   let mixed = value;
   mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b);

@@ -1,10 +1,10 @@
-// A table of items by sequential id, for items that are removed roughly in insertion order: a circular array,
-// with no hashing. If an item is still present when the ids wrap around the array, the allocator skips the id
-// that would collide with it. One item may have several ids.
+// Maps sequential IDs to items, using a circular array instead of hashing. It suits items that are removed
+// roughly in insertion order. An ID is skipped if an older item still occupies its array index. One item may
+// have several IDs.
 
 const SIZE_MIN = 64;
 
-/** Allocates ids and maps them to items. Ids are unsigned 32-bit integers, above 0 until they wrap. */
+/** Allocates IDs and maps them to items. IDs count up from 1, and wrap to 0 after 2^32 - 1. */
 export class IdTable<T> {
   #items: (T | undefined)[] = new Array<T | undefined>(SIZE_MIN).fill(undefined);
   /** The id of the item at each index; meaningless where the item was deleted. */
@@ -17,7 +17,7 @@ export class IdTable<T> {
     return this.#size;
   }
 
-  /** An unused id. The caller must add its item before asking for another. Amortised constant time. */
+  /** Returns an unused ID in amortised constant time. Call `add` with it before asking for another ID. */
   nextId(): number {
     // Keep the array at most half full, so that the search for a free index is short.
     if (2 * this.#size > this.#mask) this.#grow();
@@ -69,7 +69,7 @@ export class IdTable<T> {
     this.#size = 0;
   }
 
-  /** Doubles the array. Ids that did not collide before cannot collide afterwards. */
+  /** Doubles the array and reinserts all items. Doubling cannot cause new index collisions. */
   #grow(): void {
     const items = this.#items;
     const ids = this.#ids;

@@ -7,10 +7,10 @@ declare const ringIdBrand: unique symbol;
 /** A node's name: 1 to 64 characters of `[A-Za-z0-9._-]`. Survives restarts and address changes. */
 export type MemberId = string & { readonly [memberIdBrand]: true };
 
-/** One of the ring's positions, an integer from 0 to {@link SLOT_COUNT} - 1. */
+/** A hash slot: one of the groups into which keys are hashed, numbered 0 to {@link SLOT_COUNT} - 1. */
 export type Slot = number & { readonly [slotBrand]: true };
 
-/** Identifies a ring by its members and parameters (16 hex digits). Equal IDs mean equal slot tables. */
+/** A hash (16 hex digits) of a ring's members and settings. Rings with equal IDs assign slots alike. */
 export type RingId = string & { readonly [ringIdBrand]: true };
 
 /** The number of hash slots, as in Redis Cluster, so that Redis clients compute the same slot for a key. */

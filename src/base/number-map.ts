@@ -1,7 +1,7 @@
-// A hash map with integer keys, for high churn. It replaces the built-in Map to save garbage collection time.
-// After a rehash, a Map's old table still points to the new table and to the old items. Once an old table
-// reaches V8's old generation, minor collections keep all later tables and their items alive. At 100,000
-// calls a second, those collections took a fifth of the run time.
+// A hash map with integer keys, for entries that are added and deleted at a high rate. It causes less garbage
+// collection than the built-in Map. When a Map rehashes, its old table keeps pointing to the new table and to
+// the old items. Once an old table reaches V8's old generation, minor collections cannot free any later table
+// or its items. At 100,000 calls a second, those collections took a fifth of the run time.
 //
 // Open addressing with linear probing and backward-shift deletion (Knuth 6.4, algorithm R). Invariants:
 // 1. An item lies at or after its key's home bucket, with no gap between.
@@ -58,7 +58,7 @@ export class NumberMap<T> {
     if (item === undefined) return undefined;
     for (let place = (gap + 1) & mask; this.#items[place] !== undefined; place = (place + 1) & mask) {
       const home = homeOf(this.#numbers[place]!) & mask;
-      // Move the item back into the gap, unless that would put it before the bucket that its key hashes to.
+      // Fill the gap left by the deletion with this item, unless the gap lies before the item's hash bucket.
       if (((place - home) & mask) < ((place - gap) & mask)) continue;
       this.#numbers[gap] = this.#numbers[place]!;
       this.#items[gap] = this.#items[place];

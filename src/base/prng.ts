@@ -56,7 +56,7 @@ export class Prng {
     return copy;
   }
 
-  /** Derives a generator whose sequence depends only on this generator's next number and on `concern`. */
+  /** Returns an independent generator, seeded from this generator's next number and the label `concern`. */
   fork(concern: string): Prng {
     let seed = this.uint32();
     for (let index = 0; index < concern.length; index++)

@@ -1,7 +1,7 @@
 // Shortens node and zone names to the 64 characters that the wire format allows. Platforms supply longer
 // ones: the name of a Kubernetes node or pod can have 253 characters.
 //
-// The result is stored in snapshots and compared between nodes and clients, so it must never change.
+// The algorithm must never change: shortened names are stored in snapshots and compared across processes.
 
 import { xxh32 } from "./xxh32.ts";
 
@@ -10,9 +10,8 @@ const LONG_NAME = /^[A-Za-z0-9._-]{65,}$/;
 const KEPT_LENGTH = 27;
 
 /**
- * Returns a name of more than 64 characters as `START-HASH-END`, where the hash covers the whole name.
- * Returns any other text unchanged, also one with invalid characters, so that validation can report it as
- * given.
+ * Shortens a name of more than 64 characters to `START-HASH-END`, where HASH covers the whole name. A name
+ * with invalid characters is returned unchanged, so that the later validation error quotes the original.
  */
 export function shortenName(name: string): string {
   if (!LONG_NAME.test(name)) return name;

@@ -1,4 +1,4 @@
-// A set of slots with a fixed size of 2 KiB.
+// A set of hash slots, stored as a bitset of 2 KiB: one bit for each of the 16,384 slots.
 
 import { SLOT_COUNT, type Slot } from "./ids.ts";
 

@@ -1,17 +1,16 @@
 // A monotonic clock that includes the time during which the machine was suspended.
 //
-// Linux's CLOCK_MONOTONIC stops during suspend (clock_gettime(2)), and so would every deadline, lease and
-// heartbeat measured by it. CLOCK_BOOTTIME keeps running, but must be read from a file, which is too slow for
-// every step. So it is read only when the wall clock jumps. After a suspend, both have advanced relative to
-// the monotonic clock. If only the wall clock has advanced, the system time was changed, which
-// skew-corrected-clock.ts handles.
+// Linux's CLOCK_MONOTONIC stops during suspend (clock_gettime(2)), which would extend every deadline and
+// lease. CLOCK_BOOTTIME keeps running, but reading it from a file is too slow to do each time. So this class
+// reads CLOCK_BOOTTIME only when the wall clock jumps. If CLOCK_BOOTTIME has jumped too, the machine was
+// suspended. If not, the system time was changed, which skew-corrected-clock.ts handles.
 //
-// A backward step of the wall clock can hide a suspend. Such a suspend is never counted: adding it later
-// would distort intervals that began after it.
+// If the wall clock is set back during a suspend, the suspend may go undetected. Its duration is then never
+// added, because adding it later would distort intervals that began after the suspend.
 
-/** Smaller wall clock jumps are ignored: they come from a time daemon, or from reading two clocks in turn. */
+/** A wall clock jump must be this large to suggest a suspend. Smaller ones are NTP adjustments or noise. */
 const JUMP_MS_MIN = 100;
-/** Differences of the boot clock (CLOCK_BOOTTIME) up to this are noise: its resolution is 10 ms. */
+/** A measured suspend up to this long is ignored as noise: CLOCK_BOOTTIME is read at 10 ms resolution. */
 const BOOT_CLOCK_TOLERANCE_MS = 20;
 
 /** Detects suspends and adds their duration to the monotonic clock. */
@@ -19,7 +18,7 @@ export class SuspendAwareClock {
   readonly #readBootMs: () => number;
   /** Wall clock minus monotonic clock, at the last read. */
   #wallOffsetMs: number;
-  /** Boot clock minus monotonic clock, when last read. */
+  /** CLOCK_BOOTTIME minus CLOCK_MONOTONIC at the last read. It grows while the machine is suspended. */
   #bootOffsetMs: number;
   #sleptMs = 0;
 

@@ -1,10 +1,10 @@
-// Bucketed timers, like a timing wheel, for timeouts that rarely fire: most requests are answered long
-// before. Setting or clearing an alarm takes a few nanoseconds and no allocation. A heap would instead retain
-// every alarm, and its request, until it is due.
+// Bucketed timers (a timing wheel) for request timeouts, most of which are cancelled before they fire.
+// Setting or clearing a timer ("alarm") takes a few nanoseconds and no allocation. A heap would instead keep
+// every cancelled alarm, and its request, in memory until the alarm is due.
 //
-// There is one linked list per {@link SPAN_MS} of time. Each list tracks its earliest alarm, so alarms still
-// fire at their exact time. After a clear that minimum may be stale: then `deadline` is early and nothing
-// fires.
+// Each bucket is a linked list that covers {@link SPAN_MS} of time. Each list tracks its earliest alarm, so
+// alarms still fire at their exact time. Clearing an alarm does not update that earliest time. `deadline` may
+// therefore return a time at which nothing fires.
 //
 // Invariants:
 // 1. An item is in the list of its `alarmMs`, or in none while that is `Infinity`.
@@ -60,7 +60,7 @@ export class Alarms<T extends Alarmed> {
   /** Cancels the item's alarm, if it has one. */
   clear(item: T): void {
     if (item.alarmMs === Number.POSITIVE_INFINITY) return;
-    // An item whose alarm is set is always in the bucket for that time, so the bucket exists.
+    // The bucket exists: an item with a pending alarm is always in the bucket for its alarm time.
     const index = Math.floor(item.alarmMs / SPAN_MS);
     unlink(item, this.#recent?.index === index ? this.#recent : this.#spans.get(index)!);
     item.alarmMs = Number.POSITIVE_INFINITY;

@@ -1,6 +1,6 @@
-// xxHash32 (Collet's specification) of bytes that are already packed in words. For a short key, passing the
-// string to the WebAssembly module costs more than hashing it. Integers only, so every engine agrees; tests
-// compare it with the module for every length.
+// xxHash32 in plain JavaScript, for bytes that are already packed into 32-bit words. For short keys it is
+// faster than the WebAssembly xxHash module, where passing the string costs more than hashing it. It uses
+// only integer arithmetic, so all JavaScript engines give the same result. Tests compare it with the module.
 
 const PRIME_1 = 0x9e3779b1 | 0;
 const PRIME_2 = 0x85ebca77 | 0;
