@@ -34,7 +34,7 @@ const UNDISTURBED_MS_MAX = 250;
 /** Warm-up before the kill: new processes spend some seconds in JIT compilation. */
 const WARM_UP_MS = 6_000;
 
-/** Kills the server at index `victim` under load, and measures the calls of the next `watchMs`. */
+/** Kills server number `victim` while calls are running, and measures the calls for the next `watchMs` ms. */
 export async function measureFailover(
   name: string,
   servers: Servers,

@@ -6,23 +6,23 @@ import { CLIENT_NAMES, OPERATIONS } from "./load/client-interface.ts";
 export const LOAD_USAGE = `Usage: ringhold bench load [options]
 
   --operation NAME     ${OPERATIONS.join(", ")} (default get)
-  --outstanding N      callers of the closed loop (default 64)
-  --rate R             open loop: calls per second
+  --outstanding N      number of concurrent calls (default 64)
+  --rate R             make this many calls per second instead (open loop)
   --bytes N            size of a value (default 100)      --keys N     different keys (default 100000)
   --batch N            keys per getMany and setMany (default 100)
   --write MODE         async, quorum or all               --nodes N    nodes of the fresh cluster (default 3)
-  --seconds S          measured time (default 5)          --warmup S   before it (default 2)
+  --seconds S          measured time (default 5)          --warmup S   warm-up time (default 2)
   --client NAME        ${CLIENT_NAMES.join(", ")} (default ringhold)
-  --server A,B         a running system instead of a fresh cluster, also as ringhold://A,B; its CPU time is not known then.
-                       Needed with another cache's client
+  --server A,B         use these running servers (or ringhold://A,B) instead of a fresh cluster.
+                       Their CPU time is not measured. Required for another cache's client
   --json               prints the measurement as JSON
 `;
 
 export const REBALANCE_USAGE = `Usage: ringhold bench rebalance [options]
 
-  --keys N             how many (default 1000000)         --value-bytes N    size of a value (default 100)
-  --nodes N            to begin with (default 3)          --copies N         of each key (default 3)
-  --rate R             calls a second (default 2000)      --quiet-seconds S  before and after each step (default 8)
+  --keys N             number of keys (default 1000000)   --value-bytes N    size of a value (default 100)
+  --nodes N            initial node count (default 3)     --copies N         replicas of each key (default 3)
+  --rate R             calls a second (default 2000)      --quiet-seconds S  pause around each step (default 8)
   --steps A,B          add, remove, kill (SIGKILL; Ringhold only); default add,remove
   --only NAME          ringhold or redis
   --svg FILE           where the chart goes (default rebalance.svg; "" for none)
@@ -32,6 +32,6 @@ export const REBALANCE_USAGE = `Usage: ringhold bench rebalance [options]
 export const FAILOVER_USAGE = `Usage: ringhold bench failover [options]
 
   --rate R             calls a second (default 2000)
-  --quick              leaves out Redis Cluster's default node timeout, which takes a minute
+  --quick              skips the one-minute run with Redis Cluster's default node timeout
   --only NAME          ringhold or redis
 `;

@@ -1,5 +1,5 @@
-// Connects the clients that can be benchmarked. Third-party clients are loaded on demand with `require`,
-// which the compiler does not follow, so that nothing else can come to depend on them.
+// Connects the cache clients that can be benchmarked. Third-party clients are loaded on demand with
+// `require`. TypeScript does not resolve `require` calls, so these packages remain optional.
 
 import { createRequire } from "node:module";
 import { slotOfKey } from "../../base/hash.ts";
@@ -42,7 +42,7 @@ export function hasClient(client: TargetSpec["client"]): boolean {
   }
 }
 
-/** Returns a fake client that reads from a Map once per event loop turn, to measure benchmark overhead. */
+/** Returns an in-memory fake client, to measure the benchmark's own overhead. It answers asynchronously. */
 function openNull(): Target {
   const values = new Map<string, string>();
   let due: (() => void)[] = [];
@@ -131,7 +131,7 @@ async function openIoredis({ client, addresses, timeoutMs }: TargetSpec): Promis
   });
   return {
     ...redisCalls(cluster),
-    // Pipelines SET and WAIT to the key's master in one round trip, the fastest way with ioredis.
+    // Sends SET and WAIT to the key's master in one pipeline, so that both take a single round trip.
     setAndWait(key, value) {
       const [address] = cluster.slots[slotOfKey(key)] ?? [];
       const master = cluster

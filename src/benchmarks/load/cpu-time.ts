@@ -22,7 +22,10 @@ export function ownCpuMicros(): number {
   return user + system;
 }
 
-/** Reads a process's CPU ticks (proc(5)). Fields are counted from the last ")", as its name may hold one. */
+/**
+ * Returns a process's user plus system CPU time in clock ticks, from /proc/PID/stat. Parsing starts after the
+ * last ")", because the process name in parentheses may itself contain spaces or ")".
+ */
 function ticksOf(pid: number): number {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");

@@ -29,7 +29,7 @@ export interface Work {
 /** The result of a measurement. A bulk call counts as one operation per key. */
 export interface Measurement {
   readonly operationsPerSecond: number;
-  /** Call latency in milliseconds; in an open loop, from each call's scheduled time. */
+  /** Latency percentiles in ms. At a fixed call rate, latency is measured from each call's scheduled time. */
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly p999Ms: number;
@@ -162,7 +162,7 @@ class Run {
     }
   }
 
-  /** Polls the clock on every event loop turn, because 1 ms timer resolution would distort latencies. */
+  /** Makes calls at a fixed rate. It polls the clock, because timers (1 ms resolution) are too coarse. */
   async #openLoop(rate: number): Promise<void> {
     const startMs = performance.now();
     const gapMs = 1000 / rate;

@@ -6,7 +6,7 @@ export interface RedisProgram {
   readonly product: "Valkey" | "Redis";
   /** The product and its version, as results should name it: "Valkey 9.1.0". */
   readonly title: string;
-  /** The commands of the server, and of the tools that are installed with it. */
+  /** The executables to run: the server, its command-line client and its benchmark tool. */
   readonly server: string;
   readonly cli: string;
   readonly benchmark: string;
@@ -28,7 +28,7 @@ export function findRedis(environment: NodeJS.ProcessEnv = process.env): RedisPr
   throw new Error(`VALKEY_SERVER must be the path of valkey-server or redis-server, received ${named}`);
 }
 
-/** As {@link findRedis}. @throws {Error} when there is none */
+/** Returns the installed Valkey or Redis server. @throws {Error} if neither is installed */
 export function requireRedis(): RedisProgram {
   const program = findRedis();
   if (program === undefined) throw new Error(`Cannot start the server to compare with: ${NO_REDIS}`);
@@ -42,7 +42,8 @@ function probe(server: string, env: NodeJS.ProcessEnv): RedisProgram | undefined
   } catch {
     return undefined;
   }
-  // Some packages install Valkey under the name redis-server, and Valkey 7 calls itself only "Server".
+  // Tell Redis from Valkey by the `--version` output, because Valkey may be installed as redis-server. Any
+  // output that does not start with "Redis" counts as Valkey: Valkey 7 prints only "Server".
   const version = /\bv=(\d+\.\d+\.\d+)/.exec(text)?.[1];
   if (version === undefined) return undefined;
   const product = text.startsWith("Redis") ? "Redis" : "Valkey";

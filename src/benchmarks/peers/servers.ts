@@ -158,7 +158,7 @@ async function untilListening(port: number): Promise<void> {
       });
       socket.once("error", () => resolve(false));
     });
-  await waitFor(isListening, { what: `port ${port} to be listened on`, timeoutMs: 10_000, intervalMs: 20 });
+  await waitFor(isListening, { what: `a server on port ${port}`, timeoutMs: 10_000, intervalMs: 20 });
 }
 
 function pidsOf(children: readonly ChildProcess[]): number[] {

@@ -29,7 +29,7 @@ export function terminalChart(results: readonly SubjectResult[], widthMax = 72):
   return lines;
 }
 
-/** Returns the line below a sparkline, which labels each rebalancing period, such as `add─────`. */
+/** Returns the label line under the terminal chart. It marks each rebalancing period, as in `add─────`. */
 function ruler(phases: readonly Phase[], seconds: number, width: number): string {
   const cells = new Array<string>(width).fill(" ");
   for (const { name, isMove, fromSeconds, toSeconds } of phases) {

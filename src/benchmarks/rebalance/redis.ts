@@ -104,7 +104,7 @@ class RedisSubject implements Subject {
     await this.#tool("rebalance", addressOf(seed), "--cluster-weight", `${id}=0`);
     await this.#untilAgreed();
     const moved = this.#moved({ node: addressOf(gone), startMs: 0, sinceMs, keys });
-    // The measured rebalance ends when the slots have migrated, so stopping the node is not timed.
+    // Stop the emptied node. This is not timed: the measurement ended when its slots had migrated.
     await this.#tool("del-node", addressOf(seed), id);
     this.#masters = this.#masters.filter((master) => master !== gone);
     await killAll([gone.process]);

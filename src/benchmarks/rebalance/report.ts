@@ -71,7 +71,7 @@ export function renderVerdicts(results: readonly SubjectResult[]): string[] {
       `${formatCount(verdict.acknowledgedWrites)} writes acknowledged, ${formatCount(verdict.lost)} lost`,
       `${formatCount(verdict.phantoms)} values never written`,
       `${formatCount(load.skipped)} calls never made`,
-      `the load itself was late by ${formatMs(load.ownDelayMaxMs)} at most`,
+      `the load generator lagged by ${formatMs(load.ownDelayMaxMs)} at most`,
     ];
     return `${subject}: ${facts.join("; ")}`;
   });

@@ -1,5 +1,5 @@
-// Ringhold as the system under test: a local cluster of real processes. The amount of data moved is read from
-// `copied` in each node's status. The expected amount comes from comparing the old and the new ring.
+// Runs the rebalance benchmark on Ringhold, using a local cluster of real processes. Each node's status says
+// how much data it has copied. The expected amount is computed by comparing the old and the new hash ring.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -92,7 +92,7 @@ class RingholdSubject implements Subject {
     const known = new Set(cluster.nodes().map(({ name }) => name));
     const beginMs = performance.now();
     const added = cluster.add();
-    // The rebalance is timed from the new node's first answer, which excludes process start-up.
+    // Start timing the rebalance when the new node first answers, so that process start-up is not included.
     const isAnswering = async (): Promise<boolean> => {
       const node = cluster.nodes().find(({ name }) => !known.has(name));
       return node !== undefined && fetchNodeStatus(node.address).then(Boolean, () => false);
@@ -104,7 +104,7 @@ class RingholdSubject implements Subject {
     return { node: name, startMs: sinceMs - beginMs, sinceMs };
   }
 
-  /** Removes the newest node, gracefully or by SIGKILL. A kill is timed from the node's eviction. */
+  /** Removes the newest node, gracefully or by SIGKILL. After a kill, timing starts when eviction begins. */
   async #removeNewest(step: "remove" | "kill"): Promise<{ node: string; startMs: number; sinceMs: number }> {
     const { cluster } = this.#parts;
     const { name } = cluster.nodes().findLast(({ state }) => state === "running")!;
@@ -115,7 +115,7 @@ class RingholdSubject implements Subject {
     }
     await cluster.kill(name);
     await cluster.untilDead(name);
-    // After the grace period, the other nodes evict the dead node, copy its slots and switch to the new ring.
+    // The other nodes wait for `--dead-grace`, then drop the dead node and re-replicate its data.
     const ringStates = async () =>
       [...(await cluster.statuses()).values()].flatMap(({ members }) =>
         members.filter(({ id }) => id === name).map(({ ringState }) => ringState),
@@ -163,7 +163,7 @@ class RingholdSubject implements Subject {
 /** Builds the current ring from the status of the first ready node. */
 async function ringOf(statuses: ReadonlyMap<string, NodeStatus>): Promise<Ring> {
   const status = [...statuses.values()].find(({ ringId, isReady }) => ringId !== "" && isReady);
-  if (status === undefined) throw new Error("No node is in a ring");
+  if (status === undefined) throw new Error("No node has joined the cluster yet");
   const members = status.members
     .filter(({ ringState }) => isInRing(ringState))
     .map(({ id, weight, zone }) => ({ id: id as MemberId, weight, zone }));

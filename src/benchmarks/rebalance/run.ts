@@ -71,7 +71,7 @@ async function runWith(args: readonly string[]): Promise<number> {
   return own === undefined || isClean(own) ? 0 : 1;
 }
 
-/** Benchmarks one system in its own process, so that garbage collection for another cannot slow it. */
+/** Benchmarks one system in a new process, so that garbage left by an earlier run cannot slow it down. */
 async function runInChildProcess(
   name: SubjectName,
   args: readonly string[],

@@ -20,14 +20,14 @@ export type Step = (typeof STEPS)[number];
 export interface Moved {
   /** The node that was added or removed. */
   readonly node: string;
-  /** Delay before keys start to move: a new node's start-up, or the wait for a dead node's eviction. */
+  /** Time before keys start to move, while a new node starts up or until a dead node is removed. */
   readonly startMs: number;
   /** Time from the start of the move until every key is on all its new replicas. */
   readonly moveMs: number;
-  /** Key copies that nodes received, including repeats, and the bytes of their keys and values. */
+  /** Number of entries that nodes received (resent entries count again), and their size in bytes. */
   readonly keysMoved: number;
   readonly bytesMoved: number;
-  /** The number of key copies that the new ring moves, and the number that an ideal ring would move. */
+  /** How many key replicas the new slot assignment has to move, and the theoretical minimum. */
   readonly keysPlanned: number;
   readonly keysIdeal: number;
 }
@@ -40,7 +40,7 @@ export interface Subject {
   /** The replication factor. */
   readonly copies: number;
   readonly target: LoadTarget;
-  /** Whether this system supports the step. Redis Cluster without replicas does not support `kill`. */
+  /** Whether this system can run the benchmark step. Redis Cluster without replicas cannot run `kill`. */
   can(step: Step): boolean;
   /** Adds, removes or kills a node, and resolves when rebalancing has finished. */
   take(step: Step): Promise<Moved>;

@@ -7,7 +7,7 @@ import type { CallEnd, CallOutcome } from "../traffic/load-generator.ts";
 export interface SpanStats {
   readonly calls: number;
   readonly failed: number;
-  /** Reads that missed a key that must exist, and reads older than an acknowledged write. */
+  /** `missed` counts reads that did not find an existing key; `stale` counts reads of an outdated value. */
   readonly missed: number;
   readonly stale: number;
   readonly p50Ms: number;

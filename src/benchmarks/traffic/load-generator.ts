@@ -1,10 +1,10 @@
 // Load generator: many callers in this process make mixed calls at a steady rate, and the data is verified
 // afterwards.
 //
-// Open loop: calls are scheduled at fixed times and measured from those times, so a one-second stall shows in
-// every call due during it ("coordinated omission", Gil Tene). Each caller makes one call at a time and
-// queues the calls that fall due meanwhile. Every key has one writing caller, so each key's expected final
-// value is known.
+// The load is an open loop: each call has a fixed scheduled time, and its latency is measured from that time.
+// A stall therefore counts against every call that was due during it, which avoids coordinated omission. Each
+// simulated caller makes one call at a time, and queues the calls that fall due meanwhile. Only one caller
+// writes each key, so the key's expected final value is known.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { CacheError } from "../../base/errors.ts";
@@ -28,7 +28,7 @@ export type LoadCall = (typeof LOAD_CALLS)[number];
 /** `missed`: a read found no value for a key that must exist. `stale`: it returned an outdated value. */
 export type CallOutcome = "ok" | "failed" | "missed" | "stale";
 
-/** A completed call. Times in milliseconds, `dueMs` on the scale of `performance.now()`. */
+/** A completed call. Times are in ms; `dueMs` is its scheduled start, by `performance.now()`. */
 export interface CallEnd {
   readonly dueMs: number;
   /** Latency from the scheduled time. */
@@ -65,15 +65,15 @@ export interface LoadResult {
   readonly failedByCode: Readonly<Record<string, number>>;
   /** Up to ten messages of failed calls. */
   readonly failures: readonly string[];
-  /** Calls that were never made because their caller's queue was full. */
+  /** Number of scheduled calls that were skipped because too many earlier calls were still waiting. */
   readonly skipped: number;
   /** Reads that returned a value older than a write acknowledged before they were sent. */
   readonly staleReads: number;
-  /** Stale reads that found no value. */
+  /** Number of reads that found no value although the key must exist. `staleReads` includes them. */
   readonly missedReads: number;
   /** Descriptions of up to ten stale reads. */
   readonly staleExamples: readonly string[];
-  /** The longest time that any caller had a call pending and saw none of its calls complete. */
+  /** The longest stall: the longest time that a caller with pending calls waited for any to complete. */
   readonly silenceMaxMs: number;
   /** The load generator's own worst scheduling delay. The latencies include it. */
   readonly ownDelayMaxMs: number;
@@ -100,7 +100,7 @@ export interface Verdict {
 const DEFAULT_MIX: Readonly<Record<LoadCall, number>> = { get: 70, set: 25, delete: 2, increment: 3 };
 /** Keys per `setMany` or `getMany` call when filling and verifying the cache. */
 const BATCH = 500;
-/** How many rounds of filling the cache send only one batch, because servers are slow until JIT warm-up. */
+/** The first this many rounds of `fill` send one batch instead of four, while the servers' JIT warms up. */
 const FILL_ROUNDS_SLOW = 20;
 const EXAMPLES_MAX = 10;
 
@@ -151,7 +151,7 @@ export class LoadGenerator {
     }));
   }
 
-  /** Writes every key once with bulk calls. If a batch fails, records its outcome as unknown and rethrows. */
+  /** Writes every key once, in batches. If a batch fails, records it as "maybe applied" and throws. */
   async fill(): Promise<void> {
     const { keys, valueBytes } = this.#options;
     let start = 0;
@@ -270,7 +270,7 @@ export class LoadGenerator {
         this.#offer(this.#callers[issued % this.#callers.length]!, dueMs);
         issued++;
       }
-      // Sleep for the shortest timer interval. At the default 2,000 calls a second, two calls fall due in it.
+      // Sleep for 1 ms, the shortest timer delay. The next iteration makes all calls that fell due meanwhile.
       await sleep(1);
     }
   }
@@ -369,7 +369,7 @@ export class LoadGenerator {
     }
   }
 
-  /** Picks a random key that only this caller writes: key number modulo callers equals the caller's index. */
+  /** Picks a random key that this caller owns. With n callers, caller i owns keys i, i + n, i + 2n, ... */
   #ownKey(caller: Caller): string {
     const { callers, keys } = this.#options;
     const own = Math.max(1, Math.ceil((keys - caller.index) / callers));

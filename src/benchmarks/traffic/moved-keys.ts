@@ -8,13 +8,13 @@ import { idealMovedShare, movedShare } from "../../core/ring/ring-diff.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import { loadHashes } from "../../io/hashes.ts";
 
-/** The fraction of all keys that a join moves, and the theoretical minimum; both 0 to 1. */
+/** The fraction of keys (0 to 1) that move when a node joins, and the smallest fraction that must move. */
 export interface MovedKeys {
   readonly moved: number;
   readonly ideal: number;
 }
 
-/** Returns the fraction of keys that move when `newcomer` joins. `status` may predate or follow the join. */
+/** Returns the fraction of keys that move when `newcomer` joins. Works before or after the join. */
 export async function movedByJoin(status: NodeStatus, newcomer: string): Promise<MovedKeys> {
   const hashes = await loadHashes();
   const others = status.members

@@ -27,7 +27,7 @@ export function loadReportRows(result: LoadResult, verdict: Verdict): ReportRow[
     ...(result.staleReads === 0 ? [] : [["stale reads", formatCount(result.staleReads)] as const]),
     ...(result.skipped === 0 ? [] : [["calls never made", formatCount(result.skipped)] as const]),
     ["p50 / p99 / p99.9", [result.p50Ms, result.p99Ms, result.p999Ms].map(formatMs).join(" / ")],
-    ["longest silence any caller saw", formatMs(result.silenceMaxMs)],
+    ["longest stall of any caller", formatMs(result.silenceMaxMs)],
   ];
 }
 

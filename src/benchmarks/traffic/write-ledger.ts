@@ -19,7 +19,7 @@ export type WriteOutcome = "acknowledged" | "maybe" | "no";
 /** The result of checking a key's final value against the recorded writes. */
 export type Finding = "ok" | "lost" | "phantom";
 
-/** The sequence number of a key's last acknowledged write when a read began, to detect a stale read. */
+/** A key's last acknowledged write at the time that a read was sent. An older result is a stale read. */
 export interface ReadMark {
   readonly key: string;
   readonly acknowledged: number;
@@ -35,7 +35,10 @@ interface KeyRecord {
   maybes: LedgerWrite[];
 }
 
-/** Writes of unknown outcome kept per key. The value of a forgotten one would fail the final check. */
+/**
+ * The most writes with an unknown outcome that are remembered per key. Beyond that the oldest is dropped; if
+ * the key ends up holding that write's value, the final check fails.
+ */
 const MAYBES_MAX = 64;
 
 /** Returns the value to write: `key|sequence|`, padded with dots to at least `bytes` characters. */
@@ -115,7 +118,7 @@ export class Ledger {
   }
 }
 
-/** Records increments to verify counters: acknowledged ones must be applied, and timed-out ones may be. */
+/** Records increments, to check that each counter ends between its acknowledged and its possible total. */
 export class CounterLedger {
   readonly #counters = new Map<string, { acknowledged: number; maybe: number }>();
   #acknowledgedCount = 0;
@@ -139,7 +142,7 @@ export class CounterLedger {
     if (end === "maybe") counter.maybe++;
   }
 
-  /** Returns `lost` if acknowledged increments are missing, and `phantom` if the counter is too high. */
+  /** Checks a counter's final value: `lost` if increments are missing, `phantom` if it is too high. */
   check(key: string, value: unknown): Finding {
     const { acknowledged, maybe } = this.#counters.get(key) ?? { acknowledged: 0, maybe: 0 };
     const held = value === undefined ? 0 : value;
