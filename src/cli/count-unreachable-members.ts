@@ -10,9 +10,9 @@ export interface RingCensus {
   readonly missing: readonly MemberStatus[];
   /** How many live nodes are waiting to join. */
   readonly newcomers: number;
-  /** Whether at least half of the ring is missing. Members that shut down gracefully count as missing. */
+  /** Whether at least half of the nodes are down or unreachable, including nodes that stopped gracefully. */
   readonly isMajorityLost: boolean;
-  /** Whether all members run a build that recovers from a lost majority. */
+  /** Whether all nodes run a release that can form a new cluster after the majority of nodes is lost. */
   readonly canRecover: boolean;
 }
 

@@ -26,7 +26,7 @@ export class QuietExit extends Error {
 export function exitCodeOf(error: unknown): number {
   if (error instanceof QuietExit) return error.exitCode;
   if (error instanceof UsageError) return EXIT.usage;
-  // An error with a `cause` is a system failure, such as a port in use, so it is not a usage error.
+  // Invalid options are usage errors, unless they wrap a system error (`cause`) such as a port in use.
   const isWrongInput =
     error instanceof CacheError &&
     error.cause === undefined &&

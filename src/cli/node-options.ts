@@ -62,7 +62,7 @@ export function withSharedNodeFlags(command: Command): Command {
     option("--value-bytes-max <size>", "largest value (default 8mb, or a quarter of --memory)", {
       parse: size,
     }),
-    option("--dead-grace <duration>", "how long a node is dead before the others replace it (default 60s)", {
+    option("--dead-grace <duration>", "time until a dead node is removed from the cluster (default 60s)", {
       parse: lifetime,
     }),
     option("--snapshot-every <duration>", "how often a snapshot is written to --data (default 5m)", {
@@ -70,10 +70,10 @@ export function withSharedNodeFlags(command: Command): Command {
     }),
     option(
       "--stop-timeout <duration>",
-      "how long a stopping node may take to hand over its slots; 0 never hands over (default 20s)",
+      "how long a stopping node may take to transfer its data; 0 skips the transfer (default 20s)",
       { parse: interval },
     ),
-    option("--recover <mode>", "when the survivors of a lost majority go on (default replaced)", {
+    option("--recover <mode>", "when to form a new cluster after most nodes fail (default replaced)", {
       choices: RECOVER_MODES,
     }),
     option("--log-level <level>", "what is logged on stderr, as JSON lines", {
@@ -162,8 +162,8 @@ function tlsFiles({ tlsCert, tlsKey, tlsCa }: NodeFlags): NodeOptions["tls"] {
 
 /**
  * Turns an invalid-option error into a usage error that names the flag (`--value-bytes-max`) instead of the
- * option (`valueBytesMax`). The secret has no flag of its own: it came from the file if one is named, else
- * from the environment.
+ * option (`valueBytesMax`). For an invalid secret, it names `--secret-file` if that flag was given, and
+ * otherwise RINGHOLD_SECRET.
  */
 export function toUsageError(error: unknown, secretFile: string | undefined): unknown {
   if (!(error instanceof CacheError) || error.code !== "ERR_INVALID_OPTION") return error;

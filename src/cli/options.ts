@@ -36,8 +36,8 @@ export function option<T>(
   if (details.parse !== undefined) made.argParser(details.parse as (text: string) => T);
   if (details.fallback !== undefined) made.default(details.fallback, details.fallbackText);
   const name = details.env ?? environmentName(made.long ?? flags);
-  // An empty variable counts as unset, because container configurations pass unset variables on that way.
-  // Commander treats a boolean flag as given if its variable has any value; "0" and "false" must mean no.
+  // Ignore an empty environment variable: container tools often pass an unset variable as "". Also ignore "0"
+  // or "false" for a boolean flag, because Commander would treat any value as true.
   const text = process.env[name];
   if (text === "" || (text !== undefined && made.isBoolean() && !isFlagSet(name))) return made;
   return made.env(name);

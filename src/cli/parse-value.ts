@@ -25,7 +25,7 @@ export function parseNumber(text: string): number | bigint {
  */
 export function parseJson(text: string, subject = "VALUE"): unknown {
   const rounded = parsedJson(text, subject);
-  // Large integers are quoted with this random prefix, which no string in the input can have.
+  // Turn large integers into strings before parsing. A random prefix tells them from the input's own strings.
   const mark = randomUUID();
   let marked = "";
   let copied = 0;

@@ -67,8 +67,8 @@ export function buildProgram(isJson = false): Command {
 }
 
 const HELP_END = `
-Options can also be given as environment variables: --secret-file as RINGHOLD_SECRET_FILE, --server as RINGHOLD_URL. Those that cannot, the
-benchmarks' and the --secret-file of user set, name none in their help.
+Options can also be given as environment variables: --secret-file as RINGHOLD_SECRET_FILE, --server as RINGHOLD_URL. The exceptions,
+such as benchmark options and the --secret-file of "user set", show no variable in their help.
 Data goes to stdout, messages to stderr. Exit code 0: done, 1: failed (or absent), 2: usage error.
 
 Start with:  ringhold cluster start`;

@@ -30,8 +30,8 @@ export function replaceFile(file: string, text: string): void {
 }
 
 /**
- * Copies owner and mode, so that a node that runs as another user can still read the file. `chmod` is needed
- * because the umask restricts the mode at creation.
+ * Gives the file `other` the owner and mode of `file`, so that a node running as another user can still read
+ * it. The mode is set with `chmod`, because the umask would restrict a mode given at creation.
  */
 function copyPermissions(file: string, other: string): void {
   const { mode, uid, gid } = statSync(file);

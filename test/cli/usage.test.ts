@@ -61,7 +61,7 @@ describe("ringhold", () => {
       "ports of nodes and of Redis doors that overlap",
       ["cluster", "start", "--nodes", "2", "--port", "7400", "--redis-port", "7401"],
       {},
-      /2 nodes from --port 7400 on and their Redis servers from --redis-port 7401 on would share ports/,
+      /2 nodes \(--port 7400\) and their Redis servers \(--redis-port 7401\) would share ports/,
     ],
     ["a recover mode that is none", ["node"], { RINGHOLD_RECOVER: "maybe" }, /replaced, always, never/],
     ["a stop timeout that is none", ["cluster", "start", "--stop-timeout", "soon"], {}, /--stop-timeout/],
@@ -109,7 +109,7 @@ describe("ringhold", () => {
       "ports that do not fit",
       ["cluster", "start", "--port", "65533"],
       {},
-      /5 nodes from --port 65533 on do not fit below 65536/,
+      /--port 65533 is too high for 5 nodes: ports end at 65535/,
     ],
     [
       "half of the TLS files",

@@ -15,20 +15,20 @@ const BENCHMARKS = [
   },
   {
     name: "rebalance",
-    description: "add and remove nodes under load, beside Redis Cluster where it is installed",
+    description: "add and remove nodes under load, and compare with Redis Cluster if it is installed",
     usage: REBALANCE_USAGE,
     load: async () => (await import("../../benchmarks/rebalance/run.ts")).runRebalance,
   },
   {
     name: "failover",
-    description: "kill a node under load, beside Redis Cluster where it and ioredis are installed",
+    description: "kill a node under load, and compare with Redis Cluster if it and ioredis are installed",
     usage: FAILOVER_USAGE,
     load: async () => (await import("../../benchmarks/failover.ts")).runFailover,
   },
 ];
 
 export function benchCommand(): Command {
-  const command = new Command("bench").description("measure on a fresh local cluster");
+  const command = new Command("bench").description("run benchmarks on a fresh local cluster");
   // Hidden subcommand: the client process that a benchmark forks.
   command.addCommand(
     new Command("client").argument("<task>").action(async (task: string) => {

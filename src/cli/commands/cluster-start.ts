@@ -36,13 +36,13 @@ interface StartOptions extends SharedNodeFlags {
 export function clusterStartCommand(): Command {
   const command = withOptions(new Command("start").description("start a local cluster"), [
     option("--nodes <count>", "how many nodes, 1 to 64", { parse: integer(1, 64), fallback: 5 }),
-    option("--port <port>", "the first node's port, the others follow; 0 for any free ones", {
+    option("--port <port>", "first of the nodes' consecutive ports; 0 picks any free ports", {
       parse: integer(0, PORT_MAX),
       fallback: DEFAULT_PORT,
     }),
     option(
       "--redis-port <port>",
-      "accept Redis clients: the first node's port, the others follow; 0 for any free ones",
+      "accept Redis clients on consecutive ports, starting at this one; 0 picks any free ports",
       { parse: integer(0, PORT_MAX) },
     ),
     option("--redis-cluster", "present the nodes to Redis clients as a Redis Cluster"),
@@ -58,7 +58,7 @@ export function clusterStartCommand(): Command {
 
 async function start(options: StartOptions): Promise<void> {
   checkPorts(options);
-  // Validate the flags except `--redis-cluster`, which would fail here: Redis ports are assigned later.
+  // Skip `--redis-cluster` when validating the flags: it needs Redis ports, which are not assigned yet.
   await checkNodeFlags({ ...options, redisCluster: false });
   const startMs = monotonicMs();
   const { LocalCluster } = await import("../../local/local-cluster.ts");
@@ -94,12 +94,12 @@ function checkPorts({ nodes, port, redisPort, redisCluster }: StartOptions): voi
   if (redisCluster && redisPort === undefined) throw new UsageError("--redis-cluster needs --redis-port");
   for (const [flag, first] of Object.entries({ "--port": port, "--redis-port": redisPort })) {
     if (first !== undefined && first + nodes - 1 > PORT_MAX)
-      throw new UsageError(`${nodes} nodes from ${flag} ${first} on do not fit below ${PORT_MAX + 1}`);
+      throw new UsageError(`${flag} ${first} is too high for ${nodes} nodes: ports end at ${PORT_MAX}`);
   }
   if (redisPort === undefined || redisPort === 0 || port === 0) return;
   if (Math.abs(port - redisPort) < nodes)
     throw new UsageError(
-      `${nodes} nodes from --port ${port} on and their Redis servers from --redis-port ${redisPort} on would share ports`,
+      `${nodes} nodes (--port ${port}) and their Redis servers (--redis-port ${redisPort}) would share ports: choose ports further apart`,
     );
 }
 

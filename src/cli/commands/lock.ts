@@ -20,8 +20,9 @@ interface LockCommandOptions extends ConnectionOptions {
 
 const LEASE_MS_DEFAULT = 10_000;
 /**
- * Default time between SIGTERM and SIGKILL, as a fraction of the lease. The holder gives up its lock at 90 %
- * of the lease and another client may take it at 110 %, so the command must stop in between.
+ * Default time between SIGTERM and SIGKILL when the lock is lost, as a fraction of the lock's lease. If
+ * renewals fail, this process treats the lock as lost after 90 % of the lease. Another client can acquire it
+ * after 110 %. That leaves 20 % of the lease to stop the command.
  */
 const KILL_AFTER_SHARE = 0.2;
 
@@ -62,7 +63,7 @@ function runLocked(name: string, command: readonly string[], options: LockComman
       await using lock = await cache.lock(name, { ...withoutUndefined({ wait, lease }), signal: stop });
       stop.throwIfAborted();
       const env = { ...process.env, RINGHOLD_LOCK_TOKEN: String(lock.token) };
-      // Relay signals before the command starts, so that Ctrl-Z cannot pause only this process.
+      // Forward signals from the start. Otherwise Ctrl-Z could pause lock renewal but not the command.
       const stopRelaying = relayTerminalSignals(lock, (signal) => group?.signal(signal));
       // Commander guarantees that `command` has at least one word.
       group = new ProcessGroup(command[0]!, command.slice(1), { env, killAfterMs: killAfter });
@@ -105,13 +106,16 @@ async function supervise(
   }
 }
 
-/** Forwards Ctrl-Z and resizes. Ctrl-Z pauses this process's lock renewal, so the command must pause too. */
+/**
+ * Forwards Ctrl-Z and terminal resizes to the command. Ctrl-Z pauses this process, which then cannot renew
+ * the lock, so the command must pause too.
+ */
 function relayTerminalSignals(lock: Lock, relay: (name: NodeJS.Signals) => void): () => void {
   if (process.platform === "win32") return () => {};
   return onSignals(["SIGTSTP", "SIGWINCH"], (name) => {
     if (name === "SIGWINCH") return relay(name);
     relay("SIGSTOP");
-    // This call returns when the process is resumed. The lease may have expired by then: check `lock.signal`.
+    // Pause this process. After it is resumed, resume the command only if the lock is still held.
     process.kill(process.pid, "SIGSTOP");
     if (!lock.signal.aborted) relay("SIGCONT");
   });

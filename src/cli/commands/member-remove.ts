@@ -17,7 +17,7 @@ import type { RemovalPlan } from "../planning/removal-plan.ts";
 import { checkPresence, ringMembersOf, simulate } from "../planning/simulate-ring-change.ts";
 import { clientCommand } from "./client-command.ts";
 
-/** Timeout for the cluster to declare an unreachable member dead or alive. It usually takes seconds. */
+/** How long to wait for failure detection to decide whether an unreachable node is dead or alive. */
 const DETECTION_MS_MAX = 30_000;
 /** The longest wait for the removal. A leaving node takes longer the more data it has. */
 const REMOVAL_MS_MAX = 600_000;
@@ -109,8 +109,8 @@ async function send(plan: RemovalPlan, name: string, options: RemoveOptions): Pr
     return plan;
   } catch (error) {
     if (!(error instanceof CommandRefusedError) || error.code !== "ERR_CONFLICT") throw error;
-    // The node refused to recover because it still sees a majority. This command counts gracefully stopped
-    // members as missing, but the node does not.
+    // The node refused the `recover` command because it still sees a majority, so evict the member instead.
+    // The views can differ: this command counts gracefully stopped members as missing, but nodes do not.
     printNote(`${via.id} needs no recovery, so only ${name} is evicted`);
     const loss = "keys whose copies were all on missing nodes are lost";
     const named = removed.filter(({ id }) => id === name);
@@ -118,7 +118,7 @@ async function send(plan: RemovalPlan, name: string, options: RemoveOptions): Pr
   }
 }
 
-/** Waits until the members have left the ring. Except after an eviction, also waits for the rebalance. */
+/** Waits until the members have left the ring. For `leave` and `recover`, also waits for rebalancing. */
 async function untilRemoved(plan: RemovalPlan, before: NodeStatus, options: RemoveOptions): Promise<void> {
   const isRemoved = ({ id }: MemberStatus) => plan.removed.some((member) => member.id === id);
   const staying = ringCensus(before).survivors.filter((member) => !isRemoved(member));

@@ -1,5 +1,5 @@
-// `ringhold member set NAME`: changes the weight or zone of a running node. The node gossips its new record,
-// and the ring changes as for a join or leave, once every node has copied the slots that it gains.
+// `ringhold member set NAME`: changes the weight or zone of a running node. The node gossips the new values.
+// The new hash ring takes effect once every node has copied the hash slots that it gains.
 // `--dry-run` prints what would move. `ringhold member remove` is in member-remove.ts.
 
 import { Command } from "commander";
@@ -55,6 +55,6 @@ async function setPlace(name: string, options: SetOptions): Promise<void> {
   const { sendCommand } = await import("../../local/admin-command.ts");
   await sendCommand(member.address, { command: "place", zone, weight, ...commandOptions(options) });
   const place = { weight: weight ?? member.weight, zone: zone ?? member.zone };
-  const text = `${name} asks for weight ${place.weight}${place.zone && ` in zone ${place.zone}`}: it takes effect after rebalancing (ringhold status --watch)`;
+  const text = `${name} will have weight ${place.weight}${place.zone && ` in zone ${place.zone}`}: it takes effect after rebalancing (ringhold status --watch)`;
   printResult(options, { asked: name, ...place }, text);
 }

@@ -17,7 +17,7 @@ export function nodeCommand(): Command {
     option("--advertise <host:port>", "address that peers and clients connect to (default as --listen)", {
       parse: address,
     }),
-    option("--join <addresses>", "all nodes of the cluster, or some: HOST:PORT,HOST:PORT", {
+    option("--join <addresses>", "some or all nodes of the cluster to join: HOST:PORT,HOST:PORT", {
       parse: addressList,
     }),
     option("--bootstrap", "start a new cluster at once, even if --join is given"),
@@ -43,7 +43,7 @@ export function nodeCommand(): Command {
   ]);
   return (
     withSharedNodeFlags(command)
-      .addOption(option("--json", "print the ready line as JSON"))
+      .addOption(option("--json", "print the startup message as JSON"))
       // Used by local clusters: the node exits when the process with this pid does.
       .addOption(new Option("--owner-pid <pid>").argParser(integer(1, 2 ** 31)).hideHelp())
       // Set by `--cores` for its child processes: the node reports to its parent, and stops when that exits.

@@ -26,7 +26,7 @@ interface PlanOptions extends ConnectionOptions {
 }
 
 const GIB = 1024 ** 3;
-/** Default CPU time per read and write, from measurements with 100-byte and 16 KiB values on AMD EPYC. */
+/** Default CPU cost of a call in microseconds: a fixed part plus a part per KiB. Measured on AMD EPYC. */
 const COSTS = { readMicros: 15, writeMicros: 130, readMicrosPerKib: 1.5, writeMicrosPerKib: 2.7 } as const;
 
 export function planCommand(): Command {
@@ -44,7 +44,7 @@ export function planCommand(): Command {
       fallback: 16 * GIB,
       fallbackText: "16gb",
     }),
-    option("--measure", "measure on this machine what a call costs, for half a minute"),
+    option("--measure", "measure the CPU cost of a call on this machine (takes 30 s)"),
   ]).action((options: PlanOptions) => (options.running ? showRoom(options) : plan(options)));
 }
 
@@ -100,9 +100,9 @@ function costsFor(valueBytes: number): CallCosts {
 }
 
 const REASONS = {
-  copies: "for the copies alone",
-  memory: "for the memory",
-  calls: "for the calls",
+  copies: "the minimum for the number of replicas",
+  memory: "needed to hold the data",
+  calls: "needed to serve the call rate",
 } as const satisfies Record<Capacity["because"], string>;
 
 function linesOf(capacity: Capacity, { survive }: PlanOptions, costs: CallCosts): readonly string[] {
@@ -120,9 +120,9 @@ function linesOf(capacity: Capacity, { survive }: PlanOptions, costs: CallCosts)
     `${safety}: ${copies} of each key (--replicas ${replicas}).`,
     "",
     `memory   --memory ${memoryBytes / 1024 ** 2}mb, with which the process takes ${formatBytes(processBytes)}; an entry takes ${entryBytes} bytes`,
-    `cores    ${(100 * coreShare).toFixed(0)} % of one for calls: give each node one`,
+    `cores    ${(100 * coreShare).toFixed(0)} % of one core for calls: give each node a full core`,
     `network  ${formatBytes(inBytesPerSecond)}/s in and ${formatBytes(outBytesPerSecond)}/s out`,
     "",
-    `For one node${missing}. A read takes ${costs.readMicros.toFixed(0)} µs of the nodes' processors, a write ${costs.writeMicros.toFixed(0)} µs.`,
+    `These figures are per node${missing}. A read takes ${costs.readMicros.toFixed(0)} µs of CPU time across all nodes, a write ${costs.writeMicros.toFixed(0)} µs.`,
   ];
 }

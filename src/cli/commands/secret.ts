@@ -1,6 +1,6 @@
-// `ringhold secret`: creates a secret file and rotates its secret in steps. Each step must be applied to
-// every node's file before the next; nodes reload the file within two seconds. Only fingerprints are printed,
-// the same as in `ringhold status --json`.
+// `ringhold secret`: creates a secret file, and rotates the secret in three steps. Apply each step to every
+// node's file before starting the next step. Nodes reload the file within two seconds. The command prints
+// only the fingerprints of secrets, which match those in `ringhold status --json`.
 
 import { existsSync } from "node:fs";
 import { Command } from "commander";
@@ -16,10 +16,10 @@ export function secretCommand(): Command {
   const command = new Command("secret").description("make a secret file, and change the secret in it");
   const steps: readonly (readonly [usage: string, description: string, step: (file: string) => void])[] = [
     ["new <file>", "make a file with a new random secret", create],
-    ["install <file>", "step 1: accept a new random secret beside the one in use", install],
+    ["install <file>", "step 1: add a new random secret, which is accepted but not yet used", install],
     ["use <file>", "step 2: use the installed secret, and still accept the old one", use],
     ["remove <file>", "step 3: accept only the secret in use", remove],
-    ["show <file>", "print the fingerprints, the one in use first", () => {}],
+    ["show <file>", "print the secrets' fingerprints, the active one first", () => {}],
   ];
   for (const [usage, description, step] of steps) {
     command.addCommand(

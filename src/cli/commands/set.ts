@@ -23,7 +23,7 @@ interface SetOptions extends WriteOptions {
 
 export function setCommand(): Command {
   return withOptions(
-    withWriteMode(clientCommand("set <key> <value>", "store a value; VALUE - reads stdin")),
+    withWriteMode(clientCommand("set <key> <value>", "store a value; use - to read it from stdin")),
     [
       option("--ttl <duration>", "TTL: 30s, 5m, 2h; a bare number is milliseconds", {
         parse: lifetime,

@@ -23,7 +23,7 @@ const BATCH_LENGTH = 64 * 1024;
  * and may write a key twice, which is harmless for an import.
  */
 const SEEN_KEYS_MAX = 1_000_000;
-/** Assumed entry size until real sizes are known. It limits how many entries are read concurrently. */
+/** Initial estimate of an entry's size. It is large, so that few reads run at once until sizes are known. */
 const FIRST_ENTRY_BYTES = 4 * 1024 * 1024;
 const SIZE_DECAY = 0.95;
 
@@ -60,7 +60,7 @@ async function exportTo(file: string, options: ExportOptions): Promise<void> {
   printMessage(`${count} entries written`);
 }
 
-/** Yields one line per key, or `undefined` for a lock or a key that was removed after it was listed. */
+/** Yields one JSON line per key. Yields `undefined` for skipped keys: locks, and keys deleted meanwhile. */
 async function* exportedLines(
   cache: Cache,
   driver: ClientDriver,

@@ -12,7 +12,7 @@ import { Progress } from "../output/progress.ts";
 import { withCleanUp } from "../process/signals.ts";
 import { clientCommand } from "./client-command.ts";
 
-/** Limit on the bad lines and on the distinct notes that are printed. Further bad lines are only counted. */
+/** An import prints at most this many invalid lines and this many warnings. It counts all invalid lines. */
 const REMARKS_MAX = 20;
 
 type ImportOptions = ConnectionOptions & ImportPlan;
@@ -24,7 +24,7 @@ export function importCommand(): Command {
       fallback: 0,
     }),
     option("--ttl-unit <unit>", 'the unit of a "ttl" that is a number', { choices: ["s", "ms"] }),
-    option("--time-zone <zone>", "the zone of times without one", { choices: ["utc", "local"] }),
+    option("--time-zone <zone>", "time zone for timestamps that have none", { choices: ["utc", "local"] }),
   ]).action(importFrom);
 }
 

@@ -31,9 +31,7 @@ export function statusCommand(): Command {
   )
     .addOption(option("--watch", "refresh the output until Ctrl-C"))
     .addOption(
-      option("--check", "exit with 0 if SAFE, 4 if UNAVAILABLE, and 3 for any other verdict").conflicts(
-        "watch",
-      ),
+      option("--check", "exit with 0 if SAFE, 4 if UNAVAILABLE, and 3 in any other state").conflicts("watch"),
     )
     .action((options: StatusOptions) => (options.watch ? watch(options) : showOnce(options)));
 }

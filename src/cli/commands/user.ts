@@ -34,7 +34,7 @@ interface Entry {
 
 export function userCommand(): Command {
   const setCommand = withOptions(
-    subcommand("set <name>", "add or replace a user; prints its new secret, unless it is given"),
+    subcommand("set <name>", "add or replace a user; prints the secret if one is generated"),
     [
       option(
         "--allow <classes>",
@@ -47,7 +47,7 @@ export function userCommand(): Command {
         "--prefix <prefixes...>",
         'key prefixes that the user may access; "" for all',
       ).makeOptionMandatory(),
-      // No environment variable for this option: RINGHOLD_SECRET_FILE names the cluster's secret.
+      // This flag has no environment variable: RINGHOLD_SECRET_FILE already means the cluster's secret.
       new Option("--secret-file <file>", "file with the user's secret, instead of generating one"),
     ],
   );
@@ -55,7 +55,7 @@ export function userCommand(): Command {
     .description("edit a users file")
     .addCommand(setCommand.action(set))
     .addCommand(
-      subcommand("rotate <name>", "accept a new secret beside the present one, and print it").action(rotate),
+      subcommand("rotate <name>", "add and print a new secret; the old one stays valid").action(rotate),
     )
     .addCommand(subcommand("retire <name>", "accept only the newest secret").action(retire))
     .addCommand(subcommand("remove <name>", "remove a user").action(remove))
@@ -77,12 +77,14 @@ function fileIn({ usersFile }: FileFlags): string {
 function classes(text: string): readonly CommandClass[] {
   const given = text.split(",").map((part) => part.trim());
   const unknown = given.find((name) => !COMMAND_CLASSES.includes(name as CommandClass));
-  if (unknown !== undefined) throw new UsageError(`--allow takes ${COMMAND_CLASSES.join(", ")}, with commas`);
+  if (unknown !== undefined)
+    throw new UsageError(`--allow takes ${COMMAND_CLASSES.join(", ")}, separated by commas`);
   return COMMAND_CLASSES.filter((name) => given.includes(name));
 }
 
 function set(name: string, { allow, prefix, secretFile, ...flags }: UserFlags): void {
-  if (!isUserName(name)) throw new UsageError("a user's name has 1 to 64 characters of A-Z a-z 0-9 . _ -");
+  if (!isUserName(name))
+    throw new UsageError("a user's name must have 1 to 64 characters of A-Z a-z 0-9 . _ -");
   const given = secretFile === undefined ? undefined : readSecrets(secretFile);
   if (given !== undefined) checkSecrets(`--secret-file ${secretFile}`, given);
   const secrets = given ?? [newSecret()];
@@ -106,7 +108,7 @@ function checkSecrets(source: string, secrets: readonly string[]): void {
   }
 }
 
-/** Returns the cluster's secrets, as far as the environment provides them. */
+/** Returns the cluster secrets from RINGHOLD_SECRET and RINGHOLD_SECRET_FILE; empty if neither is set. */
 function clusterSecrets(): readonly string[] {
   const { RINGHOLD_SECRET: text = "", RINGHOLD_SECRET_FILE: file = "" } = process.env;
   return [...secretLines(text), ...(file === "" ? [] : secretLines(readFile("RINGHOLD_SECRET_FILE", file)))];

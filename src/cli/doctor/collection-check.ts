@@ -1,16 +1,17 @@
-// The `ringhold doctor` check for collections that are both large and busy. Pure.
+// The `ringhold doctor` check for hashes, sets and sorted sets that are large and often written. They are
+// costly because every change replicates the whole collection. Pure.
 
 import { describeKey } from "../../base/database-keys.ts";
 import { formatBytes } from "../../base/units.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import type { Finding } from "./finding.ts";
 
-/** A large collection is reported if rewriting it stores at least this much on each replica. */
+/** A collection is reported if its size times its writes per second is at least this many bytes. */
 const BYTES_PER_SECOND_MIN = 1024 * 1024;
-/** Fewer writes between the samples, such as a single import, do not show that a key is busy. */
+/** A collection with fewer writes between two samples is not reported: that may be a one-off import. */
 const WRITES_MIN = 5;
 
-/** Returns one finding per key, from the statuses of all nodes in two samples that are `ms` apart. */
+/** Returns a finding for each large, often written collection. `before` and `now` are `ms` apart. */
 export function checkCollections(
   before: ReadonlyMap<string, NodeStatus>,
   now: ReadonlyMap<string, NodeStatus>,
@@ -22,7 +23,7 @@ export function checkCollections(
     if (earlier === undefined || ms <= 0) continue;
     for (const { key, bytes, writesTotal } of largeCollections) {
       const counted = earlier.largeCollections?.find((each) => each.key === key)?.writesTotal ?? 0;
-      // A lower count means that the node has started to count the key again.
+      // If the write counter went down, the node has reset it. All counted writes are then new.
       const writes = writesTotal >= counted ? writesTotal - counted : writesTotal;
       const rate = (1_000 * writes) / ms;
       if (writes < WRITES_MIN || rate * bytes < BYTES_PER_SECOND_MIN) continue;

@@ -29,7 +29,7 @@ const SKEW_MS_MAX = 250;
 const LAG_MS_MAX = 500;
 /** A node is reported if its memory is projected to be full within this time. */
 const FULL_SOON_MS = 7 * 24 * 3_600_000;
-/** Fraction of memory in use from which `doctor` predicts when it is full. Earlier estimates are noisy. */
+/** `doctor` predicts when a node's memory will be full only once this fraction of it is in use. */
 const USED_MIN = 0.5;
 
 /** Returns the findings from two samples taken some seconds apart. */
@@ -100,7 +100,7 @@ function checkReplication(statuses: readonly NodeStatus[]): readonly Finding[] {
     ? "run at least three nodes, with --replicas 3"
     : "stop no node; bring back those that are missing";
   const cure = isChanging
-    ? "copies are being made: stop no node before `ringhold status` says SAFE"
+    ? "data is being replicated: stop no node before `ringhold status` says SAFE"
     : settledCure;
   return [{ degree: "wrong", what: unsafe.verdict, cure }];
 }
@@ -157,7 +157,7 @@ function checkThrottling(before: NodeStatus | undefined, { id, cpu }: NodeStatus
   const share = throttledShare(before.cpu, cpu);
   if (share <= THROTTLED_SHARE_MAX) return [];
   const quota = `its CPU quota of ${Number(cpu.quotaCores.toFixed(2))} cores`;
-  const what = `${id} is throttled by ${quota} in ${Math.round(100 * share)} % of the periods: calls wait`;
+  const what = `${id} is throttled by ${quota} in ${Math.round(100 * share)} % of the scheduler periods, which delays calls`;
   return [{ degree: "risk", what, cure: "raise or remove its CPU limit, or add nodes" }];
 }
 
@@ -174,7 +174,7 @@ function checkMemory(
   ms: number,
 ): readonly Finding[] {
   if (before === undefined || ms <= 0) return [];
-  const cure = "give it more --memory, or the cluster more nodes; or keep values for a shorter time";
+  const cure = "give it more --memory, add nodes, or use shorter TTLs";
   const evicted = store.evictionsTotal - before.store.evictionsTotal;
   if (evicted > 0) {
     const rate = Math.ceil((1_000 * evicted) / ms);

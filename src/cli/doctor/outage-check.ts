@@ -7,7 +7,10 @@ import { namesOf, type RingCensus, ringCensus } from "../count-unreachable-membe
 import { isUnavailable } from "../output/cluster-view.ts";
 import type { Finding } from "./finding.ts";
 
-/** Returns a finding if calls fail because nodes are missing. Older releases do not report failing slots. */
+/**
+ * Returns a finding if calls fail because nodes are missing. Nodes of older releases do not report that, so
+ * it also checks whether half or more of the nodes are missing.
+ */
 export function checkOutage(statuses: readonly NodeStatus[]): readonly Finding[] {
   const status = statuses.find(isUnavailable) ?? statuses.find((each) => ringCensus(each).isMajorityLost);
   if (status === undefined) return [];
@@ -28,7 +31,7 @@ function cureOf(census: RingCensus, statuses: readonly NodeStatus[]): string {
   const force = `\`ringhold member remove ${missing[0]?.id} --force\` drops all missing nodes now, and can empty the cache`;
   const waits = "the cache does not heal by itself after a crash or partition";
   if (!census.canRecover) return `${waits}, because some nodes run an earlier build: restart them; ${force}`;
-  // Surviving nodes may differ in `--recover`. If any one of them recovers, the others follow it.
+  // Check `--recover` on all surviving nodes. If one of them forms a new cluster, the others join it.
   const modes = statuses.filter(({ id }) => survivors.some((each) => each.id === id)).map((it) => it.recover);
   const continues = "the cache continues without them, possibly empty,";
   if (modes.includes("always")) return `${continues} within seconds (--recover always)`;

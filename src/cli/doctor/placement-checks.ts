@@ -1,5 +1,5 @@
-// Health checks of where the copies of a key are: which failure of a node, machine or zone the cluster would
-// not survive. Pure. Nodes count as being on one machine if they advertise the same host.
+// Health checks of replica placement: they warn if the failure of one node, machine or zone would lose data
+// or stop writes. Pure. Nodes count as being on one machine if they advertise the same host.
 
 import { isMachineZone, machineZoneOf } from "../../core/ring/fault-domains.ts";
 import type { MemberStatus, NodeStatus } from "../../core/status.ts";
@@ -23,7 +23,7 @@ function checkTwoCopies(copies: number, nodes: number): readonly Finding[] {
   return [{ degree: "risk", what, cure: "run at least three nodes, with --replicas 3" }];
 }
 
-/** Checks that nodes on one machine share a zone. Otherwise that machine may hold all replicas of a key. */
+/** Warns if nodes on one machine are not in the same zone: that machine could hold all replicas of a key. */
 function checkMachines(ring: readonly MemberStatus[], copies: number): readonly Finding[] {
   const machines = new Set(ring.map(machineOf)).size;
   const exposed = ring.filter((one) =>

@@ -7,7 +7,7 @@
 import { CollectionValue } from "../../client/values/collection-value.ts";
 import type { CollectionKind } from "../../core/collections/collection-format.ts";
 
-/** Returns the JSON form of a collection. It loses what JSON cannot represent, such as bytes. */
+/** Converts a hash, set or sorted set to a plain object or array. Bytes in it do not survive as JSON. */
 export function collectionContent({ type, entries }: CollectionValue): unknown {
   return type === "set"
     ? entries.map(([member]) => member)

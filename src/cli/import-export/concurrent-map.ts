@@ -3,7 +3,7 @@
 
 /** Limit on calls that are in flight or not yet yielded. At the limit, no further input is read. */
 const CALLS_MAX = 256;
-/** Limit on the total memory that concurrent calls hold. A call that exceeds it by itself runs alone. */
+/** Limit on the total memory of the calls in flight. A single call that is larger than this runs alone. */
 const BYTES_MAX = 32 * 1024 * 1024;
 
 export interface OrderedCalls<Item, Result> {

@@ -23,17 +23,17 @@ export type Field = readonly [name: string, raw: unknown];
 /** Names of fields that hold an expiry time or a TTL, matched in lower case and without separators. */
 const INSTANT_NAME = /^(?:expires?at|expiresatms|expires(?:on)?|expir(?:y|ation)(?:date)?)$/;
 const TTL_NAME = /^(?:pttl|(?:ttl|timetolive|expires?in)(ms|millis|milliseconds|s|secs?|seconds)?)$/;
-/** Names that suggest a lifetime: if such a field were ignored, its entry would never expire. */
+/** Matches field names that look like a TTL or expiry. Ignoring such a field would keep its entry forever. */
 const LIFETIME_NAME = /^p?ttl|ttl$|expir|^(?:ex|px|exp|exat|pxat|maxage|lifetime|timeout|validuntil)$/;
 
 /**
- * Bounds for telling Unix seconds from milliseconds. Unix time passed 1e9 seconds in 2001. A number from 1e11
- * to 1e12 is implausible in either unit: before 2001 in ms, after the year 5000 in seconds.
+ * Ranges for guessing the unit of a Unix timestamp. Numbers from 1e9 to 1e11 are seconds (years 2001 to
+ * 5138), and numbers from 1e12 are milliseconds (from 2001). Numbers in between are rejected as ambiguous.
  */
 const SECONDS_MIN = 1e9;
 const SECONDS_MAX = 1e11;
 const MS_MIN = 1e12;
-/** Largest accepted Unix time in ms. It allows the longest TTL, but rejects timestamps in microseconds. */
+/** Upper limit for a Unix time in ms. Larger numbers are probably microseconds, and are rejected. */
 const MS_MAX = 1e15;
 
 const CLOCK = String.raw`(?<clock>\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?)`;
@@ -126,7 +126,7 @@ function instantOf(field: Field, options: ExpiryOptions): number {
   const [name, raw] = field;
   const count = numberOf(raw);
   const isSmall = count !== undefined && count < SECONDS_MIN;
-  // A number too small for a recent Unix time may be a duration. Accept it only in fields named "...at".
+  // A small number may be a duration. Read it as a Unix time only if the field's name ends in "at".
   const isReadable = !isSmall || (typeof raw === "number" && plainName(name).endsWith("at"));
   if (count !== undefined && isReadable) return unixTime(field, count, options);
   const text = typeof raw === "string" && raw.length < 100 ? raw.trim() : "";

@@ -1,5 +1,5 @@
-// Imports JSON Lines into a cluster. An invalid line is reported and skipped. A cluster failure stops the
-// import, with all earlier lines complete.
+// Imports JSON Lines into a cluster. An invalid line is reported and skipped. If the cluster fails, the
+// import stops; every line before the failed one has been processed.
 
 import type { Cache } from "../../index.ts";
 import { wallMs } from "../../io/clock.ts";
@@ -18,7 +18,7 @@ export interface ImportPlan extends Pick<ExpiryOptions, "ttlUnit" | "timeZone"> 
   readonly skip: number;
 }
 
-/** Where an import stores the SDK's entries, and those that only Redis clients see. */
+/** Where an import writes: ordinary entries go to `cache`, and entries for Redis clients only to `redis`. */
 export interface ImportTarget {
   readonly cache: Cache;
   readonly redis: Pick<RedisEntries, "write">;

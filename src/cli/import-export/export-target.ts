@@ -57,7 +57,10 @@ function isStream(file: string): boolean {
   throw unwritable(file, { code: "EEXIST" });
 }
 
-/** Gives the finished file its final name by a hard link, which never overwrites; falls back to rename. */
+/**
+ * Gives the finished file its final name. It tries a hard link first, because that cannot overwrite an
+ * existing file. If linking fails and the name is free, it renames the file.
+ */
 function publish(part: string, file: string): void {
   try {
     linkSync(part, file);

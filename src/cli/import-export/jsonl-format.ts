@@ -6,12 +6,12 @@
 // that would not survive a JSON round trip (a Map, a Date, an integer beyond 2^53) go into `packed`, which
 // only Ringhold reads. `collection-fields.ts` describes the fields for hashes, sets and sorted sets.
 //
-// `packed` has two formats. Format 1 is V8's serialization, which every release reads. It drops the
-// properties of errors, so a value that it would change is written in the cache's own msgpack encoding, and
-// its line says `"packedFormat":2`.
+// `packed` has two formats. Format 1 is V8's serialization, which every release can read. Format 1 loses some
+// data, such as the properties of Error objects. Such values are written in Ringhold's own msgpack encoding
+// instead, and their line has `"packedFormat":2`.
 //
-// An entry that only Redis clients see has `redisKey` and `database` in place of `key`. An earlier release
-// then rejects its line, where it would ignore a new field and store the entry in database 0.
+// An entry that only Redis clients can see has the fields `redisKey` and `database` instead of `key`.
+// Omitting `key` makes older releases reject the line. Otherwise they would store the entry in database 0.
 
 import { isDeepStrictEqual } from "node:util";
 import { deserialize, serialize } from "node:v8";
@@ -26,10 +26,10 @@ import { parseJson } from "../parse-value.ts";
 import { collectionContent, collectionIn } from "./collection-fields.ts";
 import { type ExpiryOptions, expiryOf, isLifetimeField, shown } from "./entry-expiry.ts";
 
-/** Values larger than this as JSON or V8 serialization are written as msgpack, to fit in one import line. */
+/** A value whose JSON or V8 form exceeds this size is exported as msgpack, to stay within the line limit. */
 const READABLE_MAX = 32 * 1024 * 1024;
 const CONTENT_NAMES = ["value", "bytes", "packed", ...COLLECTION_KINDS] as const;
-/** Fields that are imported without a warning. `found` and `version` come from `ringhold get --json`. */
+/** The fields that an import recognizes. `found` and `version` let it read `ringhold get --json` output. */
 const KNOWN_NAMES: ReadonlySet<string> = new Set([
   ...CONTENT_NAMES,
   ...["key", "packedFormat", "tags", "pinned", "found", "version"],
@@ -38,7 +38,7 @@ const KNOWN_NAMES: ReadonlySet<string> = new Set([
 /** A cache entry as read from, or written to, one line of an export file. */
 export interface LineEntry {
   readonly key: string;
-  /** The database of an entry that only Redis clients see; `undefined` for the SDK's entries. */
+  /** The Redis database number, for an entry that only Redis clients can see; otherwise `undefined`. */
   readonly database?: number | undefined;
   readonly value: unknown;
   /** Unix time in milliseconds; `undefined` if the entry never expires. */
@@ -71,7 +71,7 @@ function contentOfCollection(collection: CollectionValue): object {
   const { type, entries } = collection;
   const content = collectionContent(collection);
   const own = encodedOf(collection);
-  // A JSON object also reorders fields whose names are integers.
+  // Use JSON only if the collection survives a round trip. For example, objects reorder integer field names.
   const isFaithful =
     entries.every(([member]) => typeof member === "string") &&
     isPlain(content) &&

@@ -27,7 +27,7 @@ export async function* textLines(
   lineBytesMax = LINE_BYTES_MAX,
 ): AsyncGenerator<TextLine> {
   let splitter: LineSplitter | undefined;
-  /** An odd byte left over for the next chunk: detecting the encoding and decoding UTF-16 need byte pairs. */
+  /** A leftover byte that is prepended to the next chunk, because UTF-16 must be read two bytes at a time. */
   let rest: Buffer = Buffer.alloc(0);
   for await (const chunk of chunks) {
     const bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);

@@ -1,5 +1,6 @@
-// Reads and writes the entries that only Redis clients see: those of databases 1 to 15, and those with long
-// keys (`base/database-keys.ts`). `Cache` refuses their keys, so exports and imports use the client's driver.
+// Exports and imports the entries that only Redis clients can see: those in Redis databases 1 to 15, and
+// those with very long keys (`base/database-keys.ts`). The public `Cache` API rejects their keys, so this
+// file uses the client's low-level `ClientDriver`.
 
 import { mayUseAllKeys } from "../../base/acl-grants.ts";
 import {
@@ -19,10 +20,10 @@ import { IN_USE_VERSION } from "../../core/store/invalidation-rules.ts";
 import { LONG_KEY_BYTES_MAX, longKeyIn, storedChangeOf, storedKeyOf } from "../../io/long-keys.ts";
 import type { LineEntry } from "./jsonl-format.ts";
 
-/** Timeout for each entry. It is long because a call may queue behind those of large values. */
+/** Timeout for reading or writing one entry. It is long because the call may queue behind large values. */
 const CALL_MS_MAX = 30_000;
 
-/** Lists the stored keys of all databases, and reads and writes the entries under reserved keys. */
+/** Lists the keys of all Redis databases, and reads and writes entries that only Redis clients can see. */
 export class RedisEntries {
   readonly #driver: ClientDriver;
   readonly #prepared = new Map<number, Promise<unknown>>();
@@ -31,26 +32,26 @@ export class RedisEntries {
     this.#driver = driver;
   }
 
-  /** Whether the user may read databases 1 to 15, whose stored keys are under no ordinary prefix. */
+  /** Whether the user may list Redis databases 1 to 15. That needs read permission on all keys. */
   get mayListDatabases(): boolean {
     return mayUseAllKeys(this.#driver.grants, "read");
   }
 
-  /** Yields the stored keys, reserved or not, whose client keys may begin with `prefix`. */
+  /** Yields the stored keys that may match `prefix`, from every Redis database that the user may read. */
   async *storedKeys(prefix: string): AsyncGenerator<string> {
     const { grants, options } = this.#driver;
     const caller = { user: options.user, grants };
     for (let database = 0; database < (this.mayListDatabases ? DATABASE_COUNT : 1); database++) {
       for (const part of listablePrefixes(caller, headOfKey(databasePrefix(database) + prefix))) {
         const scan = { prefix: part, timeoutMs: options.timeoutMs, signal: undefined };
-        // A node of an earlier release lists the keys of all databases.
+        // Filter by database: nodes of older releases also return the keys of other Redis databases.
         for await (const page of scanKeys(this.#driver, scan))
           yield* page.filter((key) => databaseOf(key) === database);
       }
     }
   }
 
-  /** Reads the entry under a reserved key; `undefined` if there is none. */
+  /** Reads an entry that only Redis clients can see, by its stored key; `undefined` if there is none. */
   async read(stored: string): Promise<LineEntry | undefined> {
     const reply = await this.#driver.call({ kind: "get", key: stored, want: "entry" }, this.#limits());
     if (reply.kind !== "got" || !reply.found) return undefined;
@@ -66,8 +67,8 @@ export class RedisEntries {
   }
 
   /**
-   * Stores an entry as a Redis client would. @param ttlMs 0 for no expiry
-   * @throws {CacheError} ERR_UNSUPPORTED while a member is too old for databases
+   * Stores an entry as a Redis client would. A `ttlMs` of 0 means no expiry.
+   * @throws {CacheError} ERR_UNSUPPORTED if a node runs a release without numbered Redis databases
    * @throws {Error} for a key that the Redis server would refuse
    */
   async write({ key, database = 0, value }: LineEntry, ttlMs: number): Promise<void> {
@@ -82,7 +83,10 @@ export class RedisEntries {
     await this.#driver.call({ kind: "write", key: storedKeyOf(qualified), change }, this.#limits());
   }
 
-  /** Marks the database as in use, once. For database 0, only checks that all members know long keys. */
+  /**
+   * Tells the cluster that this Redis database is in use, before the first write to it. For database 0, the
+   * request changes nothing: it only fails if some node's release does not support long keys.
+   */
   #prepare(database: number): Promise<unknown> {
     const rule =
       database === 0

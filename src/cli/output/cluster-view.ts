@@ -12,7 +12,7 @@ const OWN_ANSWER_TIMEOUT_MS = 500;
 export interface ClusterView {
   /** The status of the first seed node that answered. Its member list decides which nodes are shown. */
   readonly asked: NodeStatus;
-  /** Each member's own status by id, including the asked node's. */
+  /** The status that each node reported about itself, by node ID. */
   readonly answers: ReadonlyMap<string, NodeStatus>;
   /** For a local cluster: the processes by name. */
   readonly processes?: ReadonlyMap<string, MemberProcess>;

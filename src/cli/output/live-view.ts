@@ -6,7 +6,10 @@ import { sleep } from "../../io/timers.ts";
 /** Milliseconds between redraws: short enough to show a failure promptly, long enough to read. */
 const REDRAW_MS = 500;
 
-/** Redraws `lines()` at an interval, or prints `plain()` on change if not `isLive`. Returns when aborted. */
+/**
+ * Shows live output until `signal` aborts. If `isLive`, it redraws `lines()` in place at an interval.
+ * Otherwise it prints `plain()` each time that text changes.
+ */
 export async function redraw(options: {
   readonly stream: NodeJS.WriteStream;
   /** Whether to redraw in place: the stream is a terminal, and a person reads it. */

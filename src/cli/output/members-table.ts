@@ -13,7 +13,7 @@ const UNKNOWN = "-";
 
 /**
  * Returns the lines of `ringhold status`: the members table, any rebalance in progress, and the cluster's
- * health. The table has one row per member in id order, then the local processes that are not members.
+ * health. Members are sorted by ID. Processes of a local cluster that are not members are listed last.
  */
 export function renderMembers(view: ClusterView, paint: Paint = plainPaint): string[] {
   const { processes } = view;
@@ -55,7 +55,7 @@ const FEATURE_NAMES: Readonly<Record<string, string>> = {
   transactions: "transactions",
 };
 
-/** During a rolling upgrade: each member's build, and the features that wait for members to be upgraded. */
+/** Returns status lines for a rolling upgrade: each node's version, and the features still disabled. */
 function buildLines({ asked }: ClusterView): string[] {
   const there = asked.members.filter((member) => !hasLeftRing(member) && member.isReachable);
   const builds = grouped(there, ({ build }) => build ?? "an earlier build");
@@ -84,7 +84,7 @@ function featureName([capability]: readonly [string, unknown]): string {
   return FEATURE_NAMES[capability] ?? capability;
 }
 
-/** Returns a line for each member that lags behind in a secret rotation. */
+/** Returns a status line for each node that has not yet applied the latest step of a secret rotation. */
 function secretLines({ asked }: ClusterView): string[] {
   const behind = asked.secrets?.behind ?? [];
   return behind.map(({ member, difference }) => `SECRETS: ${member} ${difference}`);
@@ -99,7 +99,7 @@ export function renderVerdict(view: ClusterView, paint: Paint = plainPaint): str
   return paint("yellow", withPrefix("DEGRADED", worst.verdict) + seenBy);
 }
 
-/** Returns a member's most important state, in one word. */
+/** Returns one word for a member's state. Problems such as `paused` or `dead` take precedence. */
 export function stateOf(member: MemberStatus, process?: MemberProcess): string {
   if (process?.state === "paused") return "paused";
   if (hasLeftRing(member)) return member.ringState;
@@ -129,7 +129,7 @@ function memberRow(member: MemberStatus, view: ClusterView): string[] {
   ];
 }
 
-/** Formats recent calls per second, hit ratio and p99 latency, if the node's release reports them. */
+/** Formats a node's calls per second, hit ratio and p99 latency. Older releases do not report them. */
 function trafficCells(traffic: TrafficStatus | undefined): string[] {
   const { callsPerSecond, hitRatio, p99Ms } = traffic ?? {};
   return [

@@ -99,7 +99,7 @@ export function renderRing(ring: {
   const slots = ring.members.reduce((sum, { slotsOwned }) => sum + slotsOwned, 0);
   const ratios = ring.members.map(({ share, shareIdeal }) => (shareIdeal === 0 ? 0 : share / shareIdeal));
   const name = `ring ${ring.ringId}: ${formatCount(slots)} slots on ${ring.members.length} nodes, ${Math.min(ring.replicas, ring.members.length)} copies of each`;
-  const imbalance = `the fullest node owns ${Math.max(0, ...ratios).toFixed(3)} times its share`;
+  const imbalance = `the fullest node owns ${Math.max(0, ...ratios).toFixed(3)} times its fair share`;
   return [name, "", ...renderTable(columns, rows), "", imbalance];
 }
 

@@ -26,7 +26,7 @@ export interface Demand {
   readonly costs: CallCosts;
 }
 
-/** The cluster's size, and the resources that each node needs while `survive` nodes are down. */
+/** The planned cluster size, and the resources that each node needs when the allowed number are down. */
 export interface Capacity {
   readonly nodes: number;
   readonly replicas: number;
@@ -44,9 +44,9 @@ export interface Capacity {
   readonly outBytesPerSecond: number;
 }
 
-/** A node serves calls on one thread. The rest of its core is headroom for peaks, repair and GC. */
+/** The fraction of one core that a node may spend on client calls. The rest is for peaks, repair and GC. */
 const CORE_SHARE_MAX = 0.6;
-/** Headroom for ring imbalance (4 %), tombstones and free segments. */
+/** Memory is planned 15 % larger, for uneven key distribution (4 %), tombstones and unused store space. */
 const MEMORY_SPARE = 1.15;
 const MEMORY_STEP = 64 * 1024 * 1024;
 /** Memory that a node process needs in addition to its store; see docs/operations.md. */
@@ -59,13 +59,13 @@ const INDEX_BYTES = 12;
  */
 const MESSAGE_BYTES = 25;
 
-/** A placeholder entry for `entrySize`. The key and value sizes are passed separately. */
+/** A dummy entry, used only to compute the per-entry storage overhead with `entrySize`. */
 const ANY_ENTRY: Entry = {
   ...{ key: "", version: 1, origin: 1, expiresAt: 1 },
   ...{ format: VALUE_FORMAT.msgpack, value: undefined, opClient: 1, opSeq: 1, opAttempt: 1 },
 };
 
-/** Returns the smallest cluster that meets the demand, or `undefined` if it would exceed the ring's limit. */
+/** Returns the smallest cluster that meets the demand; `undefined` if it needs more nodes than allowed. */
 export function planCapacity(demand: Demand): Capacity | undefined {
   const { keys, keyBytes, valueBytes, readsPerSecond, writesPerSecond, survive, costs } = demand;
   const replicas = 2 * survive + 1;
@@ -103,7 +103,7 @@ export type MemoryUsage = Pick<StoreStats, "entries" | "bytes" | "bytesMax">;
 export interface FreeCapacity {
   /** Fraction of the cluster's total memory budget that is in use, 0 to 1. */
   readonly usedShare: number;
-  /** Keys stored, and how many more of the same size fit before eviction starts. */
+  /** The number of keys stored now, and how many more of the same average size fit without eviction. */
   readonly keys: number;
   readonly moreKeys: number;
 }
@@ -129,7 +129,7 @@ export function estimateFreeCapacity(
   };
 }
 
-/** Returns the store memory for one entry with a TTL. */
+/** Returns the bytes of memory that a node needs to store one entry that has a TTL. */
 function storedBytes(keyBytes: number, valueBytes: number): number {
   const inlineBytes = Math.min(valueBytes, INLINE_BYTES_MAX);
   const placement = { dueMs: 1, chunkCount: 0, keyBytes: Math.ceil(keyBytes), inlineBytes };

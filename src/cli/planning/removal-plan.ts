@@ -10,12 +10,15 @@ import type { MemberStatus, NodeStatus } from "../../core/status.ts";
 import { namesOf, ringCensus } from "../count-unreachable-members.ts";
 
 export interface RemovalPlan {
-  /** `leave`: the member hands over its data. `evict`: it is dropped. `recover`: a new ring is formed. */
+  /**
+   * How the member is removed. `leave`: it transfers its data and exits. `evict`: the other nodes drop it
+   * without its help. `recover`: the surviving nodes form a new cluster, because the majority is lost.
+   */
   readonly action: "leave" | "evict" | "recover";
   readonly removed: readonly MemberStatus[];
-  /** The ring member that receives the command. */
+  /** The node to which the admin command for the removal is sent. */
   readonly via: MemberStatus;
-  /** Whether the majority is lost, so that the removal needs `--force`. */
+  /** Whether the removal needs `--force`, because half or more of the nodes are missing. */
   readonly needsForce: boolean;
   /** A sentence for the operator that says which data the removal can lose. */
   readonly loss: string;
@@ -38,7 +41,7 @@ export function planRemoval(status: NodeStatus, name: string, hashes: Hashes): R
     const loss = `nothing is lost: ${name} transfers its keys first`;
     return { action: "leave", removed: [live], via: live, needsForce, loss };
   }
-  // The node that reported the status is in the ring, and is never missing in its own view.
+  // The search always succeeds: the node that sent `status` is a ring member and sees itself as alive.
   const via = survivors.find(({ id }) => id === status.id)!;
   const removed = needsForce ? missing : missing.filter(({ id }) => id === name);
   const members = [...survivors, ...missing].map(({ id, weight, zone }) => ({ id, weight, zone }));
@@ -48,7 +51,7 @@ export function planRemoval(status: NodeStatus, name: string, hashes: Hashes): R
   return { action: "evict", removed, via, needsForce, loss: evictionLoss(ring, { removed, missing }) };
 }
 
-/** Describes the data that is lost when the member `founder` forms a new ring after losing the majority. */
+/** Describes which data is lost if node `founder` forms a new cluster after most nodes have failed. */
 function recoveryLoss(ring: Ring, founder: MemberId): string {
   if (ring.copies > 2)
     return "the cache is emptied, because the survivors may have missed writes and deletes";

@@ -39,10 +39,10 @@ export interface RingShare {
 /** The effect of a ring change on one member. */
 export interface MemberPlan {
   readonly id: MemberId;
-  /** The member's slots and data before and after the change; `undefined` while it is not in the ring. */
+  /** What the member stores before and after the change; `undefined` if it is not in that ring. */
   readonly before: RingShare | undefined;
   readonly after: RingShare | undefined;
-  /** Slot replicas that the member gains and loses, and the amount of data in the gained slots. */
+  /** How many hash slots the member starts and stops storing, and how much data it receives. */
   readonly slotsGained: number;
   readonly slotsLost: number;
   readonly entriesReceived: number;
@@ -64,9 +64,9 @@ export interface ChangePlan {
   readonly ringIdAfter: string;
   /** Every member of the old or the new ring, sorted by id. */
   readonly members: readonly MemberPlan[];
-  /** Members that stay with a different weight or zone. */
+  /** Members that remain in the ring, but whose weight or zone changes. */
   readonly moved: readonly RingMember[];
-  /** Number of slot copies that move; then the theoretical minimum, and the total in the new ring. */
+  /** Counts of hash slot replicas: those that move, the fewest that could move, and all in the new ring. */
   readonly slotsMoved: number;
   readonly slotsMovedIdeal: number;
   readonly slotCopies: number;
@@ -76,9 +76,9 @@ export interface ChangePlan {
   readonly seconds: number;
 }
 
-/** Transfers with fewer entries are dominated by start-up cost, so they give no usable rate. */
+/** Transfers of fewer entries are not used to estimate speed, because set-up time dominates them. */
 const PACE_ENTRIES_MIN = 5_000;
-/** Copy rate assumed if no node has measured one. From `npm run bench:rebalance` on two cores. */
+/** Transfer speed to assume if no node has measured one. Measured by `bench:rebalance` on two cores. */
 const PACE_DEFAULT: CopyPace = Object.freeze({ entries: 20_000, bytes: 2_200_000, ms: 1_000 });
 
 /** Computes what a ring change would move. At least one member must stay. Builds the ring twice. */
@@ -102,7 +102,7 @@ export function planChange(input: RingPlanInput, hashes: Hashes): ChangePlan {
     entriesMoved: plans.reduce((sum, { entriesReceived }) => sum + entriesReceived, 0),
     bytesMoved: plans.reduce((sum, { bytesReceived }) => sum + bytesReceived, 0),
     rate,
-    // Nodes copy in parallel, so the one that receives the most determines the time.
+    // Nodes copy in parallel, so the change takes as long as the node that receives the most entries needs.
     seconds: Math.max(0, ...plans.map(({ entriesReceived }) => entriesReceived)) / rate.entriesPerSecond,
   };
 }
@@ -175,7 +175,7 @@ function meansPerSlot(ring: Ring, loads: ReadonlyMap<MemberId, MemberLoad>): Com
   return means;
 }
 
-/** Returns the slowest rate among the cluster's large transfers, or the benchmark's rate if there is none. */
+/** Returns the slowest transfer rate that any node has measured, or a default if none has measured one. */
 function rateOf(loads: ReadonlyMap<MemberId, MemberLoad>): CopyRate {
   let slowest: CopyRate | undefined;
   for (const [id, { pace }] of loads) {

@@ -19,7 +19,7 @@ export type SimulatedChange =
   | {
       readonly verb: "set";
       readonly name: string;
-      /** `undefined` leaves a property unchanged. */
+      /** The node's new zone and weight. `undefined` keeps the current value. */
       readonly zone: string | undefined;
       readonly weight: number | undefined;
     };
@@ -99,7 +99,7 @@ function newNames(
   return Array.from({ length: count }, (_, index) => `node-${first + index}` as MemberId);
 }
 
-/** Returns each node's data size and transfer rate. `unknown` is the rate for nodes that report none. */
+/** Returns each node's data size and transfer rate. A node that reports no rate gets the rate `unknown`. */
 function loadsOf(view: ClusterView, unknown: CopyPace): Map<MemberId, MemberLoad> {
   const loads = new Map<MemberId, MemberLoad>();
   for (const { id, store, copied } of view.answers.values()) {

@@ -1,9 +1,9 @@
 // V8 flags that make its optimizing compiler cheaper, for a node process with a small CPU quota.
 //
-// The compiler runs on background threads, and a CPU quota counts those too. With a quota of 0.25 cores,
-// compiling used a third to a half of it after startup, and again when failover code first ran. With these
-// flags, V8 optimizes only the hottest functions, and does not inline. Disabling the optimizing compiler was
-// rejected: unoptimized code used up the whole quota.
+// The compiler's background threads count against the CPU quota. With a quota of 0.25 cores, compiling used a
+// third to a half of the quota after startup, and again at the first failover. With these flags, V8 optimizes
+// only the hottest functions, and does not inline. Turning the optimizing compiler off is worse: unoptimized
+// code used up the whole quota.
 
 /** How much bytecode a function executes before V8 considers optimizing it: six times V8's default. */
 const INTERRUPT_BUDGET = 400_000;

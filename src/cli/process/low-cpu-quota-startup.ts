@@ -1,5 +1,5 @@
-// Prepares the process of `ringhold node` for a small CPU quota: sets V8's compiler flags and warms up the
-// code. An embedded node does neither, because its process belongs to the application.
+// Prepares a `ringhold node` process for a small CPU quota: sets V8's compiler flags and warms up the code. A
+// node that is embedded in an application skips this, because V8 flags would affect the whole application.
 
 import { monotonicMs } from "../../io/clock.ts";
 import { createLogger } from "../../server/observability/logger.ts";
@@ -8,12 +8,15 @@ import { checkNodeFlags, type NodeFlags } from "../node-options.ts";
 import { jitFlags } from "./jit-settings.ts";
 import { untilInterrupted } from "./signals.ts";
 
-/** Up to this CPU quota, a node warms up before serving: JIT compilation can take a third of a core. */
+/**
+ * A node with a CPU quota of at most this many cores warms up its code before it serves clients. JIT
+ * compilation can use a third of a core, which would otherwise delay the first requests.
+ */
 const SMALL_CORES_MAX = 0.5;
-/** Time limit for the warm-up. The node is not listening yet, and must not fail its liveness probe. */
+/** Time limit for the warm-up. The node is not listening yet, so liveness probes fail until it ends. */
 const WARM_UP_MS_MAX = 8_000;
 
-/** Whether this node has a small CPU quota to itself, not shared as under `--cores` or in a local cluster. */
+/** Whether the CPU quota is small and this node is its only user (no `--cores`, no local cluster). */
 export function hasSmallQuota(quota: CpuQuota | undefined, { supervised, ownerPid }: NodeFlags): boolean {
   return quota !== undefined && quota.cores <= SMALL_CORES_MAX && !supervised && ownerPid === undefined;
 }
@@ -30,7 +33,7 @@ export async function prepareForSmallQuota(flags: NodeFlags): Promise<boolean> {
   let mayStart = true;
   await untilInterrupted(async (interrupted) => {
     logger.info({}, "warming up before listening, because the CPU quota is small");
-    // Import before setting V8's flags: after that, V8 rejects the precompiled code of built-in modules.
+    // Import first: once its flags have changed, V8 discards the code cache of Node.js's built-in modules.
     const [v8, { warmUp }] = await Promise.all([import("node:v8"), import("./warm-up.ts")]);
     for (const flag of jitFlags(process)) v8.setFlagsFromString(flag);
     const startMs = monotonicMs();

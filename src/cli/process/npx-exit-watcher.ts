@@ -1,16 +1,16 @@
-// Workaround for npx not forwarding signals. npx runs a command in a shell, and a signal to npx ends only
-// that shell, so a node would keep running and hold its port. Nodes of a detached cluster do not inherit
-// npx's variables (`nodeEnvironment` in local/node-process.ts).
+// Stops the command when npx is stopped, because npx does not forward signals. npx runs the command in a
+// shell, and a signal to npx ends only that shell. The node would keep running and hold its port. Nodes
+// started with `--detach` are not affected: `nodeEnvironment` removes the variables that identify npx.
 
 import { clearInterval, setInterval } from "../../io/timers.ts";
 
-/** Interval for checking whether npx's shell has exited; this process outlives the shell by at most this. */
+/** Interval for checking whether the shell in which npx started this process has exited. */
 const POLL_MS = 250;
 
 /** If npx started this process, calls `onEnd` when npx's shell exits. Does not keep the process alive. */
 export function whenNpxEnds(onEnd: () => void, environment: NodeJS.ProcessEnv = process.env): void {
   const { npm_lifecycle_event: event, npm_lifecycle_script: script } = environment;
-  // All descendants of npx inherit these variables. The script name shows whether npx ran `ringhold` itself.
+  // Act only if npx ran `ringhold` directly. Any other descendant of npx also has `event` set to "npx".
   if (event !== "npx" || script?.replaceAll("'", "") !== "ringhold") return;
   const shell = process.ppid;
   const timer = setInterval(() => {

@@ -1,9 +1,9 @@
 // Derives the flags of each node process that `ringhold node --cores` starts.
 //
-// Nodes can elect the creator of a new cluster only if they all list each other as seeds
-// (`core/membership/bootstrap-election.ts`). Without `--join`, this file gives them such a list, and all
-// start together. With `--join`, the list may be incomplete. Then only the first node and the nodes whose
-// ports are in the list start at once, and the rest wait until one of these has found the cluster.
+// Nodes can elect the one that creates a new cluster only if they all list each other as seeds
+// (`core/membership/bootstrap-election.ts`). Without `--join`, each node gets all the others as seeds, and
+// all start together. A list given with `--join` may omit some nodes. In that case only the first node and
+// the listed nodes start at once. The others wait until one of those nodes is part of a cluster.
 
 import { join as joinPath } from "node:path";
 import { type Address, DEFAULT_PORT, formatAddress, PORT_MAX, parseAddress } from "../../base/address.ts";
@@ -15,13 +15,13 @@ import type { NodeFlags } from "../node-options.ts";
 export interface CoreNode {
   /** The advertised `host:port`. */
   readonly address: string;
-  /** The node's flags when another node of the same supervisor has already found the cluster. */
+  /** The flags to start this node with once another node of the same supervisor is part of a cluster. */
   readonly joining: NodeFlags;
-  /** The node's flags while no sibling node has found a cluster; `undefined` if it must wait for one. */
+  /** The flags to start this node with before any cluster is known; `undefined` if it must wait for one. */
   readonly founding: NodeFlags | undefined;
 }
 
-/** Returns `count` nodes with consecutive ports. @throws {UsageError} if the ports cannot be numbered */
+/** Returns the flags for `count` nodes on consecutive ports. @throws {UsageError} if the ports do not fit */
 export function coreNodes(flags: NodeFlags, count: number): CoreNode[] {
   const listen = parse(flags.listen) ?? { host: "127.0.0.1", port: DEFAULT_PORT };
   const [advertise, redis] = [parse(flags.advertise), parse(flags.redis)];
@@ -56,12 +56,12 @@ function checkPorts(
   for (const [flag, address] of Object.entries(addresses)) {
     if (address !== undefined && address.port + count - 1 > PORT_MAX)
       throw new UsageError(
-        `${count} ports from --${flag} ${address.port} on do not fit below ${PORT_MAX + 1}`,
+        `${count} consecutive ports starting at --${flag} ${address.port} do not fit below ${PORT_MAX + 1}: choose a lower port`,
       );
   }
   if (redis !== undefined && redis.port !== 0 && Math.abs(listen.port - redis.port) < count) {
     throw new UsageError(
-      `${count} nodes from port ${listen.port} on and their Redis servers from port ${redis.port} on would share ports`,
+      `${count} nodes (first port ${listen.port}) and their Redis servers (first port ${redis.port}) would share ports: choose ports further apart`,
     );
   }
 }

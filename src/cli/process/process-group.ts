@@ -1,8 +1,8 @@
 // Runs a command in its own POSIX process group, so that all its descendants can be signalled and awaited.
 //
-// Node.js creates a group only together with a session, so signals for this process's group no longer reach
-// the command. A watchdog shell therefore kills the group if this process is killed. On Windows, which has no
-// process groups, only the command itself is controlled.
+// Node.js can create a process group only by starting a new session. Signals sent to the parent's group then
+// do not reach the command. So a watchdog shell script kills the command's group if the parent dies. Windows
+// has no process groups, so there only the command itself is controlled.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -88,14 +88,14 @@ function signalGroup(group: number, signal: NodeJS.Signals | 0): boolean {
   }
 }
 
-/** Waits until the group has no live process. Ignores zombies, which a container without init never reaps. */
+/** Waits until all processes in the group exit. Zombies are ignored: a container may never reap them. */
 async function untilEmpty(group: number): Promise<void> {
   let members: readonly number[] = [];
   while (signalGroup(group, 0)) {
     if (!members.some((pid) => isRunningIn(group, pid))) {
       const before = members.join();
       members = listedMembers(group);
-      // A process can fork and exit during one scan of /proc, so wait until two scans list the same zombies.
+      // Only zombies seem to remain. Confirm that with a second scan: one scan of /proc can miss a new child.
       const isUnchanged = members.length > 0 && members.join() === before;
       if (isUnchanged) return;
     }

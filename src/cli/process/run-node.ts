@@ -48,7 +48,7 @@ export async function runNode(flags: NodeFlags): Promise<void> {
   }
   server.ready.then(
     () => announce(server, flags.json === true),
-    // The node stopped before it was ready; `server.ended` reports the reason.
+    // Ignore this rejection: if the node stops before it is ready, `server.ended` below reports why.
     () => {},
   );
   const problem = await server.ended;
@@ -94,15 +94,15 @@ function stopOnSignals(stop: () => boolean, { ownerPid, leaveOnStop, supervised 
 function stopWithOwner(server: RunningServer, ownerPid: number | undefined): () => void {
   if (ownerPid === undefined) return () => {};
   const owner = identifyProcess(ownerPid);
-  // Check at multiples of the interval on the wall clock, so that all nodes see the owner's exit together. A
-  // node that stopped before the others would needlessly transfer its data to them.
+  // Align the checks to the wall clock, so that all nodes notice the exit of their parent at the same moment.
+  // A node that stopped before the others would needlessly transfer its data to them.
   const schedule = () => setTimeout(check, OWNER_CHECK_MS - (readNow().wallMs % OWNER_CHECK_MS)).unref();
   const check = (): void => {
     if (owner !== undefined && processState(owner) !== "gone") {
       timer = schedule();
       return;
     }
-    // The whole cluster is stopping, so this node cannot transfer its slots. Force an exit after 2 s.
+    // All other nodes are stopping too, so none can take over this node's data. Force an exit after 2 s.
     setTimeout(() => process.exit(0), 2_000).unref();
     server.stop().catch(() => process.exit(1));
   };

@@ -7,8 +7,8 @@ import { QuietExit } from "../errors.ts";
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /**
- * npm forwards the Ctrl-C that the terminal has already sent to this process. A second signal within this
- * time is treated as that duplicate.
+ * A second signal within this time is ignored as a duplicate. Under npm, one Ctrl-C arrives twice: from the
+ * terminal, and again forwarded by npm.
  */
 const ECHO_MS_MAX = 500;
 

@@ -26,7 +26,7 @@ const BACKOFF_MS_MIN = 100;
 const BACKOFF_MS_MAX = 10_000;
 /** A node that ran for this long was healthy, and its backoff starts again from the minimum. */
 const HEALTHY_MS = 30_000;
-/** How often the supervisor checks whether a running node has found the cluster, so that others can start. */
+/** Polling interval for a node that cannot start until another supervised node is part of a cluster. */
 const POLL_MS = 50;
 
 /** How a node process ended. */
@@ -62,7 +62,10 @@ class Supervisor {
   /** The running processes, and what each has reported. */
   readonly #running = new Map<ChildProcess, ReadonlySet<NodeReport>>();
   readonly #stopping = new AbortController();
-  /** Whether nodes may only join a cluster, not create one. Set after `--bootstrap` or a node's removal. */
+  /**
+   * True once nodes must join the existing cluster and never create a new one. That is the case after the
+   * `--bootstrap` node has created the cluster, or after a node was removed from it.
+   */
   #isFoundingOver = false;
   /** The first failure, which becomes the error of the command. */
   #failure: string | undefined;
@@ -99,7 +102,7 @@ class Supervisor {
       hasListened ||= reports.has("listening");
       if (flags.bootstrap && reports.has("has cluster")) this.#isFoundingOver = true;
       if (signal.aborted) {
-        // A node that was signalled before it listened had no signal handlers, so its exit is not a failure.
+        // Ignore the exit code of a node that was not listening yet: it had no handler for the stop signal.
         if (reason !== 0 && reports.has("listening"))
           this.#failure ??= `The node at ${address} did not stop gracefully (${reason}): see its log`;
       } else if (reports.has("removed")) {

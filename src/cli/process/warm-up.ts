@@ -3,8 +3,8 @@
 // quota, doing that while serving clients would delay requests by more than half a second.
 //
 // The cluster has two nodes on free loopback ports, with a random secret. Some calls use the write mode `all`
-// or the read mode `quorum`, because these run the same code as calls during a node failure. Stopping one of
-// three nodes was rejected: merely forming that cluster took 9 s with a quota of 0.25 cores.
+// or the read mode `quorum`, which run the same code as calls during a node failure. Simulating a real
+// failure would need three nodes, and starting those took 9 s with a quota of 0.25 cores.
 
 import { randomBytes } from "node:crypto";
 import { type Cache, connect } from "../../index.ts";

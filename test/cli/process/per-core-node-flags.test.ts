@@ -40,7 +40,7 @@ describe("coreNodes", () => {
   });
 
   test.each<[Partial<NodeFlags>, RegExp]>([
-    [{ listen: "a:65535" }, /2 ports from --listen 65535 on do not fit/],
+    [{ listen: "a:65535" }, /2 consecutive ports starting at --listen 65535 do not fit/],
     [{ redis: "a:7401" }, /would share ports/],
   ])("refuses %o", (changes, message) => {
     expect(() => coreNodes(flags(changes), 2)).toThrow(message);
