@@ -1,4 +1,4 @@
-// Figures for the whole cluster, derived from its report: how many keys it has, and how many copies. Pure.
+// Cluster-wide totals for the dashboard: the number of keys, and how fully they are replicated. Pure.
 
 import { SLOT_COUNT } from "../base/ids.ts";
 import type { ClusterReport } from "./report.ts";
@@ -26,7 +26,7 @@ export interface Replication {
   readonly caption: readonly [large: string, small: string];
 }
 
-/** Returns how much of the ring is fully replicated. */
+/** Returns how many hash slots have all their replicas, and a caption that says so. */
 export function replicationOf(report: Pick<ClusterReport, "members" | "lacking" | "replicas">): Replication {
   const copies = Math.min(report.replicas, report.members.filter(({ slotsOwned }) => slotsOwned > 0).length);
   if (copies === 0) return { slotsComplete: 0, caption: ["No ring", "is known yet"] };

@@ -22,7 +22,7 @@ const TOLERANCE_ADVICE: Readonly<Record<Tolerance, string>> = {
 };
 const WAIT = "Stop no node until this says SAFE.";
 
-/** Returns the worst cluster health that any node reports. On a tie, the dashboard's own node wins. */
+/** Returns the worst cluster health that any node reports. Ties go to the node that serves the dashboard. */
 export function verdictOf(report: ClusterReport): Verdict | undefined {
   const { nodes, self, tolerates } = report;
   const own = nodes.find(({ id }) => id === self);
@@ -39,7 +39,7 @@ export function verdictOf(report: ClusterReport): Verdict | undefined {
   const sinceMs = Math.min(...witnesses.map(({ safeSinceMs }) => safeSinceMs));
   const by = worst === own ? "" : ` (as ${worst.id} sees it)`;
   if (unavailable.length > 0) {
-    // The verdict says which calls fail and, after a semicolon, what happens next.
+    // An UNAVAILABLE health message has the form "which calls fail; what happens next".
     const [failing, ...next] = worst.verdict.split("; ");
     const advice = next.length === 0 ? WAIT : `Next, ${next.join("; ")}. ${WAIT}`;
     return { degree: "unavailable", sentence: `${failing}${by}`, sinceMs, advice };

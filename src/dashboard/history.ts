@@ -4,7 +4,7 @@
 import { sumOfNodes } from "./metrics.ts";
 import { type ClusterReport, type JournalEntry, SAMPLE_MS, SAMPLES_MAX, type Sample } from "./report.ts";
 
-/** Equal events within this interval become one journal line: nodes learn of an event at different times. */
+/** Reports of the same event that are at most this far apart are merged into one line of the event log. */
 const SAME_MS = 15_000;
 const LINES_MAX = 500;
 
@@ -19,7 +19,7 @@ export class History {
   readonly #samples = new Map<string, Sample[]>();
   #lines: Line[] = [];
 
-  /** Adds a report. A full report replaces the history. */
+  /** Adds a report's metrics and events to the history. If `isWhole` is set, they replace the history. */
   add({ isWhole, nodes }: Pick<ClusterReport, "isWhole" | "nodes">): void {
     if (isWhole) {
       this.#samples.clear();

@@ -62,8 +62,8 @@ export function sumOfTime(samples: readonly Sample[]): Sample | undefined {
 }
 
 /**
- * Returns the latency quantile `part` in milliseconds, interpolating linearly within a histogram bucket. For
- * the last bucket it returns the lower bound.
+ * Returns a latency quantile in milliseconds (`part` is 0.99 for p99), interpolated within its histogram
+ * bucket. The last bucket has no upper bound, so its lower bound is returned.
  */
 export function quantile(
   times: readonly number[],

@@ -22,7 +22,7 @@ export interface Sample {
   readonly clients: number;
   /** The worst event loop lag during the sample's interval. */
   readonly lateMs: number;
-  /** Latency histogram: one bucket per entry of the report's `boundsMs`, and an overflow bucket. */
+  /** Call counts by latency: one count per bucket in `NodeReport.boundsMs`, then one for all slower calls. */
   readonly times: readonly number[];
 }
 
@@ -44,15 +44,15 @@ export interface PrefixShare {
 
 export interface NodeReport {
   readonly id: string;
-  /** End of the period that `samples` and `journal` cover. The requesting node chooses its start. */
+  /** End of the time period that this report's `samples` and `journal` cover. */
   readonly untilMs: number;
   readonly uptimeMs: number;
   readonly isSafe: boolean;
   readonly verdict: string;
-  /** When the cluster's health last changed: `isSafe` flipped, or an outage began or ended. */
+  /** When the cluster last changed between safe and not safe, or when an outage last began or ended. */
   readonly safeSinceMs: number;
   readonly keys: number;
-  /** Progress of the node's slot transfers for the current ring change. */
+  /** Rebalancing progress: how many hash slots the node has copied, out of `slotsTotal`. */
   readonly slotsDone: number;
   readonly slotsTotal: number;
   readonly copyingMs: number;
@@ -75,9 +75,9 @@ export interface Move {
 
 /** The cluster report that the dashboard polls. */
 export interface ClusterReport {
-  /** Cursor for the next request, whose answer then contains only new data. */
+  /** A cursor. The dashboard sends it with its next request, to receive only the data added since. */
   readonly round: number;
-  /** Whether samples and journals are complete rather than incremental. */
+  /** True if the report has the full history of metrics and events; false if it has only what is new. */
   readonly isWhole: boolean;
   readonly nowMs: number;
   /** Delay before the dashboard should poll again. */
@@ -86,16 +86,16 @@ export interface ClusterReport {
   readonly self: string;
   readonly clusterName: string;
   readonly replicas: number;
-  /** The largest unit (zone, machine or process) whose failure the fully replicated cluster survives. */
+  /** The largest failure that the cluster survives with all replicas in sync: a zone, machine or process. */
   readonly tolerates: Tolerance;
   /** Whether commands need the cluster's secret. */
   readonly isSecured: boolean;
   readonly members: readonly MemberStatus[];
-  /** Number of under-replicated slots, by owner. */
+  /** For each node ID, how many of the hash slots that the node owns have too few replicas. */
   readonly lacking: Readonly<Record<string, number>>;
   readonly phase: "none" | "rehearsing" | "settling";
   readonly moves: readonly Move[];
-  /** Reports of the nodes that answered in this round. */
+  /** The reports of the nodes that answered the latest poll. */
   readonly nodes: readonly NodeReport[];
 }
 
@@ -124,7 +124,7 @@ export interface SearchReport {
   readonly keys: readonly string[];
   /** Whether more keys matched than are listed. */
   readonly hasMore: boolean;
-  /** Why some or all slots were not searched, if they were not. */
+  /** The reason why the key search is incomplete; absent if it covered all keys. */
   readonly problem?: string;
 }
 
@@ -136,7 +136,7 @@ export const JOURNAL_MAX = 200;
 const LIST_MAX = 64;
 const TEXT_MAX = 512;
 
-/** To save space, a sample is serialized as an array of numbers: these fields in order, then `times`. */
+/** The order of a sample's fields when it is serialized as a compact array. The `times` counts follow. */
 const COLUMNS = [
   ...["atMs", "ms", "calls", "errors", "hits", "misses", "evictions"],
   ...["bytes", "bytesMax", "clients", "lateMs"],

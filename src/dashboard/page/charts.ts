@@ -118,7 +118,7 @@ interface Point {
   readonly value: number;
 }
 
-/** Splits the points into runs without gaps. */
+/** Splits a chart's points into separate line segments wherever samples are missing. */
 function runsOf(points: readonly { atMs: number; value: number | undefined }[]): readonly Point[][] {
   const runs: Point[][] = [];
   let lastMs = Number.NEGATIVE_INFINITY;

@@ -27,7 +27,7 @@ function lookUp(key: string): void {
   void load(byId("found"), `/page/key?${new URLSearchParams({ key })}`, factsOf);
 }
 
-/** Fetches a report and renders it into `target`, unless a later request has replaced the placeholder. */
+/** Fetches JSON and renders it into `target`. A late response is not shown if a newer request has started. */
 async function load<T>(target: Element, url: string, render: (report: T) => readonly Node[]): Promise<void> {
   const placeholder = make("p", {}, "Looking…");
   target.replaceChildren(placeholder);
@@ -81,7 +81,7 @@ export function showCensus({ members, nodes }: ClusterReport): void {
   setText(byId("key-total"), total === undefined ? "" : text);
   const reads = nodes.map(({ samples }) => samples.reduce((sum, { hits, misses }) => sum + hits + misses, 0));
   const all = reads.reduce((sum, count) => sum + count, 0);
-  // To merge the nodes' hot key lists, weight each node by its share of all reads (equally if none).
+  // Weight each node's list of hot keys by the node's share of all reads. With no reads, weights are equal.
   const weights = reads.map((count) => (all === 0 ? 1 / Math.max(1, nodes.length) : count / all));
   if (all > 0 || lastBusiest.length === 0)
     lastBusiest = summed(nodes, ({ busiest }, index) =>

@@ -106,7 +106,7 @@ function showVerdict(report: ClusterReport): void {
 function showNoAnswer(reason: string): void {
   byId("verdict").dataset.degree = "silent";
   document.title = "No answer · Ringhold";
-  ring.show({ arcs: [], moves: [], centre: ["Unknown", "while the node is silent"] });
+  ring.show({ arcs: [], moves: [], centre: ["Unknown", "the node does not answer"] });
   byId("ring").setAttribute("aria-label", "Unknown");
   setText(byId("ring-note"), "");
   setText(byId("sentence"), `${latest?.self ?? "This node"} is not responding`);
@@ -181,7 +181,7 @@ function showJournal({ nodes }: ClusterReport): void {
 
 function journalItem({ atMs, member, what, degree, by }: Line, nodes: number): Node {
   const time = make("time", { datetime: new Date(atMs).toISOString() }, formats.clock(atMs));
-  // Name the reporter if only one node saw the event: the fault may be the reporter's own.
+  // If only one node reported the event, show its name: that node may itself be the faulty one.
   const isAlone = by.length === 1 && by[0] !== member && nodes > 2;
   const text = make("span", { "data-degree": degree }, make("b", {}, member), ` ${what}`);
   return make("li", {}, time, text, ...(isAlone ? [make("small", {}, `says ${by[0]}`)] : []));

@@ -1,4 +1,5 @@
-// Types for msgpackr's `no-eval` build, which ships none. The page's Content Security Policy forbids `eval`.
+// Type declarations for msgpackr's `no-eval` build, which has none. The dashboard uses that build because its
+// Content Security Policy forbids `eval`.
 
 declare module "msgpackr/unpack-no-eval" {
   /** Registers an extension type: `read` receives the decoded payload, and `unpack` its raw bytes. */

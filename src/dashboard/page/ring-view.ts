@@ -1,9 +1,13 @@
-// Draws the ring. A node's slots are scattered, so they are drawn grouped: one arc per owner, the nodes of a
-// zone side by side, and an outer band for zones. Red marks under-replicated slots, and lines show transfers.
+// Draws the ring diagram. Each node gets one arc, sized by the number of hash slots that it owns. Nodes of a
+// zone are adjacent, under an outer band for the zone. Under-replicated slots are red. Lines between the arcs
+// show data transfers.
 
 import type { Move } from "../report.ts";
 
-/** A member's arc in the ring diagram. `share` and `lacking` are fractions of all slots, 0 to 1. */
+/**
+ * A node's arc in the ring diagram. `share` is the fraction of all hash slots that the node owns, and
+ * `lacking` is the fraction of all slots that it owns and that are under-replicated.
+ */
 export interface Arc {
   readonly id: string;
   readonly zone: string;
@@ -188,14 +192,14 @@ export class RingView {
 
 const TOP = -TURN / 4;
 
-/** Returns the radii and width of the band of node arcs, and the width of the zone band around it. */
+/** Returns the ring diagram's dimensions: middle and inner radius, arc width, and zone band width. */
 function bandOf(size: number): Readonly<Record<"middle" | "width" | "inside" | "zone", number>> {
   const [width, zone] = [size * 0.1, size * 0.0225];
   const middle = size / 2 - zone - 5 - width / 2;
   return { middle, width, inside: middle - width / 2, zone };
 }
 
-/** Sets the transform to CSS pixels, with the origin at the centre. */
+/** Makes the canvas draw in CSS pixels, with the origin at its centre. */
 function centre(pen: CanvasRenderingContext2D, size: number): void {
   pen.setTransform(devicePixelRatio, 0, 0, devicePixelRatio, 0, 0);
   pen.translate(size / 2, size / 2);

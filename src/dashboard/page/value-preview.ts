@@ -8,11 +8,11 @@ import type { KeyReport } from "../report.ts";
 const INDENT = 2;
 const HEX_BYTES_MAX = 512;
 
-// The msgpack extension types that the client's value encoder writes: Map, negative zero and text.
+// Register decoders for the client's own msgpack extension types: Map, negative zero and text.
 addExtension({ type: 0x6d, read: mapOf });
 addExtension({ type: 0x6e, unpack: () => -0 });
 addExtension({ type: 0x6f, unpack: (bytes: Uint8Array) => new TextDecoder().decode(bytes) });
-// Extension 0x52 only marks a value that uses msgpackr's record format, so pass the value through.
+// Extension 0x52 is only a wrapper around values in msgpackr's record format. Return the value inside.
 addExtension({ type: 0x52, read: (value: unknown) => value });
 
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true });
@@ -31,7 +31,7 @@ export function textOfValue({ format, value, bytes = 0 }: KeyReport): string {
   }
 }
 
-/** Lists one member per line, with its value or score. */
+/** Formats a hash, set or sorted set as text: one element per line, with its value or score if any. */
 function textOfCollection(kind: CollectionKind, raw: Uint8Array): string {
   const reader = new RecordReader(raw);
   const starts = reader.validStarts(kind);
