@@ -1,6 +1,6 @@
 // Sends admin commands to a node: leave, evict a member, change weight or zone, write a snapshot, or recover
-// from a lost majority. They use the client protocol, but the public client does not offer them: applications
-// should not remove nodes.
+// after most nodes have failed. The commands use the client protocol. The public client does not offer them,
+// because applications should not remove nodes.
 
 import { RECOVERY, SNAPSHOTS } from "../core/capabilities.ts";
 import type { CommandReply, Failure } from "../core/messages/replies.ts";
@@ -10,8 +10,8 @@ import { dialLink } from "../io/link-dial.ts";
 import { clearTimeout, setTimeout } from "../io/timers.ts";
 
 /**
- * An admin command. `member` is the member to evict, or for `leave` the node itself. An `undefined` zone or
- * weight stays unchanged.
+ * An admin command for a node. For `evict`, `member` names the node to remove; for `leave`, it names the
+ * receiving node. For `place`, an `undefined` zone or weight keeps the current value.
  */
 export type NodeCommand =
   | { readonly command: "leave" | "evict"; readonly member: string }

@@ -1,5 +1,5 @@
-// Port allocation for the nodes of a local cluster and their Redis (RESP) servers: consecutive from a base
-// port, or any free ports. The node and Redis port ranges may collide, and a stopped node keeps its ports.
+// Allocates ports for the nodes of a local cluster and for their Redis servers: consecutive from a base port,
+// or any free ports. A new node avoids all ports of other nodes, including Redis ports and stopped nodes.
 
 import { PORT_MAX } from "../base/address.ts";
 import { findFreePorts, isPortFree } from "./free-port.ts";
@@ -24,7 +24,7 @@ export async function choosePorts(
   if (basePort === 0) return findFreePorts(count, besides);
   if (basePort + count - 1 > PORT_MAX) {
     throw new LocalClusterError(
-      `${count} ports from ${basePort} on do not fit below ${PORT_MAX + 1}: choose a lower ${flag}`,
+      `${count} consecutive ports starting at ${basePort} do not fit below ${PORT_MAX + 1}: choose a lower ${flag}`,
     );
   }
   const ports = portsFrom(basePort, count);

@@ -6,10 +6,10 @@ import { createServer, type Server } from "node:net";
 const PORT_MIN = 10_000;
 const PORT_MAX = 32_000;
 const ATTEMPTS_MAX = 1_000;
-/** The port range is split into this many parts, chosen by pid, so that parallel tests rarely collide. */
+/** The port range is split into this many parts. A process uses one, so parallel tests rarely collide. */
 const PARTS = 16;
 const PART_SIZE = Math.floor((PORT_MAX - PORT_MIN) / PARTS);
-/** Ports that were returned but may not be bound yet. Cleared once it holds half of the usable ports. */
+/** Ports already given to callers, which may not have bound them yet. Cleared when the set grows large. */
 const handedOut = new Set<number>();
 
 export async function isPortFree(port: number): Promise<boolean> {
@@ -19,9 +19,9 @@ export async function isPortFree(port: number): Promise<boolean> {
 }
 
 /**
- * Returns `count` distinct free ports that are not in `besides`. They are chosen at random below the
- * ephemeral range (from 32768 on Linux, 49152 elsewhere), so no outgoing connection takes a stopped node's
- * port.
+ * Returns `count` distinct, random free ports that are not in `besides`. All are below the ephemeral port
+ * range (from 32768 on Linux, 49152 elsewhere). So the OS cannot give a stopped node's port to an outgoing
+ * connection before the node restarts.
  */
 export async function findFreePorts(count: number, besides: readonly number[] = []): Promise<number[]> {
   const servers: Server[] = [];

@@ -1,5 +1,5 @@
-// A cluster of real node processes on this machine, which are started, killed, paused and restarted by name
-// (node-1, node-2, ...). The demo, the resilience runs and `ringhold cluster` all use this class.
+// A cluster of real node processes on this machine. Nodes are started, killed, paused and restarted by name
+// (node-1, node-2, ...). The demo, the resilience tests and `ringhold cluster` all use this class.
 //
 // 1. The state directory is the source of truth (see state-directory.ts). The object holds only the cluster's
 //    id, so a command in another terminal can kill or add a node. If another cluster has replaced this one in
@@ -45,8 +45,8 @@ export interface LocalClusterOptions {
   /** The first of the nodes' consecutive Redis ports; 0 picks any free ports. @default no Redis servers */
   readonly redisBasePort?: number | undefined;
   /**
-   * One host (such as a network namespace) per node. Overrides `nodes`, and every node uses `basePort` unless
-   * that is 0. @default all nodes on 127.0.0.1
+   * Starts one node on each of these hosts (such as network namespaces), ignoring `nodes`. Every node listens
+   * on `basePort`, unless that is 0. @default all nodes on 127.0.0.1
    */
   readonly places?: readonly NodeHost[];
   /** Further flags for every node, such as `["--memory", "64mb"]`. */
@@ -83,9 +83,9 @@ export interface LocalNode {
 
 /** Time limit for a node to become ready. A loaded machine needs a few seconds. */
 const READY_TIMEOUT_MS = 30_000;
-/** Above this many nodes, timeouts grow in proportion, because the nodes share the CPUs. */
+/** In clusters with more nodes than this, timeouts grow with the node count, because nodes share the CPUs. */
 const TIMEOUT_SCALE_NODES = 5;
-/** A joining node may have to wait for a dead node's eviction, which takes a minute by default. */
+/** Time limit for a join. It may wait until a dead node is removed, which takes 60 s by default. */
 const JOIN_TIMEOUT_MS = 90_000;
 /** How long a restart waits for the OS to release the port of a killed process. */
 const PORT_TIMEOUT_MS = 1_000;
@@ -216,7 +216,7 @@ export class LocalCluster {
     return statuses;
   }
 
-  /** Waits until every running node reports SAFE, meaning that all replicas of all slots are in sync. */
+  /** Waits until every running node reports the health SAFE, which means that all replicas are in sync. */
   async untilSafe(options: { readonly timeoutMs?: number } = {}): Promise<void> {
     let unsafe: string[] = [];
     await waitFor(
@@ -345,8 +345,8 @@ export class LocalCluster {
   }
 
   /**
-   * Restarts the node with the same name and port, and waits until it is ready. `command` switches it to
-   * another release. Uses the join timeout, because a node that was evicted meanwhile must join again.
+   * Restarts the node with the same name and port, and waits until it is ready. Pass `command` to run another
+   * release's script. The wait is as long as for a join, because the cluster may have removed the node.
    */
   async restart(name: string, options: JoinOptions & { readonly command?: string } = {}): Promise<void> {
     await this.stopNode(name);
@@ -433,8 +433,9 @@ export class LocalCluster {
   }
 
   /**
-   * Starts all nodes. The first one creates the cluster, and the others join as soon as it answers. With
-   * snapshots enabled, all nodes start together instead, because the first node may have lost its snapshot.
+   * Starts all nodes. Normally the first node creates the cluster, and the others join it. With snapshots
+   * enabled, every node gets all nodes as seeds instead. If the first node had lost its snapshot, it would
+   * otherwise create a new, empty cluster.
    */
   async #startAll(waitOptions: {
     readonly timeoutMs: number | undefined;
@@ -446,7 +447,7 @@ export class LocalCluster {
     const isTogether = dataDirectory !== undefined && others.length > 0;
     this.#spawn(founder!, isTogether ? all : []);
     for (const node of others) this.#spawn(node, isTogether ? all : [addressOf(founder!)]);
-    // Wait for one node at a time: they become ready together, and polling all at once would slow them down.
+    // Poll one node at a time. This takes no longer, and polling all nodes at once would slow their start.
     for (const node of nodes) await this.untilReady(node.name, waitOptions);
   }
 
@@ -459,7 +460,7 @@ export class LocalCluster {
     return baseMs * Math.max(1, this.nodes().length / TIMEOUT_SCALE_NODES);
   }
 
-  /** Spawns the node. Without `givenSeeds` it joins the running nodes, or bootstraps if there are none. */
+  /** Starts the node's process. By default it joins the running nodes, or creates a cluster if none runs. */
   #spawn(entry: NodeEntry, givenSeeds?: readonly string[]): void {
     const state = this.#readOrThrow();
     const running = livingNodes(state).filter((node) => node.name !== entry.name);
@@ -496,7 +497,7 @@ export class LocalCluster {
     );
   }
 
-  /** Returns a line for each running node that does not report SAFE. */
+  /** Returns a message for each running node that does not answer, or reports replicas out of sync. */
   async #unsafeNodes(): Promise<string[]> {
     const running = this.runningNodes();
     const answers = await Promise.allSettled(running.map((node) => httpGet(node.address, "/safez")));

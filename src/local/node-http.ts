@@ -21,7 +21,7 @@ export interface NodeAnswer {
   readonly body: string;
 }
 
-/** A request fails if the response body exceeds this size, which no node's response does. */
+/** A request fails if its response body is larger than this. Real responses from nodes are much smaller. */
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Sends `GET path` to the node at `address` (`host:port`). @throws {Error} on timeout or connection error */
@@ -84,7 +84,7 @@ async function readBody(incoming: IncomingMessage): Promise<string> {
 }
 
 function authorization(secret: string, user: string | undefined): string {
-  // Node sends header values as Latin-1, so this conversion puts the secret's UTF-8 bytes on the wire.
+  // Node.js encodes header values as Latin-1. Convert the secret so that its UTF-8 bytes are what is sent.
   if (user === undefined) return `Bearer ${Buffer.from(secret, "utf8").toString("latin1")}`;
   return `Basic ${Buffer.from(`${user}:${secret}`, "utf8").toString("base64")}`;
 }

@@ -61,8 +61,9 @@ export function commandFile(): string {
 }
 
 /**
- * Returns the environment for node processes. Nodes get their options as flags, so RINGHOLD_* variables are
- * dropped, except the secret. npm's lifecycle variables are dropped so that a node does not exit with npx.
+ * Returns the environment for node processes. RINGHOLD_* variables other than the secret are removed, because
+ * nodes get their options as flags. npm's lifecycle variables are removed too: a node that sees them stops
+ * when npx exits.
  */
 export function nodeEnvironment(): NodeJS.ProcessEnv {
   const isDropped = (name: string) => name.startsWith("RINGHOLD_") || name.startsWith("npm_lifecycle_");

@@ -10,11 +10,11 @@ import { readText } from "../io/text-file.ts";
 /** The default state directory, relative to the working directory. */
 export const STATE_DIRECTORY = ".ringhold";
 
-/** The host of a node that does not listen on 127.0.0.1, such as a network namespace. */
+/** Where a node runs if it does not listen on 127.0.0.1, for example in a network namespace. */
 export interface NodeHost {
   /** The IP address or host name that the node listens on, without a port. */
   readonly host: string;
-  /** A command prefix for starting the node. It must exec the node, keeping the process id. @default none */
+  /** A wrapper command that starts the node. It must use `exec`, to keep the same pid. @default none */
   readonly launcher?: readonly string[];
   /** Extra environment variables for the node process. @default none */
   readonly environment?: Readonly<Record<string, string>>;
@@ -39,7 +39,7 @@ export interface ClusterState {
   readonly format: 1;
   /** A random id that distinguishes this cluster from earlier and later ones in the same directory. */
   readonly id: string;
-  /** The owner process, whose exit stops the cluster; `undefined` for a detached cluster. */
+  /** The process that started the cluster. The nodes stop when it exits. `undefined` with `--detach`. */
   readonly owner?: ProcessIdentity | undefined;
   /** The first of the nodes' consecutive ports, or 0 if the nodes use any free ports. */
   readonly basePort: number;
@@ -153,7 +153,7 @@ export function livingNodes(state: ClusterState): NodeEntry[] {
   return state.nodes.filter((node) => node.process !== undefined && processState(node.process) !== "gone");
 }
 
-/** Creates a directory and its parents. Node's `recursive` option hangs on paths such as those in `/proc`. */
+/** Creates a directory and its parents. `mkdirSync` with `recursive` is avoided: it hangs under `/proc`. */
 function makeDirectory(path: string): void {
   try {
     mkdirSync(path);

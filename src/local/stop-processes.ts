@@ -9,7 +9,7 @@ import { waitFor } from "./wait.ts";
 const DRAIN_MS = 10_000;
 /** Extra time for a node that writes a final snapshot. */
 const SNAPSHOT_MS = 60_000;
-/** Time allowed for a node with `--leave-on-stop` to transfer its data. Replaces `--stop-timeout`. */
+/** Time allowed for a node with `--leave-on-stop` to transfer its data. `--stop-timeout` does not apply. */
 const LEAVE_MS = 300_000;
 
 /** Returns the longest time that a graceful shutdown may take for a node with these arguments. */
@@ -23,8 +23,8 @@ export function stopMsMax(nodeArguments: readonly string[], hasData: boolean): n
 }
 
 /**
- * Stops the processes, and resolves when all are gone. They are signalled at the same moment, because a node
- * that stops earlier than the others would hand its slots to them.
+ * Stops the node processes, and resolves when all have exited. All are signalled at the same moment, because
+ * a node that stops before the others would needlessly transfer its data to them.
  */
 export async function stopProcesses(processes: readonly ProcessIdentity[], timeoutMs: number): Promise<void> {
   const living = processes.filter((each) => processState(each) !== "gone");
@@ -39,7 +39,7 @@ export async function stopProcesses(processes: readonly ProcessIdentity[], timeo
   }
 }
 
-/** Sends a signal. It does not re-check for pid reuse, because outside Linux each check has to run `ps`. */
+/** Sends a signal without checking again that the pid was not reused. That check is slow outside Linux. */
 function send(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);
