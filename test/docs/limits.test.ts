@@ -27,6 +27,8 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "tags per value": ["core TAGS_MAX", "core TAG_BYTES_MAX"],
   "duration of a `getOrSet` load": ["core/coordinator LOAD_MS_MAX"],
   "keys per transaction": ["wire TRANSACTION_KEYS_MAX"],
+  "members of a [hash, set or sorted set](collections.md)": ["core/collections COLLECTION_MEMBERS_MAX"],
+  "size of a hash, set or sorted set": ["server VALUE_BYTES_DEFAULT"],
   // What a slot's index can address; no constant says it.
   "keys with the same hash tag (`{tag}`)": [],
   "entries and their metadata": ["server MEMORY_BYTES_DEFAULT", "server MEMORY_BYTES_MAX"],
@@ -129,6 +131,12 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "requested values not yet delivered, per connection": ["redis BYTES_MAX", "redis COUNT_FIRST"],
   "unread replies of one client": ["redis OUTPUT_BYTES_HIGH", "redis OUTPUT_BYTES_MAX"],
   "reply size": ["redis REPLY_BYTES_MAX", "redis ELEMENT_BYTES", "redis KEYS_MAX"],
+  "members of all collections that one command reads, as in `ZUNION`": [
+    "redis/collections OPENED_MEMBERS_MAX",
+  ],
+  "members requested with a negative count from `HRANDFIELD`, `SRANDMEMBER` or `ZRANDMEMBER`": [
+    "redis/collections REPEATED_MAX",
+  ],
   "transaction size": ["redis QUEUE_MAX", "redis QUEUE_BYTES_MAX", "redis WATCHED_MAX"],
   "script execution": [
     "redis SCRIPT_MS_MAX",
