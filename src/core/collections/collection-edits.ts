@@ -1,6 +1,6 @@
-// The changes of a collection that a coordinator applies itself: put, remove and increment. Each has a number
-// as its result, which is what replicas record to answer a retry. The Redis server runs all other commands,
-// such as SPOP, as a read followed by a compare-and-set.
+// The edits of hashes, sets and sorted sets that the coordinating node applies itself: put, remove and
+// increment. Each returns one number, which replicas record so that a retry gets the same result. Ringhold's
+// Redis server runs other commands, such as SPOP, as a read followed by a compare-and-set.
 
 import { asciiBytes } from "../../base/ascii.ts";
 import type { ErrorCode } from "../../base/errors.ts";
@@ -37,8 +37,8 @@ const KIND_NAMES: Readonly<Record<CollectionKind, string>> = {
 const MALFORMED = refusal("ERR_PROTOCOL", "Malformed write: the members of a collection are invalid");
 
 /**
- * Decides the edits in one batch of writes to a key. The collection is opened once and encoded once: until
- * {@link finish}, a decision's value is only a placeholder that has the entry's metadata.
+ * Applies a batch of edits to one hash, set or sorted set, and decodes and encodes it only once. Each edit
+ * therefore returns a placeholder instead of the new value. {@link finish} turns it into the real bytes.
  */
 export class BatchEditor {
   readonly #bytesMax: number;
@@ -66,7 +66,7 @@ export class BatchEditor {
     return { type: "write", outcome, value: placeholder, format: VALUE_FORMAT.msgpack, expiresAt };
   }
 
-  /** Returns the bytes to store, given the value after the batch's last write. */
+  /** If `value` is the placeholder from an edit, returns the encoded collection. Else returns `value`. */
   finish(value: Uint8Array | undefined): Uint8Array | undefined {
     if (!this.#isChanged || value === undefined || value !== this.#open?.placeholder) return value;
     const { format, value: encoded } = this.#open.collection.encode();
@@ -101,7 +101,7 @@ export function applyEdit(collection: Collection, edit: CollectionEdit, bytesMax
   return added === 0 && collection.kind === "set" ? false : added;
 }
 
-/** Why the collection may not be stored; `undefined` if it is within the bounds. */
+/** The error for a collection with too many members or bytes; `undefined` if it is within the limits. */
 export function excessOf({ kind, size, byteLength }: Collection, bytesMax: number): Refusal | undefined {
   if (size <= COLLECTION_MEMBERS_MAX && byteLength <= bytesMax) return undefined;
   const excess =

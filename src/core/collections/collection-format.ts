@@ -27,7 +27,7 @@ const EXTENSION_32 = 0xc9;
 const TYPE = 0x43;
 const LAYOUT = 1;
 const SCORE_BYTES = 8;
-/** Lengths have at most four LEB128 bytes. */
+/** The largest length that a record can encode: four bytes of a LEB128 variable-length integer. */
 const LENGTH_MAX = 2 ** 28 - 1;
 
 export const NO_PAYLOAD: Uint8Array = new Uint8Array(0);
@@ -36,7 +36,8 @@ export const NO_PAYLOAD: Uint8Array = new Uint8Array(0);
 export type MemberRecord = readonly [member: Uint8Array, payload: Uint8Array];
 
 /**
- * Returns the kind of a value without metadata; `undefined` if it is no collection. Reads only the header.
+ * Returns whether a value is a hash, a set or a sorted set; `undefined` if it is none of them. The value's
+ * metadata header must have been removed. Does not validate the members.
  */
 export function collectionKindOf({
   format,
@@ -59,7 +60,7 @@ export function packRecords(kind: CollectionKind, records: readonly MemberRecord
   return withHeader(bytes, kind, records.length);
 }
 
-/** Fills in the header of `bytes`, whose records are in place, and returns them. */
+/** Writes the collection header at the start of `bytes`, which already holds the records. Returns `bytes`. */
 export function withHeader(bytes: Uint8Array, kind: CollectionKind, count: number): Uint8Array {
   const view = new DataView(bytes.buffer, bytes.byteOffset);
   bytes.set([EXTENSION_32, 0, 0, 0, 0, TYPE, LAYOUT, COLLECTION_KINDS.indexOf(kind)]);
@@ -91,7 +92,7 @@ export function scorePayload(score: number): Uint8Array {
   return payload;
 }
 
-/** The payload of a hash field that holds this value. */
+/** Encodes the value of a hash field: one byte for its format, followed by the value's bytes. */
 export function fieldPayload(format: number, value: Uint8Array): Uint8Array {
   const payload = new Uint8Array(1 + value.length);
   payload[0] = format;
@@ -150,12 +151,12 @@ export class RecordReader {
     return length === SCORE_BYTES && !Number.isNaN(this.#view.getFloat64(at + 1));
   }
 
-  /** The offset after the record. */
+  /** The offset just past the record that begins at `start`. */
   end(start: number): number {
     return this.#skip(this.#skip(start));
   }
 
-  /** The record's member. Shares the collection's memory, as {@link payload} does. */
+  /** The member bytes of the record at `start`, as a view of the collection's buffer (not a copy). */
   member(start: number): Uint8Array {
     const end = this.#skip(start);
     return this.bytes.subarray(end - this.#lengthAt(start), end);
@@ -186,7 +187,7 @@ export class RecordReader {
     return compareBytes(this.member(start), this.member(other));
   }
 
-  /** The offset after the length and the bytes at `at`. Past the end of the buffer if they are invalid. */
+  /** Skips the length-prefixed field at `at`. Returns an offset past the buffer if the length is invalid. */
   #skip(at: number): number {
     const length = this.#lengthAt(at);
     return at + lengthBytes(length) + length;

@@ -1,7 +1,6 @@
-// An open hash, set or sorted set that can be read and changed, and then encoded again. It creates no object
-// per member: it keeps the stored bytes, appends new records to a copy of them, and orders the records in
-// typed arrays. Opening and encoding take time in proportion to the size, so a batch of changes does each
-// once.
+// A decoded hash, set or sorted set that can be read, changed and encoded again. It allocates no object per
+// member. Instead it keeps the encoded bytes, appends new members to a copy of them, and tracks their order
+// in typed arrays. Decoding and encoding take linear time, so a batch of changes does each only once.
 //
 // Invariants:
 // 1. A record's ID is its position in `#starts`. IDs are assigned in insertion order and never reused.
@@ -21,16 +20,16 @@ import {
   writeRecord,
 } from "./collection-format.ts";
 
-/** Lookups by linear search before an index is built. Building it costs about as much as this many. */
+/** After this many linear searches, a lookup index is built. Building it costs about as much as they did. */
 const SEARCHES_MAX = 48;
-/** Bytes that are converted to text with one call. */
+/** `textOf` converts a long member to a string in chunks of this many bytes. */
 const TEXT_CHUNK_BYTES = 4_096;
 
 /** A mutable collection. Members are addressed by rank, from 0 to `size - 1`. */
 export class Collection {
   readonly kind: CollectionKind;
   #reader: RecordReader;
-  /** The used part of the reader's buffer. The rest is room for new records. */
+  /** How many bytes of the collection's buffer are in use. The rest is room for new members. */
   #usedBytes: number;
   #byteLength: number;
   #starts: Uint32Array;
@@ -38,7 +37,7 @@ export class Collection {
   #order: Uint32Array;
   #size: number;
   #searches = 0;
-  /** The ID of each member, by its bytes as Latin-1 text. */
+  /** Lookup index from a member (its bytes as a Latin-1 string) to its record ID. Built on demand. */
   #index: Map<string, number> | undefined;
 
   private constructor(kind: CollectionKind, reader: RecordReader, starts: Uint32Array) {
@@ -58,7 +57,8 @@ export class Collection {
   }
 
   /**
-   * Opens a value without metadata, and never changes its bytes. `undefined` if it is no valid collection.
+   * Decodes a stored value, whose metadata header must have been removed. Never modifies the value's bytes.
+   * Returns `undefined` if the value is not a valid collection.
    */
   static open(content: Pick<Content, "format" | "value">): Collection | undefined {
     const kind = collectionKindOf(content);
@@ -100,7 +100,7 @@ export class Collection {
     return rank < this.#size && this.#order[rank] === id ? rank : -1;
   }
 
-  /** Binary search: the lowest rank that is not `isBefore`, which must hold for a prefix of the ranks. */
+  /** Binary search for the first rank at which `isBefore` is false. It must stay false from there on. */
   firstRank(isBefore: (rank: number) => boolean): number {
     let low = 0;
     let high = this.#size;
@@ -173,7 +173,7 @@ export class Collection {
     return index;
   }
 
-  /** The rank at which the record belongs (invariant 2). */
+  /** The position in the collection's order at which the record with this ID belongs. */
   #rankFor(id: number): number {
     if (this.kind !== "sortedSet") return this.firstRank((rank) => this.#order[rank]! < id);
     return this.firstRank((rank) => this.#reader.compare(this.#startOf(rank), this.#starts[id]!) < 0);
@@ -196,9 +196,7 @@ export class Collection {
     return this.#idCount++;
   }
 
-  /**
-   * Writes a record after all others, and returns its offset. The opened value has no room, so it is copied.
-   */
+  /** Appends a record and returns its offset. Moves the data to a larger buffer first if it is full. */
   #append(record: MemberRecord): number {
     const start = this.#usedBytes;
     const end = start + recordBytes(record);

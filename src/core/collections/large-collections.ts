@@ -1,15 +1,15 @@
-// Counts the writes of large collections on this replica, for `ringhold doctor`. Every change replicates the
-// whole collection, so one that is both large and busy takes bandwidth and CPU time from all other keys.
+// Counts the writes to large hashes, sets and sorted sets, so that `ringhold doctor` can warn about them.
+// Every edit replicates the whole collection, so a large and busy one uses much bandwidth and CPU time.
 
 import { bareValue } from "../entry-metadata.ts";
 import type { Entry } from "../messages/values.ts";
 import { collectionKindOf } from "./collection-format.ts";
 
-/** Collections above this size are counted. */
+/** A collection above this size counts as large: its writes are tracked for `ringhold doctor`. */
 export const LARGE_COLLECTION_BYTES = 128 * 1024;
 /** The most keys tracked. Beyond it, the key that was written longest ago is dropped. */
 const KEYS_MAX = 32;
-/** A key is reported for this long after its last write. */
+/** A large collection is listed in the node's status for this long after its last write. */
 const REPORTED_MS = 60_000;
 
 export interface LargeCollection {
@@ -20,7 +20,7 @@ export interface LargeCollection {
 }
 
 export class LargeCollections {
-  /** The tracked keys, the one that was written longest ago first. */
+  /** The large collections by key, least recently written first. */
   readonly #keys = new Map<string, { readonly status: LargeCollection; readonly atMs: number }>();
 
   stored(entry: Entry, monoMs: number): void {
