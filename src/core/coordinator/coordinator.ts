@@ -78,7 +78,7 @@ export class Coordinator {
     this.#writes.write(request, replyTo, isForwarded, now);
   }
 
-  /** Runs a get or write for this node itself, not for a client. `then` runs at the end of a step. */
+  /** Runs a get or write that this node itself needs. Calls `then` after the current input is handled. */
   call(own: OwnRequest, then: (reply: OwnReply, now: Now) => void, now: Now): void {
     // The cast is safe: `OwnReply` covers every reply that a get or a write can receive.
     const replyTo: ReplyTo = { type: "own", id: 0, tell: (reply, at) => then(reply as OwnReply, at) };

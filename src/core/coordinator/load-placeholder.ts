@@ -14,8 +14,8 @@ import type { WriteRouter } from "./write-router.ts";
 const LOAD_MS_MAX = 600_000;
 
 /**
- * Stores a placeholder if the key has no value. `then` gets its version; `undefined` if the key has a value
- * by now, or this node cannot complete a quorum write.
+ * Stores a placeholder under a missing key while a client loads its value. Calls `then` with the
+ * placeholder's version, or with `undefined` if the key now has a value or the quorum write fails.
  */
 export function writeLoadPlaceholder(
   { requestContext, writes }: { readonly requestContext: RequestContext; readonly writes: WriteRouter },

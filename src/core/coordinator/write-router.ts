@@ -56,16 +56,16 @@ import { mayBeDone } from "../write/paxos-proposer.ts";
 import { QuorumWrite, type Recheck } from "../write/quorum-write.ts";
 import { failure, type WriteResult } from "../write/write-result.ts";
 
-/** The most keys remembered as having a write of unknown outcome. Beyond it, every key is assumed to. */
+/** The most keys tracked as having a write with an unknown outcome. Beyond it, all keys are treated so. */
 const UNCERTAIN_KEYS_MAX = 10_000;
 
 /**
- * A replica that coordinated a write of a key also gets the key's next writes for this long. The time is
- * shorter than a client's attempt timeout, so that a retry is not forwarded to a replica that has stalled.
+ * After a replica has coordinated a write, other nodes forward writes of that key to it for this long. A
+ * client waits longer before it retries, so a retry is never forwarded to a replica that has stalled.
  */
 const ACTIVE_WRITER_MS = 100;
 
-/** Retries that may join one in-flight write. Further ones are rejected. */
+/** The most client retries that may wait for the result of one in-flight write. More are rejected. */
 const REPEATS_MAX = 64;
 
 const NO_REPLICA = "No replica of the key can be reached from here";
@@ -113,7 +113,8 @@ export class WriteRouter {
    * @param isForwarded Whether another node forwarded it. It is then never forwarded again.
    */
   write(request: WriteRequest, replyTo: ReplyTo, isForwarded: boolean, now: Now): void {
-    // Only Paxos records the result of a collection's edit for a retry, and mode `async` does not use it.
+    // Run an `async` edit of a collection as a quorum write. Only Paxos records an edit's result for retries,
+    // and `async` writes bypass Paxos.
     if (request.write === "async" && request.change.type === "edit") {
       this.write({ ...request, write: "quorum" }, replyTo, isForwarded, now);
       return;
@@ -180,7 +181,7 @@ export class WriteRouter {
     return hasOwnMetadata ? this.#requestContext.olderMembers("keep tags and stale values") : undefined;
   }
 
-  /** Rejects malformed writes: only nodes may prepare values, and a commit must name a transaction record. */
+  /** Rejects a write intent sent by a client, and a commit whose key is not a transaction record. */
   #protocolViolation({ change, key }: WriteRequest, { type }: ReplyTo) {
     const isForged = change.type === "put" && type === "client" && isPrepared(change);
     const isMisplaced = change.type === "commit" && !isRecordKey(key);
@@ -221,9 +222,8 @@ export class WriteRouter {
   }
 
   /**
-   * Whether enough replicas are reachable for the write. The check comes before anything is stored, so a
-   * failure means that the write was not applied. A peer that is still copying data counts as a replica,
-   * because it may already have this slot.
+   * Whether enough replicas are reachable for the write. Nothing is stored yet, so on false the write is
+   * certainly not applied. A peer that is still copying data counts, because it may already have this key.
    */
   #hasQuorum(request: WriteRequest, slot: Slot): boolean {
     const { view, slots } = this.#context;
@@ -342,8 +342,8 @@ export class WriteRouter {
   }
 
   /**
-   * After a ring change, treats all in-flight writes as retries that may already have been applied. The
-   * client may have completed the write through another node, and a new replica would not notice that.
+   * After a ring change, marks all in-flight writes as possibly applied already. The client may have
+   * completed a write through another node, and a newly added replica would have no record of that.
    */
   ringChanged(now: Now): void {
     this.#ringSinceMs = now.monoMs;
@@ -391,8 +391,8 @@ export class WriteRouter {
     this.#sendResult(running.replyTo, result);
     const { repeats, slot } = running;
     if (repeats === undefined) return;
-    // Retries that arrived during this attempt share its result, unless the attempt wrote nothing. In that
-    // case the latest retry is run again, because another node may have applied the write in the meantime.
+    // Client retries that arrived during this attempt get its result. The exception is an attempt that wrote
+    // nothing: the latest retry then runs, because another node may have applied the write meanwhile.
     const latest = repeats.reduce((a, b) => (b.request.attempt > a.request.attempt ? b : a));
     const isNothingDone =
       result.status === "ok" ? result.outcome === false : result.applied === "no" && !result.elsewhere;
@@ -401,7 +401,7 @@ export class WriteRouter {
     if (isOpen) this.#coordinate(latest.request, slot, latest.replyTo, now);
   }
 
-  /** Whether this node is the slot's first reachable replica, is in sync, and is not catching up. */
+  /** Whether this node is the hash slot's first reachable replica and has missed no writes. */
   #isActingPrimary(slot: Slot): boolean {
     const { view, slots } = this.#context;
     if (!slots.isInSync(slot) || this.#requestContext.state.isBehind()) return false;
@@ -427,7 +427,7 @@ export class WriteRouter {
     );
   }
 
-  /** Remembers keys whose last write may have missed a majority: their local copy cannot be trusted. */
+  /** Tracks keys whose last write has an unknown outcome. Their local copy may differ from the majority's. */
   #trackUncertain(key: string, result: WriteResult): void {
     if (result.status === "ok") this.#uncertain.delete(key);
     else if (result.applied === "maybe" && this.#uncertain.size < UNCERTAIN_KEYS_MAX)
@@ -446,19 +446,19 @@ export class WriteRouter {
   }
 }
 
-/** The error for a full pinned-entry quota. A retry reports `maybe`: an earlier attempt may have run. */
+/** The error when pinned entries exceed their quota. For a retry, an earlier attempt may have succeeded. */
 function pinnedFull(member: MemberId, { request }: OwnWrite): WriteResult {
   const message = `Pinned entries fill half of the memory of node ${member}: delete some, or give the nodes more memory`;
   const applied = request.attempt > 1 ? "maybe" : "no";
   return { status: "failed", code: "ERR_FULL", message, applied, elsewhere: false };
 }
 
-/** The error for a write that outlasted this node's membership lease, so the node may have been evicted. */
+/** The error for a write during which this node lost contact with the cluster. It may have been applied. */
 const LEASE_OUTLIVED = Object.freeze(failure("ERR_TIMEOUT", OUT_OF_TOUCH, true));
 
 const LOCK_UNKNOWN = Object.freeze({
   code: "ERR_NO_QUORUM",
-  message: "The cluster lost this lock's state with its majority: try again when one lease has passed",
+  message: "Most nodes failed and the lock may still be held: try again after one lease duration",
   elsewhere: false,
 } as const);
 
