@@ -28,7 +28,7 @@ export interface AccessReportsParts {
   readonly outbox: Outbox;
 }
 
-/** Batches key-access reports per peer. Bounded by the reads and evictions between two ticks. */
+/** Tells other replicas which keys were read or are close to eviction, in one batch per peer and tick. */
 export class AccessReports {
   readonly #parts: AccessReportsParts;
   readonly #pending = { used: new Map<MemberId, PackedKeys>(), idle: new Map<MemberId, PackedKeys>() };
@@ -42,7 +42,7 @@ export class AccessReports {
     this.#add("used", slot, hash);
   }
 
-  /** Queues a notice to other replicas that the key is close to eviction. Only for in-sync slots. */
+  /** Queues a notice to other replicas that the key is close to eviction, if this replica is in sync. */
   idle(slot: Slot, hash: number): void {
     if (this.#parts.slots.isInSync(slot)) this.#add("idle", slot, hash);
   }
@@ -59,7 +59,7 @@ export class AccessReports {
     else forEachKey(keys, (slot, hash) => store.reportNextRead(slot, hash));
   }
 
-  /** Tells a member that has just copied the slots which of their entries are in use. */
+  /** Sends the read counts of the slots' entries to a new replica, so that it does not evict hot keys. */
   sendCounts(member: MemberId, slots: readonly Slot[]): void {
     const keys = new PackedKeys();
     for (const slot of slots) for (const hash of this.#parts.store.usedHashes(slot)) keys.add(slot, hash);

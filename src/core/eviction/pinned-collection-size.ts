@@ -1,6 +1,6 @@
-// Computes how many bytes an edit adds to a pinned collection, for `pinned-quota.ts`. Whether a collection is
-// pinned is part of its value, and reading a large value copies it. The answer is therefore cached by
-// version, so that the many edits of a busy key copy it only once per replication round.
+// Computes how many bytes an edit adds to a pinned (never evicted) collection, for `pinned-quota.ts`. The
+// pinned flag is stored inside the value, and reading a large value from the store copies it. To avoid a copy
+// for every edit, the flag is cached per key and version.
 
 import type { Slot } from "../../base/ids.ts";
 import { isPinned } from "../entry-metadata.ts";
@@ -10,9 +10,9 @@ import { isPrepared } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 import { isPinning } from "./pinned-write-size.ts";
 
-/** Upper bound on a stored record's header and padding, plus the text of an incremented field. */
+/** Bytes allowed per edit for overhead: the store's record header, padding and an incremented number. */
 const OVERHEAD_BYTES = 128;
-/** The most keys in the cache. It is cleared when it is full. */
+/** The most keys whose pinned flag is cached. A full cache is emptied. */
 const KEYS_MAX = 256;
 
 export class PinnedCollections {

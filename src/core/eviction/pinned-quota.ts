@@ -14,7 +14,7 @@ import type { Now } from "../state-machine.ts";
 import { PINNED_SHARE_MAX, type Store } from "../store/store.ts";
 
 /**
- * In-flight pinned writes of all coordinators together may use this fraction of the free quota. The rest is a
+ * The fraction of the free quota for pinned entries that all in-flight writes together may use. The rest is a
  * safety margin, because each coordinator learns of the others' writes a round trip or two late.
  */
 const IN_FLIGHT_SHARE = 1 / 4;
@@ -23,7 +23,7 @@ const CHANGE_SHARE = 1 / 16;
 /** A node with less than this fraction of its pinned-entry quota free tells its peers so every second. */
 const SHORT_SHARE = 1 / 4;
 const REPEAT_MS = 1_000;
-/** A peer's quota report is ignored after this time: the peer has free quota again, or is gone. */
+/** A peer's report of low quota expires after this time. A peer that stays low repeats the report. */
 const REPORT_LIFE_MS = 5_000;
 
 export interface PinnedQuotaParts {

@@ -37,7 +37,7 @@ export function pinnedGrowth(key: string, change: Change, peek: () => Entry | un
   return isPinning(change) ? RECORD_BYTES + key.length + bytes : 0;
 }
 
-/** The value that the key will finally hold; for a prepared write, the value after commit. */
+/** The value that the write stores. For a transaction's write intent, the value after the commit. */
 function contentOf(change: Extract<Change, { type: "set" | "put" }>): Pick<Content, "format" | "value"> {
   return change.type === "put" && isPrepared(change) ? readPrepared(change.value).after : change;
 }
