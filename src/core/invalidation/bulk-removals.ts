@@ -1,8 +1,8 @@
-// Entry point for bulk removal: clearing whole slots, and invalidation by tag or prefix.
+// Entry point for bulk removal: clearing whole hash slots, and invalidation by tag or prefix.
 //
-// A cleared slot loses the entries of every numbered database, but a client clears only database 0. So once
-// another database is in use, a client's clear becomes an invalidation of the prefix "", which covers just
-// database 0. Deciding this here also protects the other databases from clients of earlier releases.
+// A client's `clear` must empty only database 0, but a hash slot holds keys of all Redis numbered databases.
+// Once another database is in use, the node therefore runs `clear` as an invalidation of the empty prefix,
+// which covers only database 0. The node makes this choice because older clients do not know of databases.
 
 import { isDatabasePrefix } from "../../base/database-keys.ts";
 import { DATABASES } from "../capabilities.ts";
@@ -34,12 +34,13 @@ export class BulkRemovals {
   clear(request: LocalClearRequest, replyTo: ReplyTo, now: Now): void {
     const timeoutMessage = "Not enough replicas cleared the slots in time";
     if (isFromAhead(request.begunAt, now)) {
-      const message = "Clear deadline may have expired: its start time is ahead of this node's clock";
+      const message = "Cannot clear: this node seems to have been suspended, so the request may be outdated";
       this.#requestContext.replies.fail(replyTo, "ERR_TIMEOUT", message, { elsewhere: true });
       return;
     }
     const { store, view } = this.#context;
-    // An older member would apply the invalidation to all databases, or not at all.
+    // Clear only database 0 if all members support numbered databases. An older release would clear all
+    // databases, or none.
     if (store.invalidations.hasDatabases && !request.isEveryDatabase && view.allSupport(DATABASES))
       this.#clearDatabaseZero(request, replyTo, now);
     else this.#run(replyTo, now, timeoutMessage, (...plan) => new ClearTask(this.#context, request, ...plan));
@@ -47,7 +48,7 @@ export class BulkRemovals {
 
   #clearDatabaseZero({ id, notAfter }: ClearRequest, replyTo: ReplyTo, now: Now): void {
     const timeoutMessage = "Not enough nodes cleared the keys in time";
-    // After the deadline the client has retried elsewhere, so clearing could erase newer writes.
+    // Past the deadline the client may have finished the clear elsewhere. Do not erase its later writes.
     if (isTooLate(notAfter, now)) {
       this.#requestContext.replies.fail(replyTo, "ERR_TIMEOUT", timeoutMessage, { elsewhere: true });
       return;
@@ -68,7 +69,7 @@ export class BulkRemovals {
     }
     if (request.kind === "invalidateUpTo" && !this.#isPlausible(request.version, now)) {
       // After this error the client falls back to `invalidateAll`, which lets the node choose the version.
-      const message = "The version of the invalidation is ahead of this node's clock";
+      const message = "Cannot invalidate: the request's timestamp is too far ahead of this node's clock";
       this.#requestContext.replies.fail(replyTo, "ERR_UNSUPPORTED", message, { elsewhere: false });
       return;
     }
@@ -76,7 +77,7 @@ export class BulkRemovals {
     this.#run(replyTo, now, timeoutMessage, (...plan) => new InvalidateTask(this.#context, request, ...plan));
   }
 
-  /** Whether the version is not too far ahead. A future version would invalidate values not yet written. */
+  /** Whether the invalidation's version is not in the future, where it would invalidate later writes. */
   #isPlausible(version: number, { wallMs }: Now): boolean {
     const { options, store } = this.#context;
     const limits = { wallMs, skewMsMax: options.clockSkewMsMax };

@@ -34,7 +34,7 @@ export class ClearTask implements Task {
   readonly #request: ClearRequest;
   readonly #deadlineMs: number;
   readonly #done: (isCleared: boolean, now: Now) => void;
-  /** The clear's version; 0 during the first phase. */
+  /** The clear removes entries up to this version. 0 while replicas are asked for their newest version. */
   #version = 0;
   /** The newest version that any replica holds in the slots to clear. */
   #newest = 0;
@@ -47,7 +47,7 @@ export class ClearTask implements Task {
   readonly #cleared = new Set<MemberId>();
   readonly #clearedSlots = new Set<Slot>();
   #sentMs = 0;
-  /** Whether the client's retry has replaced this attempt, which then must not leave hints for replicas. */
+  /** Whether a client's retry has superseded this attempt, which then skips hinted handoff. */
   #isFenced = false;
   #isAnswered = false;
   #isOver = false;
@@ -162,12 +162,12 @@ export class ClearTask implements Task {
     }
   }
 
-  /** Answers once a quorum has cleared; ends when no reply is outstanding. */
+  /** Starts the next phase or reports success once a quorum has replied. Ends after the last reply. */
   #progress(now: Now): void {
     if (this.#isOver) return;
     if (!this.#isAnswered && this.#hasQuorum() && !this.#waitsForAll(now)) {
       if (this.#version === 0) {
-        // After the deadline the client has retried elsewhere, so clearing now could erase newer writes.
+        // Past the deadline the client may have finished the clear elsewhere. Do not erase its later writes.
         if (this.#earlierVersion === 0 && isTooLate(this.#request.notAfter, now)) {
           this.#giveUp(now);
           return;
@@ -192,7 +192,7 @@ export class ClearTask implements Task {
     else this.#context.wake(this, Math.min(now.monoMs + ASK_AGAIN_MS, this.#deadlineMs));
   }
 
-  /** Whether a retried clear still waits for slow replicas, which may know the first attempt's version. */
+  /** Whether to wait for more replicas on a retry: one of them may know the first attempt's version. */
   #waitsForAll(now: Now): boolean {
     const isRepeat = this.#version === 0 && this.#request.attempt > 1;
     return isRepeat && this.#waiting.size > 0 && now.monoMs < this.#sentMs + LAST_REPLICA_WAIT_MS;
@@ -228,14 +228,14 @@ export class ClearTask implements Task {
     if (this.#waiting.delete(member)) this.#progress(now);
   }
 
-  /** A restarted member has lost the clear, so its acknowledgement is dropped and the clear is resent. */
+  /** Discards a restarted member's acknowledgement, so that the member is sent the clear again. */
   memberRestarted(member: MemberId): void {
     if (this.#isAnswered || this.#version === 0) return;
     this.#cleared.delete(member);
     for (const members of this.#acknowledged.values()) members.delete(member);
   }
 
-  /** Ends the task, and reports failure unless it has already answered. */
+  /** Stops the clear, and reports failure unless a result was already reported. */
   #giveUp(now: Now): void {
     this.#end();
     if (!this.#isAnswered) this.#done(false, now);
@@ -250,8 +250,8 @@ export class ClearTask implements Task {
   }
 
   /**
-   * Stores a hint (hinted handoff) for every peer that has not acknowledged the clear. This node needs no
-   * hint: delivering a hint also clears the local copy (`repair/hinted-handoff.ts`).
+   * Queues the clear for hinted handoff to every peer that has not acknowledged it. This node is skipped: the
+   * handoff also clears the local copy (`repair/hinted-handoff.ts`).
    */
   #keepHints(): void {
     const { view, hints } = this.#context;

@@ -36,7 +36,7 @@ export class InvalidateTask implements Task {
   #newest = 0;
   /** Entries up to this version are invalidated; 0 until it is chosen. */
   #version = 0;
-  /** The members that have answered the current step, and those whose reply is outstanding. */
+  /** The members that have replied in the current phase (the version query or the invalidation). */
   readonly #answered = new Set<MemberId>();
   readonly #waiting = new Set<MemberId>();
   #sentMs = 0;
@@ -133,8 +133,8 @@ export class InvalidateTask implements Task {
   }
 
   /**
-   * Discards the acknowledgement of a member that restarted and so lost the invalidation. The member receives
-   * it again when it copies its slots, so this task does not wait for another reply from it.
+   * Discards the acknowledgement of a member that restarted, because it has lost the invalidation. No new
+   * reply is awaited: the member receives the invalidation again when it copies data from other replicas.
    */
   memberRestarted(member: MemberId): void {
     this.#answered.delete(member);

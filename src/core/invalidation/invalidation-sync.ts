@@ -56,7 +56,7 @@ export class InvalidationSync {
     return true;
   }
 
-  /** Resends unconfirmed invalidations on a new link: messages on the previous link may be lost. */
+  /** Resends unconfirmed invalidations when a member reconnects, because they may have been lost. */
   linked(member: MemberId): void {
     this.#forget(member);
     this.sendUnconfirmed(member);
