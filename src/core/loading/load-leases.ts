@@ -24,7 +24,7 @@ import type { Found } from "../read/reads.ts";
 import type { ClientHandle, Now } from "../state-machine.ts";
 import { isFresh as isFreshAt } from "../store/entry.ts";
 
-/** A client that is silent for this long loses its leases. It sends four heartbeats in that time. */
+/** A client that sends nothing for this long (four heartbeats) loses its right to load a missing key. */
 const SILENCE_MS_MAX = 1_000;
 /** Bound on keys being loaded. Past it the oldest lease is dropped, so a key may be loaded twice. */
 const LOADS_MAX = 100_000;
@@ -33,7 +33,10 @@ const WAITERS_MAX = 50_000;
 /** The longest that a client may wait for another's load, and the longest backoff after a failed load. */
 const WAIT_MS_MAX = 10_000;
 
-/** An abandoned load's placeholder is reused for this long, so that the load can still store its value. */
+/**
+ * If a client stops waiting for its loader, the key's placeholder is kept for this long. The loader may still
+ * finish, and its value can only be stored in place of that placeholder.
+ */
 const ABANDONED_MS = 10_000;
 
 export interface LoadLeasesParts {
@@ -57,13 +60,13 @@ interface Load {
   /** The lease holder; `undefined` while the lease is free. */
   holder: { readonly client: ClientHandle } | undefined;
   /**
-   * The version that the loaded value must replace by compare-and-set; 0 while the placeholder is being
-   * written. Kept after a load is abandoned.
+   * The key's version when the load began. The loaded value is stored by compare-and-set on this version. 0
+   * while the placeholder for a missing key is being written. Kept if the client abandons the load.
    */
   version: number;
   /** Whether the load refreshes an existing value, as opposed to replacing a placeholder. */
   isRefresh: boolean;
-  /** Until this time a stale value is served without a reload. Afterwards an unleased load is dropped. */
+  /** Until this time no client may reload the stale value. Then this record is dropped if it is unused. */
   backoffUntilMs: number;
   waiters: Waiter[];
 }
@@ -97,14 +100,15 @@ export class LoadLeases {
     const entry = found?.entry;
     const load = this.#loads.get(request.key);
     const isFresh = entry !== undefined && isFreshAt(entry, now.wallMs);
-    // The lease is also free if the value being refreshed was removed: the holder could not store its result.
+    // Also grant a new lease if the value being refreshed was deleted: the holder's compare-and-set will
+    // fail.
     const isFree = load === undefined || !this.#isHeld(load, now) || (load.isRefresh && entry === undefined);
     const isTakeover = request.isEarly && request.waitMs > 0 && entry === undefined && load?.version !== 0;
     const isBackingOff = entry !== undefined && load !== undefined && now.monoMs < load.backoffUntilMs;
     if (isFresh && !(request.isEarly && isFree && !isBackingOff)) {
       this.#answer(client, request, "fresh", entry);
     } else if (found === undefined) {
-      // The read failed. The client may load without a lease, but does not store the value.
+      // The read failed. The reply "taken" lets the client run its loader, but not cache the result.
       this.#answer(client, request, "taken", undefined);
     } else if ((isFree && !isBackingOff) || isTakeover) {
       this.#grant(client, request, entry, now);
@@ -143,7 +147,7 @@ export class LoadLeases {
     this.#parts.writePlaceholder(key, now, (version, at) => {
       const isHeld = load.holder === holder;
       if (isHeld && version !== undefined) load.version = version;
-      // If the placeholder write failed, reply "taken" so that the client asks for the load lease again.
+      // If the placeholder could not be stored, reply "taken", which makes the client ask again later.
       this.#answer(client, request, version === undefined ? "taken" : "yours", undefined, version);
       if (isHeld && version === undefined) this.#end(key, load, at);
     });
@@ -170,12 +174,12 @@ export class LoadLeases {
   }
 
   /**
-   * Called when a version of the key is stored here: the loaded value, or a newer write. Costs nothing for
+   * Ends the key's load when this node stores a newer version: the loaded value, or another write. Cheap for
    * keys that are not being loaded.
    */
   stored(key: string, version: number, now: Now): void {
     const load = this.#loads.size === 0 ? undefined : this.#loads.get(key);
-    // `load.version` is 0 while the placeholder is being written; that write's callback handles the outcome.
+    // Version 0 means that the placeholder is still being written. Its own callback handles the result.
     if (load === undefined || load.version === 0 || version <= load.version) return;
     load.backoffUntilMs = 0;
     this.#end(key, load, now);
