@@ -1,8 +1,8 @@
-// Lock waiters of 0.2.0 clients, which keep their queue in the lock's entry. A waiter is notified when the
-// entry's metadata names it, by its tag, as the next holder. Later clients use `lock-queues.ts`.
+// Notifies 0.2.0 clients that wait for a distributed lock. These clients keep the wait queue inside the
+// lock's entry, and mark the next holder with a tag. Later clients use `lock-queues.ts`.
 //
-// Notifications only save polling. This node's copy may be outdated, so a client treats one as a hint to
-// check the lock. The client also polls occasionally, because this node may fail or learn of a write late.
+// A notification only saves polling. This node's copy may be outdated, so a notified client still checks the
+// lock. The client also polls occasionally, because this node may fail or learn of a write late.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -22,7 +22,7 @@ interface Wait {
   readonly untilMs: number;
 }
 
-/** Holds each `await` request until the lock's entry has its tag or is deleted, or the wait times out. */
+/** Delays the reply to a lock waiter until it is next in line, the lock is deleted, or the wait times out. */
 export class LegacyLockWaiters {
   readonly #store: Store;
   readonly #outbox: Outbox;
@@ -67,7 +67,7 @@ export class LegacyLockWaiters {
         this.#answer(client, request, undefined);
   }
 
-  /** Removes and returns the key's waits that match `isOver`. */
+  /** Removes and returns the waiting requests of this lock for which `isOver` is true. */
   #end(key: string, isOver: (wait: Wait) => boolean): readonly Wait[] {
     const waits = this.#waits.get(key) ?? [];
     const over = waits.filter(isOver);

@@ -23,7 +23,7 @@ interface Waiter {
   readonly arrivedAt: number;
   /** The request to answer; `undefined` once it is answered. */
   requestId: number | undefined;
-  /** When the waiter's request times out or, once it is answered, when the waiter leaves the queue. */
+  /** When the waiter's request times out. After the reply: when the waiter loses its place in the queue. */
   untilMs: number;
   /** Whether the waiter was told that the lock is free. */
   isOffered: boolean;
@@ -32,7 +32,7 @@ interface Waiter {
 export class LockQueues {
   readonly #store: Pick<Store, "peek">;
   readonly #outbox: Outbox;
-  /** Non-empty queues by lock key. A client has one waiter per lock and queues its other callers itself. */
+  /** The wait queue of each lock that has waiters. A client appears at most once in a queue. */
   readonly #queues = new Map<string, Waiter[]>();
   #count = 0;
 
