@@ -24,9 +24,9 @@ export type AbsenceQuestion = Omit<AbsenceQuery, "kind" | "id">;
 
 export class PurgeHistory {
   readonly #parts: PurgeHistoryParts;
-  /** Per slot: the highest version evicted before this process got the slot, and so missing from its log. */
+  /** Per hash slot: the highest version evicted before this process had the slot. The log lacks those. */
   readonly #inheritedMax = new Float64Array(SLOT_COUNT);
-  /** Per slot: the highest version of an `async` write (one that needs no quorum) coordinated here. */
+  /** Per hash slot: the highest version that this node has written in mode `async` (without a quorum). */
   readonly #asyncMax = new Float64Array(SLOT_COUNT);
 
   /** @param isLoaded Whether the store was loaded from a snapshot. */
@@ -46,7 +46,7 @@ export class PurgeHistory {
     if (others.length > 0) log.add(purged, others);
   }
 
-  /** Records that a member from which this node copies the slot has purged versions up to `version`. */
+  /** Records that the replica from which this node copies the slot has evicted versions up to `version`. */
   inherit(slot: Slot, version: number): void {
     this.#parts.store.raiseFloor(slot, version);
     this.#inheritedMax[slot] = Math.max(this.#inheritedMax[slot]!, version);
@@ -60,7 +60,7 @@ export class PurgeHistory {
     this.#asyncMax[slot] = Math.max(this.#asyncMax[slot]!, version);
   }
 
-  /** Why this node, which is or was an in-sync replica of the slot, lacks the version. */
+  /** Why this node lacks the version, such as an eviction or a missed write. Needs a complete slot copy. */
   causeOf(slot: Slot, question: AbsenceQuestion): AbsenceCause {
     const { store, slots, peers } = this.#parts;
     const { key, version } = question;
@@ -68,22 +68,22 @@ export class PurgeHistory {
     if (!slots.isCopySource(slot) || (held !== undefined && compareVersions(held, question) > 0))
       return "retry";
     if (held !== undefined || version > store.floor(slot)) return "aboveFloor";
-    // Consider only holders that are replicas of the slot, because only those receive eviction notices.
+    // Of the members that hold the version, consider only replicas: the others get no eviction notices.
     const others = peers.of(slot);
     const holders =
       version <= this.inheritedFloor(slot) ? [] : question.holders.filter((id) => others.includes(id));
     return this.loggedCauseOf(slot, { ...question, holders });
   }
 
-  /** Why this node lacks the version, judged by the purge log alone. Used while it still copies the slot. */
+  /** Why this node lacks the version, judged by its eviction log alone. Works while it copies the slot. */
   loggedCauseOf(slot: Slot, question: AbsenceQuestion): AbsenceCause {
     const { log, store } = this.#parts;
     const { key, version, isUnevictable, holders, askedAt } = question;
     const mayBeAsync = version < this.#asyncMax[slot]!;
     const purged = log.newestOf(slot, store.hashOf(key));
     const order = purged === undefined ? -1 : compareVersions(purged, question);
-    // This node evicted exactly this version, so the key is gone. That does not hold for a pinned entry or
-    // lock: those are never evicted, only expired, and a wrong clock here may have expired one early.
+    // This node evicted exactly this version, so the key is gone. Pinned entries and locks are exempt: they
+    // are never evicted, so a wrong clock on this node may have expired them early.
     if (order === 0 && !isUnevictable) return "gone";
     if (order >= 0) return order > 0 && mayBeAsync ? "gone" : "superseded";
     const hasConfirmed = (holder: MemberId) => log.unconfirmedFloor(holder, slot) < version;

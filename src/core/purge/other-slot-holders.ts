@@ -8,7 +8,7 @@ import type { Ring } from "../ring/ring.ts";
 
 const NONE: readonly MemberId[] = Object.freeze([]);
 
-/** Lists the other holders of each slot. Slots with the same peers share one array. */
+/** Lists the other members that store each hash slot. Slots with the same members share one array. */
 export class SlotPeers {
   readonly #view: ClusterView;
   #ring: Ring | undefined;

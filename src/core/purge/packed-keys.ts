@@ -1,5 +1,5 @@
-// Lists of keys and of versions as bytes. A key is named by its slot and its hash, so that neither side
-// decodes a string: a full cache sends one item for every entry that it evicts.
+// Binary encoding for lists of keys and of versions. A key is identified by its hash slot and its hash, which
+// avoids decoding strings. Speed matters, because a full cache sends one item per eviction. Sizes in bytes:
 //
 //   key      slot 2, hash 4
 //   version  slot 2, hash 4, version 8, origin 4

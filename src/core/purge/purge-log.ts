@@ -1,14 +1,13 @@
-// The versions that this node purged most recently (evicted values and dropped tombstones), and which peers
-// have confirmed each. A peer confirms that it holds nothing older under the key.
+// A log of the versions that this node purged most recently, that is, evicted values and dropped tombstones.
+// It also tracks which peers have confirmed each purge, meaning that they hold no older version of the key.
 //
-// Invariant: for every version that was purged here and every peer of its slot, one of these holds:
-// 1. The peer has confirmed it.
-// 2. The log still has it, by slot and hash.
-// 3. The peer's *unconfirmed floor* of the slot is at or above it.
+// Invariant: for every purged version and every other replica of its hash slot, one of these holds:
+// 1. The replica has confirmed the purge.
+// 2. The log still lists the purge.
+// 3. The version is at most `unconfirmedFloor`, an upper bound that is kept per replica and slot.
 //
-// Suppose a peer holds a version that this node lacks. If neither the log nor the peer's unconfirmed floor
-// covers it, this node missed the write, and the peer's copy is not stale. The store's floor (the slot's
-// highest purged version) cannot tell that, because every purge of any key of the slot raises it.
+// The invariant tells a missed write from a stale copy. Suppose a peer holds a version that this node lacks.
+// If neither 2 nor 3 covers that version, this node missed the write, and the peer's copy is valid.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { compareVersions, type EntryVersion } from "../store/entry.ts";
@@ -28,21 +27,21 @@ export class PurgeLog {
   readonly #versions = new Float64Array(PURGES_MAX);
   readonly #origins = new Uint32Array(PURGES_MAX);
   readonly #peers: (readonly MemberId[])[] = [];
-  /** Per purged version: a bit mask of the peers that have not confirmed it. */
+  /** For each logged eviction: a bit mask of the peers that have not confirmed it. */
   readonly #unconfirmedMasks = new Uint16Array(PURGES_MAX);
   readonly #confirmedMs = new Float64Array(PURGES_MAX);
-  /** Per purged version: the sequence number of the previous purge in the same slot (a linked list). */
+  /** For each logged eviction: the sequence number of the previous one in its hash slot (a linked list). */
   readonly #previous = new Float64Array(PURGES_MAX);
   readonly #lastOfSlot = new Float64Array(SLOT_COUNT);
   readonly #unconfirmedFloors = new Map<MemberId, Map<Slot, number>>();
-  /** Per peer: slots with an eviction that fell out of the full log before the peer had confirmed it. */
+  /** For each peer: the hash slots with an eviction that left the full log before the peer confirmed it. */
   #overflowed = new Map<MemberId, Set<Slot>>();
   #end = 1;
   /** The sequence number of the oldest version in the log. */
   #start = 1;
   #droppedConfirmedMs = Number.NEGATIVE_INFINITY;
 
-  /** The sequence number that the next purged version gets. */
+  /** The sequence number that the next logged eviction will get. */
   get end(): number {
     return this.#end;
   }
@@ -91,14 +90,14 @@ export class PurgeLog {
     return numbers;
   }
 
-  /** The purged version with that sequence number, which must still be in the log. */
+  /** The logged eviction with this sequence number, which must still be in the log. */
   at(number: number): HashedVersion {
     const at = (number - 1) % PURGES_MAX;
     const slot = this.#slots[at] as Slot;
     return { slot, hash: this.#hashes[at]!, version: this.#versions[at]!, origin: this.#origins[at]! };
   }
 
-  /** Records the peer's confirmation of a purge. Does nothing if the log has dropped that purge. */
+  /** Records that the peer has confirmed an eviction. Does nothing if it is no longer in the log. */
   confirm(peer: MemberId, number: number, nowMs: number): void {
     if (number < this.#start) return;
     const at = (number - 1) % PURGES_MAX;
@@ -106,7 +105,7 @@ export class PurgeLog {
     this.#confirmedMs[at] = nowMs;
   }
 
-  /** The newest logged purge of the key hash. Linear in the number of the slot's logged purges. */
+  /** The newest evicted version logged for this key hash. Scans the log entries of the hash slot. */
   newestOf(slot: Slot, hash: number): EntryVersion | undefined {
     const start = this.#start;
     let newest: EntryVersion | undefined;
@@ -120,14 +119,14 @@ export class PurgeLog {
     return newest;
   }
 
-  /** Returns and resets, per peer, the slots whose evictions left the full log before the peer confirmed. */
+  /** Returns and resets each peer's set of hash slots for which it has missed eviction notices. */
   takeOverflowed(): ReadonlyMap<MemberId, ReadonlySet<Slot>> {
     const overflowed = this.#overflowed;
     this.#overflowed = new Map();
     return overflowed;
   }
 
-  /** The slot's highest purged version that left the log without this peer's confirmation; 0 for none. */
+  /** The slot's highest evicted version that the log dropped before this peer confirmed it; 0 for none. */
   unconfirmedFloor(peer: MemberId, slot: Slot): number {
     return this.#unconfirmedFloors.get(peer)?.get(slot) ?? 0;
   }
@@ -140,7 +139,7 @@ export class PurgeLog {
     return sinceMs > this.#droppedConfirmedMs;
   }
 
-  /** Forgets the members that are no longer peers. If they ever return, they come back without data. */
+  /** Drops the state of members that are no longer peers. If one returns, it starts without data. */
   retainPeers(isPeer: (member: MemberId) => boolean): void {
     for (const member of this.#unconfirmedFloors.keys())
       if (!isPeer(member)) this.#unconfirmedFloors.delete(member);

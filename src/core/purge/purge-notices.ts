@@ -16,7 +16,7 @@ import type { Store } from "../store/store.ts";
 import { PACKED_ITEMS_MAX, packVersions, unpackVersions } from "./packed-keys.ts";
 import type { PurgeLog } from "./purge-log.ts";
 
-/** Interval for resending an unconfirmed batch of purge notices, or a notice that a peer disputed. */
+/** Interval for resending eviction notices that a peer has not confirmed or could not apply yet. */
 const RESEND_MS = 500;
 
 export interface PurgeNoticesParts {
@@ -28,13 +28,13 @@ export interface PurgeNoticesParts {
   readonly nextId: () => number;
   /** Schedules a read repair of a key whose local value may be stale. */
   suspect(key: string): void;
-  /** Makes the member run anti-entropy on the slot, because it has missed purge notices. */
+  /** Makes the member run anti-entropy on the hash slot, because it has missed eviction notices. */
   mayBeStale(member: MemberId, slot: Slot, now: Now): void;
 }
 
 /** The send state for one peer, which has at most one batch of purge notices in flight. */
 interface Channel {
-  /** The purge log sequence number at which the next batch starts. */
+  /** The sequence number in the eviction log at which this peer's next batch starts. */
   next: number;
   inFlight: { readonly id: number; readonly numbers: readonly number[]; readonly sentMs: number } | undefined;
   /** The first eviction notice to resend, because the peer still held an older value of its key. */
@@ -50,7 +50,7 @@ export class PurgeNotices {
     this.#parts = parts;
   }
 
-  /** Sends the purge notices that are due. Call it every few tens of milliseconds. */
+  /** Sends the eviction notices that are due. Call it every few tens of milliseconds. */
   tick(now: Now): void {
     const { log, view, mayBeStale } = this.#parts;
     if (log.end === 1) return;

@@ -1,15 +1,15 @@
-// Anti-entropy: decides if a value that another replica (a source) lacks was missed there, or is stale here.
+// Anti-entropy check for a local value that another replica lacks. Either that replica missed the write, or
+// it has evicted a newer version and the local value is stale.
 //
-// A source's floor (the highest version that it purged in the slot) proves nothing about a single key, so
-// nothing is decided before all sources of the slot are copied. A value above every source's floor stays. For
-// the others:
+// The check runs after this node has copied the hash slot from all its sources (the other replicas). A value
+// stays if it is newer than everything that the sources have evicted from the slot. Otherwise:
 //
-// 1. So many sources lack it that no majority can hold it: it is discarded.
-// 2. Otherwise the sources that lack it are asked why (`missing-key-causes.ts`). If all have missed it, it
-//    stays. If not, a node that is still copying the slot discards it, and an in-sync replica leaves the
-//    decision to a quorum read (`quorum/purge-aware-read.ts`).
+// 1. If so many sources lack the value that no majority can hold it, it is discarded.
+// 2. If not, those sources are asked why they lack it (`missing-key-causes.ts`). If all missed the write, the
+//    value stays. On any other answer, a node that is still copying the slot discards the value, and an
+//    in-sync replica leaves the decision to a quorum read (`quorum/purge-aware-read.ts`).
 //
-// Snapshot copies and older builds keep no log of evictions, so they cannot be asked. A value is then
+// Snapshot copies and older releases keep no log of evictions, so they cannot be asked. A value is then
 // discarded if a source lacks it and has evicted a version at least as high.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
@@ -40,7 +40,7 @@ export interface UnmatchedValuesParts {
   suspect(key: string): void;
 }
 
-/** A member from which a slot was copied, and the highest version that it has purged in that slot. */
+/** A replica from which a hash slot was copied. `floor` is the highest version that it evicted there. */
 export interface SourceState {
   readonly member: MemberId;
   readonly floor: number;
@@ -51,11 +51,11 @@ export interface SourceState {
 type KeyVersion = Pick<Entry, "key" | "version" | "origin">;
 
 interface CopiedSource extends SourceState {
-  /** The versions that this node holds and the source does not, as 53-bit hashes. */
+  /** 53-bit hashes of the versions that this node holds and the other replica lacks. */
   readonly lacked: number[];
 }
 
-/** Called when a slot's check for stale values ends. If `isSettled` is false, it must be copied again. */
+/** Called when a slot's check for stale values ends. If not `isSettled`, the slot must be copied again. */
 export type OnResolved = (slot: Slot, isSettled: boolean, now: Now) => void;
 
 interface Query {
@@ -79,12 +79,12 @@ export class UnmatchedValues {
     this.#onResolved = onResolved;
   }
 
-  /** Whether queries about keys that other replicas lack are waiting because too many are in flight. */
+  /** Whether the limit on queries in flight is reached, so that further queries are queued. */
   get isBacklogged(): boolean {
     return this.#queued.length > 0;
   }
 
-  /** Records that a source has sent the whole slot, and which local versions the source lacks. */
+  /** Records that a replica has sent its whole copy of the slot, and which local versions it lacks. */
   sourceCopied(slot: Slot, source: SourceState, lacked: readonly KeyVersion[]): void {
     const sources = this.#sources.get(slot) ?? [];
     // Avoids object spread, which was the top CPU cost of a joining node: this code runs for every slot.
@@ -93,12 +93,12 @@ export class UnmatchedValues {
     this.#sources.set(slot, sources);
   }
 
-  /** Records a newly copied version as missing from the sources that were copied earlier. */
+  /** Records that the replicas copied earlier lack this version, which has just arrived from another. */
   added(slot: Slot, entry: KeyVersion): void {
     for (const { lacked } of this.#sources.get(slot) ?? []) lacked.push(this.#idOf(entry));
   }
 
-  /** Checks the slot for stale values after copying. `hasLogs`: the sources can say why they lack a key. */
+  /** Checks a copied slot for stale values. `hasLogs`: whether the other replicas keep eviction logs. */
   resolve(slot: Slot, hasLogs: boolean, now: Now): void {
     const sources = this.#sources.get(slot) ?? [];
     this.#sources.delete(slot);
@@ -115,7 +115,7 @@ export class UnmatchedValues {
     this.#pump(now);
   }
 
-  /** Discards the values that are certainly stale. For the others, returns queries to the sources. */
+  /** Discards the values that are certainly stale. Returns queries to other replicas about doubtful ones. */
   #discardOrQuery(slot: Slot, sources: readonly CopiedSource[], canAsk: boolean, now: Now): Query[] {
     const { store } = this.#parts;
     const lackedBy = sources.map(({ lacked }) => new Set(lacked));
@@ -147,11 +147,11 @@ export class UnmatchedValues {
     if (!slots.isInSync(slot)) return holders.length === 0;
     const list = view.ring?.preferenceList(slot) ?? [];
     const replicasLacking = lacking.filter(({ member }) => list.includes(member)).length;
-    // Never discard a value that has an undelivered hint: an `async` write may exist only on this node.
+    // Keep a value that still awaits hinted handoff: an `async` write may exist only on this node.
     return replicasLacking >= Math.max(2, sourcesNeeded(list.length)) && !hasHint(key);
   }
 
-  /** Which replicas had the value, and when: this node if it is in sync, else those that it copied from. */
+  /** Which replicas held the value, and when. This node names itself only if it is in sync for the slot. */
   #evidence(
     slot: Slot,
     holders: readonly SourceState[],
@@ -177,7 +177,7 @@ export class UnmatchedValues {
     }
   }
 
-  /** Handles a source's reply on why it lacks a key. Returns false if another copy job sent the query. */
+  /** Handles a replica's reply on why it lacks a key. Returns false if this object did not send the query. */
   replied(from: MemberId, { id, cause }: AbsenceReply, now: Now): boolean {
     const query = this.#inFlight.get(id);
     if (query?.to !== from) return false;
