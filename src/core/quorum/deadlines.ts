@@ -3,13 +3,13 @@
 
 import type { Now } from "../state-machine.ts";
 
-/** The assumed age of a write whose client could not state its start time in this node's clock. */
+/** The age assumed for a write without a start time: its client does not know this node's clock yet. */
 const BEGUN_MS_MAX = 2_000;
 
 /** How far in the future a request's start time may lie because of ordinary clock drift. */
 const AHEAD_MS_MAX = 20;
 
-/** When the client's call began, in this node's clock. If the client could not tell, assumes 2 s ago. */
+/** When the client's call began, by this node's clock. Assumes 2 s ago if the request does not say. */
 export function knownBegunAt(begunAt: number, now: Now): number {
   return begunAt > 0 ? begunAt : Math.max(1, now.monoMs - BEGUN_MS_MAX);
 }
@@ -20,8 +20,8 @@ export function isTooLate(notAfter: number, now: Now): boolean {
 }
 
 /**
- * Whether a request's start time lies in the future, which shows that this node and its clock were paused.
- * Such a request may be arbitrarily old, and the client may have completed it on another node.
+ * Whether a request's start time lies in the future. That happens when this node's machine was suspended and
+ * its clock stopped. The request may then be very old, and already completed on another node.
  */
 export function isFromAhead(begunAt: number, now: Now): boolean {
   return begunAt > now.monoMs + AHEAD_MS_MAX;

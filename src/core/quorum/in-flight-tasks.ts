@@ -43,10 +43,11 @@ export interface Task {
   absenceReplied?(from: MemberId, reply: AbsenceReply, now: Now): void;
 }
 
-/** Is told of each write that this node acknowledges as the coordinator (`feeds/key-changes.ts`). */
+/** Listens for the writes that this node coordinates and acknowledges, to publish them as key events. */
 export interface AcknowledgementListener {
   /**
-   * @param write For a retry that was applied before: the key's newest version, or `Infinity` if unknown.
+   * @param write The key and its version. For a retry of an already applied write, the version is the key's
+   * newest, or `Infinity` if that is unknown.
    * @param round Says which replicas have stored the write; omitted if that is unknown.
    */
   acknowledged(
@@ -70,7 +71,7 @@ export interface TaskContext {
   readonly keyChanges: AcknowledgementListener;
   readonly outbox: Outbox;
   readonly options: ReplicationOptions;
-  /** This node's tie-breaker in the versions that it writes: a hash of its ID. */
+  /** A hash of this node's ID. It breaks ties between writes that have the same version. */
   readonly origin: number;
 
   originOf(member: MemberId): number;
@@ -93,7 +94,7 @@ export interface Registration extends Alarmed {
   readonly task: Task;
 }
 
-/** Registry of tasks. The coordinator bounds how many there are. */
+/** Registry of the requests that wait for other nodes. The node's limit on requests in flight bounds it. */
 export class Tasks {
   readonly #byId = new NumberMap<Registration>();
   readonly #alarms = new Alarms<Registration>();
@@ -141,7 +142,7 @@ export class Tasks {
   tick(now: Now): void {
     for (let due = this.#alarms.takeDue(now.monoMs); due.length > 0; due = this.#alarms.takeDue(now.monoMs)) {
       for (const registration of due) {
-        // An earlier timer may have ended this task or reset its alarm.
+        // A timer that fired earlier in this loop may have ended this task or rescheduled it.
         const isDue = registration.alarmMs === Number.POSITIVE_INFINITY;
         if (isDue && registration.task.registration === registration) registration.task.timer(now);
       }

@@ -35,22 +35,22 @@ import { attemptAbove, type DeadVersions, newestAlive } from "./superseded-versi
 import { WriteRound, type WriteRoundOwner } from "./write-round.ts";
 
 /**
- * Randomised backoff between Paxos rounds. The longest pause is (the last round's duration + `PAUSE_MS`)
- * times the number of tries, up to `PAUSE_TRIES_MAX`. Retrying faster would only preempt other proposers.
+ * Base of the randomised backoff between Paxos rounds, which keeps proposers from preempting each other. The
+ * longest pause is (last round's duration + `PAUSE_MS`) x min(tries, `PAUSE_TRIES_MAX`).
  */
 const PAUSE_MS = 2;
 const PAUSE_TRIES_MAX = 8;
 
-/** Retried writes whose outcome the prepare phase looks up. Replicas then reject their earlier attempts. */
+/** The retried writes to look up in the Paxos prepare phase. The lookup also cancels earlier attempts. */
 export interface RetriedOperations {
   readonly operations: readonly RepeatedOperation[];
   /** When the oldest of the operations began, by this node's monotonic clock. */
   readonly begunAt: number;
-  /** Whether the first operation is an unconditional write, whose only result is success. */
+  /** Whether the first retried write is unconditional, so that it has no result besides success. */
   readonly isPlain: boolean;
 }
 
-/** How often a proposer was preempted, and how long its last round took. */
+/** How often other Paxos proposers have preempted this one, and how long its last round took. */
 export interface Contention {
   readonly tries: number;
   readonly roundMs: number;
@@ -61,9 +61,9 @@ export interface PreparePlan {
   readonly slot: Slot;
   readonly deadlineMs: number;
   readonly asked: RetriedOperations | undefined;
-  /** Whether other writes of the key are queued. If so, a retry with an unknown outcome fails early. */
+  /** Whether other writes of the key are queued. If so, a retry of unknown outcome fails without waiting. */
   readonly hasWaiters?: () => boolean;
-  /** Versions left by abandoned attempts. The round ignores them and rewrites the valid entry over them. */
+  /** Versions left on replicas by abandoned write attempts. The newest valid entry is written over them. */
   readonly dead?: DeadVersions;
   /**
    * A version that one replica would reject as too old, as an earlier read found. If the key still has this
@@ -77,11 +77,11 @@ export type PrepareResult =
       readonly status: "ok";
       /** The entry that a majority holds; it may be a tombstone or expired. */
       readonly entry: Entry | undefined;
-      /** The operations that produced the entry, if it came from a batch. */
+      /** The client writes that make up the entry, if it is the result of a batch. */
       readonly operations: readonly DecidedOperation[];
-      /** The ballot that a majority promised, for the caller's write; 0 if repairing the entry used it up. */
+      /** The promised Paxos ballot for the caller's write; 0 if it was spent on repairing the entry. */
       readonly version: number;
-      /** When the promises for the ballot expire. */
+      /** When the replicas' Paxos promises for the ballot expire. */
       readonly untilMs: number;
       /** For each retried write that the caller asked about, whether it was already applied. */
       readonly retryOutcomes: readonly RetryOutcome[];
@@ -110,7 +110,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
   #newest: number;
   #tries = 0;
   #version = 0;
-  /** When the promises for the ballot `#version` expire. */
+  /** When the replicas' Paxos promises for the ballot `#version` expire. */
   #untilMs = 0;
   /** The entry being written back to the replicas, and the result to report when a majority has it. */
   #again:
@@ -124,7 +124,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
   #needsNewVersion = false;
   #isOver = false;
 
-  /** @param above The ballot will be higher than this version. */
+  /** @param above The Paxos ballot (the new version) will be higher than this version. */
   constructor(
     context: TaskContext,
     plan: PreparePlan,
@@ -151,7 +151,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
     this.#backOff(roundMs, now);
   }
 
-  /** @param wantsAll Whether to wait longer for all replicas, because a majority was inconclusive. */
+  /** Sends the Paxos prepare request. `wantsAll`: wait for all replicas, as a majority was inconclusive. */
   #promise(now: Now, wantsAll: boolean): void {
     const { clock, origin } = this.#context;
     const { key, slot, deadlineMs, asked } = this.#plan;
@@ -273,7 +273,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
     this.#tryAgain(now);
   }
 
-  /** Called when a replica reports that the entry came from an abandoned attempt. Retries, ignoring it. */
+  /** Restarts the prepare phase without the entry, which a replica reported as an abandoned write attempt. */
   fenced(now: Now): void {
     const { entry, newest } = this.#again!; // set before the write-back began
     for (const dead of [newest, entry]) this.#dead.set(dead.version, dead);
@@ -316,7 +316,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
     else this.#finish({ status: "noQuorum" }, now);
   }
 
-  // No-ops: the prepare round receives these events only while it backs off, with no request in flight.
+  // These events need no handling: they arrive only during a backoff pause, when no request is in flight.
   memberLost(): void {}
   ringChanged(): void {}
 
@@ -349,7 +349,7 @@ function mayBeForgotten(entry: Entry, answers: readonly Answer[]): boolean {
   );
 }
 
-/** The operations that produced the entry, if it came from a batch. */
+/** The client writes that make up the entry, if it is the result of a batch. Otherwise empty. */
 function operationsIn(entry: Entry | undefined, answers: readonly Answer[]): readonly DecidedOperation[] {
   if (entry === undefined) return [];
   for (const { reply } of answers) {

@@ -43,8 +43,8 @@ export interface CheckedReadPlan {
 }
 
 /**
- * @param needsNewVersion A replica rejects the value's version as too old, so read repair must store the
- * value under a new one.
+ * Receives the result of the read. `needsNewVersion` means that a replica rejects the value's version as too
+ * old, so read repair must store the value under a new version.
  */
 export type CheckedReadListener = (result: ReadRoundResult, needsNewVersion: boolean, now: Now) => void;
 
@@ -135,7 +135,7 @@ export class PurgeAwareRead implements Task {
     const isMajority = holders.length >= this.#majority();
     if (causes.has("retry")) this.#again(now);
     else if (!isContested) this.#done(result, !isMajority && causes.has("missed"), now);
-    // No in-sync replica holds the value, so evaluate the read again without the replicas that reported it.
+    // Only replicas that are not in sync hold the value. Evaluate the read again without their answers.
     else if (holders.length === 0) this.#check(without(result, entry), now);
     else if (causes.has("gone")) this.#remove(dispute, now);
     else if (isMajority) this.#done(result, true, now);
@@ -185,7 +185,7 @@ export class PurgeAwareRead implements Task {
     if (this.#dispute?.waiting.has(member) === true) this.#again(now);
   }
 
-  /** The member's answer and promise came from its previous process, so the read restarts. */
+  /** Restarts the read when a member restarts, because the member has lost its data and Paxos promises. */
   memberRestarted(_member: MemberId, now: Now): void {
     this.#again(now);
   }
@@ -211,7 +211,7 @@ function holds({ reply }: Answer, entry: Entry): boolean {
   return reply.entry !== undefined && isSameVersion(reply.entry, entry);
 }
 
-/** Whether the replica lacks the key and may have evicted `entry`. Only a Paxos reply can rule that out. */
+/** Whether the replica lacks the key and may have evicted `entry`. True if its reply does not say. */
 function mayHavePurged({ reply }: Answer, entry: Entry): boolean {
   return reply.entry === undefined && (reply.kind !== "promised" || reply.floor >= entry.version);
 }

@@ -86,14 +86,14 @@ export type ReadRoundResult =
       /** The newest entry on any replica, possibly a tombstone or expired; `undefined` when there is none. */
       readonly newest: Entry | undefined;
       /**
-       * The answers of members that replicated the slot before the last ring change and no longer do. They
-       * are asked only if the slot has new replicas.
+       * The answers of the key's previous replicas, which lost it in the last ring change. They are asked
+       * only if that change also added replicas.
        */
       readonly formers: readonly Answer[];
       /** Whether every replica of the key answered, in sync or not. */
       readonly isComplete: boolean;
     }
-  /** A replica refused the Paxos promise: it holds `version`, or has promised it to another proposer. */
+  /** A replica refused the Paxos prepare request: it has already stored or promised `version`. */
   | { readonly status: "outbid"; readonly version: number }
   | { readonly status: "noQuorum" };
 
@@ -116,7 +116,7 @@ export class ReadRound implements Task {
   #settleMs = 0;
   #lastReplicaUntilMs = 0;
   #askedMs = Number.NEGATIVE_INFINITY;
-  /** How often the requests were repeated; drives the exponential backoff. */
+  /** How many times the requests were resent. Sets the exponential backoff. */
   #rounds = 0;
   /** Whether the local replica answered while catching up on missed writes, and so must be read again. */
   #isOwnOutdated = false;
@@ -138,7 +138,7 @@ export class ReadRound implements Task {
     this.ringChanged(now);
   }
 
-  /** Answers given under another ring do not count, so all replicas are asked again. */
+  /** Restarts the read after a ring change, because the key may now have other replicas. */
   ringChanged(now: Now): void {
     const { ring, previousRing } = this.#context.view;
     this.#answers.clear();
@@ -163,7 +163,7 @@ export class ReadRound implements Task {
     if (this.#waiting.delete(member)) this.#maybeFinish(now);
   }
 
-  /** A restarted member has lost its promise, so it is asked again. */
+  /** Asks a restarted member again, because it has forgotten its Paxos promise. */
   memberRestarted(member: MemberId, now: Now): void {
     if (this.#request.promise !== undefined && this.#answers.delete(member)) this.#ask(now);
   }
@@ -183,7 +183,7 @@ export class ReadRound implements Task {
     this.#ask(now);
   }
 
-  /** Asks every usable replica that has given no in-sync answer and has no request in flight. */
+  /** Asks each reachable replica, unless it has a request in flight or its answer already counts. */
   #ask(now: Now): void {
     const { view, isBehind } = this.#context;
     const ring = view.ring;
@@ -221,7 +221,8 @@ export class ReadRound implements Task {
     const begunAt = isOwn ? this.#request.begunAt : toPeerBegunAt(view, member, this.#request.begunAt);
     const id = this.#id;
     const message = { kind: "read", id, ringId, key, opClient, opSeq, attempt, begunAt } as const;
-    // Ask a former replica only to read, not for a Paxos promise: it no longer accepts writes for the slot.
+    // A member that is no longer a replica of the key accepts no writes, so it is not asked for a Paxos
+    // promise.
     const promising =
       promise === undefined || isFormer
         ? undefined
@@ -290,7 +291,7 @@ export class ReadRound implements Task {
     this.#context.wake(this, Math.min(Math.max(nextMs, now.monoMs + 1), this.#request.deadlineMs));
   }
 
-  /** The newest version that made a replica refuse the promise; 0 for none. */
+  /** The highest version for which a replica refused the Paxos prepare request; 0 if none refused. */
   #refusedBy(): number {
     if (this.#request.promise === undefined) return 0;
     let newest = 0;
@@ -323,8 +324,8 @@ export class ReadRound implements Task {
   }
 
   /**
-   * Whether a replica is on an older or newer ring. It will answer in a moment, and may hold a version that
-   * the others lack.
+   * Whether a replica refused the read because its ring differs from this node's. Waiting for it is
+   * worthwhile: the rings will soon agree, and it may hold a version that the others lack.
    */
   #isChangingRing(): boolean {
     for (const { status } of this.#answers.values()) if (status === "ring") return true;
@@ -332,9 +333,9 @@ export class ReadRound implements Task {
   }
 
   /**
-   * Whether only this node has answered although it may have missed writes. The read then keeps waiting:
-   * within seconds, the other replicas either answer or are declared dead. If the slot merely needs
-   * anti-entropy, the read waits only for the requests already in flight.
+   * Whether the only answer is this node's own, and this node may have missed writes. The read then keeps
+   * waiting, because the other replicas will answer or be declared dead within seconds. If the key's hash
+   * slot is merely due for anti-entropy, the read waits only for the requests in flight.
    */
   #isOnlyOwnAndOutdated(): boolean {
     const { view, slots } = this.#context;
@@ -359,8 +360,8 @@ export class ReadRound implements Task {
 }
 
 /**
- * The newest entry among the answers, unless one of them reports a later clear. At equal versions a tombstone
- * wins: its holder knows that the value has expired or was invalidated.
+ * The newest entry among the replicas' answers; `undefined` if a later clear has removed it. At equal
+ * versions a tombstone wins, because it shows that the value has expired or was invalidated.
  */
 export function newestOf(answers: readonly Answer[]): Entry | undefined {
   let newest: Entry | undefined;

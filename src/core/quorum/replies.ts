@@ -20,7 +20,7 @@ export type ReplyTo =
 /** Sends replies to clients, to forwarding peers, and to this node's own requests. */
 export class Replies {
   readonly #outbox: Outbox;
-  /** Replies to requests that this node made itself. They are delivered after the current input. */
+  /** Queued replies to this node's own requests. They are delivered once the current input is handled. */
   #own: ((now: Now) => void)[] = [];
 
   constructor(outbox: Outbox) {
@@ -64,7 +64,7 @@ export class Replies {
       this.#outbox.reply(client, { kind: "overloaded", ids: [id], retryAfterMs: RETRY_AFTER_MS });
       return;
     }
-    const message = `This node has ${pending} requests in flight`;
+    const message = `This node is overloaded with ${pending} requests in flight: try again later`;
     this.fail(replyTo, "ERR_OVERLOADED", message, { elsewhere: false });
   }
 }

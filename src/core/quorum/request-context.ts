@@ -20,7 +20,7 @@ export interface Permissions {
    * acknowledge quorum operations (`node/membership-lease.ts`).
    */
   hasLease(now: Now): boolean;
-  /** The longest time for which any member has answered no heartbeat. */
+  /** Milliseconds since the last heartbeat reply of the member that has been silent longest. */
   silenceMs(now: Now): number;
   readonly valueBytesMax: number;
 }
@@ -54,9 +54,8 @@ export class RequestContext {
   }
 
   /**
-   * Returns an `ERR_UNSUPPORTED` error if some ring member is not known to support the feature, or else
-   * `undefined`. If this node has merely not reached that member yet, the error tells the client to try
-   * another node.
+   * Returns an `ERR_UNSUPPORTED` error unless all ring members are known to support the feature. If this node
+   * has merely not connected to some member yet, the error tells the client to try another node.
    */
   olderMembers(what: string, capability = LOADS) {
     const { view } = this.context;

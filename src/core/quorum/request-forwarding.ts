@@ -22,7 +22,7 @@ interface Pending {
   readonly atMs: number;
 }
 
-/** The forwarded requests in flight. The coordinator's limit on requests in flight bounds them. */
+/** Tracks the requests forwarded to other nodes. They count towards the limit on requests in flight. */
 export class Forwards {
   readonly #parts: ForwardsParts;
   /** Forwarded requests by message ID, oldest first. */
@@ -50,9 +50,9 @@ export class Forwards {
   }
 
   /**
-   * Converts the request's timestamps to the receiving member's clock. If that clock is not known yet,
-   * returns `undefined` for a write with a deadline, which might otherwise be applied after its caller gave
-   * up.
+   * Converts the request's timestamps to the receiving member's clock. Returns `undefined` for a write with a
+   * deadline if that clock's offset is not known yet. Without its deadline, the write might be applied after
+   * its caller gave up.
    */
   #inTimeOf(request: ForwardedRequest, member: MemberId): ForwardedRequest | undefined {
     if (!("notAfter" in request)) return request;
@@ -83,7 +83,7 @@ export class Forwards {
 
   #abandon(id: number, { replyTo }: Pending): void {
     this.#pending.delete(id);
-    const message = "The node that was to coordinate the write did not answer";
+    const message = "The request was forwarded to another node, which did not answer";
     this.#parts.replies.fail(replyTo, "ERR_TIMEOUT", message, { elsewhere: true, applied: "maybe" });
   }
 }

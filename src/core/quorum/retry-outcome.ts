@@ -20,15 +20,15 @@ import { isSameVersion, isWrittenBy } from "../store/entry.ts";
 import type { Answer, ReadRoundSuccess } from "./read-round.ts";
 
 /**
- * The results that replicas recorded for an applied operation; `undefined` if it was not applied and no
- * longer can be.
+ * What became of a retried write: the results that replicas recorded if it was applied, "cannotTell" if that
+ * is unknown, or `undefined` if it was not applied and its earlier attempts can no longer succeed.
  */
 export type RetryOutcome = readonly number[] | undefined | "cannotTell";
 
 type OperationId = Pick<Entry, "opClient" | "opSeq">;
 
 export interface RetryContext {
-  /** The operations that produced the newest version, if it came from a batch. */
+  /** The client writes that make up the key's newest version, if that version is a batch of writes. */
   readonly operations: readonly DecidedOperation[];
   readonly replicas: number;
   /** The key's preference list under the previous ring. */
@@ -69,10 +69,12 @@ export function retryOutcomeOf(
 }
 
 /**
- * Whether a retried unconditional write can count as applied and then overwritten by `newest`, another
- * unconditional write. That holds if `newest` took effect after the retried call began. It did if two in-sync
- * replicas still lacked it then: the retried write's coordinator, and a replica that stored that write. With
- * up to four replicas, the others cannot have formed a majority.
+ * Whether a retried unconditional write may be reported as applied and then overwritten by `newest`, another
+ * unconditional write. That is correct if `newest` took effect after the retried call began.
+ *
+ * Two in-sync replicas can prove this by having lacked `newest` at that time: the retried write's
+ * coordinator, and a replica that stored the retried write. With up to four replicas, the rest are no
+ * majority, so `newest` was not yet acknowledged.
  *
  * The caller must then store `newest` on a majority again, with the retried write's ID. Otherwise another
  * attempt could hear from other replicas that the write was never applied, and apply it.
@@ -87,8 +89,8 @@ export function isReplaced(newest: Entry, answers: readonly Answer[], replicas: 
 }
 
 /**
- * For a batch of retried writes, extracts the replicas' answers about one write other than the first.
- * Replicas of the previous ring are left out, because they are only asked about the first write.
+ * Extracts the replicas' answers about one write of a retried batch. `index` 0 is the batch's second write.
+ * Replicas of the previous ring are left out, because they are asked only about the first write.
  */
 function aboutOther(result: ReadRoundSuccess, index: number): ReadRoundSuccess {
   const answers = result.answers.map(({ member, reply }) => {
@@ -107,8 +109,8 @@ export function knowsOperation({ reply }: Answer, operation: OperationId): boole
 }
 
 /**
- * The results that the replicas recorded under the operation's newest version. An earlier attempt may have
- * left a different result on some replica.
+ * The results that the replicas recorded for a retried write. Only those of the write's newest version are
+ * returned, because an earlier attempt may have left a different result on some replica.
  */
 export function recordedResults(answers: readonly Answer[], operation: OperationId): readonly number[] {
   const replies = answers.filter((answer) => knowsOperation(answer, operation)).map(({ reply }) => reply);

@@ -17,8 +17,8 @@ export function newestAlive(answers: readonly Answer[], dead: DeadVersions): Ent
 }
 
 /**
- * The attempt number for rewriting an entry over versions that abandoned attempts left behind. It exceeds the
- * numbers of the same write's abandoned attempts, or replicas that hold one would reject the rewrite.
+ * Returns the attempt number to use when read repair rewrites `entry`. It is higher than that of any
+ * abandoned attempt of the same write, because a replica that holds such an attempt rejects lower numbers.
  */
 export function attemptAbove({ opClient, opSeq, opAttempt }: Entry, dead: DeadVersions = NO_DEAD): number {
   let above = opAttempt;

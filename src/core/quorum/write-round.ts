@@ -26,7 +26,7 @@ import { askAgainMs } from "./read-round.ts";
  */
 export const FIRST_REPLICA_MS = 50;
 
-/** The write that runs the replication rounds. Each callback may start a new round or end this one. */
+/** Callbacks by which a replication round reports to its write. Each may end the round or start a new one. */
 export interface WriteRoundOwner {
   /** Called once, when enough in-sync replicas have stored the write. */
   acknowledged(now: Now): void;
@@ -41,8 +41,8 @@ export interface WriteRoundOwner {
 }
 
 /**
- * The condition under which a replica accepts a write. A number: the replica's version of the key must not
- * exceed it. An object, for a Paxos write: it identifies the entry that the write was computed from.
+ * The condition under which a replica accepts a write. If it is a number, the replica's version of the key
+ * must not exceed it. For a Paxos write it is an object that names the entry the write was computed from.
  */
 export type WriteBasis = number | Omit<Decide, "kind" | "id" | "ringId" | "entry" | "notAfter">;
 
@@ -71,7 +71,7 @@ export class WriteRound implements Task {
   readonly #storedInSync = new MemberSet();
   readonly #storedWarming = new MemberSet();
   readonly #waiting = new MemberSet();
-  /** Replicas to resend to, because they refused for a temporary reason (another ring). */
+  /** Replicas that must be sent the write again, for example because their ring differed from this node's. */
   readonly #again = new MemberSet();
   /** Members that may hold any version of this write: they stored it, or were sent it and did not refuse. */
   readonly #mayHold = new MemberSet();
@@ -126,8 +126,8 @@ export class WriteRound implements Task {
   }
 
   /**
-   * Finishes a write that read repair has already brought to a majority. Sends it to members that are about
-   * to gain the slot, and stores hints for the replicas that lack it.
+   * Finishes a write that read repair has already copied to a majority. Sends it to the members that are
+   * about to become replicas of the key, and queues it for hinted handoff to the replicas that lack it.
    */
   completed(entry: Entry, now: Now): void {
     this.#adopt(entry);
@@ -143,7 +143,7 @@ export class WriteRound implements Task {
   #acknowledge(now: Now): void {
     this.#tellNewcomers();
     this.#isAcknowledged = true;
-    // The entry was set by `begin` or `completed`.
+    // `#entry` is defined here: `begin` or `completed` has set it.
     this.#context.keyChanges.acknowledged(this.#plan.slot, this.#entry!, this);
     this.#owner.acknowledged(now);
   }
@@ -156,7 +156,7 @@ export class WriteRound implements Task {
     for (const set of [this.#storedInSync, this.#storedWarming, this.#waiting, this.#again]) set.clear();
   }
 
-  /** Ignores further replies to this round, so that the next one may begin. */
+  /** Ignores further replies to the current replication round, so that a new round can begin. */
   abandon(): void {
     this.#context.forget(this);
     this.#waiting.clear();
@@ -219,8 +219,8 @@ export class WriteRound implements Task {
     }
     const message = this.#messageTo(member);
     if (message.kind === "decide" && message.notAfter === 0) {
-      // Send later: without the member's clock offset the message has no deadline, and the member might store
-      // it after the Paxos promises have expired.
+      // Send later, once the member's clock offset is known. Until then the message cannot carry a deadline,
+      // and the member might store it after the Paxos promises have expired.
       this.#again.add(member);
       return;
     }
@@ -270,7 +270,8 @@ export class WriteRound implements Task {
       case "newer":
         this.#isRefused = true;
         this.#owner.overtaken(reply.heldVersion, now);
-        // The replica rejected this version, so it lacks the write unless an earlier one was sent too.
+        // The replica rejected this version. If it is the only version sent, the replica cannot hold the
+        // write.
         if (this.#count === 1) this.#mayHold.delete(from);
         // The client already has its reply, but this replica holds a newer version: spread it by read repair.
         if (this.#isAcknowledged) this.#repair(now);
@@ -297,7 +298,7 @@ export class WriteRound implements Task {
     if (this.#entry !== undefined) this.#context.repair(this.#entry.key, now);
   }
 
-  /** Notifies the write's owner once a quorum has acknowledged, and ends the round after the last reply. */
+  /** Reports success once a quorum has stored the write. Ends the round when all replicas have replied. */
   #progress(now: Now): void {
     if (!this.#isAcknowledged && this.#isEnough()) {
       if (this.#waitsForFirst(now)) {
@@ -311,10 +312,11 @@ export class WriteRound implements Task {
       this.end(now);
       return;
     }
-    // Retry with a higher version only if the current version can no longer reach a quorum. If a quorum still
-    // accepts it, then the newer write that one replica reported was not acknowledged earlier.
+    // Retry with a higher version only if this version can no longer reach a quorum. If a quorum accepts it,
+    // the newer write that one replica reported was merely concurrent, so no retry is needed.
     const own = this.#isOwnDue ? 1 : 0;
-    // Replicas that may still acknowledge after a resend. A Paxos write ignores them: restarting is faster.
+    // Count the replicas that may accept a resend. A Paxos write does not wait for them: restarting is
+    // faster.
     const stragglers = this.#isPaxos() ? 0 : this.#storedWarming.size + this.#again.size;
     const reachable = own + this.#storedInSync.size + this.#waiting.size + stragglers;
     if (!this.#isAcknowledged && this.#isRefused && reachable < this.#needed()) {
@@ -356,7 +358,8 @@ export class WriteRound implements Task {
       case "quorum":
         return majorityOf(this.#list.length);
       case "all":
-        // At least 1: before the node has a ring, the replica list is empty and the write must not succeed.
+        // Before this node has a ring, the replica list is empty. Require 1, so that the write cannot
+        // succeed.
         return Math.max(1, this.#list.length);
     }
   }
@@ -375,7 +378,7 @@ export class WriteRound implements Task {
     }
   }
 
-  /** Resends to replicas that were on another ring or not in sync, and to those that timed out. */
+  /** Resends the write to replicas that timed out, had a different ring, or were still copying data. */
   #sendAgain(now: Now): void {
     this.#sendRounds++;
     const { options, view } = this.#context;
@@ -442,8 +445,9 @@ export class WriteRound implements Task {
   }
 
   /**
-   * Leaves a hint for the member. Usually this node is a replica: the hint names the key, and the store has
-   * the value. If this node has lost the slot in the meantime, the member is told to run anti-entropy on it.
+   * Queues the write for hinted handoff to the member. Only the key is queued, because the local store has
+   * the value. If this node is no longer a replica of the key, the member is told to run anti-entropy
+   * instead.
    */
   #hint(member: MemberId, now: Now): void {
     const { view, hints } = this.#context;
