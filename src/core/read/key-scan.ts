@@ -1,5 +1,5 @@
-// Key scans over whole slots, which one replica answers from its own copy. A scan covers one database: that
-// of its prefix (`base/database-keys.ts`).
+// Key scans over whole hash slots, which one replica answers from its own copy. A scan covers only one of the
+// Redis numbered databases. The scan's key prefix determines which (`base/database-keys.ts`).
 
 import { databaseOf } from "../../base/database-keys.ts";
 import type { Slot } from "../../base/ids.ts";
@@ -17,8 +17,8 @@ const SCAN_BYTES_MAX = 256 * 1024;
 const SCAN_HEADS_MAX = 20_000;
 
 /**
- * Lists the keys of the requested slots, in slot order, up to the request's limit. Returns `undefined` if
- * `mayAnswer` rejects the first slot, because this node's copy of it may be out of date.
+ * Lists the keys of the requested hash slots, in slot order, up to the request's limit. `mayAnswer` says
+ * whether this node's copy of a slot is up to date. Returns `undefined` if the first slot's copy is not.
  */
 export function scanSlots(
   request: ScanRequest,

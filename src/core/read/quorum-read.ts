@@ -29,7 +29,7 @@ import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import type { Now } from "../state-machine.ts";
 import { compareVersions, isBatched } from "../store/entry.ts";
 
-/** Maximum read rounds. A read fails after concurrent writes have overtaken it this many times. */
+/** A quorum read restarts when a concurrent write changes the key. It fails after this many rounds. */
 const ROUNDS_MAX = 8;
 
 export interface ReadRequest {
@@ -54,7 +54,7 @@ export class ReadTask implements Task {
   readonly #done: (result: ReadResult, now: Now) => void;
   /** Entries written by abandoned attempts ("dead" versions), by version. */
   readonly #dead = new Map<number, Entry>();
-  /** Replicas that reported no entry, yet rejected the write-back as too old. */
+  /** Replicas that reported no entry for the key, but then rejected the read repair as too old. */
   readonly #refusedEmpty = new Set<MemberId>();
   /** Replicas that cannot store the read repair: they are full, or have evicted a newer entry of the slot. */
   readonly #refusing = new Set<MemberId>();
@@ -102,13 +102,14 @@ export class ReadTask implements Task {
     } else if (hidden === undefined) {
       this.#settle(undefined, now);
     } else if (this.#context.view.allSupport(EXACT)) {
-      // Rewrite the valid entry by Paxos, which preserves any newer write that a majority accepted meanwhile.
+      // Rewrite the newest valid entry through Paxos, so that a concurrent acknowledged write is not lost.
       this.#prepare(now);
     } else {
       const { origin, clock } = this.#context;
       const version = clock.next(now.wallMs, Math.max(...this.#dead.keys()));
       const opAttempt = attemptAbove(hidden, this.#dead);
-      // Replicas accept the rewrite only if they hold nothing newer than `hidden`, so no later write is lost.
+      // Replicas accept the rewrite only if they hold nothing newer than its source, so no later write is
+      // lost.
       this.#settle({ ...hidden, version, origin, opAttempt }, now, hidden.version);
     }
   }
@@ -172,8 +173,9 @@ export class ReadTask implements Task {
       if (this.#holders >= majorityOf(list.length)) this.#finish({ status: "ok", entry: this.#newest }, now);
       return;
     }
-    // "fenced" means that the version came from an abandoned write attempt, so ignore it from now on. If this
-    // read assigned the version itself, "fenced" may only mean that a client is still retrying the write.
+    // The status "fenced" marks the version as an abandoned write attempt, so ignore that version from now
+    // on. A version that this read assigned is exempt: there, "fenced" may only mean that a retry is in
+    // flight.
     if (status === "fenced" && this.#newest !== undefined && !this.#isRewritten) {
       this.#dead.set(this.#newest.version, this.#newest);
       clock.observe(this.#newest.version, now.wallMs);
@@ -185,8 +187,9 @@ export class ReadTask implements Task {
   }
 
   /**
-   * Finishes the read by Paxos instead of a plain read repair. Needed when replicas reject the repair because
-   * they promised a higher ballot, or when the entry came from a batch, whose operation IDs must go with it.
+   * Finishes the read through Paxos instead of a plain read repair. This is needed when replicas have
+   * promised a higher ballot. It is also needed for a batch of writes, because only Paxos messages carry the
+   * IDs of the batch's writes.
    */
   #prepare(now: Now, rejectedVersion?: number): void {
     const { key, slot, deadlineMs } = this.#request;
@@ -266,7 +269,7 @@ export function isNothing(entry: Entry | undefined): boolean {
   return entry === undefined || (entry.value === undefined && entry.opClient === 0);
 }
 
-/** Represents the newest slot clear that any replica reported as a tombstone for the key, if there is one. */
+/** Returns a tombstone that stands for the latest clear of the key's hash slot, if a replica reports one. */
 function clearedAs(key: string, answers: readonly Answer[]): Entry | undefined {
   const version = answers.reduce((most, { reply }) => Math.max(most, reply.clearedVersion), 0);
   if (version === 0) return undefined;
@@ -275,8 +278,8 @@ function clearedAs(key: string, answers: readonly Answer[]): Entry | undefined {
 }
 
 /**
- * Whether the replica needs `newest` written back. Having no entry does not equal having the tombstone:
- * another replica may still hold the deleted value, and a quorum of those two would resurrect it.
+ * Whether read repair must send `newest` to the replica. A replica with no entry needs even a tombstone.
+ * Otherwise it could form a quorum with a replica that still has the deleted value, and return that value.
  */
 function lacks({ reply }: Answer, newest: Entry): boolean {
   if (reply.entry === undefined) return reply.clearedVersion < newest.version;

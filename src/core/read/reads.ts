@@ -131,7 +131,7 @@ export class Reads {
     return this.#isFloorAhead(slot, now) ? NOT_ALONE : undefined;
   }
 
-  /** Reads the key in mode `one`, including a stale value. `then` gets `undefined` if the read fails. */
+  /** Reads the key for `getOrSet`, including a stale value. `then` gets `undefined` if the read fails. */
   find(key: string, now: Now, then: (found: Found | undefined, now: Now) => void): void {
     const { store, options, transactions } = this.#context;
     const slot = slotOfKey(key);
@@ -163,15 +163,15 @@ export class Reads {
   }
 
   /**
-   * Tells clients' near caches how stale this node's data may be. Another replica may have acknowledged a
-   * write that this node missed, but would say so in its next heartbeat reply. So the staleness is at most
-   * the longest time for which any member has not answered a heartbeat.
+   * Tells clients' near caches how stale this node's data may be. If this node misses a write, another
+   * replica says so in its next heartbeat reply. The data is therefore no staler than the oldest of the
+   * members' latest heartbeat replies.
    */
   freshness(now: Now): PollState {
     const { view, slots, transactions } = this.#context;
     const isWhole = slots.repairCount === 0 && slots.warmingCount === 0 && this.suspects.size === 0;
     const { state } = this.#requestContext;
-    // Without its membership lease (recent contact with the ring), this node may have missed any write.
+    // A node that has had no recent contact with the cluster (no lease) may have missed any write.
     const isFit = this.#unavailableReason(now) === undefined && !state.isBehind() && state.hasLease(now);
     return {
       ringId: view.ring?.id ?? "",
@@ -199,8 +199,8 @@ export class Reads {
   }
 
   /**
-   * Whether the slot has evicted an entry dated in the future, which a fast clock wrote. This node then
-   * rejects new keys in the slot as too old, so a key that is missing here may exist on other replicas.
+   * Whether this node has evicted from the hash slot an entry that a fast clock dated in the future. The slot
+   * then rejects new keys as too old, so a key that is missing here may exist on other replicas.
    */
   #isFloorAhead(slot: Slot, { wallMs }: Now): boolean {
     const { store, options } = this.#context;
@@ -217,14 +217,14 @@ export class Reads {
     const mayAnswer = (slot: Slot) =>
       isFit && (request.isAlone ? this.#mayListAlone(slot, now) : slots.isInSync(slot));
     const found = scanSlots(request, { store, wallMs: now.wallMs }, mayAnswer);
-    if (found === undefined) this.#fail(replyTo, "ERR_NO_QUORUM", "This node's slot copy may be stale");
+    if (found === undefined)
+      this.#fail(replyTo, "ERR_NO_QUORUM", "Cannot list keys: this node's data may be stale");
     else this.#requestContext.replies.send(replyTo, { kind: "scanned", id: replyTo.id, ...found });
   }
 
   /**
-   * Whether a key scan may use the local copy of the slot alone. The conditions of a local read must hold,
-   * and all replicas must be responsive: an unresponsive one may have acknowledged writes that this node
-   * lacks.
+   * Whether a key scan may use only this node's copy of the hash slot. The copy must be fit to answer reads
+   * alone. All replicas must also be responsive, because a silent one may hold writes that this node lacks.
    */
   #mayListAlone(slot: Slot, now: Now): boolean {
     const { view } = this.#context;
@@ -252,7 +252,7 @@ export class Reads {
     this.#readAll(key, now, () => this.#repairs.delete(key));
   }
 
-  /** Queues a key whose local value may be stale for read repair: see {@link SuspectKeys}. */
+  /** Queues the key for read repair, because its local value may be stale (see {@link SuspectKeys}). */
   suspect(key: string): void {
     const { slots } = this.#context;
     const slot = slotOfKey(key);
