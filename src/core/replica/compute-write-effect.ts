@@ -16,7 +16,7 @@ import { type Change, type Entry, type Outcome, VALUE_FORMAT, type ValueFormat }
 import { isKept, isLive, isPrepared } from "../store/entry.ts";
 import { preparedOver } from "./write-intents.ts";
 
-/** `keep`: write nothing. `write`: write this value. `refuse`: the call itself is invalid. */
+/** The effect of a write request: `keep` changes nothing, `write` stores a value, `refuse` is an error. */
 export type Decision =
   | { readonly type: "keep"; readonly outcome: Outcome }
   | {
@@ -32,12 +32,12 @@ export type Decision =
 const KEEP: Decision = { type: "keep", outcome: false };
 const DELETE: Decision = { type: "write", outcome: true, value: undefined, format: 0, expiresAt: 0 };
 
-/** The fields of the current entry that a decision may depend on. */
+/** The fields of a key's current entry that a conditional write may depend on. */
 export type Current = Pick<Entry, "value" | "format" | "expiresAt" | "version">;
 
 /**
- * The current entry as the write sees it: normally what a reader would see. A compare-and-set `put` also sees
- * a stale value or the placeholder of a load in flight, because a `getOrSet` loader replaces those.
+ * Returns the key's entry as the write should see it, which is normally what a reader would see. A
+ * compare-and-set `put` also sees stale values and load placeholders, because `getOrSet` must replace them.
  */
 export function currentFor<Held extends Current>(
   change: Change,
@@ -56,7 +56,7 @@ export function changeBytes(change: Change): number {
   return "value" in change ? (change.value?.length ?? 0) : 0;
 }
 
-/** Whether the decision depends on the current value. */
+/** Whether the write depends on the key's current value. */
 export function needsCurrent(change: Change): boolean {
   if (change.type !== "set" && change.type !== "put") return true;
   return change.condition !== "none" || (change.type === "put" && isPrepared(change));
@@ -94,7 +94,7 @@ export function decide(change: Change, current: Current | undefined, wallMs: num
       if (value === undefined) return DELETE;
       if (change.condition !== "version" || hasMetadata(format, value) || isNegativeOrPlaceholder(current!))
         return { type: "write", outcome: true, value, format, expiresAt };
-      // A compare-and-set edit keeps the entry's tags, unless it brings its own.
+      // A compare-and-set keeps the entry's metadata, such as tags, unless the new value has its own.
       const staleMs = current!.expiresAt - freshUntil(current!);
       const edited = withMetadataOf(current!, { value, format });
       const keptUntil = expiresAt === 0 ? 0 : expiresAt + staleMs;
@@ -103,8 +103,8 @@ export function decide(change: Change, current: Current | undefined, wallMs: num
     case "commit":
     case "edit":
     case "reserve":
-      // Handled in `transactions/commit-coordinator.ts`, `collections/collection-edits.ts` and
-      // `write/key-queues.ts`.
+      // Commits, collection edits and key reservations are handled elsewhere: in `commit-coordinator.ts`,
+      // `collection-edits.ts` and `key-queues.ts`.
       return KEEP;
     default:
       return assertNever(change);
@@ -151,7 +151,7 @@ function increment(
     return { type: "refuse", code: "ERR_NOT_A_NUMBER", message };
   }
   const expiresAt = current?.expiresAt ?? instantAfter(ttlMs, wallMs);
-  // Adding 0 turns -0 into 0, because the counter is stored as decimal text.
+  // Adding 0 turns a sum of -0 into 0.
   const number = { value: asciiBytes(String(sum + 0)), format: VALUE_FORMAT.number };
   const counter = withMetadataOf(current ?? { format: VALUE_FORMAT.msgpack, value: terms }, number);
   const { value, format } = isPinned ? asPinned(counter) : counter;
@@ -182,7 +182,7 @@ export function rememberedOf(entry: Entry): number {
   return entry.value === undefined ? entry.format : (numberIn(entry) ?? 0);
 }
 
-/** Rebuilds the reply to a retried write from the results that replicas recorded. A 0 means no result. */
+/** Rebuilds the reply to a retried write from the results that replicas recorded (0 where one has none). */
 export function outcomeOf(change: Change, remembered: readonly number[]): Outcome {
   const number = remembered.find((each) => each !== 0) ?? 0;
   if (change.type === "increment" || change.type === "edit") return number;

@@ -27,7 +27,7 @@ export interface KnownOperation {
   readonly attempt: number;
   /** The write's result, kept to answer retries: for example a counter's new value. */
   readonly number: number;
-  /** Whether this replica was in sync when it stored the version, and so knew of no newer write. */
+  /** Whether this replica was in sync, and not still copying data, when it stored the write. */
   readonly wasInSync: boolean;
 }
 
@@ -43,10 +43,10 @@ const NOTHING: KnownOperation = Object.freeze({
 // write was overwritten by another (`quorum/retry-outcome.ts`).
 /** An unconditional client write, not a copy or repair of one. */
 export const PLAIN = 1;
-/** Flag: the write's coordinator chose a version above any that it had stored. Unset on the fast path. */
+/** Flag: a coordinator chose the write's version, above all that it had stored. Unset if a client did. */
 export const ABOVE_HELD = 2;
 
-/** The operation fields of a message that belongs to no client operation. */
+/** The values of the operation ID fields in a message that is not part of a client's write. */
 export const NO_OPERATION = Object.freeze({ opClient: 0, opSeq: 0, attempt: 0, begunAt: 0 });
 
 /** Records are numbered from 1, so that zeroed memory means "no record". */
@@ -56,7 +56,7 @@ const NONE = 0;
 const DOUBLES = 4;
 const CLIENT = 0;
 const SEQ = 1;
-/** Offset of the stored version, which is negated if this replica was not in sync at the time. */
+/** Field offset of the write's version. It is stored negated if this replica was not in sync then. */
 const VERSION = 2;
 const NUMBER = 3;
 const WORDS = 3;
@@ -67,7 +67,7 @@ const PREVIOUS = 2;
 /** A bounded table of recent writes, by client ID and sequence number. Client IDs are above 0. */
 export class OperationTable {
   readonly #countMax: number;
-  // Allocated in full: the OS commits pages on first write, and growing the arrays would cause a pause.
+  // Allocated at full size, because growing would cause a pause. The OS provides memory only on first use.
   readonly #doubles: Float64Array;
   readonly #words: Uint32Array;
   readonly #marks: Uint8Array;
@@ -102,7 +102,7 @@ export class OperationTable {
     };
   }
 
-  /** The write's `PLAIN` and `ABOVE_HELD` flags; 0 if it is unknown or recorded under another version. */
+  /** The flags that record how the write reached this replica; 0 unless it was stored under `version`. */
   flagsOf(client: number, seq: number, version: number): number {
     const record = this.#find(client, seq);
     return this.#isStoredAs(record, version) ? this.#marks[record]! : 0;
@@ -126,11 +126,11 @@ export class OperationTable {
     this.#raise(record * WORDS + ATTEMPT, stored.attempt);
     this.#doubles[record * DOUBLES + VERSION] = stored.wasInSync ? stored.version : -stored.version;
     this.#marks[record]! |= marks;
-    // A result of 0 may only mean that the counter has expired since, so it never overwrites a recorded one.
+    // Never replace a recorded result with 0, which may only mean that the counter has expired since.
     if (stored.number !== 0) this.#doubles[record * DOUBLES + NUMBER] = stored.number;
   }
 
-  /** Erases the record that the write was stored, as no majority accepted it. Old attempts stay rejected. */
+  /** Forgets that the write was stored, after no majority accepted it. Its old attempts are still refused. */
   retract(client: number, seq: number, version: number): void {
     const record = this.#find(client, seq);
     if (record !== NONE && this.#isStoredAs(record, version)) this.#clearVersion(record);
@@ -183,7 +183,7 @@ export class OperationTable {
     return record;
   }
 
-  /** Evicts the oldest record. It is the last in its hash chain, so only the index can need an update. */
+  /** Drops the oldest record. It is the last of its hash chain, so no other record must be relinked. */
   #forget(record: number): void {
     const at = record * DOUBLES;
     const bucket = this.#bucketOf(this.#doubles[at + CLIENT]!, this.#doubles[at + SEQ]!);
@@ -199,8 +199,8 @@ export class OperationTable {
 }
 
 /**
- * A client's sequence numbers arrive in order, so 256 consecutive ones are adjacent in the index, for cache
- * locality. The other bits are mixed, or clients at the same sequence numbers would collide.
+ * Hashes an operation ID. Runs of 256 sequence numbers from one client get adjacent buckets, which is good
+ * for the CPU cache. The other bits are mixed, so that clients at the same sequence number do not collide.
  */
 function hashOf(client: number, seq: number): number {
   const group = (seq >>> 8) ^ Math.imul(client >>> 0, 0x9e3779b1) ^ Math.floor(client / 0x1_0000_0000);

@@ -10,7 +10,10 @@ import { isEvictionExempt, isPinned, LOCK_KEPT_MS } from "../entry-metadata.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Store } from "../store/store.ts";
 
-/** The version that marks a clear as caused by a lost majority: the last version of millisecond `wallMs`. */
+/**
+ * The version with which hash slots are cleared after most nodes lost their data. It is the last version of
+ * the millisecond `wallMs`, which tells it apart from a client's clear.
+ */
 export function forgettingVersion(wallMs: number): number {
   return stampOf(wallMs + 1) - 1;
 }
@@ -21,8 +24,8 @@ export function forgetSlot(store: Store, slot: Slot, version: number): void {
 }
 
 /**
- * Whether a lock must not be granted yet, because its slot was emptied after a lost majority and an earlier
- * holder may still be running. That holder's lease is assumed to be as long as the new one.
+ * Whether a lock must not be granted yet. If its hash slot was emptied after most nodes lost their data, an
+ * earlier holder may still be running. That holder's lease is assumed to be as long as the requested one.
  */
 export function mayBeHeldUnseen(
   clearedVersion: number,

@@ -43,9 +43,9 @@ import { mayBeHeldUnseen } from "./majority-loss-clear.ts";
 import { isDead, mayBeRepeated, type Replica, type ReplicaParts, wasStored } from "./replica.ts";
 import { isSettledFrom } from "./write-intents.ts";
 
-/** Bound on stored operation lists (one per key, of its latest batch). Past it the oldest are dropped. */
+/** The most keys for which a replica keeps the list of writes in the latest batch. The oldest are dropped. */
 const LISTS_MAX = 10_000;
-/** How long a batch's operation list is kept: as long as a client may retry one of its operations. */
+/** How long a replica keeps the list of writes in a batch: as long as a client may retry one of them. */
 const LIST_MS_MAX = 10_000;
 
 interface DecidedList {
@@ -58,7 +58,7 @@ interface DecidedList {
 export class Acceptor {
   readonly #parts: ReplicaParts;
   readonly #replica: Replica;
-  /** The operation list of each key's latest batch, oldest first. */
+  /** For each key, the client writes that make up its latest batch. The oldest batch comes first. */
   readonly #lists = new Map<string, DecidedList>();
 
   constructor(parts: ReplicaParts, replica: Replica) {
@@ -84,12 +84,13 @@ export class Acceptor {
     const held = read.entry?.version ?? floor;
     const promised = promises.mayStore(slot, key, { version, origin }) ? 0 : promises.of(slot, key);
     const limit = Math.max(held, read.clearedVersion, promised);
-    // Refuse a ballot dated far in the future: promising it would block all other proposers until that time.
+    // Refuse a Paxos ballot dated far in the future. Promising it would block other proposers until then.
     if (isTooFarAhead(version, { wallMs: now.wallMs, skewMsMax, held: limit }))
       return { ...reply, status: "ring", entry: undefined, counts: false };
     clock.observe(version, now.wallMs);
     if (version <= limit) return { ...reply, refusedBy: limit };
-    // A replica still copying the slot makes no Paxos promise: it is in no quorum, and must accept any copy.
+    // A replica that is still copying the hash slot makes no Paxos promise. It is in no quorum, and a promise
+    // could make it reject the data that it copies.
     if (reply.counts) promises.make(slot, key, { version, origin }, now.monoMs);
     return { ...reply, operations: this.operationsOf(read.entry) };
   }
@@ -106,8 +107,8 @@ export class Acceptor {
   }
 
   /**
-   * For each write of a retried batch after the first, returns the version and result stored here, if any.
-   * From now on, this replica rejects earlier attempts of those writes.
+   * Looks up the retried writes in `others`, and returns the version and result that this replica recorded
+   * for each. From now on, this replica rejects earlier attempts of those writes.
    */
   #rememberedOf({ others, begunAt }: PromiseRequest, slot: Slot): readonly RememberedOperation[] {
     if (others.length === 0) return NONE;
@@ -120,7 +121,7 @@ export class Acceptor {
     });
   }
 
-  /** The operations of the batch that produced the entry; empty for a single operation or an unknown list. */
+  /** The client writes that make up a batched entry. Empty if it is no batch or the list was dropped. */
   operationsOf(entry: Pick<Entry, "key" | "version" | "opSeq"> | undefined): readonly DecidedOperation[] {
     if (entry === undefined || !isBatched(entry)) return NONE;
     const list = this.#lists.get(entry.key);
@@ -132,7 +133,7 @@ export class Acceptor {
     return this.#parts.promises.of(slot, key);
   }
 
-  /** Promises the version to this node's own proposer, so that other nodes' older versions are refused. */
+  /** Makes a Paxos promise for a write that this node proposes, so that older proposals are refused here. */
   promiseSelf(slot: Slot, key: string, version: EntryVersion, now: Now): void {
     this.#parts.promises.make(slot, key, version, now.monoMs);
   }
@@ -150,8 +151,9 @@ export class Acceptor {
     const held = message.basis === "held" ? undefined : store.head(slot, entry.key);
     const merged = store.merge(slot, entry, now.wallMs);
     if (merged.status === "full") return { ...reply, status: "full" };
-    // If the store rejected the entry as older than an evicted one, anti-entropy checks whether it is needed.
-    // Skip that for a hinted tombstone: anti-entropy would produce the same hint again, in an endless loop.
+    // If the store rejected the entry as older than an evicted one, schedule anti-entropy to fetch it if
+    // needed. Not for a tombstone from hinted handoff: anti-entropy would trigger the same handoff again,
+    // endlessly.
     const isMissing = merged.status === "newer" && store.head(slot, entry.key) === undefined;
     const isHintedTombstone = entry.value === undefined && isHint(message, from === this.#parts.view.self);
     if (isMissing && !isHintedTombstone) slots.flagForRepair(slot);
@@ -165,9 +167,9 @@ export class Acceptor {
   }
 
   /**
-   * Erases the deduplication records of the local entry if Paxos has discarded it. That is the case when the
-   * new write builds on an older entry, which shows that no majority stored the local one. A write that
-   * builds on no entry shows nothing, because the majority may have evicted the key.
+   * Forgets that the writes in the local entry were applied, if Paxos has discarded that entry. It has if the
+   * new write builds on an older entry, because then no majority stored the local one. A write that builds on
+   * no entry proves nothing, because the majority may have evicted the key.
    */
   #retract(held: EntryHead, { entry, baseVersion }: Decide): void {
     if (baseVersion === 0 || held.version <= baseVersion || held.version >= entry.version) return;
@@ -212,13 +214,13 @@ export class Acceptor {
     const isCleared = message.hadValue && message.baseVersion <= cleared && !isBaseStillHeld(message, held);
     const isFitting = !isCleared && (basis !== "held" || this.#isBase(message, held, now));
     const isAbove = isNewer && entry.version > cleared;
-    // A proposer that rewrites an existing entry may not know of an undecided transaction's write on this
-    // replica. Protect that write, unless the proposal was computed from it.
+    // The key may be locked here by an undecided transaction that the proposer does not know of. A proposal
+    // that only rewrites an older entry must not replace that transaction's write intent.
     const isBlind = basis === "again" && held !== undefined && message.baseVersion !== held.version;
     const isKept = isBlind && transactions.blocks(held, entry, now);
     const mayStore = !isKept && promises.mayStore(slot, entry.key, entry);
     if (isAbove && isFitting && mayStore) return reply("stored");
-    // A Paxos round in flight blocks this hinted write. The status "ring" makes the sender retry later.
+    // A Paxos round in flight blocks this hinted handoff. The status "ring" makes the sender retry later.
     if (isAbove && isFitting && purpose === "hint") return reply("ring");
     if (isKept) return reply("newer", held.version);
     const heldVersion = Math.max(held?.version ?? 0, cleared, promises.of(slot, entry.key));
@@ -226,10 +228,9 @@ export class Acceptor {
   }
 
   /**
-   * Checks an accept message that records a retried write as "applied, then overwritten". Returns a newer
-   * version that this replica has promised, stored or purged. The message must then be refused, because the
-   * newer version's proposer may have been told that the write was never applied. Returns 0 if there is no
-   * newer version, and for all other accept messages.
+   * Applies only to a Paxos accept message that records a retried write as "applied, then overwritten".
+   * Returns any newer version that this replica has promised, stored or evicted, or else 0. If there is one,
+   * the message must be refused: that version's proposer may have been told that the write was never applied.
    */
   #supersededBy({ entry, operations }: Decide, slot: Slot, held: EntryHead | undefined): number {
     if (operations.length === 0 || isBatched(entry)) return 0;
@@ -245,7 +246,7 @@ export class Acceptor {
    */
   #isBase(message: Decide, held: EntryHead | undefined, now: Now): boolean {
     const { baseVersion: version, baseOrigin: origin, hadValue, entry } = message;
-    // This replica holds a write intent, and has not yet learned the outcome of its transaction.
+    // The key holds a transaction's write intent. The proposer may already know its commit or rollback.
     if (held !== undefined && isPrepared(held)) return isSettledFrom({ version, origin }, held);
     const isSame = held !== undefined && isSameVersion(held, { version, origin });
     if (hadValue) return isSame;
@@ -262,8 +263,8 @@ export class Acceptor {
   }
 
   /**
-   * Whether the proposal is obsolete because a client has since retried one of its writes. A proposal that
-   * only rewrites an existing entry is never obsolete, because its writes may have taken effect long ago.
+   * Whether the Paxos proposal is obsolete because a client has since retried one of its writes. A proposal
+   * that only rewrites an existing entry is exempt: its writes may already have taken effect.
    */
   #isFenced({ entry, operations, basis }: Decide): boolean {
     if (basis === "again") return false;
@@ -273,9 +274,8 @@ export class Acceptor {
   }
 
   /**
-   * Whether the proposal would revive an abandoned attempt of a write (one whose retry succeeded under
-   * another version), and so overwrite a later write. Without a later write, reviving the attempt is
-   * harmless.
+   * Whether the Paxos proposal would overwrite a later write with an abandoned attempt. An attempt is
+   * abandoned once a retry of the same write has succeeded under another version.
    */
   #isAbandoned({ entry, basis, baseVersion: version }: Decide, held: EntryHead | undefined): boolean {
     if (basis !== "again" || held === undefined) return false;
@@ -295,7 +295,7 @@ export class Acceptor {
       const { attempt, number } = each;
       table.record(each.opClient, each.opSeq, { version, attempt, number, wasInSync }, marks);
     }
-    // A resend of an earlier version must not replace the list of the version that this replica holds.
+    // Keep the newer batch's list of writes if this message is a resend of an older batch.
     if ((this.#lists.get(entry.key)?.version ?? 0) > version) return;
     this.#lists.delete(entry.key);
     this.#lists.set(entry.key, { version, operations, atMs: now.monoMs });
@@ -307,8 +307,8 @@ export class Acceptor {
 }
 
 /**
- * Whether this replica still holds the value that the write replaces, which shows that no invalidation has
- * removed that value. Always false for a `getOrSet` result, whose load may predate the invalidation.
+ * Whether this replica still holds the value that the write replaces. If so, no invalidation has removed that
+ * value. Always false for a value from a `getOrSet` loader, which may have begun before an invalidation.
  */
 function isBaseStillHeld({ entry, baseVersion, baseOrigin }: Decide, held: EntryHead | undefined): boolean {
   const base = { version: baseVersion, origin: baseOrigin };
@@ -316,14 +316,14 @@ function isBaseStillHeld({ entry, baseVersion, baseOrigin }: Decide, held: Entry
 }
 
 /**
- * Whether the message is a hinted handoff of a missed version, which is stored under any ring and has no
- * deadline. All other messages have a deadline, except those that a node sends to itself.
+ * Whether the message is a hinted handoff, which delivers a version that this replica missed. It is
+ * recognised by having no deadline: all other messages from peers have one.
  */
 function isHint({ basis, notAfter }: Decide, isOwn: boolean): boolean {
   return basis === "again" && notAfter === 0 && !isOwn;
 }
 
-/** The number that a replica records to answer retries: the write's result, or a batch's attempt number. */
+/** The number to record for answering retries: the write's result or, for a batch, its attempt number. */
 export function rememberedOfAny(entry: Entry): number {
   return isBatched(entry) ? entry.opAttempt : rememberedOf(entry);
 }

@@ -23,7 +23,7 @@ import { type EntryVersion, isSameVersion } from "../store/entry.ts";
  */
 export const PROMISE_MS = 1_000;
 
-/** The most per-key promises. Past it the oldest is replaced by one promise for its whole slot. */
+/** The most per-key Paxos promises. Beyond it, the oldest becomes a promise for the key's whole hash slot. */
 const PROMISES_MAX = 10_000;
 
 interface Promised extends EntryVersion {
@@ -33,7 +33,7 @@ interface Promised extends EntryVersion {
 
 /** One replica's Paxos promises. All times are from the monotonic clock. */
 export class Promises {
-  /** Promises per key and per slot. Both maps are ordered oldest first. */
+  /** Paxos promises by key and, in the next map, by hash slot. Both maps are ordered oldest first. */
   readonly #byKey = new Map<string, Promised>();
   readonly #bySlot = new Map<Slot, { readonly version: number; readonly untilMs: number }>();
 
@@ -50,7 +50,7 @@ export class Promises {
     return promised === undefined || entry.version > promised.version || isSameVersion(entry, promised);
   }
 
-  /** Promises the version, which must exceed all earlier promises for the key. */
+  /** Records a Paxos promise to refuse older versions of the key. It must exceed all earlier promises. */
   make(slot: Slot, key: string, { version, origin }: EntryVersion, nowMs: number): void {
     this.#byKey.delete(key);
     this.#byKey.set(key, { slot, version, origin, untilMs: nowMs + PROMISE_MS });
@@ -63,7 +63,7 @@ export class Promises {
     this.#bySlot.set(promised.slot, widened);
   }
 
-  /** Notes that the key now holds the version, which ends any promise up to it. */
+  /** Drops the key's Paxos promise once the promised version, or a newer one, is stored. */
   stored(key: string, version: number): void {
     if (this.#byKey.size === 0) return;
     const promised = this.#byKey.get(key);

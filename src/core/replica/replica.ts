@@ -102,7 +102,7 @@ export class Replica {
     const known = operations.find(request.opClient, request.opSeq);
     if (request.opClient > 0) operations.fence(request.opClient, request.opSeq, request.attempt);
     const entry = store.peek(slot, request.key);
-    // Count the read as a use, which delays eviction. The other replicas count this quorum read themselves.
+    // Count the read to delay the key's eviction. The other replicas see this read too, so send no report.
     if (entry?.value !== undefined) store.countUse(slot, store.hashOf(request.key));
     const knowledge = known.version > 0 ? { version: known.version, outcome: known.number } : undefined;
     if (isFormer) {
@@ -126,7 +126,7 @@ export class Replica {
     };
   }
 
-  /** Explains why this replica lacks a version that others hold. A missed write triggers anti-entropy. */
+  /** Says why this replica lacks a version that others hold. A missed write schedules anti-entropy. */
   explainAbsence(question: AbsenceQuestion): AbsenceCause {
     const slot = slotOfKey(question.key);
     const cause = this.#parts.purges.causeOf(slot, question);
@@ -157,7 +157,8 @@ export class Replica {
     const { operations, slots } = this.#parts;
     const { version, opClient, opSeq, opAttempt: attempt } = entry;
     if (!mayBeRepeated(version, now) || opClient === 0 || !slots.isInSync(slot)) return;
-    // A batched entry does not list its writes, so this replica can no longer rule out any earlier write.
+    // A batched entry does not say which client writes it contains. So from now on this replica cannot tell a
+    // retrying client that an earlier write never happened.
     if (isBatched(entry)) slots.resetInSyncTime(slot, now.monoMs);
     else if (operations.find(opClient, opSeq).version === 0)
       operations.record(opClient, opSeq, { version, attempt, number: rememberedOf(entry), wasInSync: false });
@@ -174,8 +175,8 @@ export class Replica {
     const { store, operations, clock, slots, promises, purges } = this.#parts;
     const { entry } = request;
     if (request.purpose === "client" && slots.isWarming(slot)) this.#parts.onDemand?.(slot);
-    // Advance the clock even past a refused version: another replica may store it, and this node's later
-    // writes must be newer.
+    // Advance the logical clock even if the version is refused. Another replica may store that version, and
+    // this node's later writes must be newer.
     if (mayBeHeld(reply.status)) clock.observe(entry.version, now.wallMs);
     // The other replicas may acknowledge the write without this node: flag the slot for anti-entropy.
     else if (request.purpose === "client") slots.flagForRepair(slot);
@@ -185,11 +186,11 @@ export class Replica {
     if (merged.status === "full") return { ...reply, status: "full" };
     const { version, opClient, opSeq, opAttempt: attempt } = entry;
     if (merged.status === "newer" && !isHeldAsFloor) {
-      // The write is older than a version purged from its slot, but the other replicas may acknowledge it.
-      // Anti-entropy can tell whether this node needs it.
+      // The store refused the write because it has evicted a newer entry of the same hash slot. The other
+      // replicas may still accept the write, so let anti-entropy check whether this node needs it.
       if (store.head(slot, entry.key) === undefined && version > store.clearedVersion(slot))
         slots.flagForRepair(slot);
-      // A resent client write that was stored here earlier gets "stored", even if it was overwritten since.
+      // Acknowledge a resent client write that this replica stored earlier, even if it was overwritten since.
       const known = operations.find(opClient, opSeq);
       const isKept = request.purpose === "client" && wasStored(entry, known, slots.isInSync(slot));
       if (!isKept) return { ...reply, status: "newer", heldVersion: merged.heldVersion };
@@ -231,7 +232,8 @@ export class Replica {
     const otherVersion = purpose === "client" && !isAgain ? otherVersionOf(request, held, known) : 0;
     if (otherVersion > 0)
       return { ...reply, status: "newer", heldVersion: Math.max(otherVersion, held?.version ?? 0) };
-    // If the key is absent, a clear counts as its last write, unless the writer expected no entry (`over` 0).
+    // For an absent key, compare with the version of the slot's last clear. Skip that if the writer expects
+    // the key to be absent (`over` is 0).
     const heldVersion = held?.version ?? (request.over > 0 ? store.clearedVersion(slot) : 0);
     const isSame = held !== undefined && (isSameWrite(held, entry) || isEarlierRound(held, entry));
     const isKept = wasStored(entry, known, slots.isInSync(slot)) && !isHidden(entry, held);
@@ -243,8 +245,8 @@ export class Replica {
       if (invalidated >= entry.version) return { ...reply, status: "newer", heldVersion: invalidated };
     }
     if (!isKept && (!this.#mayStore(slot, entry, held) || transactions.blocks(held, entry, now))) {
-      // A Paxos promise or a transaction blocks the key. Hints and repairs get "ring", which means retry
-      // later.
+      // A Paxos promise or a transaction blocks the key. The status "ring" tells the sender of a repair or a
+      // hinted handoff to retry later.
       if (purpose !== "client") return { ...reply, status: "ring" };
       const promised = promises.of(slot, entry.key);
       return { ...reply, status: "newer", heldVersion: Math.max(promised, held?.version ?? 0) };
@@ -259,9 +261,9 @@ export class Replica {
   }
 
   /**
-   * Whether a tombstone that the store rejected as too old may still be reported as stored. It may if the
-   * slot already rejects new keys up to that version, which keeps the key deleted too. A client's delete
-   * needs an exact match of versions, because it must be newer than all writes acknowledged before it.
+   * Whether to acknowledge a tombstone although the store rejected it as too old. That is safe if the hash
+   * slot already rejects new keys up to that version, because the key then stays deleted. For a client's
+   * delete the two versions must be equal: a delete must be newer than every write acknowledged before it.
    */
   #isHeldAsFloor({ entry, purpose }: Replicate, heldVersion: number): boolean {
     if (entry.value !== undefined) return false;
@@ -269,7 +271,7 @@ export class Replica {
     return purpose !== "client" && this.#parts.store.head(slotOfKey(entry.key), entry.key) === undefined;
   }
 
-  /** Why the version is refused regardless of the held entry; `undefined` if there is no such reason. */
+  /** Checks the ring, the deadline and the clock. Returns the status that refuses the write, if any. */
   refusalOf(
     request: Pick<Replicate, "ringId" | "purpose" | "entry" | "notAfter">,
     { from, slot }: { readonly from: MemberId; readonly slot: Slot },
@@ -282,8 +284,8 @@ export class Replica {
     if (purpose === "client" && request.ringId !== view.ring.id) return "ring";
     if (!view.ring.isReplica(slot, view.self)) return "notReplica";
     if (request.notAfter > 0 && now.monoMs > request.notAfter) return "late";
-    // Reject versions dated too far in the future, except in this node's own writes. Those build on versions
-    // that other nodes accepted, so if they seem to be in the future, the local clock is slow.
+    // Reject a version that is dated too far in the future. This node's own writes are exempt: they build on
+    // versions that other nodes accepted, so they seem to be in the future only if the local clock is slow.
     if (from !== view.self && purpose === "client" && this.#isTooFarAhead(slot, entry, now)) {
       const aheadMs = Math.round((entry.version - stampOf(now.wallMs)) / 4096);
       outbox.event({ type: "versionRefused", member: from, aheadMs });
@@ -327,9 +329,9 @@ export class Replica {
   }
 
   /**
-   * For each slot, whether this replica's reply to a clear request counts towards the quorum. The replica
-   * must be in sync for the slot. If it may have missed another attempt of the same request, it must have
-   * been in sync ever since the client's call began.
+   * For each hash slot, whether this replica's reply to a clear request counts towards the quorum. The
+   * replica must be in sync for the slot. If it might be unaware of an earlier attempt of the request, it
+   * must have been in sync ever since the client's call began.
    */
   #countsForClear({ slots, version, attempt, begunAt }: ClearReplica, known: number): boolean[] {
     const { slots: states } = this.#parts;
@@ -346,7 +348,7 @@ export function mayBeRepeated(version: number, { wallMs }: Now): boolean {
   return version >= stampOf(wallMs - REPEATED_MS_MAX);
 }
 
-/** The write's flags for the deduplication table. Only unconditional writes from clients get any. */
+/** The flags to record with a write for detecting retries; 0 unless it is an unconditional client write. */
 function marksOf({ purpose, entry, over, notAfter }: Replicate, from: MemberId): number {
   if (purpose !== "client" || notAfter === 0 || over !== entry.version - 1) return 0;
   return (entry.value === undefined ? 0 : PLAIN) | (from === NO_MEMBER ? 0 : ABOVE_HELD);
@@ -355,8 +357,8 @@ function marksOf({ purpose, entry, over, notAfter }: Replicate, from: MemberId):
 // In the functions below, `known` is this replica's deduplication record for the write (all zeros if none).
 
 /**
- * Whether the message is a read repair that only gives the stored write a higher version. This does not apply
- * the write twice: this replica has told every retry of the write that it is already stored.
+ * Whether the message is a read repair that only raises the version of a write that is already stored.
+ * Accepting it is safe: retries of that write are told that it is stored, so it is not applied twice.
  */
 function isWrittenAgain(
   { entry, over }: Replicate,
@@ -378,8 +380,8 @@ export function isDead(
  * Detects a client write that this replica has already stored under a different version. Returns that
  * version, or 0 if the incoming entry may be stored.
  *
- * A reader may have seen the first version, so storing a second could apply the write twice. A resend within
- * the same attempt is allowed if no other write of the key came in between, here or on the coordinator.
+ * Storing a second version could apply the write twice, because a reader may have seen the first. One case is
+ * allowed: the same attempt resends the write, and no other write of the key came in between.
  */
 function otherVersionOf(
   { entry, over }: Replicate,
@@ -393,22 +395,22 @@ function otherVersionOf(
 
 /**
  * Whether this replica has stored this version before, so the message is a resend after a lost reply.
- * Rejecting the resend would make the coordinator apply the write twice. Once in sync, the replica ignores
- * what it stored while still copying the slot, because newer entries may have arrived since.
+ * Rejecting the resend would make the coordinator apply the write twice. An in-sync replica ignores versions
+ * that it stored while still copying the slot, because it may have lacked newer entries then.
  */
 export function wasStored({ version }: Entry, known: KnownOperation, countsNow: boolean): boolean {
   return known.version === version && (known.wasInSync || !countsNow);
 }
 
 /**
- * Whether this replica holds a newer version of the same client write than `entry`, as can happen after a
- * slot copy. The replica must not acknowledge `entry` then: that would mark the newer version as abandoned.
+ * Whether this replica holds the same client write as `entry` under a newer version, which it may have copied
+ * from another replica. Acknowledging `entry` would then wrongly mark the newer version as abandoned.
  */
 function isHidden(entry: Entry, held: EntryHead | undefined): boolean {
   return held !== undefined && isWrittenBy(held, entry) && held.version > entry.version;
 }
 
-/** Whether another replica may store a version that this replica answers with `status`. */
+/** Whether other replicas may store a write to which this replica replies with `status`. */
 function mayBeHeld(status: ReplicateStatus): boolean {
   return status === "stored" || status === "newer" || status === "fenced";
 }
@@ -416,7 +418,7 @@ function mayBeHeld(status: ReplicateStatus): boolean {
 const HOT = Object.freeze({ cold: false });
 const COLD = Object.freeze({ cold: true });
 
-/** Whether version and operation ID both match. A node whose clock was set back may reuse a version. */
+/** Whether both entries are the same write. The version is not enough: a clock set back may reuse it. */
 function isSameWrite(held: EntryHead, entry: Entry): boolean {
   return isWrittenBy(held, entry) && compareVersions(held, entry) === 0;
 }

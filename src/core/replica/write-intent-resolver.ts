@@ -9,9 +9,9 @@ import type { EntryHead } from "../store/store.ts";
  * Resolves write intents: entries that a transaction has prepared for two-phase commit (`write-intents.ts`).
  */
 export interface PreparedValues {
-  /** The keys that are prepared on this node and whose transaction is undecided. */
+  /** The keys on this node that are locked by an undecided transaction. */
   unsettled(): readonly string[];
-  /** Whether `held` is prepared by an undecided transaction, so that `entry` must not replace it. */
+  /** Whether an undecided transaction has locked the stored entry `held`, so `entry` may not replace it. */
   blocks(held: EntryHead | undefined, entry: Pick<Entry, "version" | "origin">, now: Now): boolean;
   /** The entry, with the transaction's outcome applied if this node knows the outcome. */
   seen(entry: Entry): Entry;

@@ -19,12 +19,15 @@ import {
 } from "../messages/values.ts";
 import { type EntryVersion, PREPARED_UNTIL, RECORD_PREFIX } from "../store/entry.ts";
 
-/** How a transaction ended. `lost` means that its commit record expired, so its keys count as evicted. */
+/** How a transaction ended. `lost`: its commit record expired, so the values of its keys are dropped. */
 export type TransactionOutcome = "lost" | "aborted" | "committed";
 
-/** Added to an entry's `origin` (version tie-breaker) when its transaction ends. The highest one wins. */
+/**
+ * When a transaction ends, each of its entries keeps its version, and its `origin` (version tie-breaker)
+ * rises by this amount. If replicas disagree on the outcome, the one with the highest amount wins.
+ */
 const ORIGIN_STEPS: Readonly<Record<TransactionOutcome, number>> = { lost: 1, aborted: 2, committed: 3 };
-/** The highest origin (version tie-breaker) that a node may use, leaving room for `ORIGIN_STEPS`. */
+/** The highest `origin` (version tie-breaker) of a node. Ending a transaction may add up to 3 to it. */
 export const ORIGIN_MAX = 0xffff_ffff - ORIGIN_STEPS.committed;
 
 /** A decoded write intent: the old and new value of a key while its transaction is undecided. */
@@ -110,7 +113,7 @@ function pack({ record, preparedMs, before, after }: Prepared, isRead: boolean):
   return bytes;
 }
 
-/** The fallback for a prepared value that cannot be decoded. */
+/** Stands in for a transaction's write intent that cannot be decoded. It has no old or new value. */
 const BROKEN: Prepared = Object.freeze({
   record: `${RECORD_PREFIX}broken`,
   preparedMs: 0,
@@ -144,7 +147,7 @@ export function readPrepared(bytes: Uint8Array | undefined): Prepared {
   };
 }
 
-/** The entry that replaces a prepared one once its transaction has ended. The same on every replica. */
+/** The entry that replaces a write intent when its transaction ends. Every replica computes the same one. */
 export function settledEntry(entry: Entry, outcome: TransactionOutcome): Entry {
   const { before, after } = readPrepared(entry.value);
   const { value, format, expiresAt } =
@@ -153,13 +156,13 @@ export function settledEntry(entry: Entry, outcome: TransactionOutcome): Entry {
   return { ...entry, value, format, expiresAt, origin };
 }
 
-/** Whether the version is the committed form of the write intent, and the transaction wrote the key. */
+/** Whether this version results from committing `prepared`, and the transaction wrote (not read) the key. */
 export function isCommittedWrite({ origin }: EntryVersion, prepared: Entry): boolean {
   const isRead = ((prepared.value?.[7] ?? 0) & IS_READ) !== 0;
   return !isRead && origin - prepared.origin === ORIGIN_STEPS.committed;
 }
 
-/** Whether the version belongs to the committed or rolled-back form of the write intent `prepared`. */
+/** Whether this version results from committing or rolling back the write intent `prepared`. */
 export function isSettledFrom({ version, origin }: EntryVersion, prepared: EntryVersion): boolean {
   const steps = origin - prepared.origin;
   return version === prepared.version && steps > 0 && steps <= ORIGIN_STEPS.committed;
