@@ -17,13 +17,13 @@ const CHANGES_MAX = 65_536;
 /** The most changed keys in one reply: the wire limit (`FOLLOWED_MAX`). */
 const REPLY_CHANGES_MAX = 16_384;
 
-/** The largest lag that a node reports to a near cache. If it may lag by more, it replies `behind`. */
+/** If this node's data may be staler than this, it answers a near cache's poll with `behind`. */
 const AGE_MS_MAX = 60_000;
 
-/** The node state that the reply to a near cache's poll depends on, besides the change log. */
+/** What a node must know, besides its change log, to answer a near cache's poll for changed keys. */
 export interface PollState {
   readonly ringId: RingId | "";
-  /** Time since this node last knew it had every change to the slots that it owns; may be `Infinity`. */
+  /** How stale this node's data may be: the time since it last knew that it had missed no write. */
   readonly ageMs: number;
   /** Keys of in-flight transactions, which may have changed without this node knowing yet. */
   readonly unsettled: readonly string[];
@@ -42,7 +42,7 @@ export class ChangeLog implements StoreWatch {
   #polledAt = 0;
   #isFirst: PollState["isFirst"] = () => false;
 
-  /** @param term The log's initial epoch number. Must differ from that of the node's previous process. */
+  /** @param term The log's first epoch number. It must differ from the one used before a restart. */
   constructor(hashes: Hashes, term: number) {
     this.#hashes = hashes;
     this.#term = term;

@@ -1,19 +1,19 @@
-// Counts the values of each numbered database (`base/database-keys.ts`), by slot and in total.
+// Counts the values in each Redis numbered database (`base/database-keys.ts`), by hash slot and in total.
 //
-// A database is flushed by an invalidation rule, and the sweeper removes its entries later. They must stop
-// counting at once, so a value counts only if it is newer than its database's last flush.
+// Flushing a database only records a version, and its entries are removed later in the background. The counts
+// must drop at once, so they include only values newer than the database's last flush.
 
 import { DATABASE_COUNT } from "../../base/database-keys.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
 
-/** Takes 1 MiB, so the record table creates it only for the first key or flush of a database. */
+/** Value counts per numbered database. They take 1 MiB, so they are created only when first needed. */
 export class DatabaseCounts {
   readonly #bySlot = new Uint32Array(SLOT_COUNT * DATABASE_COUNT);
   readonly #totals = new Float64Array(DATABASE_COUNT);
-  /** The version up to which each database is flushed. */
+  /** For each database, the version of its last flush. Older values are not counted. */
   readonly #flushed = new Float64Array(DATABASE_COUNT);
 
-  /** @param valuesIn The slot's values so far, which are all in database 0. */
+  /** @param valuesIn Returns how many values a hash slot already has. They all belong to database 0. */
   constructor(valuesIn: (slot: number) => number) {
     for (let slot = 0; slot < SLOT_COUNT; slot++) this.#change(slot, 0, valuesIn(slot));
   }
@@ -39,7 +39,7 @@ export class DatabaseCounts {
       this.#change(slot, database, -this.inSlot(slot, database));
   }
 
-  /** Stops counting values up to `version`. @param newerIn Counts the database's later values in a slot. */
+  /** Recounts a database flushed at `version`. `newerIn` counts its newer values in one hash slot. */
   flush(database: number, version: number, newerIn: (slot: number) => number): void {
     if (version <= this.#flushed[database]!) return;
     this.#flushed[database] = version;

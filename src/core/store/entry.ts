@@ -8,8 +8,8 @@ import type { Entry } from "../messages/values.ts";
 export type EntryVersion = Pick<Entry, "version" | "origin">;
 
 /**
- * The `expiresAt` that marks an entry as prepared by a transaction (`replica/write-intents.ts`). No real
- * expiry reaches it: a ttl is at most 2^48 milliseconds.
+ * A special `expiresAt` that marks an entry as a transaction's write intent (`replica/write-intents.ts`). No
+ * real expiry time is this large, because a TTL is at most 2^48 milliseconds.
  */
 export const PREPARED_UNTIL = Number.MAX_SAFE_INTEGER - 1;
 
@@ -29,7 +29,7 @@ export function isUnevictable(entry: Pick<Entry, "key" | "format" | "value" | "e
   return isEvictionExempt(entry) || isPrepared(entry) || isRecordKey(entry.key);
 }
 
-/** Sequence numbers from this value on are assigned by nodes, to batches of writes. Clients count from 1. */
+/** Operation sequence numbers from this value up identify batches of writes. Clients use lower ones. */
 export const BATCH_SEQ_MIN = 2 ** 52;
 
 /** Whether the entry is the result of several client operations that were batched into one write. */
@@ -79,7 +79,7 @@ export function isFresh(entry: Pick<Entry, "value" | "expiresAt" | "format">, wa
   return !isExpired({ expiresAt: freshUntil(entry) }, wallMs);
 }
 
-/** Returns a tombstone with the entry's key and version. An existing tombstone keeps its format. */
+/** Returns a tombstone with the entry's key and version. If it is a tombstone already, `format` is kept. */
 export function tombstoneOf(entry: Entry): Entry {
   return {
     key: entry.key,

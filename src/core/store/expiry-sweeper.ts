@@ -14,15 +14,18 @@ import { CHUNK, DEAD, dueAt, sizeAt, TOMBSTONE } from "./record-layout.ts";
 import type { RecordTable } from "./record-table.ts";
 import { FIRST_OFFSET, type Log, NONE } from "./segment-log.ts";
 
-/** Pause between two expiry scans of a segment, per stored record. Keeps scans near 1 % of CPU time. */
+/** Before a segment is scanned again, wait this long per record in the store. Keeps scans near 1 % of CPU. */
 const REST_MS_PER_RECORD = 0.0015;
 /** How many unexpired records can be visited for one unit of sweep budget. */
 const VISITS_PER_UNIT = 32;
 
 export interface SweeperHandlers {
-  /** Handles an expired record. May move or remove it, but other records only by emptying whole segments. */
+  /**
+   * Called for an expired record, which it may move or remove. It may also free whole segments, but must not
+   * touch other single records.
+   */
   onDue(ref: number): void;
-  /** Expires the value if a tag or prefix invalidation covers it. May change the store as `onDue` may. */
+  /** Expires the value if a tag or prefix invalidation covers it. The restrictions of `onDue` apply. */
   checkInvalidated(ref: number): void;
 }
 
@@ -32,7 +35,7 @@ export class Sweeper {
   readonly #log: Log;
   readonly #handlers: SweeperHandlers;
 
-  /** The segment being scanned for expired records. The next fields hold that scan's cursor and times. */
+  /** The segment being scanned for expired records. The fields below hold the state of that scan. */
   #segment = NONE;
   #birth = 0;
   #offset = 0;
@@ -81,7 +84,7 @@ export class Sweeper {
     while (units > 0 && (this.#isWalking() || this.#choose(wallMs))) units -= this.#walk(wallMs, units);
   }
 
-  /** The earliest time that something may be due; `Infinity` for none. Cost: a pass over the segments. */
+  /** The earliest time at which the sweeper may have work; `Infinity` for never. Visits every segment. */
   nextDueMs(): number {
     if (this.isScanning) return 0;
     const { dueMs, pool } = this.#log;
@@ -93,7 +96,7 @@ export class Sweeper {
     return next;
   }
 
-  /** Advances the full scan by one segment. Returns the cost in units. */
+  /** Scans the next segment for invalidated values and dropped slots' records. Returns the work done. */
   scanNext(): number {
     if (this.#scanAt === NONE) {
       this.#scanAt = 0;

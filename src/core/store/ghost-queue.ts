@@ -41,7 +41,7 @@ export class GhostQueue {
     const ticks = ++this.#remembered * TICKS_PER_WINDOW;
     if (ticks >= this.#window) {
       this.#remembered = 0;
-      // Skip tick 0, because the value 0 marks an empty table item.
+      // The clock wraps around to 1, because 0 marks an empty item in the table.
       this.#tick = this.#tick === TICK_MASK ? 1 : this.#tick + 1;
     }
     const mixed = mix32(hash);

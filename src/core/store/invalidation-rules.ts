@@ -16,28 +16,28 @@ import { hasMetadata, tagHashesOf } from "../entry-metadata.ts";
 import type { ValueFormat } from "../messages/values.ts";
 import { isRecordKey } from "./entry.ts";
 
-/** The most tag rules, and the most prefix rules: about 3 MB. Beyond it, the oldest rules are merged. */
+/** The most invalidation rules of each kind (tag, prefix): about 3 MB. Beyond it, the oldest are merged. */
 const RULES_MAX = 32_768;
-/** The share of tag rules, oldest first, that is merged into the catch-all rule when the table is full. */
+/** When the table is full, this share of the tag rules (the oldest) becomes one rule for all tags. */
 const WIDENED_SHARE = 1 / 4;
 
 /**
- * The version of a rule that marks a numbered database as in use. It is older than any entry, so it
- * invalidates nothing, but reaches every node and snapshot as other rules do.
+ * A numbered database is marked as in use by an invalidation rule with this version. The rule invalidates
+ * nothing, because every entry is newer. A rule is used because rules reach every node and snapshot.
  */
 export const IN_USE_VERSION = 1;
 
-/** A batch of rules, as nodes exchange them. Each invalidates a tag (by hash) or a prefix up to a version. */
+/** Invalidation rules as nodes exchange them. Each covers a tag or a key prefix, up to a version. */
 export interface InvalidationRules {
   readonly tags: readonly (readonly [hash: number, version: number])[];
   readonly prefixes: readonly (readonly [prefix: string, version: number])[];
-  /** Every entry with any tag is invalidated up to this version. */
+  /** All tagged entries up to this version are invalidated, whichever tags they have. */
   readonly taggedVersion: number;
 }
 
 interface Rule {
   readonly version: number;
-  /** Sequence number of the change that added the rule. Rules are propagated in this order. */
+  /** The rule's sequence number on this node. Rules are sent to peers in this order. */
   readonly seq: number;
 }
 
@@ -45,7 +45,7 @@ interface Rule {
 export class Invalidations {
   readonly #tags = new Map<number, Rule>();
   readonly #prefixes = new Map<string, Rule>();
-  /** The number of prefix rules of database 0 for each prefix length. */
+  /** For each prefix length, how many prefix rules have that length. Covers only database 0. */
   readonly #lengths = new Map<number, number>();
   #tagged: Rule = { version: 0, seq: 0 };
   #seq = 0;
@@ -76,7 +76,7 @@ export class Invalidations {
   versionFor(key: string, format: ValueFormat, value: Uint8Array | undefined): number {
     const database = databaseOf(key);
     if (database !== 0) return this.#prefixes.get(databasePrefix(database))?.version ?? 0;
-    // A transaction's record may decide keys of any database.
+    // Never invalidate a transaction's commit record: the transaction may have keys in other databases.
     if (isRecordKey(key)) return 0;
     let version = 0;
     for (const length of this.#lengths.keys()) {
@@ -107,7 +107,7 @@ export class Invalidations {
     return this.#seq > before;
   }
 
-  /** The rules added after change `seq`, oldest first, in batches of at most `countMax` rules. */
+  /** The rules added after sequence number `seq`, oldest first, in batches of at most `countMax`. */
   since(seq: number, countMax: number): InvalidationRules[] {
     if (seq >= this.#seq) return [];
     const added = <Key>(rules: ReadonlyMap<Key, Rule>) =>

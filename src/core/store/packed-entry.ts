@@ -45,7 +45,7 @@ function copyBytes(from: DataView, fromAt: number, to: DataView, toAt: number, l
     return;
   }
   let index = 0;
-  // Unrolled by four words, which takes two thirds of the time of a word-by-word loop.
+  // Copy four words per iteration. That is a third faster than one word at a time.
   for (; index + 16 <= length; index += 16) {
     const a = from.getInt32(fromAt + index, true);
     const b = from.getInt32(fromAt + index + 4, true);

@@ -42,7 +42,10 @@ const WIDE = 1 << 9;
 const SLOT_SHIFT = 10;
 const GENERATION_SHIFT = 24;
 export const GENERATIONS = 64;
-/** Bit offset of a 2-bit header field: the period in which other replicas last heard of a read (0: never). */
+/**
+ * Bit offset of a 2-bit header field: the period in which a read of the entry was last reported to the other
+ * replicas, or 0 for never.
+ */
 const REPORTED_SHIFT = 30;
 export const REPORT_EPOCHS = 3;
 const REPORTED_MASK = REPORT_EPOCHS << REPORTED_SHIFT;
@@ -63,15 +66,15 @@ const TWO_32 = 0x1_0000_0000;
 const HIGH_SHIFT = 21;
 const HIGH_REST = 0x7ff;
 
-/** "\0tx:", the key prefix of transaction records, as the first word of a key. */
+/** The prefix "\0tx:" as one 32-bit word. Keys of transaction records begin with it. */
 const TRANSACTION_RECORD_KEY = 0x3a78_7400;
-/** "\0db:", with which the keys of numbered databases begin, as the first word of a key. */
+/** The prefix "\0db:" as one 32-bit word. Keys in Redis databases other than 0 begin with it. */
 const DATABASE_KEY = 0x3a62_6400;
 
 /** An entry's numeric fields. */
 type Stamp = Omit<Entry, "key" | "value">;
 
-/** What determines a record's size, besides its entry's numeric fields. */
+/** The properties of a record that determine its size, together with the entry's operation ID. */
 export interface RecordParts {
   readonly keyBytes: number;
   /** When the value expires or the tombstone is dropped, in wall ms; 0 for never. */
@@ -82,7 +85,7 @@ export interface RecordParts {
   readonly chunkCount: number;
 }
 
-/** The header fields that do not come from the entry itself. */
+/** The record header fields that the store supplies, as opposed to those copied from the entry. */
 export interface Placement extends RecordParts {
   readonly slot: number;
   readonly generation: number;
@@ -144,7 +147,7 @@ export function writeHeader(words: Int32Array, at: number, entry: Stamp, place: 
   return next + chunkCount;
 }
 
-/** Writes a pair of optional header words. The second holds at most 21 bits, plus a checksum of both. */
+/** Writes a number of up to 53 bits as two header words. The second word also holds their checksum. */
 function writePair(words: Int32Array, at: number, low: number, high: number): number {
   words[at] = low;
   words[at + 1] = high | (fold(words[at]! ^ high) << CHECK_SHIFT);
@@ -174,7 +177,7 @@ function checksumOf(words: Int32Array, at: number): number {
   return fold(sum);
 }
 
-/** The index of the word after the header: the start of a large value's chunk addresses, else the key. */
+/** The index of the first word after the header, where the chunk addresses (if any) or the key begin. */
 export function chunkReferencesAt(words: Int32Array, at: number): number {
   const flags = words[at]!;
   let next = at + HEADER_WORDS;
@@ -291,11 +294,11 @@ export function isTransactionRecordAt(words: Int32Array, at: number): boolean {
   return words[keyAt(words, at)] === TRANSACTION_RECORD_KEY;
 }
 
-/** The entry's numbered database: `databaseOf` its key, without decoding the key. */
+/** The number of the Redis database that the entry belongs to, read from its key without decoding it. */
 export function databaseAt(words: Int32Array, at: number): number {
   const first = keyAt(words, at);
   if (words[first] !== DATABASE_KEY || keyBytesAt(words, at) < 7) return 0;
-  // Two digits and a colon follow.
+  // The prefix "\0db:" is followed by the database number (two digits) and a colon.
   const next = words[first + 1]!;
   const tens = (next & 0xff) - 0x30;
   const ones = ((next >> 8) & 0xff) - 0x30;

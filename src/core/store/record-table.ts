@@ -83,7 +83,7 @@ export class RecordTable {
   readonly log: Log;
   readonly index: SlotIndex;
   readonly ledger = new SlotCounters();
-  /** `undefined` as long as every value is in database 0, so that `ledger` has the counts. */
+  /** Value counts per numbered database. Created only when a database other than 0 is used or flushed. */
   #databases: DatabaseCounts | undefined;
   readonly #pool: SegmentPool;
   readonly lender = new ValueBuffers();
@@ -119,7 +119,7 @@ export class RecordTable {
     return 0;
   }
 
-  /** Among the records with this key hash, finds the wanted version, or else the oldest. 0 for none. */
+  /** The address of the record with this key hash and version, else of the hash's oldest record, else 0. */
   findVersion(wanted: HashedVersion): number {
     const { index } = this;
     let oldest = 0;
@@ -181,7 +181,7 @@ export class RecordTable {
   #prefixOfChunks(words: Int32Array, at: number): Uint8Array {
     const first = chunkReferencesAt(words, at);
     let value = this.#bytesOfChunk(words[first]!);
-    // Join chunks until the metadata is covered: a value's first chunks may be very short.
+    // The first chunk of a large value may be very short, so join chunks until the metadata header is whole.
     for (let number = 1; value.length < METADATA_BYTES_MAX && number < chunkCountAt(words, at); number++) {
       const next = this.#bytesOfChunk(words[first + number]!);
       const both = new Uint8Array(value.length + next.length);
@@ -276,8 +276,8 @@ export class RecordTable {
   }
 
   /**
-   * Stores an entry in the place of `replaced`. There must be room: {@link bytesFor}, {@link segmentsFor},
-   * {@link SlotIndex.hasRoom}.
+   * Stores an entry, replacing the record at address `put.replaced` if there is one. The caller must first
+   * make room: see {@link bytesFor}, {@link segmentsFor} and {@link SlotIndex.hasRoom}.
    */
   put(put: Put): void {
     const { slot, hash, key, entry, replaced } = put;
@@ -345,7 +345,7 @@ export class RecordTable {
     this.index.insert(slot, hash, ref);
   }
 
-  /** Counts a new value for its database. Call it before the ledger counts the value. */
+  /** Adds a new value to the count of its numbered database. Call it before updating the slot counters. */
   #countValue(slot: number, words: Int32Array, at: number): void {
     const database = databaseAt(words, at);
     const counts = database === 0 ? this.#databases : this.#databaseCounts();
@@ -357,7 +357,7 @@ export class RecordTable {
     return this.#databases;
   }
 
-  /** The number of a database's values, in the slot or else in all. */
+  /** The number of values in a numbered database: in one hash slot, or in all if `slot` is `undefined`. */
   valuesOf(database: number, slot: number | undefined): number {
     const counts = this.#databases;
     if (counts !== undefined)
@@ -366,7 +366,7 @@ export class RecordTable {
     return slot === undefined ? this.ledger.values : this.ledger.valuesIn(slot);
   }
 
-  /** Stops counting the database's values up to `version`. Visits only slots that have newer records. */
+  /** Updates the counts after a database was flushed: only its values newer than `version` still count. */
   noteFlushed(database: number, version: number): void {
     this.#databaseCounts().flush(database, version, (slot) => {
       if (this.ledger.newest(slot) <= version) return 0;
@@ -459,7 +459,7 @@ export class RecordTable {
     return 0;
   }
 
-  /** Moves a record to the end of `queue` or, for compaction, to a segment as old as the segment `beside`. */
+  /** Moves a record to the end of `queue`, or next to segment `beside` if given. Returns its new address. */
   move(ref: number, queue: Queue, beside: number | undefined): number {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
@@ -482,7 +482,7 @@ export class RecordTable {
     return moved;
   }
 
-  /** Drops a slot lazily: its records are freed later. Returns false if it is out of generation numbers. */
+  /** Drops a hash slot now and frees its records later. Returns false if the caller must free them now. */
   maybeOrphanSlot(slot: number): boolean {
     if (!this.ledger.canOrphan(slot)) return false;
     this.ledger.orphan(slot);

@@ -16,7 +16,7 @@ import { assert } from "../../base/assert.ts";
 import { DEAD, sizeAt } from "./record-layout.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 
-/** The queues: pinned entries and locks, new values, reused values, tombstones, transaction entries. */
+/** IDs of the queues of segments. `SMALL` and `MAIN` are the two queues of the S3-FIFO eviction policy. */
 export const PINNED = 1;
 export const SMALL = 2;
 export const MAIN = 3;
@@ -32,7 +32,7 @@ export const NONE = -1;
 /** The first 8 bytes of a segment stay unused, so that no record has the address 0. */
 export const FIRST_OFFSET = 8;
 
-/** Appends records to segments, and tracks each segment's queue, live bytes and due time. */
+/** Appends records to memory segments, and tracks each segment's queue, live bytes and earliest expiry. */
 export class Log {
   readonly pool: SegmentPool;
   readonly #segmentBytes: number;
@@ -99,7 +99,7 @@ export class Log {
     for (let index = from; index < end; index++) {
       const words = this.wordsOf(refs[index]!);
       const at = this.wordOf(refs[index]!);
-      // A read past the end of the arena yields `undefined`, which XOR treats as 0.
+      // Reading past the end of the array is harmless: it yields `undefined`, which XOR treats as 0.
       sum ^= words[at]! ^ words[at + LINE_WORDS]! ^ words[at + 2 * LINE_WORDS]!;
     }
     return sum;
@@ -119,7 +119,7 @@ export class Log {
     return this.#queue[this.segmentOf(ref)] as Queue; // a record's segment is always in a queue
   }
 
-  /** The queue of a segment; 0 when the log does not use it. */
+  /** The queue that the segment belongs to; 0 if the segment holds no records. */
   queueOfSegment(segment: number): Queue | 0 {
     return this.#queue[segment] as Queue | 0;
   }
@@ -168,13 +168,13 @@ export class Log {
     return dead;
   }
 
-  /** The bytes left in the segment that takes the queue's appends. */
+  /** The free bytes in the segment to which the queue currently appends. */
   roomIn(queue: Queue): number {
     const segment = this.#open[queue]!;
     return segment === NONE ? 0 : this.#segmentBytes - this.#used[segment]!;
   }
 
-  /** Allocates a record at the newest end of the queue. Takes a new segment when the open one is full. */
+  /** Allocates space for a record at the end of the queue, in a new segment if the current one is full. */
   append(queue: Queue, size: number): number {
     let segment = this.#open[queue]!;
     if (segment === NONE || this.#used[segment]! + size > this.#segmentBytes) {
@@ -186,8 +186,8 @@ export class Log {
   }
 
   /**
-   * Allocates space for a record that compaction moves out of the segment `beside`. The target segment is
-   * placed next to `beside` in the same queue, so that moving the record does not bring its eviction closer.
+   * Allocates space for a record that compaction moves out of the segment `beside`. Segments are evicted in
+   * queue order, so the target segment is placed next to `beside`: the record then keeps its place in line.
    */
   appendBeside(beside: number, size: number): number {
     const queue = this.#queue[beside]!;
@@ -228,7 +228,7 @@ export class Log {
     if (this.#live[segment] === 0) this.#give(segment);
   }
 
-  /** How many records were ever marked dead. While this number is unchanged, record addresses stay valid. */
+  /** How many records were ever removed or moved. While it is unchanged, record addresses stay valid. */
   get killed(): number {
     return this.#killed;
   }

@@ -31,7 +31,7 @@ export class SegmentPool {
   readonly countMax: number;
   /** Every segment's number is below this. */
   readonly numberMax: number;
-  /** By arena: its memory as 32-bit words, as bytes, and as a DataView. Empty once released. */
+  /** Each arena (large buffer) as 32-bit words, as bytes and as a DataView. Empty once it is released. */
   readonly words: Int32Array[] = [];
   readonly bytes: Uint8Array[] = [];
   readonly views: DataView[] = [];
@@ -45,7 +45,7 @@ export class SegmentPool {
   /** Arenas whose memory was released. */
   readonly #releasedArenas: number[] = [];
   readonly #segmentWords: number;
-  /** How many low bits of an address hold the offset within its segment. `#arenaBits`: within its arena. */
+  /** How many low bits of a record's address hold its offset within its segment. */
   readonly #unitBits: number;
   readonly #arenaBits: number;
   readonly #arenaMask: number;
@@ -69,7 +69,7 @@ export class SegmentPool {
     this.#limit = countMax;
   }
 
-  /** Sets how many segments may be in use, at most {@link countMax}. Lowered when other data needs memory. */
+  /** Sets how many segments may be in use, at most {@link countMax}. */
   setLimit(limit: number): void {
     this.#limit = Math.min(limit, this.countMax);
   }
@@ -84,12 +84,12 @@ export class SegmentPool {
     return this.#isRefused ? Math.min(count, this.#idleCount) : count;
   }
 
-  /** The most segments that can be in use, given the limit and any failed allocation. */
+  /** The most segments that can be in use: the limit, or fewer after a memory allocation has failed. */
   get usableCount(): number {
     return this.#isRefused ? Math.min(this.#limit, this.#inUse + this.#idleCount) : this.#limit;
   }
 
-  /** Whether two more segments could be taken by exceeding the soft limit of {@link setLimit}. */
+  /** Whether at least two more segments are available if the soft limit ({@link setLimit}) is ignored. */
   get hasReserve(): boolean {
     return this.#isRefused ? this.#idleCount > 1 : this.#inUse < this.countMax - 1;
   }
@@ -99,7 +99,7 @@ export class SegmentPool {
     return this.#idleCount;
   }
 
-  /** Every segment that ever had memory has a number below this. */
+  /** An exclusive upper bound on the numbers of the segments allocated so far. */
   get numberEnd(): number {
     return this.words.length << ARENA_SHIFT;
   }
@@ -127,7 +127,7 @@ export class SegmentPool {
     return this.views[address >>> this.#arenaBits]!;
   }
 
-  /** The address of word `at`, which must be even, in the arena that holds the segment. */
+  /** Converts `at`, an even word index in the buffer that holds the segment, to a record address. */
   addressOf(segment: number, at: number): number {
     return ((segment << this.#unitBits) & ~this.#arenaMask) | (at >>> 1);
   }
@@ -145,7 +145,7 @@ export class SegmentPool {
   /** Allocates arenas until `count` segments are available, or an allocation fails. */
   preallocate(count: number): void {
     while (!this.#isRefused && this.#idleCount < count && this.#canAddArena()) {
-      // Failing to allocate the first arena throws: with no memory at all, eviction cannot make room.
+      // If even the first allocation fails, throw: the store has no memory that eviction could free.
       const buffer =
         this.#allocate(this.#arenaBytes()) ?? (this.words.length === 0 ? this.#allocateOrThrow() : undefined);
       if (buffer === undefined) this.#isRefused = true;
@@ -160,7 +160,7 @@ export class SegmentPool {
     this.preallocate(this.#idleCount + 1);
   }
 
-  /** Takes a segment, which is not zeroed. May exceed the limit, but never {@link countMax}. */
+  /** Takes a free segment, without zeroing it. Ignores the soft limit, but never exceeds {@link countMax}. */
   take(): number {
     assert(this.#inUse < this.countMax, "a free segment in the pool");
     this.#inUse++;
@@ -181,7 +181,7 @@ export class SegmentPool {
     if (segment < this.#idleFrom) this.#idleFrom = segment;
   }
 
-  /** Frees one unused arena, if at least `keep` spare segments remain. Scans all arenas. */
+  /** Frees one unused arena (buffer of 64 segments), if at least `keep` spare segments remain afterwards. */
   maybeRelease(keep: number): boolean {
     if (this.#idleCount < keep + ARENA_SEGMENTS) return false;
     const arena = this.#idleIn.lastIndexOf(ARENA_SEGMENTS);
@@ -202,7 +202,7 @@ export class SegmentPool {
     return this.#releasedArenas.length > 0 || this.numberEnd < this.numberMax;
   }
 
-  /** Allocates an arena in the middle of a write, which cannot be undone. Rare: callers preallocate. */
+  /** Allocates a buffer of segments, and throws if out of memory. For callers that cannot back out. */
   #allocateOrThrow(): ArrayBuffer {
     return new ArrayBuffer(this.#arenaBytes());
   }
@@ -216,7 +216,7 @@ export class SegmentPool {
     this.#idleFrom = Math.min(this.#idleFrom, arena << ARENA_SHIFT);
   }
 
-  /** Marks all segments of an arena as idle (just allocated) or not (released). */
+  /** Marks an arena's segments as free after the arena is allocated, or as unavailable after its release. */
   #setIdle(arena: number, isIdle: 0 | 1): void {
     this.#isIdle.fill(isIdle, arena << ARENA_SHIFT, (arena + 1) << ARENA_SHIFT);
     this.#idleIn[arena] = isIdle * ARENA_SEGMENTS;

@@ -22,22 +22,22 @@ import type { SegmentPool } from "./segment-pool.ts";
 const SMALL_SHARE = 0.1;
 /** Compaction starts when this share of the log's bytes belongs to deleted or overwritten records. */
 const DEAD_SHARE_MIN = 0.1;
-/** The share of dead bytes that makes a segment worth compacting: more than its unused tail can waste. */
+/** A segment is worth compacting if this share of it is garbage. Less may be just its unused end. */
 const GAIN_MIN = 0.125;
-/** The fixed cost of moving a record (index and slot counters), expressed in bytes copied. */
+/** The fixed cost of moving one record, for updating the index, as an equivalent number of bytes copied. */
 const RECORD_COST = 256;
 /**
- * Bounds the search for a value to evict. At first only unused values are evicted. After each such amount of
- * work (bytes moved, about a millisecond), the highest use count that may be evicted rises by one.
+ * Bounds the search for a value to evict. At first only unread values are evicted, and the others are moved.
+ * Each time this many bytes were moved (about a millisecond), values with one more read may be evicted too.
  */
 const COST_PER_USE = 2 ** 20;
-/** The most segments compacted in a step before evicting: compaction frees nothing if records pack badly. */
+/** The most segments compacted in a row before eviction starts, because compaction may free nothing. */
 const COMPACTIONS_MAX = 4;
 
 export interface ReclaimerHandlers {
   /** Called for an evicted value, before its record is removed. */
   onEvicted(ref: number): void;
-  /** Called when a value was reinserted into the main queue and its use count fell to 0. */
+  /** Called when a value's use count falls to 0, so that it will be evicted next time unless it is read. */
   onIdle(ref: number): void;
   /** Called before an entry's record moves to another segment. */
   onMoving(ref: number): void;
@@ -63,7 +63,7 @@ export class Reclaimer {
     this.#handlers = handlers;
   }
 
-  /** Reclaims until about `cost` bytes of work are done, `freeGoal` segments are free, or nothing is left. */
+  /** Compacts or evicts about `cost` bytes. Stops early once `freeGoal` segments are free. */
   work(cost: number, { freeGoal = Number.POSITIVE_INFINITY } = {}): void {
     let rest = cost;
     while (rest > 0 && this.#pool.freeCount < freeGoal && (this.#hasVictim() || this.#choose(false)))
@@ -190,7 +190,7 @@ export class Reclaimer {
     if (uses === 1) this.#handlers.onIdle(moved);
   }
 
-  /** Whether a free segment exists to move a record to. Without one, the record cannot be kept. */
+  /** Whether there is a free segment to move a record to. If not, the record cannot be kept. */
   #mayMove(): boolean {
     return this.#pool.freeCount > 0 || this.#pool.hasReserve;
   }

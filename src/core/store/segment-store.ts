@@ -91,7 +91,7 @@ const SEGMENT_BYTES_MIN = 512;
 const SEGMENT_BYTES_MAX = 256 * 1024;
 const SEGMENTS_WANTED = 256;
 
-/** The largest share of the budget for one entry, and for all tombstones. */
+/** The largest share of the memory budget that one entry may take. */
 const ENTRY_SHARE_MAX = 0.5;
 const TOMBSTONE_SHARE_MAX = 0.5;
 
@@ -100,19 +100,22 @@ const RECORD_EXTRA_BYTES = 64;
 
 /** Segments kept free before each write, for index growth and for records that compaction moves. */
 const FREE_MIN = 4;
-/** When less than this share of the segments is free, every write does some reclaiming. */
+/** When less than this share of the segments is free, every write also compacts or evicts a little. */
 const FREE_SHARE = 1 / 64;
-/** Reclaiming work per write, in multiples of the write's size. It rises as free segments run out. */
+/** When memory is short, a write compacts or evicts from `PACE_MIN` to `PACE_MAX` times its own size. */
 const PACE_MIN = 2;
 const PACE_MAX = 24;
-/** The most memory kept free for large values, as a share. The reserve halves after a minute without them. */
+/**
+ * The largest share of memory that is kept free for large values. `LARGE_DECAY` halves the amount kept after
+ * a minute without large values.
+ */
 const LARGE_SHARE_MAX = 1 / 16;
 const LARGE_DECAY = 0.9995;
-/** One unit of `sweep` budget pays for compacting or evicting this many bytes: about one record. */
+/** Compacting or evicting this many bytes (about one record) costs one unit of a sweep's work budget. */
 const RECLAIM_PER_UNIT = 512;
-/** A slot with at most this many records is removed record by record, which avoids a scan of all segments. */
+/** A hash slot with at most this many records is dropped at once. Larger ones are freed by a later scan. */
 const EAGER_DROP_MAX = 8;
-/** The share of the budget kept allocated while unused. The rest is freed, at most one arena per sweep. */
+/** The share of the memory budget that may stay allocated while unused. Any more is released gradually. */
 const IDLE_SHARE = 1 / 16;
 /** After a failed memory allocation, try again after this many sweeps (one to a few seconds). */
 const SWEEPS_PER_REFUSAL = 50;
@@ -123,7 +126,7 @@ const ABSENT: PurgeResult = Object.freeze({ status: "absent" });
 const DONE: PurgeResult = Object.freeze({ status: "done" });
 const NO_LISTENER: StoreListener = Object.freeze({ purged: () => {}, used: () => {}, idle: () => {} });
 
-/** Records prefetched at a time. */
+/** How many records are prefetched into the CPU cache at a time while iterating over a hash slot. */
 const LOOK_AHEAD = 32;
 
 const NO_SLOT = -1;
@@ -146,9 +149,9 @@ export interface SegmentStoreOptions {
    */
   readonly tombstoneTtlMs?: number;
   /**
-   * Size of a segment: a power of two from 512 to 262,144. Larger segments waste less at their ends; smaller
-   * ones are emptied in shorter steps. Keys longer than a third of a segment do not fit. @default a 256th of
-   * the budget, 1 KiB to 256 KiB
+   * Size of a memory segment: a power of two from 512 to 262,144. Larger segments waste less space, but each
+   * takes longer to compact. A key may be at most a third of a segment long.
+   * @default 1/256 of `bytesMax`, but from 1 KiB to 256 KiB
    */
   readonly segmentBytes?: number;
 }
@@ -180,7 +183,7 @@ export class SegmentStore implements Store {
   readonly #hashes: Hashes;
   #listener = NO_LISTENER;
   #observer: KeyObserver | undefined;
-  /** The current reporting period. An entry's first read in each period is reported to the listener. */
+  /** Period number for read reports. A hot entry's reads are reported to other replicas once per period. */
   #reportEpoch = 1;
   readonly #pool: SegmentPool;
   readonly #recordTable: RecordTable;
@@ -190,7 +193,7 @@ export class SegmentStore implements Store {
   /** The last wall time that a caller passed. */
   #wallMs = 0;
   readonly #sweeper: Sweeper;
-  /** The key of the current call. */
+  /** A reusable buffer for the encoded key that the store is currently working on. */
   readonly #key: KeyBuffer;
   /** This and the next two fields cache the last key lookup. Reset to `NO_SLOT` when the store changes. */
   #foundSlot = NO_SLOT;
@@ -201,11 +204,11 @@ export class SegmentStore implements Store {
   #expirationsTotal = 0;
   /** Bytes of the memory budget that {@link reserve} set aside for the node's other data. */
   #reservedBytes = 0;
-  /** Segments kept free for the next large value, sized by recent ones. Decays slowly. */
+  /** How many segments to keep free for the next large value. Follows recent sizes, and decays slowly. */
   #largeWanted = 0;
   #sweeps = 0;
 
-  /** Cursor in the oldest tombstone segment, for dropping tombstones early. */
+  /** The segment from which tombstones are dropped, oldest first, when they take too much memory. */
   #dropSegment = NONE;
   #dropBirth = 0;
   #dropOffset = 0;
@@ -247,7 +250,8 @@ export class SegmentStore implements Store {
       },
       dropTombstone: (ref) => this.#dropTombstone(ref),
       onMoving: (ref) => {
-        // The scan for invalidated values may miss a record that moves, and the observer would not be told.
+        // A running scan for invalidated values may miss a record that moves. Schedule another scan then, so
+        // that subscribers to key events still hear of the removal.
         if (this.#observer === undefined || !this.#sweeper.isScanning) return;
         if (this.#isRecordInvalidated(ref, this.#recordTable.keyOf(ref))) this.#sweeper.invalidated();
       },
@@ -563,12 +567,12 @@ export class SegmentStore implements Store {
     };
   }
 
-  /** Records overwritten, moved, evicted or removed so far: measures the work of a call without timing it. */
+  /** How many records were overwritten, moved or removed so far. Tests use it as a measure of work done. */
   get recordsKilledTotal(): number {
     return this.#log.killed;
   }
 
-  /** How many segments a sweep tries to keep free for the next writes. */
+  /** How many segments background maintenance tries to keep free for the next writes. */
   #sweepGoal(): number {
     return Math.max(this.#freeWanted, this.#largeWanted);
   }
@@ -617,8 +621,9 @@ export class SegmentStore implements Store {
   }
 
   /**
-   * Chooses the S3-FIFO queue for a value. An existing key stays in its queue. A new key copied from another
-   * replica skips the probationary queue, because that replica will tell this node if it evicts the key.
+   * Chooses the S3-FIFO eviction queue for a value. An existing key stays in its queue. A new key copied from
+   * another replica goes straight to the main queue. If it proves unpopular, that replica evicts it and tells
+   * this node.
    */
   #placeOf(held: number, hash: number, isCold: boolean): Place {
     const heldQueue = held === 0 ? TOMBSTONES : this.#log.queueOf(held);
@@ -701,14 +706,14 @@ export class SegmentStore implements Store {
         PACE_MIN + ((PACE_MAX - PACE_MIN) * Math.min(shortage, this.#freeWanted)) / this.#freeWanted;
       this.#reclaimer.work(Math.min(bytes, pool.segmentBytes) * pace);
     }
-    // Evicting enough for a large value is slow, so keep that many segments free for the next large value.
+    // Making room for a large value is slow, so keep as many segments free for the next one.
     if (needed > FREE_MIN) {
       this.#largeWanted = Math.min(Math.max(this.#largeWanted, needed), pool.countMax * LARGE_SHARE_MAX);
     }
     return pool.freeCount >= needed || this.#reclaimer.free(needed);
   }
 
-  /** Limits segment memory to the budget minus the reserved bytes and S3-FIFO's table of evicted keys. */
+  /** Sets the pool's memory limit: the budget, minus reserved bytes and the table of evicted keys' hashes. */
   #limitPool(): void {
     const { ghosts } = this.#reclaimer;
     const ghostBytes = Math.max(ghosts.bytes, GhostQueue.bytesFor(this.#recordTable.ledger.total));

@@ -21,13 +21,13 @@ const FLOOR = 3;
 const CLEARED = 4;
 /** Field offset of an upper bound on the versions of the slot's records. */
 const NEWEST = 5;
-/** Field offset: how many times the slot was dropped since the records of dropped slots were last freed. */
+/** Field offset: how often the hash slot was dropped since the last scan that freed dropped records. */
 const RAISED = 6;
 
 /** Keeps the counters and version bounds of every slot. Constant cost per update. */
 export class SlotCounters {
   readonly #slots = new Float64Array(SLOT_COUNT * STRIDE);
-  /** Each slot's generation, incremented when the slot is dropped. Compact, to stay in the CPU cache. */
+  /** Each hash slot's generation, which rises when the slot is dropped. A small array, for the CPU cache. */
   readonly #generations = new Uint8Array(SLOT_COUNT);
   #valueTotal = 0;
   #total = 0;
@@ -107,17 +107,17 @@ export class SlotCounters {
     return this.#slots[slot * STRIDE + NEWEST]!;
   }
 
-  /** The slot's generation, 0 to 63. Raising it drops the slot: records of other generations are ignored. */
+  /** The hash slot's generation, 0 to 63. A record that carries another generation counts as deleted. */
   generation(slot: number): number {
     return this.#generations[slot]!;
   }
 
-  /** Whether the slot has an unused generation number left, so that it can be dropped lazily. */
+  /** Whether the hash slot can be dropped by raising its generation, which needs an unused number. */
   canOrphan(slot: number): boolean {
     return this.#slots[slot * STRIDE + RAISED]! < GENERATIONS - 1;
   }
 
-  /** Drops the slot in O(1): resets its counts and raises its generation, so its records are ignored. */
+  /** Drops a hash slot in O(1) by raising its generation. Its records then count as deleted. */
   orphan(slot: number): void {
     const slots = this.#slots;
     const at = slot * STRIDE;
@@ -131,7 +131,7 @@ export class SlotCounters {
     slots[at + RAISED]!++;
   }
 
-  /** Notes that the records of all lazily dropped slots are reclaimed, so generations can be reused. */
+  /** Records that all records of dropped slots are freed, so their generation numbers can be reused. */
   orphansReclaimed(): void {
     for (let slot = 0; slot < SLOT_COUNT; slot++) this.#slots[slot * STRIDE + RAISED] = 0;
   }

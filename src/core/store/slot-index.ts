@@ -18,10 +18,10 @@ import type { SegmentPool } from "./segment-pool.ts";
 
 const NONE = -1;
 const BUCKET_WORDS = 2;
-/** Special size classes: the slot has no hash table, or has a directory of tables (extendible hashing). */
+/** Markers used in place of a size class: the slot has no hash table, or it has a directory of several. */
 const NO_TABLE = 255;
 const IN_DIRECTORY = 254;
-/** The most buckets in one hash table. Growing to this size moves 1,600 entries in about 20 microseconds. */
+/** The most buckets in one hash table. This keeps a resize short: about 20 microseconds. */
 const CAPACITY_MAX = 2048;
 /** A slot has at most 2^14 hash tables. Beyond that, {@link SlotIndex.hasRoom} returns false. */
 const DEPTH_MAX = 14;
@@ -42,9 +42,9 @@ export class SlotIndex {
   /** Buckets per table for each size class: 4, 6, 8, 12 and so on. The largest table fits in a segment. */
   readonly #capacities: Int32Array;
   /**
-   * By table: its address, size class and entry count. A slot's own table has the slot's number; higher
-   * numbers belong to directories. Every read uses the first two arrays, which are small enough to stay in
-   * the CPU cache.
+   * Three arrays, indexed by hash table number, hold each table's address, size class and entry count. Table
+   * n belongs to hash slot n; higher numbers are the tables of slots that need several. Every read uses the
+   * first two arrays, which are small enough to stay in the CPU cache.
    */
   #addresses = new Int32Array(TABLES_AT_FIRST);
   #classes = new Uint8Array(TABLES_AT_FIRST).fill(NO_TABLE);
@@ -57,8 +57,9 @@ export class SlotIndex {
   readonly #freeDirectories: number[] = [];
 
   /**
-   * Slab allocator state, by page (a segment number): tables in use, head of the free list, first unused
-   * position, and neighbours in the list of its size class. Positions are word indexes in the page's arena.
+   * State of the slab allocator for hash tables, indexed by page. For each page: the number of tables in use,
+   * the head of its free list, its first unused position, and its neighbours in the list of pages of its size
+   * class. Positions are word indexes in the page's buffer.
    */
   readonly #pageTaken: Int32Array;
   readonly #pageFree: Int32Array;
@@ -96,14 +97,14 @@ export class SlotIndex {
     return this.#pageCount;
   }
 
-  /** The first record address with this key hash, or 0. {@link next} continues until the index changes. */
+  /** The address of the first record with this key hash, or 0. {@link next} finds further ones. */
   seek(slot: number, hash: number): number {
     const table = this.#tableOf(slot, hash);
     if (table === NONE) return 0;
     return this.#scan(table, hash, homeOf(hash, this.#capacityOf(table)));
   }
 
-  /** The next record address with the hash of the last successful {@link seek}; 0 for none. */
+  /** The next record address for the hash of the last {@link seek}, or 0. The index must be unchanged. */
   next(): number {
     return this.#scan(this.#soughtTable, this.#soughtHash, this.#soughtAt);
   }
@@ -126,7 +127,7 @@ export class SlotIndex {
     }
   }
 
-  /** Whether {@link insert} would succeed. False only with millions of keys in a slot, or equal hashes. */
+  /** Whether {@link insert} would succeed. False only with millions of keys in a slot, or many collisions. */
   hasRoom(slot: number, hash: number): boolean {
     const table = this.#tableOf(slot, hash);
     if (table === NONE) return true;
@@ -136,7 +137,7 @@ export class SlotIndex {
     return this.#canSplit(table);
   }
 
-  /** Presizes an empty slot's table for `count` entries. The caller keeps two segments of the pool free. */
+  /** Presizes an empty slot's hash table for `count` entries. The pool must have two free segments. */
   maybeBegin(slot: number, count: number): void {
     if (this.#classes[slot] !== NO_TABLE) return;
     const cls = this.#capacities.findIndex((capacity) => Math.floor(capacity * LOAD_MAX) >= count);
@@ -240,7 +241,7 @@ export class SlotIndex {
     this.#capacity = this.#capacityOf(table);
   }
 
-  /** Returns the word index of the bucket that holds `ref`, and opens that bucket's table. */
+  /** Returns the word index of the bucket that holds `ref`, and makes its hash table the current one. */
   #bucketOf(slot: number, hash: number, ref: number): number {
     const table = this.#tableOf(slot, hash);
     assert(table !== NONE, "an index table for the record's slot");
@@ -289,7 +290,7 @@ export class SlotIndex {
     words[this.#offset + gap * BUCKET_WORDS] = 0;
   }
 
-  /** Shrinks a sparse table. This runs during eviction, so it takes no new segment while few are free. */
+  /** Shrinks a mostly empty hash table. Skips that if it needs a new segment while memory is short. */
   #maybeShrink(table: number, count: number): void {
     const cls = this.#classes[table]!;
     if (cls < 2 || count > this.#capacities[cls]! * LOAD_MIN) return;
@@ -313,7 +314,7 @@ export class SlotIndex {
   #canSplit(table: number): boolean {
     const depth = this.#depths[table]!;
     if (depth >= DEPTH_MAX) return false;
-    // Splitting a table helps only if its hashes differ in one of the high bits that select the sub-table.
+    // A table is split by the high bits of its hashes, so splitting helps only if those bits differ.
     this.#open(table);
     const mask = (-1 << (32 - DEPTH_MAX)) & (depth === 0 ? -1 : (1 << (32 - depth)) - 1);
     let [common, seen] = [-1, 0];
@@ -348,7 +349,7 @@ export class SlotIndex {
     if (table !== slot) this.#freeTables.push(table);
   }
 
-  /** Returns the slot's directory, created or doubled to reach `depth`. The caller fills a new directory. */
+  /** Creates or doubles the slot's extendible-hashing directory to reach `depth`. A new one is unfilled. */
   #directoryOf(slot: number, depth: number): Directory {
     if (this.#classes[slot] !== IN_DIRECTORY) {
       const directory = { depth, tables: new Int32Array(2 ** depth) };
@@ -393,8 +394,9 @@ export class SlotIndex {
   }
 
   /**
-   * Slab-allocates a zeroed table of size class `cls`. A freed table's first word links the free list. New
-   * pages are not initialised, because a slot that grows from empty may briefly need one of each size class.
+   * Allocates a zeroed hash table of size class `cls` from the slab allocator. Freed tables form a linked
+   * list through their first word. Only the table is zeroed, not its whole page, because a growing slot may
+   * need a page of each size class for only a moment.
    */
   #allocate(table: number, cls: number): void {
     if (this.#pages[cls] === NONE) this.#addPage(cls);
@@ -462,7 +464,7 @@ function enlarged<T extends Int32Array | Uint16Array | Uint8Array>(before: T, af
   return after;
 }
 
-/** The bucket where probing for a hash begins. Ignores the high bits, which directories use. */
+/** The bucket where probing for a hash begins. Uses the low bits, because the high bits select the table. */
 function homeOf(hash: number, capacity: number): number {
   return ((hash & 0xffff) * capacity) >>> 16;
 }

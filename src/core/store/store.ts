@@ -29,9 +29,9 @@ export const RESERVED_SHARE_MAX = 0.25;
 export const PINNED_SHARE_MAX = 0.5;
 
 export interface MergeOptions {
-  /** The entry is a copy (hint, repair, transfer), not a client's write, so it does not count as a use. */
+  /** The entry comes from another replica, not from a client, so it does not count as a use for eviction. */
   readonly cold?: boolean;
-  /** Stores the entry even if the slot has purged a newer version: the caller knows that it is not stale. */
+  /** Stores the entry even if a newer one was evicted from its hash slot. It must be known to be valid. */
   readonly belowFloor?: boolean;
 }
 
@@ -65,7 +65,7 @@ export interface StoreListener {
 export type MergeResult =
   /** The entry was stored, or exactly this version was already held. */
   | { readonly status: "stored" }
-  /** Rejected as too old. `heldVersion` is the stored entry's version, or the slot's highest purged one. */
+  /** Rejected as too old. `heldVersion` is the key's version, or the highest one evicted from its slot. */
   | { readonly status: "newer"; readonly heldVersion: number }
   /** The entry alone is larger than the store's budget allows. */
   | { readonly status: "full" };
@@ -148,13 +148,13 @@ export interface StoredChange {
   /** The key's previous entry, which may be a tombstone or an expired value. */
   readonly before: Entry | undefined;
   readonly wallMs: number;
-  /** See {@link MergeOptions.cold}. */
+  /** Whether the entry came from another replica (repair or transfer) rather than from a client. */
   readonly isCold: boolean;
-  /** Whether an invalidation already covers the entry. */
+  /** Whether an earlier invalidation by tag or prefix already applies to the entry. */
   readonly isInvalidated: boolean;
 }
 
-/** Why the store removed a value by itself. `delete`: it was invalidated, or found to be stale. */
+/** Why the store removed a value without a client's write. `delete`: it was invalidated or was stale. */
 export type RemovalCause = "expire" | "evict" | "delete";
 
 /** Observes single keys, with their previous entries, for key events. Must not call back into the store. */
@@ -183,7 +183,7 @@ export interface Store {
   head(slot: Slot, key: string): EntryHead | undefined;
   /** The key's unexpired, possibly stale value; never a tombstone. Counts as a use for eviction. */
   get(slot: Slot, key: string, wallMs: number): Entry | undefined;
-  /** Optionally returns a value from {@link Store.get} that is no longer referenced, for buffer reuse. */
+  /** Hands back a value from {@link Store.get} that is no longer needed, so its buffer can be reused. */
   giveBack?(value: Uint8Array): void;
   /** Stores `entry` if it is newer than the key's current entry (last write wins). */
   merge(slot: Slot, entry: Entry, wallMs: number, options?: MergeOptions): MergeResult;
@@ -203,26 +203,26 @@ export interface Store {
   /** Counts a read of the value with that key hash, as {@link Store.get} does, to delay its eviction. */
   countRead(slot: Slot, hash: number): void;
 
-  /** Makes the key's next read notify {@link StoreListener.used}, even if its use count is at the maximum. */
+  /** Makes the key's next read call {@link StoreListener.used}. Reads of a hot key normally do not. */
   reportNextRead(slot: Slot, hash: number): void;
 
   /** Makes the next read of every key call {@link StoreListener.used}. Constant cost. */
   reportNextReads(): void;
 
-  /** The key hashes of the slot's values, each repeated as many times as its S3-FIFO use count. */
+  /** The key hashes of the slot's values. Each appears once per recent read, up to three times. */
   usedHashes(slot: Slot): readonly number[];
 
   /**
    * Applies an eviction that another replica reported: removes exactly that version of the key. A pinned
-   * entry is removed only if `isFinal`. An older value is kept, because it may belong to another key with the
-   * same hash, or the evicted version may never have been acknowledged.
+   * entry is removed only if `isFinal`, which a quorum read sets. An older value is kept: it may belong to
+   * another key with the same hash, or the evicted write may never have been acknowledged.
    */
   applyPurge(purged: HashedVersion, isFinal: boolean): PurgeResult;
 
-  /** Removes a stale entry and rejects its version from now on. Does not notify the listener. */
+  /** Removes a stale entry, and rejects its version from now on. Other replicas are not told. */
   discard(slot: Slot, key: string): void;
 
-  /** The highest version evicted, dropped or cleared from the slot, or 0. New keys must exceed it. */
+  /** The highest version evicted or cleared from the hash slot, or 0. A new key needs a higher version. */
   floor(slot: Slot): number;
   /** The version up to which `clear` has removed the slot's entries; 0 for none. */
   clearedVersion(slot: Slot): number;
@@ -235,15 +235,15 @@ export interface Store {
   /** Iterates over the slot's values and tombstones, unordered. The store must not change meanwhile. */
   entries(slot: Slot): Iterable<Entry>;
   /**
-   * Zero-copy alternative to {@link Store.entries}, many times faster: passes entries to `taker` in the order
-   * of {@link Store.heads} until it is full, and returns how many. Does not apply invalidation rules.
+   * Fast zero-copy alternative to {@link Store.entries}. Passes entries to `taker` until `taker` is full, in
+   * the order of {@link Store.heads}, and returns their number. Includes invalidated entries.
    */
   pack?(slot: Slot, taker: EntrySink): number;
   /** Presizes the slot for `count` entries that are about to arrive. */
   expect?(slot: Slot, count: number): void;
   /**
-   * Fast path of {@link Store.merge} for loading snapshots. It stores only a plain value under a new key,
-   * even if the slot has purged a newer version. For any other entry it stores nothing and returns false.
+   * Fast path of {@link Store.merge} for loading snapshots. It handles only a plain value whose key is not in
+   * the store, and returns false for any other entry. It skips the check against evicted versions.
    */
   mergePacked?(slot: Slot, entry: PackedEntry, wallMs: number): boolean;
   /**
@@ -253,17 +253,17 @@ export interface Store {
   heads(slot: Slot): Iterable<EntryHead>;
   /** The number of values in the slot. */
   count(slot: Slot): number;
-  /** The number of values of one numbered database, in the slot or else in all. Constant cost. */
+  /** The number of values in a numbered database: in one hash slot, or in all. Constant cost. */
   countIn(database: number, slot?: Slot): number;
   /** An order-independent digest of the slot's keys and versions, for anti-entropy. Constant cost. */
   digest(slot: Slot): SlotDigest;
-  /** Removes the slot's entries and forgets its purged versions, when this node stops being its replica. */
+  /** Removes a hash slot's entries and its eviction history, when this node stops being its replica. */
   drop(slot: Slot): void;
   /**
-   * Does at most `budget` units of maintenance: turns expired values into tombstones and drops old ones.
+   * Does at most `budget` units of maintenance: turns expired values into tombstones, drops old tombstones.
    *
-   * @returns When there is work again, in wall ms; `Infinity` for never. An engine that throttles its scans
-   * may return a time later than the next expiry.
+   * @returns When to call again, in wall-clock ms; `Infinity` for never. This may be later than the next
+   * expiry, because the store limits the CPU time of its scans.
    */
   sweep(wallMs: number, budget: number): number;
   /** A read-only view of the invalidation rules; {@link Store.invalidate} adds to them. */
@@ -271,9 +271,9 @@ export interface Store {
   /** Adds invalidation rules, at a cost independent of the entries matched. Returns whether any was new. */
   invalidate(rules: InvalidationRules): boolean;
   /**
-   * Reserves `bytes` of the budget for the node's other data, replacing the previous reservation. Later
-   * writes free the space. Returns false, and changes nothing, above {@link RESERVED_SHARE_MAX} of the
-   * budget.
+   * Sets aside `bytes` of the memory budget for data outside the store, replacing the previous amount. The
+   * store frees that memory during later writes. Returns false, and changes nothing, if `bytes` exceeds
+   * {@link RESERVED_SHARE_MAX} of the budget.
    */
   reserve(bytes: number): boolean;
   stats(): StoreStats;

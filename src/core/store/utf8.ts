@@ -14,7 +14,7 @@ export function utf8Length(text: string): number {
   return length;
 }
 
-/** Writes `text` from the first word on; there must be room. The last word is padded with zeros. */
+/** Encodes `text` as UTF-8 into `words`, which must be large enough. Pads the last word with zeros. */
 export function writeUtf8(text: string, words: Int32Array): void {
   let at = 0;
   const put = (byte: number): void => {
@@ -43,7 +43,7 @@ export function writeUtf8(text: string, words: Int32Array): void {
   }
 }
 
-/** Decodes `length` bytes at word `start`, as {@link writeUtf8} wrote them. At most a few thousand bytes. */
+/** Decodes `length` bytes of UTF-8, starting at word `start`. Only for up to a few thousand bytes. */
 export function readUtf8(words: Int32Array, start: number, length: number): string {
   const units: number[] = [];
   let at = 0;

@@ -7,7 +7,7 @@
 // garbage collector busy. A caller that has sent such a value and holds the only reference may give its
 // buffer back for reuse.
 
-/** Size of the buffer that small values share. It bounds the memory that one retained value keeps alive. */
+/** Size of the buffer that small values share. Holding on to one value keeps the whole buffer alive. */
 const SHARED_BYTES = 64 * 1024;
 /** Larger values get their own buffer, so that little space is wasted at the end of a shared buffer. */
 const SHARED_VALUE_BYTES_MAX = 4 * 1024;
@@ -22,7 +22,7 @@ const LOOP_WORDS_MAX = 64;
 export class ValueBuffers {
   #buffer = new ArrayBuffer(0);
   #shared = new Int32Array(this.#buffer);
-  /** Words used in the shared buffer. */
+  /** How many 32-bit words of the buffer for small values are in use. */
   #used = 0;
   readonly #spares: ArrayBuffer[] = [];
   #spareBytes = 0;
