@@ -31,7 +31,7 @@ export class Transaction {
   #left: number;
   #isDeciding = false;
 
-  /** @param answer Called once. The outcome is true if all items were applied, and false if none was. */
+  /** @param answer Called once, with outcome true if the transaction committed and false on a conflict. */
   constructor(
     transactions: Transactions,
     call: TransactionsParts["call"],
@@ -62,7 +62,7 @@ export class Transaction {
     if (this.#isDeciding) return;
     this.#left--;
     if (reply.kind === "failed") {
-      // The transaction was certainly not applied: only this node could have committed it.
+      // A key could not be prepared. Only this node may commit, so the transaction is certainly not applied.
       const { code, message, elsewhere } = reply;
       this.#decide(false, { status: "failed", code, message, applied: "no", elsewhere }, now);
     } else if (reply.kind === "got" || reply.outcome !== true) {
@@ -72,7 +72,7 @@ export class Transaction {
     }
   }
 
-  /** @param otherwise The result to report if the transaction is aborted. */
+  /** Writes the commit or abort decision. `otherwise` is the result to report if the transaction aborts. */
   #decide(isCommitted: boolean, otherwise: WriteResult, now: Now): void {
     this.#isDeciding = true;
     const { record, items, untilMs, isRepeat } = this.#plan;

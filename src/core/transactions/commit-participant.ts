@@ -47,19 +47,19 @@ import type { EntryHead, Store } from "../store/store.ts";
 const ABORT_AFTER_MS = 1_000;
 const ABORT_UNREACHABLE_MS = 200;
 /**
- * TTL of a transaction's commit record. Two minutes suffice: a node that cannot reach the record for one
- * minute is evicted from the ring, and copies its data again.
+ * TTL of a transaction's commit record. Two minutes suffice: a node that is cut off for one minute is removed
+ * from the ring and must copy its data again, so it no longer needs the record.
  */
 const RECORD_MS = 120_000;
-/** After this long, a missing commit record may have expired, so the transaction's outcome is unknown. */
+/** This long after a key was prepared, a missing commit record proves nothing: it may have expired. */
 const LOST_MS = 90_000;
-/** TTL of a record loaded from a snapshot, counted from the load, however long the node was down. */
+/** TTL of a transaction's commit record that is loaded from a snapshot, counted from the time of loading. */
 const LOADED_RECORD_MS = 900_000;
-/** For this long after a full cluster restart, a missing commit record means that none was ever written. */
+/** For this long after all nodes restart, a transaction without a commit record counts as undecided. */
 const RESTART_GRACE_MS = 600_000;
-/** Bound on cached outcomes. Past it the oldest is dropped, and its record is read again when needed. */
+/** The most transaction outcomes cached. Beyond it the oldest is dropped, and looked up again if needed. */
 const OUTCOMES_MAX = 20_000;
-/** Bound on tracked undecided transactions. Further ones are resolved when their keys are accessed. */
+/** The most undecided transactions tracked. Further ones are resolved only when their keys are accessed. */
 const OPEN_MAX = 20_000;
 
 const COMMITTED = Uint8Array.of(1);
@@ -71,7 +71,7 @@ export type OwnRequest =
   | { readonly kind: "write"; readonly key: string; readonly change: Change; readonly notAfter: number };
 export type OwnReply = GetReply | WriteReply | Failure;
 
-/** Receives a record's outcome: `undefined` if there is no record, "unknown" if it cannot be read. */
+/** Receives a transaction's outcome: `undefined` if it has no commit record, "unknown" if the read fails. */
 type OnRecord = (outcome: TransactionOutcome | undefined | "unknown", now: Now) => void;
 
 export interface TransactionsParts {
@@ -106,7 +106,7 @@ export class Transactions implements PreparedValues {
   /** Decided and undecided transactions by record key. Both maps are ordered oldest first. */
   readonly #outcomes = new Map<string, TransactionOutcome>();
   readonly #open = new Map<string, Open>();
-  /** One long-lived iterator: a new one would have to skip over all deleted entries each time. */
+  /** Yields the oldest cached outcome. It is reused because a new Map iterator must skip deleted entries. */
   readonly #oldestOutcomes = this.#outcomes.keys();
 
   constructor(parts: TransactionsParts) {
@@ -131,7 +131,7 @@ export class Transactions implements PreparedValues {
       this.#openFor({ record, preparedMs }, now).keys.add(entry.key);
   }
 
-  /** Resumes tracking the transactions of keys loaded from a snapshot or a slot copy. Empties `keys`. */
+  /** Tracks the undecided transactions of keys from a snapshot or another replica. Empties `keys`. */
   resume(keys: Set<string>, now: Now): void {
     for (const key of keys) {
       const entry = this.#parts.store.peek(slotOfKey(key), key);
@@ -221,7 +221,7 @@ export class Transactions implements PreparedValues {
     this.#parts.call({ kind: "get", key: record }, answered, now);
   }
 
-  /** Like {@link #readRecord}, but reports "lost" if the record is missing and may have expired. */
+  /** Looks up the transaction's outcome: "lost" if its commit record is missing and may have expired. */
   #readRecordOrLost(
     { record, preparedMs }: Pick<Prepared, "record" | "preparedMs">,
     now: Now,
@@ -232,7 +232,7 @@ export class Transactions implements PreparedValues {
     );
   }
 
-  /** Sends the outcome to every current and incoming replica of the keys. */
+  /** Sends the transaction's outcome to all replicas of its keys, and to members about to become replicas. */
   end(record: string, isCommitted: boolean, keys: readonly string[], now: Now): void {
     const { view, outbox } = this.#parts;
     const byMember = new Map<MemberId, string[]>();
@@ -316,7 +316,7 @@ export class Transactions implements PreparedValues {
       );
   }
 
-  /** Whether the record of a value prepared at `preparedMs` may have expired. */
+  /** Whether the commit record of a transaction that was prepared at `preparedMs` may have expired. */
   #isLost(preparedMs: number, { wallMs }: Now): boolean {
     const restartedMs = this.#parts.restartedMs();
     const isInterrupted =
@@ -326,10 +326,10 @@ export class Transactions implements PreparedValues {
 }
 
 /**
- * Returns a snapshot entry as it should be loaded. A transaction record gets a longer TTL, so that it lasts
- * until all its keys have been committed or rolled back.
+ * Adjusts an entry that is loaded from a snapshot. A transaction's commit record gets a longer TTL, so that
+ * it lasts until all the transaction's keys are committed or rolled back.
  *
- * @param writtenMs When the snapshot was written. A record's TTL is extended only once.
+ * @param writtenMs When the snapshot was written. Shows whether the TTL was already extended once.
  */
 export function asLoaded(
   entry: Entry,
