@@ -35,7 +35,7 @@ export interface AppliedBatch {
 
 export interface DecisionInputs {
   readonly wallMs: number;
-  /** The size that a collection may reach. */
+  /** The largest size in bytes to which an edit may grow a hash, set or sorted set. */
   readonly valueBytesMax: number;
   /**
    * Whether a delete that finds nothing still writes a tombstone, because another replica may hold the value.
@@ -63,8 +63,8 @@ export function applyBatch(
   for (const request of requests) {
     const { key, change } = request;
     const current = isInvalidated(change) ? undefined : currentFor(change, latest, wallMs);
-    // Readers see a load placeholder or a stale value as a miss. A delete must still replace it, or the load
-    // in flight could store its value.
+    // A stale value or a `getOrSet` placeholder reads as a miss, but a delete must still overwrite it.
+    // Otherwise a loader that is still running could store its value after the delete.
     const needsTombstone =
       change.type === "delete" && (alwaysWritesTombstone || (latest !== undefined && isKept(latest, wallMs)));
     if (change.type === "edit") editor ??= new BatchEditor(valueBytesMax);
@@ -84,7 +84,7 @@ export function applyBatch(
   return { outcomes, content, operations };
 }
 
-/** The version of a value written earlier in the same batch. No `ifVersion` condition can match it. */
+/** A value written earlier in the same batch has no version yet. No `ifVersion` condition matches this. */
 const NO_VERSION = 0;
 
 function outcomeOf(decision: Decision): ChangeOutcome {
@@ -98,7 +98,7 @@ function tombstoneIf(needsTombstone: boolean, decision: Decision): Decision {
   return { type: "write", outcome: false, value: undefined, format: FOUND_NOTHING, expiresAt: 0 };
 }
 
-/** Encodes a write's result as the number that replicas keep to answer retries, like `rememberedOf`. */
+/** Encodes a write's result as one number, which replicas record so that a retry gets the same result. */
 function numberOf({ outcome }: Extract<Decision, { type: "write" }>, { value, format }: Content): number {
   if (typeof outcome === "number") return outcome;
   return value === undefined ? format : 0;

@@ -11,7 +11,7 @@ const UNREAD: Replaced = Object.freeze({ heldVersion: undefined, isBlind: true }
 /** Starts the write if it needs no read, and returns whether it did. */
 export function maybeWriteBlind(context: TaskContext, write: QuorumWrite, now: Now): boolean {
   const { change, attempt, opClient, opSeq } = write.request;
-  // If this node has already stored the operation, this first attempt is a duplicate message.
+  // A write that this node has already stored is handled as a retry, even if it is marked as attempt 1.
   if (attempt > 1 || context.replica.knows(opClient, opSeq)) return false;
   if (needsCurrent(change) || !isInformed(context, write)) return false;
   write.apply(decide(change, undefined, now.wallMs), UNREAD, now);
@@ -19,9 +19,9 @@ export function maybeWriteBlind(context: TaskContext, write: QuorumWrite, now: N
 }
 
 /**
- * Whether this node can choose a version for the write without reading first. An in-sync replica can: it
- * holds the acknowledged writes, or learns of them when its version is rejected. A replica that is still
- * copying the slot cannot, because it and another such replica might both accept a version that is too old.
+ * Whether this node can choose the write's version without first reading from other replicas. An in-sync
+ * replica can: it has the latest version, or learns of it from a rejection. A replica that is still copying
+ * the hash slot cannot, because two such replicas might both accept a version that is too old.
  */
 function isInformed({ slots }: TaskContext, { request, plan }: QuorumWrite): boolean {
   return request.write === "async" || slots.isInSync(plan.slot);

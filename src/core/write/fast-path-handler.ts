@@ -33,12 +33,12 @@ import { Unconfirmed } from "./unconfirmed-fast-path-writes.ts";
 
 /** How long a replica waits for a client to confirm a fast-path write before it stores hints. */
 const CONFIRMED_MS_MAX = 1_000;
-/** The most unconfirmed fast-path writes per client. Past it, hints are stored for the oldest at once. */
+/** The most unconfirmed fast-path writes per client. Beyond it, the oldest is queued for hinted handoff. */
 const UNCONFIRMED_MAX = 16_384;
 
 /**
- * How far the version of a write with a TTL may lag this node's clock. A client on a resumed machine has a
- * stale clock until it hears from the nodes, and its entries would expire early.
+ * A write with a TTL is rejected if its timestamp is more than this far in the past. After its machine
+ * resumes from sleep, a client's clock may be behind, and its entries would expire too early.
  */
 const BEHIND_MS_MAX = 1_000;
 
@@ -71,8 +71,8 @@ export class DirectWrites {
       reply = replica.replicate(request, NO_MEMBER, now, slot);
     } else {
       reply = { kind: "replicated", id, status: obstacle, counts: false, heldVersion: 0 };
-      // The write can succeed without this replica unless it is the key's first one. This replica would then
-      // lack the write, so flag the slot for anti-entropy.
+      // The write may still succeed on the other replicas, so schedule anti-entropy to fetch it. The key's
+      // first replica need not: the client requires its acknowledgement.
       if (!isFirst) slots.flagForRepair(slot);
     }
     if (reply.status === "stored") this.#remember(client, entry, now);
@@ -81,8 +81,8 @@ export class DirectWrites {
   }
 
   /**
-   * Why this replica must reject a fast-path write, which the client then sends through a coordinator:
-   * `newer` for a conflict on the key, `ring` for any other reason. `undefined` if the write can be stored.
+   * Why this replica must reject a write that a client sent to it directly: `newer` for a conflict on the
+   * key, `ring` for any other reason. The client then uses a coordinator. `undefined` if the write is fine.
    */
   #obstacle({ entry }: Replicate, slot: Slot, now: Now): "newer" | "ring" | undefined {
     const { context, state } = this.#requestContext;
@@ -106,8 +106,8 @@ export class DirectWrites {
   }
 
   /**
-   * Handles a confirmation: all replicas have the client's writes up to `upTo`, except those that it reports
-   * as missed, now or earlier.
+   * Handles a client's confirmation that all replicas have stored its writes up to sequence number `upTo`.
+   * Writes that the client has reported as missed by a replica are queued for hinted handoff instead.
    */
   confirm(client: ClientHandle, { upTo, lacking, namedBefore }: ConfirmRequest, now: Now): void {
     const unconfirmed = this.#unconfirmed.get(client);
@@ -126,7 +126,7 @@ export class DirectWrites {
     this.#storeAllHints(unconfirmed, now);
   }
 
-  /** Stores hints for writes that were not confirmed in time. Called periodically. */
+  /** Queues for hinted handoff the writes that their client has not confirmed in time. */
   review(now: Now): void {
     for (const unconfirmed of this.#unconfirmed.values()) {
       while (unconfirmed.size > 0 && now.monoMs - unconfirmed.firstMs > CONFIRMED_MS_MAX)

@@ -19,7 +19,7 @@ export interface RunningWrite {
   readonly slot: Slot;
   readonly deadlineMs: number;
   readonly replyTo: ReplyTo;
-  /** Whether an earlier try by this node, such as one before a ring change, may have reached a replica. */
+  /** Whether this node may already have sent the write to a replica, for example before a ring change. */
   wasSent: boolean;
 
   answer: (result: WriteResult, now: Now) => void;
@@ -31,8 +31,8 @@ export interface RunningWrite {
 }
 
 /**
- * In-flight writes by operation ID. Hashed by sequence number and chained by client, since few clients are at
- * the same number.
+ * In-flight writes by operation ID (client and sequence number). The map's key is only the sequence number.
+ * Writes of different clients rarely share one, and then form a linked list.
  */
 export class RunningWrites {
   readonly #bySeq = new NumberMap<RunningWrite>();

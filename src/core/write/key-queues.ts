@@ -12,9 +12,9 @@ import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { Now } from "../state-machine.ts";
 import { type Change, isPreparing, mayBeDone, Proposer } from "./paxos-proposer.ts";
 
-/** The most writes in one Paxos batch: the wire limit (`DECIDED_OPERATIONS_MAX`). The rest stay queued. */
+/** The most writes in one Paxos batch, as limited by the message format. Further writes stay queued. */
 const BATCH_CHANGES_MAX = 1_024;
-/** The longest reservation, and so the longest time for which a client that has crashed delays a key. */
+/** The longest that a client may reserve a key. If the client crashes, other writes wait this long. */
 export const RESERVATION_MS_MAX = 200;
 
 export interface QueuedChange extends Change {
@@ -22,7 +22,7 @@ export interface QueuedChange extends Change {
   readonly deadlineMs: number;
 }
 
-/** Starts a write without Paxos, which calls `done` when it no longer needs the key. */
+/** Starts a write that does not use Paxos. It calls `done` to let the key's next queued write start. */
 type SoloWrite = (done: () => void, now: Now) => void;
 
 interface Queue {
@@ -46,7 +46,7 @@ export class KeyQueues {
   readonly #blindWriteCounts = new Map<string, number>();
   /** Keys whose next batch may be ready to start. */
   #due = new Set<string>();
-  /** The reserved keys. Each has a queue. */
+  /** The keys that a client has reserved for its next write. Other writes of such a key stay queued. */
   readonly #reservations = new Map<string, { readonly opClient: number; readonly untilMs: number }>();
 
   constructor(context: TaskContext, ports: KeyQueuesPorts) {
@@ -82,10 +82,10 @@ export class KeyQueues {
     };
   }
 
-  /** Queues a reservation and answers it when it begins. With `holdMs` 0, ends the client's reservation. */
+  /** Reserves the key for a client's next write, once earlier writes are done. `holdMs` 0 releases it. */
   reserve(change: QueuedChange, holdMs: number, now: Now): void {
     const { key, opClient, write } = change.request;
-    // Writes in mode `async` bypass Paxos, so the queue would not recognize the client's `put`.
+    // An `async` write bypasses this queue and could not end a reservation, so it gets none.
     if (holdMs === 0 || write === "async") {
       if (this.#reservations.get(key)?.opClient === opClient) this.#release(key);
       change.answer({ status: "ok", outcome: false }, now);
@@ -100,12 +100,12 @@ export class KeyQueues {
     });
   }
 
-  /** Ends the reservations that have expired. */
+  /** Ends the expired key reservations, so that the writes queued behind them can start. */
   tick(now: Now): void {
     for (const [key, { untilMs }] of this.#reservations) if (untilMs <= now.monoMs) this.#release(key);
   }
 
-  /** When the oldest reservation expires. */
+  /** When the oldest key reservation expires; `Infinity` if there is none. */
   deadline(): number {
     if (this.#reservations.size === 0) return Number.POSITIVE_INFINITY;
     return this.#reservations.values().next().value!.untilMs;
@@ -117,9 +117,9 @@ export class KeyQueues {
   }
 
   /**
-   * Whether the key's queue must wait for the client that reserved it. That client's `put` ends the
-   * reservation and moves to the front. So does the prepare of any transaction, which does not name its
-   * client.
+   * Whether the key's queue must wait for the client that reserved the key. When that client's `put` arrives,
+   * it moves to the front and ends the reservation. A transaction's prepare request does the same: it carries
+   * no client ID, so it may come from that client.
    */
   #isReserved(key: string, { waiting }: Queue): boolean {
     const reservation = this.#reservations.get(key);
@@ -136,7 +136,7 @@ export class KeyQueues {
     return false;
   }
 
-  /** Starts the ready batches. Called after a whole frame is handled, so that its writes share a batch. */
+  /** Starts the queued writes. Called after each network frame, so that the frame's writes share a batch. */
   flush(now: Now): void {
     while (this.#due.size > 0) {
       const due = this.#due;
@@ -182,13 +182,13 @@ export class KeyQueues {
 
   /**
    * Takes the next batch of writes from the queue. They share one write mode, and are all retries or all
-   * first attempts. Writes may be reordered to achieve that: in strict order the two kinds could alternate,
-   * and the resulting tiny batches would not keep up with a busy key.
+   * first attempts. Writes may be reordered for that. Otherwise retries and first attempts could alternate,
+   * and the batches would be too small to keep up with a busy key.
    */
   #takeNext(queue: Queue): readonly QueuedChange[] | SoloWrite | undefined {
     const { waiting } = queue;
     const [first] = waiting;
-    // A transaction's prepare runs alone: the changes after it depend on the transaction's outcome.
+    // A write that prepares a transaction is never batched: later writes depend on the transaction's outcome.
     if (first === undefined || typeof first === "function" || isPreparing(first)) {
       waiting.shift();
       return typeof first === "object" ? [first] : first;

@@ -60,7 +60,7 @@ type Groups = readonly (readonly Change[])[];
 /** A client's write request, queued for a Paxos batch. */
 export interface Change {
   readonly request: WriteRequest;
-  /** Whether an earlier try by this node, such as one before a ring change, may have reached a replica. */
+  /** Whether this node may already have sent the write to a replica, for example before a ring change. */
   readonly wasSent: boolean;
   /** The caller's deadline, after which the change gets no new version; 0 for none. */
   readonly notAfter: number;
@@ -89,13 +89,13 @@ export class Proposer implements WriteRoundOwner {
   readonly #plan: ProposerPlan;
   /** The changes that are not answered yet. */
   #changes: readonly Change[];
-  /** Called when the proposer ends. `again` lists the batches still unanswered, each for a new proposer. */
+  /** Called when the proposer ends. `again` lists the batches that must be proposed again, separately. */
   readonly #done: (again: Groups, now: Now) => void;
   /** The latest replication round, until a quorum has acknowledged it. */
   #round: WriteRound | undefined;
   /** The result for each change, to be sent once a majority has stored the latest proposal. */
   #outcomes: Outcomes = new Map();
-  /** For each Paxos proposal of this batch, in the order sent: the replies to give if it took effect. */
+  /** For each Paxos proposal sent for this batch: the replies that clients get if that proposal succeeded. */
   readonly #sent: Outcomes[] = [];
   /** The operation ID that identifies the batch as a whole. A batch of one write uses that write's own ID. */
   #batchOperation: { readonly opClient: number; readonly opSeq: number } | undefined;
@@ -105,16 +105,16 @@ export class Proposer implements WriteRoundOwner {
   #mayBeStored = false;
   /** The newest version that any replica was found to hold or to have promised. */
   #newest = 0;
-  /** When the promises for the current ballot expire. */
+  /** When the replicas' Paxos promises for the current ballot expire. */
   #untilMs = 0;
-  /** When the latest Paxos accept phase began. The next field counts the rejected accept phases. */
+  /** When the latest Paxos accept phase began. */
   #sentMs = 0;
   #rejections = 0;
   #alwaysWritesTombstone = false;
   /** Whether replicas rejected the batch because a client has retried one of its writes elsewhere. */
   #isFenced = false;
   #isOver = false;
-  /** Retried writes whose outcome could not be looked up in a batch. Each gets its own proposer later. */
+  /** Retried writes whose outcome the batch's lookup left unknown. Each is looked up on its own later. */
   readonly #alone: (readonly Change[])[] = [];
 
   constructor(
@@ -202,7 +202,8 @@ export class Proposer implements WriteRoundOwner {
   }
 
   /**
-   * Waits for the transaction that prepared the key. Another transaction gets a conflict, to avoid deadlock.
+   * Waits for the transaction that has locked the key. If the waiting write belongs to another transaction,
+   * it fails with a conflict instead, which prevents deadlock.
    */
   #waitForTransaction(held: Entry, now: Now): void {
     const [first] = this.#changes;
@@ -214,7 +215,7 @@ export class Proposer implements WriteRoundOwner {
     this.#context.transactions.whenSettled(held, this.#plan.deadlineMs, settled, now);
   }
 
-  /** The local copy says that there is nothing to write. It may be stale, so confirm with a quorum read. */
+  /** Runs a quorum read when the local copy says that there is nothing to write, as it may be stale. */
   #confirm(now: Now): void {
     const { key, slot, deadlineMs } = this.#plan;
     if (this.#changes.some(({ request }) => request.change.type === "delete")) {
@@ -246,7 +247,7 @@ export class Proposer implements WriteRoundOwner {
     const asked = this.#asked(now);
     const plan = { key, slot, deadlineMs, asked, hasWaiters };
     const round = new PrepareRound(this.#context, plan, this.#newest, (promised, at) => {
-      // After a ring change the writes count as retries (`WriteRouter.ringChanged`): prepare again to check.
+      // If the ring changed meanwhile, the writes may have been applied elsewhere. Prepare again to check.
       if (promised.status === "ok" && asked === undefined && this.#isRepeat()) this.#prepareInTime(at);
       else this.#prepareDone(promised, at);
     });
@@ -254,7 +255,7 @@ export class Proposer implements WriteRoundOwner {
     else round.startAfterBackoff(contention, now);
   }
 
-  /** The operation IDs to look up in the prepare phase: the batch's ID, or those of its retried writes. */
+  /** The operation IDs about which to ask the replicas whether they were already applied, if any. */
   #asked(now: Now): RetriedOperations | undefined {
     const begunAts = this.#changes.map(({ request }) => knownBegunAt(request.begunAt, now));
     const begunAt = Math.min(now.monoMs, ...begunAts);
@@ -284,14 +285,16 @@ export class Proposer implements WriteRoundOwner {
     if (this.#changes.length === 0) {
       this.#finish([], now);
     } else if (this.#batchOperation !== undefined && this.#ringId !== this.#context.view.ring?.id) {
-      // The batch did not take effect, but a client may have retried one of its writes elsewhere. The ring
-      // has changed, and new replicas would not detect that duplicate, so look up each write separately.
+      // The batch did not take effect, but a client may have retried one of its writes on another node.
+      // Replicas added by the ring change would not detect that duplicate, so look up each write by its own
+      // ID.
       this.#batchOperation = undefined;
       this.#sent.length = 0;
       this.#isFenced = false;
       this.#prepareInTime(now);
     } else if (this.#isFenced && this.#changes.length > 1) {
-      // One of the writes is being retried elsewhere, but replicas do not say which: retry each half alone.
+      // A client is retrying one of these writes on another node, but replicas do not say which. Split the
+      // batch in half to isolate it.
       const half = this.#changes.length >> 1;
       this.#finish([this.#changes.slice(0, half), this.#changes.slice(half)], now);
     } else if (this.#isFenced) {
@@ -309,8 +312,8 @@ export class Proposer implements WriteRoundOwner {
       const retryOutcome = retryOutcomes[index];
       if (retryOutcome === undefined) left.push(change);
       else if (retryOutcome !== "cannotTell") this.#answerDone(change, retryOutcome, now);
-      // The write's outcome is unknown, so look it up again outside the batch. After a ring change, only the
-      // previous replicas may have a record of it, and they answer for one write per request.
+      // The write's outcome is unknown, so look it up again on its own. After a ring change only the key's
+      // previous replicas may know the write, and they can be asked about just one write per request.
       else if (asked.length > 1) this.#alone.push([change]);
       else change.answer(CANNOT_TELL, now);
     }
@@ -340,7 +343,8 @@ export class Proposer implements WriteRoundOwner {
     const { version, untilMs } = promised;
     const entry = this.#context.transactions.seen(promised.entry);
     if (version === 0) {
-      // The prepare phase used up the ballot to repair the current entry, so restart the proposal.
+      // The prepare phase spent the Paxos ballot on repairing the current entry. Start again with a new
+      // ballot.
       this.start(now);
       return;
     }
@@ -350,7 +354,8 @@ export class Proposer implements WriteRoundOwner {
     const decided = this.#decide(entry, now);
     if (decided === undefined) return;
     const { content } = decided;
-    // Checked before anything is stored: a replica that has not heard of the clear would keep the lock.
+    // Do not grant a lock whose state was lost when most nodes failed. Check before anything is stored: a
+    // replica that does not know of that loss would keep the new lock.
     const isTaking = content !== undefined && !baseOf(entry, now).hadValue;
     if (
       isTaking &&
@@ -368,8 +373,8 @@ export class Proposer implements WriteRoundOwner {
   }
 
   /**
-   * For a batch that changes nothing: rewrites the current entry under the new ballot. Otherwise a version
-   * that an earlier attempt left on some replica could still take effect later.
+   * Rewrites the key's current entry under the new Paxos ballot, for a batch that changes nothing. This
+   * overrides any version that an earlier attempt left on a replica, which could otherwise take effect later.
    */
   #seal({ entry, operations, version }: PrepareSuccess, decided: AppliedBatch, now: Now): void {
     const { key } = this.#plan;
@@ -403,9 +408,9 @@ export class Proposer implements WriteRoundOwner {
   }
 
   /**
-   * The operation ID to store with the new entry. A single write keeps its client's ID; a batch of several
-   * writes has an ID of its own, with a new attempt number for each proposal. An edit of a collection always
-   * counts as a batch: its result cannot be read from the entry, so it must travel in the list of operations.
+   * The operation ID to store with the new entry. A single write keeps its client's ID. A batch gets an ID of
+   * its own, with a new attempt number for each proposal. A collection edit always counts as a batch, because
+   * only a batch carries results that cannot be derived from the entry.
    */
   #writer(outcomes: Outcomes): Pick<Entry, "opClient" | "opSeq" | "opAttempt"> {
     const [change] = this.#changes;
@@ -427,7 +432,7 @@ export class Proposer implements WriteRoundOwner {
     return new Map(this.#changes.map((change, index) => [change, outcomes[index]!]));
   }
 
-  /** If the batch is a single `set` that asked for its new version, the reply that carries that version. */
+  /** Builds the reply for a lone `set` that asked for its new version; `undefined` for any other batch. */
   #toldVersion(version: number): Outcomes | undefined {
     const [only] = this.#changes;
     if (only === undefined || this.#changes.length > 1) return undefined;
@@ -458,7 +463,8 @@ export class Proposer implements WriteRoundOwner {
     const { outbox, acceptor } = this.#context;
     outbox.event({ type: "writeReissued" });
     this.#round?.abandon();
-    // Back off if another proposer is competing. A first rejection usually only means a stale local copy.
+    // Back off if another proposer is competing. A first rejection usually just means that the local copy was
+    // stale, so it is retried at once.
     const isPreempted =
       acceptor.promisedOf(this.#plan.slot, this.#plan.key) > (this.#round?.entry?.version ?? 0);
     const isFirst = this.#rejections++ === 0 && !isPreempted;
@@ -508,7 +514,7 @@ export class Proposer implements WriteRoundOwner {
   }
 }
 
-/** Whether the change prepares its key for a transaction. */
+/** Whether the write is the prepare step of a transaction's two-phase commit. */
 export function isPreparing({ request: { change } }: Pick<Change, "request">): boolean {
   return change.type === "put" && isPrepared(change);
 }
@@ -517,7 +523,7 @@ function isPlain({ request: { change } }: Change): boolean {
   return !needsCurrent(change) && !(change.type === "set" && change.wantsVersion);
 }
 
-/** Whether the write may be stored already: it was sent before, is a retry, or is known to this replica. */
+/** Whether the write may already be applied: it is a retry, was sent before, or was stored on this node. */
 export function mayBeDone(
   { replica }: TaskContext,
   { request: { attempt, opClient, opSeq }, wasSent }: Pick<Change, "request" | "wasSent">,
@@ -528,7 +534,7 @@ export function mayBeDone(
 const CANNOT_TELL = Object.freeze(
   failure(
     "ERR_TIMEOUT",
-    "The write may have been applied: only a replica that is unavailable could tell",
+    "The write may have been applied: the replica that could confirm it is unavailable",
     true,
   ),
 );

@@ -20,7 +20,7 @@ import type { Now } from "../state-machine.ts";
 import { isPrepared } from "../store/entry.ts";
 import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
 
-/** How often a write may lose to concurrent writes of its key before it fails. */
+/** A write fails after replicas have rejected it this many times because of newer concurrent writes. */
 const ROUNDS_MAX = 16;
 
 /**
@@ -45,7 +45,7 @@ export interface WritePlan {
 export interface Replaced {
   /** The key's current version; `undefined` if the key has no entry or was not read. */
   readonly heldVersion: number | undefined;
-  /** Whether the write may replace any older version. If false, only versions up to `heldVersion`. */
+  /** Whether the write may replace any older version. If false, it replaces only up to `heldVersion`. */
   readonly isBlind: boolean;
 }
 
@@ -64,7 +64,7 @@ export class QuorumWrite implements WriteRoundOwner {
   #outcome: Outcome = true;
   /** Whether some replica is known to have stored an earlier attempt of this write. */
   #isStoredSomewhere = false;
-  /** Whether the write is resending an earlier attempt's version instead of a version of its own. */
+  /** Whether this attempt only finishes replicating the entry that an earlier attempt of the write made. */
   #isCompletion = false;
   /** Whether any replica rejected a round because it held a newer version. */
   #wasOvertaken = false;
@@ -88,7 +88,7 @@ export class QuorumWrite implements WriteRoundOwner {
     return { sent: entry, isCompletion: this.#isCompletion, holders, wasOvertaken: this.#wasOvertaken };
   }
 
-  /** Replicates the decision under a new version, or answers at once if it writes nothing. */
+  /** Replicates the write's new value under a new version. Replies at once if there is nothing to write. */
   apply(decision: Decision, { heldVersion, isBlind }: Replaced, now: Now): void {
     if (decision.type !== "write") {
       this.#keep(decision, now);
@@ -132,7 +132,7 @@ export class QuorumWrite implements WriteRoundOwner {
     this.#isStoredSomewhere = true;
   }
 
-  /** Notes a version that a replica holds, so that new versions go above it. */
+  /** Records a version that a replica holds, so that this write's next version is higher. */
   observeHeld(version: number, now: Now): void {
     this.#newestHeld = Math.max(this.#newestHeld, version);
     this.#context.clock.observe(version, now.wallMs);
@@ -166,8 +166,8 @@ export class QuorumWrite implements WriteRoundOwner {
       return;
     }
     this.#context.outbox.event({ type: "writeReissued" });
-    // If a replica may have stored this write, it may have been read and overwritten since. Check that before
-    // resending, or the resend would undo the later writes.
+    // A replica may have stored this write, and later writes may have replaced it. Check that before
+    // resending it with a higher version, or the resend would undo those writes.
     const mustAsk = this.#isCompletion || round.holders.size > 0 || this.request.attempt > 1;
     const isContested = (mustAsk && this.request.write !== "async") || this.#meetsPrepared();
     if (isContested && this.plan.contested !== undefined) {
@@ -205,8 +205,8 @@ export class QuorumWrite implements WriteRoundOwner {
   }
 
   /**
-   * Fails a write whose deadline has passed. Giving it a new version now could overwrite the caller's later
-   * writes. A version that was already sent may still take effect.
+   * Fails a write whose deadline has passed. Sending it again with a new version could overwrite the caller's
+   * later writes. A version that was already sent may still take effect.
    */
   #failTooLate(now: Now): void {
     this.fail("ERR_TIMEOUT", REASONS.callerGone, now);

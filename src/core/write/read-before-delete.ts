@@ -1,6 +1,6 @@
-// Delete probe: asks all replicas before a delete of a key that seems to be missing. The delete needs no
-// tombstone only if no replica has an entry: the majority may have evicted the newest value, while another
-// replica missed it and holds the previous one.
+// Before deleting a key that seems to be missing, the coordinator asks all replicas for it. The tombstone may
+// be skipped only if none has an entry. A majority is not enough: it may have evicted the key while another
+// replica still holds an old value.
 
 import type { Slot } from "../../base/ids.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";

@@ -1,6 +1,6 @@
-// The fast-path writes that one client has not yet confirmed as stored on all replicas, in sequence order.
-// Stored as parallel arrays: V8 would pretenure objects that live this long, and from the old generation they
-// would keep alive everything that they refer to.
+// The writes that one client sent directly to the replicas, and has not yet confirmed as stored on all of
+// them. They are kept in parallel arrays rather than as objects. V8 would allocate such long-lived objects in
+// the old generation, where they keep everything that they refer to alive until a major collection.
 
 import type { Entry } from "../messages/values.ts";
 
@@ -11,7 +11,7 @@ export class Unconfirmed {
   readonly #keys: string[] = [];
   readonly #seqs: number[] = [];
   readonly #timesMs: number[] = [];
-  /** Index of the oldest write; earlier elements have been taken. */
+  /** Index of the oldest unconfirmed write. The array elements before it are no longer used. */
   #head = 0;
 
   get size(): number {
@@ -40,7 +40,7 @@ export class Unconfirmed {
   /** Removes the oldest write and returns its key. */
   takeFirst(): string {
     const key = this.#keys[this.#head++]!;
-    // Remove the taken elements once they fill half of the arrays, which costs amortized constant time.
+    // Compact the arrays once half of their elements are unused. That costs amortized constant time.
     if (2 * this.#head > this.#keys.length) {
       for (const column of [this.#keys, this.#seqs, this.#timesMs]) column.splice(0, this.#head);
       this.#head = 0;

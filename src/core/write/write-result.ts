@@ -19,13 +19,12 @@ type WriteFailure = Extract<WriteResult, { status: "failed" }>;
 export const REASONS = Object.freeze({
   noMajority: "No majority of the key's replicas can be reached",
   notAcknowledged: "Not enough replicas acknowledged the write in time",
-  takenOver: "Another attempt of this write took over",
-  mayBeHeld:
-    "The lock's state was lost with most of the nodes, so it cannot be taken until one lease has passed",
+  takenOver: "This attempt of the write was cancelled because the client has retried it",
+  mayBeHeld: "Most nodes failed and the lock may still be held: try again after one lease duration",
   callerGone: "The write's deadline expired before it could be applied",
 });
 
-/** A failure that may be retried at another node. If a replica may hold the write, it is a timeout. */
+/** Builds an error that lets the client retry on another node. With `mayBeStored`, it is `ERR_TIMEOUT`. */
 export function failure(code: ErrorCode, message: string, mayBeStored: boolean): WriteFailure {
   const applied = mayBeStored ? "maybe" : "no";
   return { status: "failed", code: mayBeStored ? "ERR_TIMEOUT" : code, message, applied, elsewhere: true };

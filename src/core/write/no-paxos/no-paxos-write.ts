@@ -46,14 +46,14 @@ const TOMBSTONE = Object.freeze({
   expiresAt: 0,
 } as const);
 
-/** Reads what one attempt of a write depends on, and decides what its {@link QuorumWrite} replicates. */
+/** One attempt of a conditional or retried write without Paxos: reads the key, then replicates the result. */
 export class NoPaxosWrite {
   readonly #context: TaskContext;
   readonly #write: QuorumWrite;
   readonly #request: WriteRequest;
   readonly #slot: Slot;
   readonly #deadlineMs: number;
-  /** The ID of the ring under which this write started, or last asked the replicas about earlier attempts. */
+  /** The ID of the ring when this write began, or when it last asked the replicas about earlier attempts. */
   #askedRingId: RingId | undefined;
   /** Whether this write may already be stored on a replica that has not answered. */
   #mayBeLeft = false;
@@ -80,16 +80,16 @@ export class NoPaxosWrite {
     else this.#readCurrent(now);
   }
 
-  /** After replicas rejected the write, reads what is needed to decide whether to send it again. */
+  /** After replicas rejected the write, reads from them again to decide whether to resend it. */
   recheck(what: Recheck, now: Now): void {
     if (what === "operation") this.#ask(now);
     else this.#readCurrent(now);
   }
 
   /**
-   * Computes the write from the local copy, without a quorum read, if this node wrote that copy and the write
-   * changes it. Replicas reject the result if the copy was stale. A copy written by another node is not
-   * trusted: it may come from an abandoned attempt, which would then be applied twice.
+   * Computes the write from the local copy, without a quorum read. Replicas reject the result if that copy
+   * was stale. A quorum read is still used if the write changes nothing, or if another node wrote the copy:
+   * such a copy may come from an abandoned attempt, which would then be applied twice.
    */
   #decideAlone(now: Now): void {
     const held = this.#context.store.peek(this.#slot, this.#request.key);
@@ -137,7 +137,7 @@ export class NoPaxosWrite {
     } else if (result.entry !== undefined && isWrittenBy(result.entry, this.#request)) {
       this.#haveReadOwn(result.entry, now);
     } else if (this.#askedRingId !== this.#context.view.ring?.id) {
-      // The ring changed. A retry may have run meanwhile, unknown to the new replicas, so check again.
+      // The ring has changed, and a retry of this write may have run on other replicas. Check for one again.
       this.#ask(now);
     } else {
       this.#decide(result.entry, now);
@@ -145,12 +145,12 @@ export class NoPaxosWrite {
   }
 
   /**
-   * Handles a quorum read that found this very write already stored. Read repair has copied it to a majority,
-   * so the write can succeed, but the remaining replicas may still need hints.
+   * Handles a quorum read that found this write already stored. Read repair has copied it to a majority, so
+   * the write can succeed. The remaining replicas get it by hinted handoff.
    */
   #haveReadOwn(stored: Entry, now: Now): void {
     if (leftNewerBehind(stored, this.#write.sent())) {
-      this.#write.failMaybe("An earlier replication round of this write was stored first", now);
+      this.#write.failMaybe("Write outcome unknown: replicas may hold it under two versions", now);
       return;
     }
     const { change, opClient, opSeq } = this.#request;
@@ -245,7 +245,7 @@ export class NoPaxosWrite {
     const heard = (result: ReadResult, at: Now) => {
       if (result.status === "noQuorum") {
         this.#write.failMaybe(
-          "The write was replaced, and no majority of the key's replicas can be reached",
+          "Cannot confirm the write: it was overwritten, and too few replicas can be reached",
           at,
         );
       } else if (result.entry === undefined || compareVersions(result.entry, by) !== 0) {
@@ -294,9 +294,9 @@ export class NoPaxosWrite {
   }
 
   /**
-   * Whether a delete that found no value must still write a tombstone, because another replica may hold one.
-   * That replica may be unreachable, or have a slower clock by which the value has not expired. An `async`
-   * delete asks no other replica, so it assumes the worst if this node ever evicted an entry of the slot.
+   * Whether a delete that found no value must still write a tombstone. It must if another replica may hold a
+   * value, for example one that is unreachable or whose slow clock has not expired the value yet. An `async`
+   * delete asks no other replica, so it writes a tombstone if this node has ever evicted from the hash slot.
    */
   #mayBeElsewhere(held: Entry | undefined): boolean {
     if (this.#request.write === "async")
@@ -305,9 +305,9 @@ export class NoPaxosWrite {
   }
 
   /**
-   * Whether it is unsafe to report "not applied", because a replica that does not answer may have stored an
-   * earlier attempt, which readers could see later. It is safe if the current entry is clearly older than the
-   * call: earlier attempts then saw the same entry, and wrote nothing either.
+   * Whether an earlier attempt of this write may be stored on a replica that does not answer. The write must
+   * then not be reported as "not applied". False if the key has not changed since before the call began:
+   * earlier attempts then saw the same entry, and wrote nothing either.
    */
   #mayResurface(held: Entry | undefined, now: Now): boolean {
     const { attempt, begunAt, write } = this.#request;

@@ -25,7 +25,7 @@ import { compareVersions, isWrittenBy } from "../../store/entry.ts";
 
 /** What the coordinator does next with a retried write. */
 export type Verdict =
-  /** The write is stored under `entry`, which some replicas lack. */
+  /** Some replicas have already stored the write as `entry`. Replicate that entry to the others. */
   | { readonly type: "complete"; readonly entry: Entry; readonly outcome: Outcome }
   | { readonly type: "done"; readonly outcome: Outcome }
   /** The write was applied and then overwritten. It succeeds once a majority holds the entry `by`. */
@@ -42,17 +42,17 @@ export interface AttemptFacts {
   readonly request: WriteRequest;
 
   readonly replicas: number;
-  /** Whether the ring is the one that the attempt began under. */
+  /** Whether the ring is unchanged since this attempt of the write began. */
   readonly isSameRing: boolean;
   /** Whether the coordinator has already asked all replicas and waited for them. */
   readonly askedAll: boolean;
   /** The entry that this attempt sent to the replicas last. */
   readonly sent: Entry | undefined;
-  /** Whether an earlier attempt wrote `sent`, and the current attempt only finishes replicating it. */
+  /** Whether the current attempt only finishes replicating the entry that an earlier attempt wrote. */
   readonly isCompletion: boolean;
   /** The replicas that may have stored the write during the current attempt. */
   readonly holders: MemberSet;
-  /** The entry that the write was computed from. `wasOvertaken`: whether a replica held a newer one. */
+  /** The key's entry from which the write's new value was computed. */
   readonly base: Entry | undefined;
   readonly wasOvertaken: boolean;
 }
@@ -65,7 +65,7 @@ export function judgeEarlierAttempts(result: ReadRoundSuccess, facts: AttemptFac
   const outcome = () => outcomeOf(request.change, recordedResults(knownBy, request));
   if (newest !== undefined && isWrittenBy(newest, request)) {
     if (mustDecideAnew(result, newest, facts, now)) return decideAnew(result, facts, now);
-    if (leftNewerBehind(newest, facts)) return cannotTell("Another attempt of this write was stored first");
+    if (leftNewerBehind(newest, facts)) return cannotTell("Write outcome unknown: two attempts conflict");
     return { type: "complete", entry: newest, outcome: outcome() };
   }
   const inSyncKnownBy = answers.filter((answer) => isReliableWitness(answer) && isKnowing(answer));
@@ -77,15 +77,15 @@ export function judgeEarlierAttempts(result: ReadRoundSuccess, facts: AttemptFac
   if (!dependsOnValue(request) && deniedBy.length >= enough) return { type: "unknown", newest };
   if (knownBy.length > 0 && !isComplete && !askedAll) return { type: "askAll" };
   if (knownBy.length > 0 && !isCertain(result, facts)) {
-    return cannotTell("Some replicas know an earlier attempt of this write and the others cannot be asked");
+    return cannotTell("Write outcome unknown: some replicas stored it, and the others cannot confirm it");
   }
   return { type: "unknown", newest };
 }
 
 /**
- * Whether the current attempt sent a newer version of the write than `stored`, and some replica may hold it.
- * If so, this attempt must not report `stored` as the result: the newer version could resurface and undo
- * later writes. Only a further retry can cancel the newer version.
+ * Whether the current attempt sent the write under a newer version than `stored`, which a replica may hold.
+ * The attempt must then not report success, because the newer version could resurface and undo later writes.
+ * Only another retry can cancel that version.
  */
 export function leftNewerBehind(
   stored: Entry,
@@ -94,7 +94,7 @@ export function leftNewerBehind(
   return sent !== undefined && !isCompletion && holders.size > 0 && sent.version > stored.version;
 }
 
-/** Whether the current value affects what is written, or whether anything is. A delete removes any value. */
+/** Whether the write's effect depends on the current value. False for a delete, which removes any value. */
 function dependsOnValue({ change }: WriteRequest): boolean {
   return needsCurrent(change) && change.type !== "delete";
 }
@@ -104,12 +104,12 @@ function isReliableWitness({ reply }: Answer): boolean {
 }
 
 /**
- * Whether a write that only a minority stored can count as applied and then overwritten by `newest`. That is
- * true unless a newer write was acknowledged before this write's call began.
+ * Whether a write that only a minority stored may be reported as applied and then overwritten by `newest`.
+ * That is correct unless a newer write was acknowledged before this write's call began.
  *
- * At least two replicas lacked any newer write at that time: this write's coordinator, and a replica that
- * accepted it. With up to four replicas, at most one can lack an acknowledged write, so there was none. This
- * does not apply to a write that depends on the current value, which always needs a majority.
+ * Two replicas had no newer write at that time: this write's coordinator, and a replica that accepted it.
+ * With up to four replicas, the rest are no majority, so no newer write had been acknowledged. A write that
+ * depends on the current value never qualifies: it always needs a majority.
  */
 function wasReplaced(
   inSyncKnownBy: readonly Answer[],
@@ -126,18 +126,18 @@ function cannotTell(message: string): Verdict {
 }
 
 /**
- * Whether the replies settle if the write was applied. All replicas must have answered. It must be the first
- * attempt, since a replica may have restarted and forgotten an earlier one. And the ring must be unchanged,
- * since a retry may have run on other replicas.
+ * Whether the replies prove whether the write was applied. That needs an answer from every replica. It also
+ * needs a first attempt, because a restarted replica forgets earlier attempts. Finally the ring must be
+ * unchanged, or a retry may have run on other replicas.
  */
 function isCertain({ isComplete }: ReadRoundSuccess, { request, isSameRing }: AttemptFacts): boolean {
   return isComplete && request.attempt === 1 && isSameRing;
 }
 
 /**
- * Whether the write must be recomputed, because other replicas hold a write that it did not see and would
- * undo. If the current attempt produced `newest`, a replica's rejection shows this. If an earlier attempt
- * did, the write is applied to the other replicas' entry, and the result is compared with `newest`.
+ * Whether the write must be recomputed, because it would undo another write that it did not see. If the
+ * current attempt wrote `newest`, a rejection by a replica reveals such a write. If an earlier attempt did,
+ * the write is recomputed on the other replicas' entry to see whether the result differs from `newest`.
  */
 function mustDecideAnew(
   { answers }: ReadRoundSuccess,
@@ -164,14 +164,14 @@ function decideAnew({ answers, isComplete }: ReadRoundSuccess, facts: AttemptFac
   const isBaseNewest = base !== undefined && (other === undefined || compareVersions(base, other) > 0);
   const held = isBaseNewest ? base : other;
   if (!isBaseNewest && other !== undefined && holdersOf(other, answers).length < majorityOf(replicas)) {
-    // The other entry is on a minority only, so its own write may be in the middle of a retry elsewhere.
-    // Computing a new value from that entry could apply its write twice.
+    // Only a minority holds the other write's entry, so its client may be retrying it on another node.
+    // Building on that entry could apply the other write twice.
     if (!isComplete && !askedAll) return { type: "askAll" };
-    return cannotTell("The write is stored on some replicas, and others hold an unconfirmed version");
+    return cannotTell("Write outcome unknown: some replicas stored it, others an unfinished write");
   }
   if (decide(request.change, currentFor(request.change, held, now.wallMs), now.wallMs).type === "write")
     return { type: "decideAnew", held };
-  return cannotTell("The write is stored on some replicas, and others hold a value that rules it out");
+  return cannotTell("Write outcome unknown: some replicas stored it, others a conflicting value");
 }
 
 /** Returns the replicas' replies with any entry that this write itself stored blanked out. */
