@@ -7,7 +7,7 @@
 /** The node supports load leases (stampede protection), entry metadata and invalidation by tag. */
 export const LOADS = "loads";
 
-/** Linearizable conditional writes by Paxos (`write/paxos-proposer.ts`). */
+/** Capability: the node runs conditional writes atomically, by Paxos (`write/paxos-proposer.ts`). */
 export const EXACT = "exact";
 
 /** The node supports multi-key transactions (`transactions/commit-participant.ts`). */
@@ -19,22 +19,25 @@ export const SNAPSHOTS = "snapshots";
 /** A client may poll the node for changed keys, to invalidate its near cache (`store/change-log.ts`). */
 export const FOLLOW = "follow";
 
-/** Nodes tell each other which build they run. */
+/** Capability: the node tells its peers which Ringhold release it runs. */
 export const ABOUT = "about";
 
-/** The node notifies lock waiters (`locks/legacy-lock-waiters.ts`) and returns the version of a `set`. */
+/** Capability: the node tells 0.2.0 clients when a lock is free, and can return the version of a `set`. */
 export const TURNS = "turns";
 
 /** The node accepts unconditional writes sent by a client to each replica (`write/fast-path-handler.ts`). */
 export const DIRECT = "direct";
 
-/** The node accepts the list of members that left the ring long ago (`membership/departed-members.ts`). */
+/** Capability: the node accepts a list of long-departed members (`membership/departed-members.ts`). */
 export const DEPARTED = "departed";
 
 /** A client accepts incremental topology updates (`topology-updates.ts`). */
 export const TOPOLOGY_NEWS = "topology-news";
 
-/** The node supports eviction and key-use notices between replicas, pinned entries and tagged counters. */
+/**
+ * Capability: the node tells other replicas which keys it evicts and which keys clients read. It also
+ * supports pinned (never evicted) entries, and tags on counters.
+ */
 export const PURGES = "purges";
 
 /** The node tells peers whether its replicas are in sync, for /safez (`node/safe-to-stop-check.ts`). */
@@ -43,7 +46,7 @@ export const SAFETY = "safety";
 /** The node keeps wait queues for distributed locks (`locks/lock-queues.ts`). */
 export const LOCK_QUEUES = "lock-queues";
 
-/** The node invalidates up to a version that the client names, which makes a retry idempotent. */
+/** Capability: a client may choose an invalidation's version, so that a retry spares newer entries. */
 export const INVALIDATE_UP_TO = "invalidate-up-to";
 
 /**
@@ -55,15 +58,15 @@ export const RECOVERY = "recovery";
 /** The node keeps the Redis server's numbered databases and long keys apart (`base/database-keys.ts`). */
 export const DATABASES = "databases";
 
-/** The node applies edits of hashes, sets and sorted sets (`collections/`), and accepts key reservations. */
+/** Capability: the node edits hashes, sets and sorted sets, and lets a client briefly reserve a key. */
 export const COLLECTIONS = "collections";
 
-/** The node serves key events, and pub/sub for SDK clients and for shard channels (`feeds/`). */
+/** Capability: the node offers key change events, pub/sub for SDK clients, and Redis sharded pub/sub. */
 export const EVENTS = "events";
 
 /**
- * Announced by a node that loaded data from a snapshot at startup, which gives it priority to bootstrap a
- * cluster. Unlike other capabilities, it describes the running process and not the build.
+ * A node announces this capability if it loaded a snapshot at startup. Such a node has priority when nodes
+ * choose which of them founds a cluster. Other capabilities depend only on the software release.
  */
 export const IS_WARM = "is-warm";
 

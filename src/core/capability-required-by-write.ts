@@ -4,7 +4,7 @@ import { COLLECTIONS, PURGES, TRANSACTIONS, TURNS } from "./capabilities.ts";
 import { isPinning } from "./eviction/pinned-write-size.ts";
 import { type Change, isTaggedIncrement } from "./messages/values.ts";
 
-/** Returns the capability that the write requires, if any. Clients and nodes add checks of their own. */
+/** The capability that a node needs to accept this write, if any. Callers may require further ones. */
 export function capabilityOfChange(change: Change): string | undefined {
   if (change.type === "edit" || change.type === "reserve") return COLLECTIONS;
   if (isPinning(change) || isTaggedIncrement(change)) return PURGES;

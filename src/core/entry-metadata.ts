@@ -33,7 +33,7 @@ export const METADATA_BYTES_MAX = HASHES_AT + 4 * TAGS_MAX;
 /** The longest tag, in UTF-8 bytes. */
 export const TAG_BYTES_MAX = 255;
 
-/** Header flag for negative caching: the data source has no value. Only loading clients see the entry. */
+/** Header flag for a cached miss: the data source has no value. Only `getOrSet` sees such an entry. */
 const NEGATIVE = 128;
 /** Header flag for a load placeholder: a client is loading the value from the data source. */
 const LOADING = 64;
@@ -55,8 +55,8 @@ export interface Metadata {
   /** At most {@link TAGS_MAX} invalidation tags, each with its hash and its UTF-8 text. */
   readonly tags: readonly { readonly hash: number; readonly text: Uint8Array }[];
   /**
-   * For a value from a `getOrSet` loader: the key's version when the load began. Any invalidation after that
-   * version also applies to the value. @default 0
+   * For a value from a `getOrSet` loader: the key's version when the load began. An invalidation during the
+   * load has a higher version, and so invalidates the loaded value too. @default 0
    */
   readonly since?: number;
   /** Whether this is a negative cache entry. @default false */
@@ -65,7 +65,7 @@ export interface Metadata {
   readonly isEvictionExempt?: boolean;
   /** Whether a caller pinned the value, which also exempts it from eviction. @default false */
   readonly isPinned?: boolean;
-  /** The whole key in UTF-8, for an entry under a shortened key (`io/long-keys.ts`). */
+  /** The original key in UTF-8, if it was too long and the entry is stored under a shortened key. */
   readonly longKey?: Uint8Array;
 }
 
@@ -134,8 +134,8 @@ export function isLoadPlaceholder({ format, value }: Pick<Entry, "format" | "val
 }
 
 /**
- * Added to a lock's lease to give the TTL of its entry, so that the entry of a crashed holder is removed
- * eventually. The margin is large so that clock errors on the nodes do not expire a lock that is still held.
+ * A lock's entry expires this long after the lock's lease, which cleans up after a crashed holder. The margin
+ * is large, so that a node with a wrong clock does not expire a lock that is still held.
  */
 export const LOCK_KEPT_MS = 3_600_000;
 
@@ -246,8 +246,8 @@ export function bareValue<E extends Pick<Entry, "format" | "value">>(entry: E): 
 }
 
 /**
- * Downgrades a value for a node without metadata support: a plain value that expires when it turns stale.
- * `undefined` for tagged values and negative cache entries, which must not be stored without metadata.
+ * Converts a value for a 0.1.0 node, which does not support metadata. The result expires when the value would
+ * turn stale. Returns `undefined` for tagged values and cached misses, which need their metadata.
  */
 export function withoutMetadata<Kept extends Pick<Entry, "format"> & { value: Uint8Array; ttlMs: number }>(
   kept: Kept,
@@ -259,8 +259,8 @@ export function withoutMetadata<Kept extends Pick<Entry, "format"> & { value: Ui
 }
 
 /**
- * Converts an entry to the form that a node without metadata support stores: a negative cache entry becomes a
- * tombstone. Tags can be dropped, because invalidation is unavailable while such a node is in the ring.
+ * Converts an entry to the form that a 0.1.0 node stores: without metadata, and with a tombstone in place of
+ * a cached miss. Losing the tags is safe, because invalidation is disabled while the ring has a 0.1.0 node.
  */
 export function asHeldWithoutMetadata(entry: Entry): Entry {
   if (!hasMetadata(entry.format, entry.value)) return entry;

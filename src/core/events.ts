@@ -42,7 +42,7 @@ export type NodeEvent =
   | { readonly type: "fillStarted"; readonly slots: number }
   | { readonly type: "fillFinished"; readonly slots: number; readonly entries: number; readonly ms: number }
   | { readonly type: "settled"; readonly ringId: RingId }
-  /** Slots were marked in sync although fewer replicas than required were available to copy from. */
+  /** This node began to serve hash slots that it could copy from too few replicas. They may lack writes. */
   | { readonly type: "filledFromFew"; readonly slots: number }
   | { readonly type: "hintStored"; readonly target: MemberId }
   | { readonly type: "hintsReplayed"; readonly target: MemberId; readonly count: number }
@@ -78,8 +78,9 @@ export type NodeEvent =
    */
   | { readonly type: "majorityRecovered"; readonly missing: readonly MemberId[]; readonly slotsKept: number }
   /**
-   * This node discards its data and joins the cluster that replaced its own. `hasDiverged`: this node
-   * accepted writes that the new cluster never saw, so the new cluster's data is discarded too.
+   * A new cluster has replaced this node's cluster, so this node discards its data and joins the new one.
+   * `hasDiverged`: this node accepted writes that the new cluster never saw. The new cluster's data may then
+   * be stale, and is discarded too.
    */
   | { readonly type: "clusterSuperseded"; readonly genesisId: string; readonly hasDiverged: boolean }
   | { readonly type: "leaving" }

@@ -77,16 +77,16 @@ import type { WarmStart } from "./warm-start.ts";
 
 /** Interval of periodic background work that needs no precise timing. */
 const HOUSEKEEPING_MS = 50;
-/** The same interval on an idle node. It equals the heartbeat interval, so both share one wakeup. */
+/** Interval of background work on an idle node. It equals the heartbeat interval, to save wakeups. */
 const HOUSEKEEPING_MS_IDLE = HEARTBEAT_MS;
 /** The most expired entries and old tombstones that one sweep handles: about a millisecond of work. */
 const SWEEP_BUDGET = 500;
-/** The smaller budget of an expiry sweep while the node is serving client requests. */
+/** The most expired entries that one sweep handles while the node is busy with client requests. */
 const SWEEP_BUDGET_SERVING = 100;
-/** The pause between expiry sweeps while expired entries remain. Limits expiry to 50,000 entries a second. */
+/** The pause between two expiry sweeps while work remains. It caps expiry at 50,000 entries a second. */
 const SWEEP_AGAIN_MS = 10;
 
-/** Writes up to this long before a snapshot may be missing from it, due to replication lag and clock skew. */
+/** A snapshot may lack the writes of this many ms before it, because of replication lag and clock skew. */
 const LATE_WRITES_MS = 5_000;
 
 export interface NodeCorePorts {
@@ -179,7 +179,8 @@ export class NodeCore implements Machine<Input, Effect> {
     const parts = {
       ...{ options, hashes, prng, heartbeats, slots },
       formerMembers: () => loaded.formerMembers,
-      // A two-node ring needs no recovery: the survivor has every write, so it can simply evict its peer.
+      // Two nodes need no recovery from a lost majority. The survivor has every write, so it can simply
+      // remove the other node from the ring.
       isAwaitingRecovery: () =>
         options.recover !== "never" &&
         this.#cluster.ringMemberIds().length > 2 &&
@@ -387,19 +388,19 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#cluster.own.ringState === "active";
   }
 
-  /** Whether the process may exit, some time after the input `stop`. */
+  /** Whether the graceful shutdown has finished, so that the process may exit. */
   get mayExit(): boolean {
     return this.#stop.isDone;
   }
 
-  /** Whether this node, while it has no cluster, would join the cluster with this ID. */
+  /** Whether this node would join the cluster with this ID. Used while the node has no cluster yet. */
   wouldJoin(genesisId: string, now: Now): boolean {
     return this.#bootstrap.wouldJoin(genesisId, now);
   }
 
   /**
-   * The cluster ID and ring members to record in a snapshot. `undefined` until all slots of this node are in
-   * sync, because a snapshot taken earlier would be worse than the previous one.
+   * The cluster ID and ring members to record in a snapshot. `undefined` while this node is still copying
+   * data from other replicas: an incomplete snapshot must not replace the previous one.
    */
   get lineage(): Pick<WarmStart, "genesisId" | "members"> | undefined {
     const { ring, membership } = this.#cluster;
@@ -426,9 +427,9 @@ export class NodeCore implements Machine<Input, Effect> {
   }
 
   /**
-   * Fast path for a `get` that needs no other replica: returns the live entry, `undefined` for a miss, or
-   * {@link NOT_ALONE} if the read must go through `step`. It only updates the entry's eviction statistics. As
-   * with `step`, the driver must report any event-loop stall before calling it.
+   * Fast path for a `get` that the local copy can answer. Returns the entry, `undefined` for a miss, or
+   * {@link NOT_ALONE} if the request must go through `step`. Changes only the entry's eviction statistics.
+   * The caller must first report any event-loop stall, as it must before `step`.
    */
   getAlone(key: string, read: ReadScope, realNow: Now): Entry | undefined | typeof NOT_ALONE {
     const now = this.#time.at(realNow);
@@ -436,12 +437,12 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#leapMs > 0 ? NOT_ALONE : this.#coordinator.reads.getAlone(key, read, now);
   }
 
-  /** Returns the value buffer of a sent `got` reply to the store's pool. No other reference may remain. */
+  /** Returns a value's buffer to the store's pool once the reply is sent. Nothing else may refer to it. */
   giveBack(value: Uint8Array): void {
     this.#store.giveBack?.(value);
   }
 
-  /** The cluster's wall time in Unix ms, which decides when entries expire. */
+  /** The wall time that the nodes agree on, in Unix ms. It decides when entries expire. */
   wallMs(realNow: Now): number {
     return this.#time.at(realNow).wallMs;
   }
@@ -452,7 +453,7 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#coordinator.flush(now);
     this.#cluster.refresh(now);
     this.#bootstrap.review(now);
-    // After a client or peer message, check the ring lifecycle only if the state that it depends on changed.
+    // Client and peer messages are frequent, so skip the check for a ring change unless they affect one.
     const isDue = isUpkeep(input) || this.#ringLifecycle.hasProgressed;
     if (isDue && !this.#recovery.isForgetPending) this.#ringLifecycle.advance(now);
     this.#feeds.flush(now);
@@ -509,8 +510,8 @@ export class NodeCore implements Machine<Input, Effect> {
   }
 
   /**
-   * Whether the cluster can lose any one node, judging by the replies to the `checkSafety` input at
-   * `askedMs`. `undefined` while replies are outstanding, for at most `SAFETY_TIMEOUT_MS`.
+   * Whether the cluster can lose any one node without losing data, according to the members' replies to the
+   * check started at `askedMs`. `undefined` while it waits for replies, up to `SAFETY_TIMEOUT_MS`.
    */
   safety(askedMs: number, now: Now): SafetyVerdict | undefined {
     return this.#safety.verdict(this.status(now), askedMs, now);
@@ -523,8 +524,8 @@ export class NodeCore implements Machine<Input, Effect> {
   }
 
   /**
-   * Whether this node may discard slots that could be stale because the ring lost its majority. It keeps them
-   * if writes go to all replicas (`write: "all"`), or if a member can restore them from a snapshot.
+   * Whether this node may discard its possibly stale data after most nodes of the cluster lost theirs. It
+   * keeps the data if writes go to all replicas (`write: "all"`), or if a member has loaded a snapshot.
    */
   #mayForget(): boolean {
     const { recover, defaultWrite } = this.#options;
@@ -553,8 +554,9 @@ export class NodeCore implements Machine<Input, Effect> {
   }
 
   /**
-   * Returns the time that the nodes agree on. If the wall clock jumped forward, the machine may have been
-   * suspended, so this node ends its lease on quorum operations and measures its clock skew again.
+   * Returns the time that the nodes agree on. A forward jump of the wall clock may mean that the machine was
+   * suspended. This node then stops quorum operations until it hears from its peers, and measures its clock
+   * skew again.
    */
   #timeAt(realNow: Now): Now {
     const now = this.#time.at(realNow);
@@ -659,7 +661,8 @@ export class NodeCore implements Machine<Input, Effect> {
   }
 
   #sweep(now: Now): void {
-    // Entries loaded from a snapshot must not expire before this node has checked its clock skew.
+    // Delay expiry until this node has compared its clock with its peers'. A wrong clock could expire the
+    // entries loaded from a snapshot too early.
     const isAlone = this.#loaded.isKept && this.#cluster.ring === undefined;
     if (isAlone || !this.#clockWatch.isTimeKnown(now)) {
       this.#sweepMs = now.monoMs + HOUSEKEEPING_MS;
@@ -751,8 +754,9 @@ export class NodeCore implements Machine<Input, Effect> {
   }
 
   /**
-   * Schedules anti-entropy for slots shared with members that left the ring while unreachable: the writes
-   * that they kept for this node (hints) are lost. Dead members were already handled when they died.
+   * Schedules anti-entropy for the hash slots shared with members that left the ring while unreachable. Such
+   * a member can no longer deliver the writes that this node missed (hinted handoff). Members declared dead
+   * are skipped, because their slots were scheduled when they died.
    */
   #flagSharedWithDeparted(previous: Ring, ring: Ring): void {
     const { membership } = this.#cluster;
@@ -762,7 +766,7 @@ export class NodeCore implements Machine<Input, Effect> {
     }
   }
 
-  /** Asks a replica to run anti-entropy on a slot, unless a ring member runs an older build. */
+  /** Asks a replica to run anti-entropy on a hash slot. Does nothing unless all members support that. */
   #askToCompare(member: MemberId, slot: Slot, now: Now): void {
     const isReplica = this.#cluster.ring?.isReplica(slot, member) === true;
     if (isReplica && this.#cluster.allSupport(PURGES)) this.#hints.addSlot(member, slot, now);
@@ -775,15 +779,15 @@ export class NodeCore implements Machine<Input, Effect> {
   }
 }
 
-/** Whether the input concerns membership or time, as opposed to the high-rate data path. */
+/** Whether the input is a timer or membership event, rather than a request or a replication message. */
 function isUpkeep({ kind }: Input): boolean {
   if (kind === "message") return false;
   return kind !== "client" && kind !== "clientBatch" && kind !== "peer" && kind !== "peerBatch";
 }
 
 /**
- * Generates operation ids for batched writes, in a range that clients never use. The range starts at 1,000
- * times the node's start time in ms, so a restarted node normally reuses no id of its previous process.
+ * Returns a generator of operation IDs for batched writes, from a range that clients never use. The first ID
+ * is derived from the node's start time, so a restarted node normally reuses no ID.
  */
 function operationNames(origin: number, generation: number): TaskContext["nextOperation"] {
   let opSeq = BATCH_SEQ_MIN + 1_000 * (generation % 2 ** 42);

@@ -23,7 +23,10 @@ export interface MembershipOptions {
   readonly suspicionMult: number;
   /** The longest suspicion timeout, as a multiple of the shortest. @default 6 */
   readonly suspicionMaxMult: number;
-  /** Exclusive limit of Lifeguard's local health score, which stretches the probe interval. @default 8 */
+  /**
+   * A node that sees signs of its own slowness probes less often (the Lifeguard extension of SWIM). This is
+   * the largest factor by which it stretches the probe interval. @default 8
+   */
   readonly awarenessMax: number;
   /** Milliseconds between gossip rounds. @default 100 */
   readonly gossipIntervalMs: number;
@@ -38,12 +41,13 @@ export interface MembershipOptions {
   readonly syncIntervalMs: number;
   /** Milliseconds between attempts to reach a dead member or an unknown seed. @default 2000 */
   readonly healIntervalMs: number;
-  /** Milliseconds a member must be dead before it may be evicted. @default 60000 */
+  /** Milliseconds for which a member must be dead before it may be removed from the ring. @default 60000 */
   readonly deadGraceMs: number;
   /**
-   * How many milliseconds a node keeps running quorum operations after it has lost contact with most of the
-   * ring (node/membership-lease.ts). At most `deadGraceMs`. Lower rejects calls sooner in a partition; below
-   * 1000, late heartbeats also cause rejections. @default 5000, or half of `deadGraceMs` where that is less
+   * For how many milliseconds a node keeps running quorum operations after it has lost contact with most
+   * members (node/membership-lease.ts). At most `deadGraceMs`. A lower value rejects calls sooner in a
+   * network partition. Below 1000, a late heartbeat is enough to cause rejections.
+   * @default 5000, or half of `deadGraceMs` if that is less
    */
   readonly leaseMs: number;
   /** The shortest time between two batches of member evictions, in milliseconds. @default 30000 */
@@ -56,7 +60,7 @@ export interface NodeCoreOptions {
   /** The `host:port` that this node advertises to other nodes and clients. */
   readonly address: string;
   readonly zone: string;
-  /** This machine's zone name, used if `zone` is empty and the cluster uses automatic zones. @default "" */
+  /** The zone to use if `zone` is empty and the cluster treats each machine as a zone. @default "" */
   readonly machineZone: string;
   /** This node's relative share of the slots: an integer from 1 to 64. @default 1 */
   readonly weight: number;
@@ -69,7 +73,7 @@ export interface NodeCoreOptions {
   readonly genesisId: string;
   /** Copies of each key, 1 to 7; the same on all nodes. @default 3 */
   readonly replicas: number;
-  /** @default "replaced" */
+  /** When the survivors form a new cluster after most members are lost. @default "replaced" */
   readonly recover: RecoverMode;
   readonly defaultWrite: WriteMode;
   readonly defaultRead: ReadMode;
@@ -86,11 +90,11 @@ export interface ReplicationOptions {
   readonly requestMsMax: number;
   /** The most requests in flight on this node; more are refused with ERR_OVERLOADED. @default 50000 */
   readonly pendingMax: number;
-  /** Versions from a clock that is further ahead than this are refused. @default 500 ms */
+  /** A replica rejects a write whose timestamp is more than this far in the future. @default 500 ms */
   readonly clockSkewMsMax: number;
   /** The most hints kept for one replica. Beyond it, anti-entropy repairs the slot. @default 200000 */
   readonly hintsPerTargetMax: number;
-  /** The most hint bytes for one replica; four times as much in total. @default 64 MiB */
+  /** Size limit of the hinted-handoff queue for one replica; 4 times this for all. @default 64 MiB */
   readonly hintBytesPerTargetMax: number;
   /** How long a hint is kept. After that, anti-entropy repairs its slot. @default 10 minutes */
   readonly hintWindowMs: number;

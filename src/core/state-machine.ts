@@ -31,11 +31,11 @@ export interface Now {
   readonly wallMs: number;
 }
 
-/** An event from outside that the driver feeds to a node's state machine. */
+/** An outside event, such as a message or a timer tick, that a node's state machine must handle. */
 export type Input =
   | { readonly kind: "tick" }
   | { readonly kind: "stall"; readonly ms: number }
-  /** The CPU quota of this process has just paused it. */
+  /** The kernel has just paused this process because it used up its CPU quota. */
   | { readonly kind: "throttled" }
   | { readonly kind: "peer"; readonly from: MemberId; readonly message: PeerMessage }
   | {
@@ -67,8 +67,8 @@ export type Input =
   | { readonly kind: "clientOpened"; readonly client: ClientHandle }
   | { readonly kind: "clientClosed"; readonly client: ClientHandle }
   /**
-   * A peer or gossip connection to a member opened (`isUp`), or the last such connection closed. `address`:
-   * the remote address of an open link, for a member that is not in the table yet.
+   * A connection to a member opened (`isUp`), or the last connection of that kind closed. `address` is the
+   * remote address, which is needed if the member is not in the membership table yet.
    */
   | {
       readonly kind: "link";
@@ -76,18 +76,18 @@ export type Input =
       readonly path: "peer" | "gossip";
       readonly isUp: boolean;
       readonly address?: string;
-      /** The capabilities that both sides of an open link share. @default all of this build */
+      /** The capabilities that both ends of the connection support. @default all that this node supports */
       readonly capabilities?: readonly string[] | "all";
     }
-  /** The result of a seed discovery round (`look` effect): arrives once, with one item per address. */
+  /** The result of dialling the seed addresses, with one item per address. Arrives once per `look`. */
   | { readonly kind: "looked"; readonly sights: readonly DiscoveryResult[] }
-  /** Another node dialled this node, which has not joined a cluster yet. */
+  /** Another node connected to this node before this node had joined a cluster. */
   | { readonly kind: "called"; readonly by: NodeIdentity }
-  /** The cluster ID of the first peer that sent its member list. Ignored once this node has a cluster. */
+  /** The cluster ID from the first peer to send its member list. A node with no cluster adopts it. */
   | { readonly kind: "genesis"; readonly genesisId: string }
-  /** Split brain: a handshake showed that `node` is in a rival cluster, which split off from the same one. */
+  /** Split brain: the cluster has split in two, and a handshake showed that `node` is in the other part. */
   | { readonly kind: "rival"; readonly node: NodeIdentity }
-  /** A dial to the member's address was refused: its machine answers, and no process listens there. */
+  /** The member's machine refused a connection: it is up, but no process listens on the port. */
   | { readonly kind: "refused"; readonly member: MemberId }
   /** Begins a graceful shutdown. `NodeCore.mayExit` says when the process may exit. */
   | { readonly kind: "stop" }
@@ -105,7 +105,7 @@ export interface NodeIdentity {
   readonly address: string;
   /** The node's cluster ID; "" if the node has not joined a cluster. */
   readonly genesisId: string;
-  /** Whether the node can bootstrap a new cluster (membership/bootstrap-election.ts). Older builds cannot. */
+  /** Whether the node takes part in electing a new cluster's founder. Older releases do not. */
   readonly founds: boolean;
   /** Whether the node loaded a snapshot, which gives it priority to bootstrap a cluster. @default false */
   readonly isWarm?: boolean;
@@ -126,7 +126,7 @@ export interface DiscoveryResult {
 /** Identifies one client connection to this node. Unique for the life of the process. */
 export type ClientHandle = number;
 
-/** An action that the state machine asks its driver to perform. */
+/** An action, such as sending a message, that the state machine asks the I/O layer to perform. */
 export type Effect =
   /** Sends a message to a member. The driver drops a message that it cannot deliver. */
   | {
@@ -145,20 +145,20 @@ export type Effect =
     }
   /** Starts a seed discovery round that dials these addresses. The `looked` input reports the result. */
   | { readonly kind: "look"; readonly at: readonly string[] }
-  /** Replies to a client. `isPart`: another node counts this call in its metrics, so this one does not. */
+  /** Replies to a client. With `isPart`, metrics skip the reply, because another node counts the call. */
   | {
       readonly kind: "reply";
       readonly client: ClientHandle;
       readonly message: ClientReply;
       readonly isPart?: boolean;
     }
-  /** Sends all clients the topology update `news`. Older clients get the whole `topology` instead. */
+  /** Tells all clients that the topology changed: `news` is the update, `topology` is for older clients. */
   | { readonly kind: "publish"; readonly topology: Topology; readonly news: Topology | TopologyNews }
   /** An SDK client's pub/sub message, for the Redis clients that subscribe on this node. */
   | ({ readonly kind: "message" } & Omit<ChannelMessage, "format">)
   /** The connection to this member is silent: close it at once and dial again. */
   | { readonly kind: "redial"; readonly member: MemberId; readonly path: "peer" | "gossip" }
-  /** This node abandoned its cluster: close all peer connections and, if `hasClients`, client ones too. */
+  /** This node abandoned its cluster: close all peer connections. With `hasClients`, disconnect clients. */
   | { readonly kind: "unlink"; readonly hasClients?: boolean }
   | { readonly kind: "event"; readonly event: NodeEvent }
   /** This node has left the ring and handed over all its data, so the process may exit. */

@@ -1,5 +1,5 @@
-// A node's status and its view of the cluster: the body of /status, the members table, and the verdicts
-// behind /readyz and /safez. Plain JSON.
+// A node's status and its view of the cluster, as plain JSON: the body of /status, the table of members, and
+// the results of the health checks /readyz and /safez.
 
 import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import { CLUSTER_CAPABILITIES } from "./capabilities.ts";
@@ -19,13 +19,13 @@ export interface MemberStatus extends TopologyMember {
   readonly isReachable: boolean;
   /** Whether the member has copied all slots that the current ring assigns to it. */
   readonly isSettled: boolean;
-  /** The slots whose first replica is this member. `slotsReplicated` counts all slots that it stores. */
+  /** How many hash slots have this member as first replica. `slotsReplicated`: how many it stores. */
   readonly slotsOwned: number;
   readonly slotsReplicated: number;
   /** The fraction of all slots that the member owns, 0 to 1. `shareIdeal` is its fair share by weight. */
   readonly share: number;
   readonly shareIdeal: number;
-  /** The member's build, added by the server. Missing if it is unreachable or runs the first release. */
+  /** The member's software build. Missing if the member is unreachable or runs release 0.1.0. */
   readonly build?: string;
 }
 
@@ -50,13 +50,13 @@ export interface NodeStatus {
   readonly copied: Readonly<CopyCounts>;
   /** How many of this node's slots are still being copied from other replicas. */
   readonly slotsWarming: number;
-  /** For each cluster-wide capability, the members that need an upgrade. Missing in the first release. */
+  /** For each feature that needs all members, the members that lack it. Missing in release 0.1.0. */
   readonly lacking?: Readonly<Record<string, readonly MemberId[]>>;
   /** How many slots lack an in-sync replica, in this node's view. */
   readonly slotsUnderReplicated: number;
   /** How many slots cannot be written because too many replicas are missing. Added after 0.2.0. */
   readonly slotsUnavailable?: number;
-  /** The largest single failure after which all keys can still be written. Added after 0.2.0. */
+  /** The largest failure (zone, machine or process) that leaves all keys writable. Added after 0.2.0. */
   readonly tolerates?: Tolerance;
   /** This node's `recover` option. Added after 0.2.0. */
   readonly recover?: RecoverMode;
@@ -66,7 +66,7 @@ export interface NodeStatus {
   readonly store: StoreStats;
   /** The collections above 128 KiB that this node stored in the last minute. Missing if there are none. */
   readonly largeCollections?: readonly LargeCollection[];
-  /** Client calls in the last few seconds, added by the server. Missing in the first release. */
+  /** Statistics of the client calls in the last few seconds. Missing in release 0.1.0. */
   readonly traffic?: TrafficStatus;
   /** Added by the server, only if the node requires a secret for authentication. */
   readonly secrets?: SecretsStatus;
@@ -79,13 +79,13 @@ export interface NodeStatus {
 /** The CPU quota of the node's cgroup (container), and the kernel's counters of its enforcement. */
 export interface CpuStatus {
   readonly quotaCores: number;
-  /** Quota periods, normally of 100 ms, in which the cgroup ran. */
+  /** The number of CPU quota periods (normally 100 ms each) in which the container ran. */
   readonly periodsTotal: number;
   /** Periods in which the cgroup used up its quota and was paused. */
   readonly throttledPeriodsTotal: number;
 }
 
-/** CPU throttling is reported when it hits more than this share of quota periods, where p99 latency rises. */
+/** A node reports CPU throttling above this share of throttled periods, because p99 latency then rises. */
 export const THROTTLED_SHARE_MAX = 0.1;
 
 /** The share of the periods between two samples in which the node was throttled, from 0 to 1. */
@@ -102,7 +102,7 @@ export interface SnapshotsStatus {
   readonly problem?: string;
 }
 
-/** Recent client traffic. A figure without samples is missing. */
+/** Statistics of recent client calls. An optional field is missing if there were no calls to measure. */
 export interface TrafficStatus {
   readonly callsPerSecond: number;
   /** The fraction of reads that found a value, 0 to 1. */
@@ -111,7 +111,7 @@ export interface TrafficStatus {
   readonly p99Ms?: number;
 }
 
-/** The accepted secrets, by fingerprint, and the members whose secrets differ from the majority's. */
+/** Fingerprints of this node's authentication secrets, and the members that differ from the majority. */
 export interface SecretsStatus {
   readonly inUse: string;
   /** Fingerprints of all accepted secrets, starting with the secret in use. */
@@ -210,7 +210,7 @@ export function countUnderReplicated(
     if (ring.has(id) && id !== self && (liveness !== "alive" || settledRingId !== ring.id)) lacking.add(id);
   }
   if (lacking.size === 0) return slots.warmingCount;
-  // Slots with equal preference lists share one array, so the result can be cached per array.
+  // Hash slots with the same replicas share one array, so the result is cached per array.
   const isLackingByList = new Map<readonly MemberId[], boolean>();
   let count = 0;
   for (let index = 0; index < SLOT_COUNT; index++) {

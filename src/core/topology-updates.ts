@@ -12,8 +12,8 @@ import type { Topology, TopologyMember, TopologyNews } from "./messages/replies.
 const CHANGED_SHARE_MAX = 0.5;
 
 /**
- * Returns the message for clients that know `before`: an incremental update, the whole topology if most
- * members changed, or `undefined` if nothing changed.
+ * Returns the message that brings a client from the topology `before` to `topology`: an incremental update,
+ * the whole topology if most members changed, or `undefined` if nothing changed.
  */
 export function updateOf(before: Topology, topology: Topology): TopologyNews | Topology | undefined {
   const { ringId, members } = topology;

@@ -1,5 +1,5 @@
-// Warm start: the state that a node loads from a snapshot besides its entries, which are already in the
-// store. The entries are not in sync until they have been compared with other replicas
+// Warm start: the cluster state that a node restores from a snapshot, in addition to the cache entries. The
+// restored entries may be stale, so the node first compares them with other replicas
 // (repair/replica-warm-up.ts).
 
 import type { MemberRecord } from "./messages/members.ts";

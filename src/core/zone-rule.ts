@@ -1,5 +1,5 @@
-// Whether the replicas of a slot must be in different zones. The ring places replicas by this rule, and
-// membership uses it to count the replicas that were lost with a zone.
+// Decides whether a key's replicas must be in different zones (failure domains). Replica placement follows
+// this rule. Membership also uses it, to count how many replicas are lost when a zone fails.
 
 /** Whether a slot's replicas must be in different zones (`distinct`), or only where possible. */
 export type ZoneRule = "distinct" | "preferred";
@@ -9,7 +9,10 @@ export interface Zoned {
   readonly zone: string;
 }
 
-/** Chooses `distinct` if there is a zone for each replica and each has at least half the mean zone weight. */
+/**
+ * Returns `distinct` (each replica in its own zone) if there are at least `copies` zones, and no zone has
+ * less than half the average zone weight. Otherwise returns `preferred`.
+ */
 export function computeZoneRule(members: readonly Zoned[], copies: number): ZoneRule {
   const weightOfZone = new Map<string, number>();
   let total = 0;
