@@ -66,8 +66,8 @@ export interface PreparePlan {
   /** Versions left on replicas by abandoned write attempts. The newest valid entry is written over them. */
   readonly dead?: DeadVersions;
   /**
-   * A version that one replica would reject as too old, as an earlier read found. If the key still has this
-   * version, the round stores the entry under a new one, even if that replica is too slow to answer.
+      * For read repair: a version that one replica refuses to store because it is too old. If the key still has
+   * this version, the round writes the value again with a new version, which that replica will accept.
    */
   readonly rejectedVersion?: number | undefined;
 }
