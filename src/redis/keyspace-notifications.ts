@@ -158,15 +158,23 @@ export class KeyspaceNotifications {
     const notification = notificationOf(item, this.flags);
     if (notification === undefined) return;
     if (notification === "gap") {
-      pubSub.notify(Buffer.from(GAP_CHANNEL), Buffer.alloc(0), () => true);
+      this.#publishGap();
+
       return;
     }
     const { database, key, event } = notification;
     const mayRead = ({ access }: Session): boolean =>
       access !== undefined && mayUseKey(access.grants, "read", key);
-    if (this.flags.has("K"))
-      pubSub.notify(Buffer.from(`__keyspace@${database}__:${key}`), Buffer.from(event), mayRead);
+    if (this.flags.has("K")) {
+      const channel = Buffer.from(`__keyspace@${database}__:${key}`);
+      if (!pubSub.notify(channel, Buffer.from(event), mayRead)) this.#publishGap();
+    }
+
     if (this.flags.has("E"))
       pubSub.notify(Buffer.from(`__keyevent@${database}__:${event}`), Buffer.from(key), mayRead);
+  }
+
+  #publishGap(): void {
+    this.#ports.pubSub.notify(Buffer.from(GAP_CHANNEL), Buffer.alloc(0), () => true);
   }
 }

@@ -22,6 +22,12 @@ export const SUBSCRIPTIONS_MAX = 10_000;
  */
 export const PATTERNS_BYTES_MAX = 64 * 1024;
 
+/**
+ * Limit on the work of matching one keyspace notification for one connection: the size of its patterns times
+ * the size of the channel name. Only channels named after a key of over 1,024 bytes can exceed it.
+ */
+const MATCH_COST_MAX = PATTERNS_BYTES_MAX * 1_100;
+
 /** Channel names are kept as Latin-1 text, because they need not be UTF-8. */
 export function channelText(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
@@ -71,16 +77,25 @@ export class PubSub {
     return this.#notifiedChannels.size + this.#notifiedPatterns.size > 0;
   }
 
-  /** Delivers a keyspace notification to this node's subscribers for which `maySee` returns true. */
-  notify(channel: Uint8Array, payload: Uint8Array, maySee: (session: Session) => boolean): void {
+  /**
+   * Delivers a keyspace notification to this node's subscribers for which `maySee` returns true. Returns
+   * false if it skipped a connection whose patterns would take too long to match against the channel name.
+   */
+  notify(channel: Uint8Array, payload: Uint8Array, maySee: (session: Session) => boolean): boolean {
+    let isComplete = true;
+
     const name = channelText(channel);
     for (const session of this.#channels.get(name) ?? [])
       if (maySee(session)) session.push(new PushReply(["message", channel, payload]));
     for (const pattern of this.#notifiedPatterns) {
-      if (this.#globs.get(pattern)?.(name) !== true) continue;
+      const entitled = [...(this.#patterns.get(pattern) ?? [])].filter(maySee);
+      const served = entitled.filter(({ patternsBytes }) => patternsBytes * name.length <= MATCH_COST_MAX);
+      if (served.length < entitled.length) isComplete = false;
+      if (served.length === 0 || this.#globs.get(pattern)?.(name) !== true) continue;
       const reply = new PushReply(["pmessage", channelBytes(pattern), channel, payload]);
-      for (const session of this.#patterns.get(pattern) ?? []) if (maySee(session)) session.push(reply);
+      for (const session of served) session.push(reply);
     }
+    return isComplete;
   }
 
   /** Delivers a message to this node's Redis clients, and returns their number. */
