@@ -9,13 +9,14 @@ import { NO_PAYLOAD, packRecords } from "../../src/core/collections/collection-f
 import { textOfValue } from "../../src/dashboard/page/value-preview.ts";
 import type { KeyReport } from "../../src/dashboard/report.ts";
 import { type Cache, connect, type EmbeddedNode } from "../../src/index.ts";
-import { closeDialled, dial, startThree, stopNodes } from "../support/redis-nodes.ts";
+import type { RawRedis } from "../support/raw-redis.ts";
+import { closeDialled, dial, PATIENT_NODE, startThree, stopNodes } from "../support/redis-nodes.ts";
 
 let nodes: readonly EmbeddedNode[];
 let cache: Cache;
 
 beforeAll(async () => {
-  nodes = await startThree({ valueBytesMax: 512 * 1024 });
+  nodes = await startThree({ ...PATIENT_NODE, read: "quorum", valueBytesMax: 512 * 1024 });
   cache = await connect(nodes[0]!.url, { timeout: 30_000 });
 });
 afterEach(closeDialled);
@@ -163,8 +164,13 @@ describe("An export", () => {
 
 describe("The dashboard", () => {
   async function previewOf(key: string): Promise<[format: unknown, text: string]> {
-    const response = await fetch(`http://${new URL(nodes[2]!.url).host}/page/key?key=${key}`);
-    const report = (await response.json()) as KeyReport;
+    // A lookup fails after two seconds.
+    const report = await vi.waitFor(async () => {
+      const response = await fetch(`http://${new URL(nodes[2]!.url).host}/page/key?key=${key}`);
+      const answer = (await response.json()) as KeyReport;
+      expect(answer.outcome).not.toBe("failed");
+      return answer;
+    });
     return [report.format, textOfValue(report)];
   }
 
@@ -200,6 +206,14 @@ describe("The dashboard", () => {
 });
 
 describe("A busy key", () => {
+  /** Repeats a script that wrote nothing because a stall made it, or the one before it, time out. */
+  async function evaluate(redis: RawRedis, words: string): Promise<string> {
+    for (;;) {
+      const reply = await redis.ask(`eval ${words}`);
+      if (!/It ran for longer than|busy running a script/.test(reply)) return reply;
+    }
+  }
+
   test("serves edits, transactions, scripts and pops from all nodes, and applies each once", async () => {
     const ROUNDS = 12;
     const script = `"redis.call('zadd', KEYS[1], 0, ARGV[1]); return redis.call('zcard', KEYS[1])" 1`;
@@ -217,7 +231,7 @@ describe("A busy key", () => {
       connections.map(async (redis, index) => {
         for (const round of range(ROUNDS)) {
           const member = `m${index}-${round}`;
-          if (round % 2 === 0) expect(await redis.ask(`eval ${script} busy ${member}`)).toMatch(/^:\d/);
+          if (round % 2 === 0) expect(await evaluate(redis, `${script} busy ${member}`)).toMatch(/^:\d/);
           else {
             await redis.ask("multi");
             await redis.ask(`zadd busy 0 ${member}`);

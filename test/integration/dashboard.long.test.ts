@@ -81,7 +81,7 @@ describe.runIf(hasBrowser)("The page", () => {
     const [first] = folder.nodes();
     const { page, problems } = await open(first!.address);
     await degree(page, "safe");
-    const cache = await connect(`ringhold://${first!.address}`);
+    const cache = await connect(`ringhold://${first!.address}`, { timeout: 30_000 });
     await cache.set(MARKUP, { [MARKUP]: MARKUP }, { tags: [MARKUP] });
     await cache.close();
 

@@ -11,7 +11,7 @@ import { GAP_CHANNEL } from "../../src/redis/notification-channels.ts";
 import type { NodeOptions } from "../../src/server/options.ts";
 import { userEntry } from "../../src/server/security/users.ts";
 import type { RawRedis } from "../support/raw-redis.ts";
-import { closeDialled, dial, start, stopNodes } from "../support/redis-nodes.ts";
+import { closeDialled, dial, PATIENT_NODE, start, stopNodes } from "../support/redis-nodes.ts";
 import { bulkStrings } from "../support/redis-words.ts";
 
 const LONG = `query:${"x".repeat(3_000)}`;
@@ -52,7 +52,7 @@ function watched(
   options?: NodeOptions,
 ): Promise<readonly string[]> {
   return withoutGap(async (seen) => {
-    const node = await start(options);
+    const node = await start({ ...PATIENT_NODE, ...options });
     await using cache = await connect(node.url, { timeout: 20_000 });
     const events = cache.watch({ prefix: "" });
     void (async () => {
@@ -73,7 +73,7 @@ function notified(
   { options, login = [] }: { options?: NodeOptions; login?: readonly string[] } = {},
 ): Promise<readonly string[]> {
   return withoutGap(async (seen) => {
-    const node = await start(options);
+    const node = await start({ ...PATIENT_NODE, ...options });
     const subscriber = await dial(node);
     await run(subscriber, ...login, `psubscribe ${GAP_CHANNEL} ${patterns}`);
     void (async () => {

@@ -3,7 +3,7 @@
 
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { type Cache, connect, type EmbeddedNode, type EventStream } from "../../src/index.ts";
-import { closeDialled, dial, start, startThree, stopNodes } from "../support/redis-nodes.ts";
+import { closeDialled, dial, PATIENT_NODE, start, startThree, stopNodes } from "../support/redis-nodes.ts";
 
 const TIMEOUT_MS = 20_000;
 let nodes: readonly EmbeddedNode[];
@@ -11,16 +11,16 @@ let cache: Cache;
 let viewCount = 0;
 
 beforeAll(async () => {
-  nodes = await startThree();
+  nodes = await startThree(PATIENT_NODE);
   cache = await connect(nodes[0]!.url, { timeout: TIMEOUT_MS });
-}, 60_000);
+});
 afterEach(closeDialled);
 afterAll(async () => {
   await cache.close();
   await stopNodes();
-}, 60_000);
+});
 
-/** Runs the calls in a new view, and returns the events up to the key `end`, without repeats. */
+/** Runs the calls in a new view, and returns the events up to the key `end`, without a key's repeats. */
 async function eventsOf(calls: (view: Cache) => Promise<unknown>, last = "set end"): Promise<string[]> {
   for (;;) {
     const view = cache.view(`{v${++viewCount}}`);
@@ -28,9 +28,11 @@ async function eventsOf(calls: (view: Cache) => Promise<unknown>, last = "set en
     await calls(view);
     await view.set("end", 1);
     const seen: string[] = [];
+    const latest = new Map<string, string>();
     for await (const { type, key } of events) {
       if (type === "gap") break;
-      if (seen.at(-1) !== `${type} ${key}`) seen.push(`${type} ${key}`);
+      if (latest.get(key) !== type) seen.push(`${type} ${key}`);
+      latest.set(key, type);
       if (seen.includes("set end") && seen.includes(last)) return seen.filter((each) => each !== "set end");
     }
   }
@@ -143,8 +145,13 @@ test("a Redis client is notified of long keys and collections on any node", asyn
 });
 
 test("in cluster mode, shard commands work on any node and refuse channels of several slots", async () => {
-  const first = await start({ redisCluster: true, name: "c1" });
-  const second = await start({ redisCluster: true, name: "c2", join: new URL(first.url).host });
+  const first = await start({ ...PATIENT_NODE, redisCluster: true, name: "c1" });
+  const second = await start({
+    ...PATIENT_NODE,
+    redisCluster: true,
+    name: "c2",
+    join: new URL(first.url).host,
+  });
   const [subscriber, publisher] = [await dial(first), await dial(second)];
 
   for (const line of ["ssubscribe a b", "sunsubscribe a b"])
@@ -177,4 +184,4 @@ test("a subscription and a watch continue after their node has stopped", async (
     expect(events).toContainEqual({ type: "gap", key: "moving" });
     expect(events.at(-1)).toEqual({ type: "set", key: "moving" });
   });
-}, 60_000);
+});

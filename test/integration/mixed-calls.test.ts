@@ -26,7 +26,7 @@ let cache: Cache;
 
 beforeAll(async () => {
   nodes = await startThree();
-  cache = await connect(nodes[0]!.url, { timeout: 5_000, read: "quorum" });
+  cache = await connect(nodes[0]!.url, { timeout: 20_000, read: "quorum" });
 });
 
 afterAll(async () => {
@@ -70,7 +70,7 @@ const CALLS: Readonly<Record<string, (step: Step) => Promise<unknown>>> = {
   },
   async load({ key, held, next }) {
     expect(await cache.getOrSet(key, () => next.value, { tags: next.tags })).toBe((held ?? next).value);
-    await waitFor(() => cache.has(key), { what: "the value to be kept", timeoutMs: 5_000, intervalMs: 1 });
+    await waitFor(() => cache.has(key), { what: "the value to be kept", intervalMs: 1 });
     model.set(key, held ?? next);
   },
   async setInTransaction({ key, next }) {

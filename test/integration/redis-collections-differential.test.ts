@@ -9,7 +9,7 @@ import { type Servers, startRedisServers } from "../../src/benchmarks/peers/serv
 import type { EmbeddedNode } from "../../src/index.ts";
 import { compareCommands } from "../redis-suite/collection-commands.ts";
 import { RawRedis } from "../support/raw-redis.ts";
-import { closeDialled, closedLater, dial, start, stopNodes } from "../support/redis-nodes.ts";
+import { closeDialled, closedLater, dial, PATIENT_NODE, start, stopNodes } from "../support/redis-nodes.ts";
 
 const program = findRedis();
 
@@ -18,7 +18,7 @@ describe.skipIf(program === undefined)("Collections beside a real server", () =>
   let real: Servers;
 
   beforeAll(async () => {
-    [node, real] = await Promise.all([start(), startRedisServers(1)]);
+    [node, real] = await Promise.all([start(PATIENT_NODE), startRedisServers(1)]);
   });
   afterEach(closeDialled);
   afterAll(async () => {

@@ -7,7 +7,14 @@ import { findRedis } from "../../src/benchmarks/peers/redis-program.ts";
 import type { EmbeddedNode } from "../../src/index.ts";
 import { withRealRedis } from "../redis-suite/real-redis.ts";
 import { RawRedis } from "../support/raw-redis.ts";
-import { closeDialled, closedLater, dial, startThree, stopNodes } from "../support/redis-nodes.ts";
+import {
+  closeDialled,
+  closedLater,
+  dial,
+  PATIENT_NODE,
+  startThree,
+  stopNodes,
+} from "../support/redis-nodes.ts";
 import { bulkStrings, scanAll, send } from "../support/redis-words.ts";
 
 const REDIS = findRedis();
@@ -43,7 +50,7 @@ interface Twin {
 let nodes: readonly EmbeddedNode[];
 
 beforeAll(async () => {
-  if (REDIS !== undefined) nodes = await startThree({ read: "quorum" });
+  if (REDIS !== undefined) nodes = await startThree({ ...PATIENT_NODE, read: "quorum" });
 });
 afterEach(closeDialled);
 afterAll(stopNodes);

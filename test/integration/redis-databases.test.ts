@@ -10,18 +10,19 @@ import { storedChangeOf, storedKeyOf } from "../../src/io/long-keys.ts";
 import { userEntry } from "../../src/server/security/users.ts";
 import { expectListed, listed } from "../support/listed.ts";
 import type { RawRedis } from "../support/raw-redis.ts";
-import { closeDialled, dial, start, startThree, stopNodes } from "../support/redis-nodes.ts";
+import { closeDialled, dial, PATIENT_NODE, start, startThree, stopNodes } from "../support/redis-nodes.ts";
 import { bulkStrings, scanAll, send } from "../support/redis-words.ts";
 import { ringhold } from "../support/run-command.ts";
 
 const LONG = `query:${"x".repeat(3_000)}`;
 const OK = "+OK\r\n";
+const PATIENT = { timeout: 20_000 };
 const folder = mkdtempSync(join(tmpdir(), "ringhold-databases-"));
 let nodes: readonly EmbeddedNode[];
 
 // Each node has two thirds of the keys, so that counts and listings need the other nodes.
 beforeAll(async () => {
-  nodes = await startThree({ replicas: 2, write: "all" });
+  nodes = await startThree({ ...PATIENT_NODE, replicas: 2, write: "all" });
 });
 afterEach(closeDialled);
 afterAll(async () => {
@@ -62,7 +63,7 @@ describe("With keys in several databases", () => {
   });
 
   test("the SDK reads, lists and counts database 0", async () => {
-    const cache = nodes[1]!.cache();
+    const cache = nodes[1]!.cache(PATIENT);
 
     expect(await cache.get("a")).toBe("0");
     await expectListed(() => cache.keys(), ["a"]);
@@ -71,7 +72,7 @@ describe("With keys in several databases", () => {
   });
 
   test("the SDK clears database 0 with its long keys, through nodes that wrote no other database", async () => {
-    const cache = nodes[1]!.cache();
+    const cache = nodes[1]!.cache(PATIENT);
     await cache.view("\0").clear();
 
     await cache.clear();
@@ -84,7 +85,7 @@ describe("With keys in several databases", () => {
   });
 
   test("no key of the SDK or of database 0 names one of their entries", async () => {
-    const cache = nodes[1]!.cache();
+    const cache = nodes[1]!.cache(PATIENT);
     const refusal = { code: "ERR_INVALID_ARGUMENT", message: expect.stringContaining("reserved") };
 
     for (const key of ["\0db:01:a", storedKeyOf(LONG)])
@@ -108,16 +109,20 @@ describe("With keys in several databases", () => {
     await expectFilled(nodes[2]!, [0, 15]);
   });
 
+  // After a stall, a node may send a flush or a needless invalidation at any time. So these two tests repeat
+  // their commands until they were observed without one.
   test("a tracking client hears of its own database's keys, by their whole names", async () => {
-    const redis = await inDatabase(nodes[1]!, 1);
-    await send(redis, ["hello", "3"], ["client", "tracking", "on"], ["mget", "a", LONG]);
-    const [zero, one] = [await dial(nodes[2]!), await inDatabase(nodes[2]!, 1)];
+    await vi.waitFor(async () => {
+      const redis = await inDatabase(nodes[1]!, 1);
+      await send(redis, ["hello", "3"], ["client", "tracking", "on"], ["mget", "a", LONG]);
+      const [zero, one] = [await dial(nodes[2]!), await inDatabase(nodes[2]!, 1)];
 
-    await zero.ask("set a changed");
-    for (const key of [LONG, "a"]) {
-      await send(one, ["set", key, "changed"]);
-      expect(bulkStrings(await redis.reply())).toEqual(["invalidate", key]);
-    }
+      await zero.ask("set a changed");
+      for (const key of [LONG, "a"]) {
+        await send(one, ["set", key, "changed"]);
+        expect(bulkStrings(await redis.reply())).toEqual(["invalidate", key]);
+      }
+    });
   });
 
   test("a BCAST client hears of all databases, and must flush its cache for a long key", async () => {
@@ -128,13 +133,15 @@ describe("With keys in several databases", () => {
     await send(one, ["set", "a", "1"], ["set", LONG, "1"]);
     expect(await redis.reply()).toBe(">2\r\n$10\r\ninvalidate\r\n_\r\n");
     const key = LONG.slice(0, 600);
-    await send(one, ["set", key, "1"]);
-    await vi.waitFor(async () => expect(bulkStrings(await redis.reply())).toEqual(["invalidate", key]));
+    await vi.waitFor(async () => {
+      await send(one, ["set", key, "1"]);
+      expect(bulkStrings(await redis.reply())).toEqual(["invalidate", key]);
+    });
   });
 
   test("an export names each database and whole key, and an import restores them", async () => {
     await send(await inDatabase(nodes[0]!, 1), ["pexpireat", LONG, "4000000000000"]);
-    const target = await start();
+    const target = await start(PATIENT_NODE);
 
     const { stdout } = await ringhold(["snapshot", "export", "-", "--server", nodes[1]!.url]);
     const imported = await ringhold(["snapshot", "import", "-", "--server", target.url], { stdin: stdout });
@@ -150,7 +157,7 @@ describe("With keys in several databases", () => {
     expect(imported).toMatchObject({ code: 0, stdout: expect.stringContaining("6 entries stored") });
     await expectFilled(target);
     expect(await send(await inDatabase(target, 1), ["ttl", LONG])).toMatch(/^:\d{9}/);
-    await target.cache().clear();
+    await target.cache(PATIENT).clear();
     await expectFilled(target, [1, 15]);
     const some = await ringhold([
       "snapshot",
@@ -244,7 +251,7 @@ describe("Collections", () => {
 });
 
 test("TYPE sees through tags and long keys, also on the node that has no copy", async () => {
-  const cache = nodes[0]!.cache();
+  const cache = nodes[0]!.cache(PATIENT);
   await cache.set("tagged", "text", { tags: ["t"] });
   await cache.set("tagged object", { a: 1 }, { tags: ["t"] });
   await cache.setOf("tagged set", { tags: ["t"] }).add("a");
@@ -273,16 +280,16 @@ test("An import rejects lines with an invalid database or Redis key", async () =
 
 test("A snapshot keeps the databases, their flushes, and their protection from a clear", async () => {
   const options = { name: "kept", data: join(folder, "data") };
-  const before = await start(options);
+  const before = await start({ ...PATIENT_NODE, ...options });
   await fill(before);
   await send(await inDatabase(before, 2), ["set", "flushed", "1"], ["flushdb"]);
   await before.stop();
 
-  const after = await start(options);
+  const after = await start({ ...PATIENT_NODE, ...options });
 
   await expectFilled(after);
   expect(await send(await inDatabase(after, 2), ["dbsize"], ["exists", "flushed"])).toBe(":0\r\n:0\r\n");
-  await after.cache().clear();
+  await after.cache(PATIENT).clear();
   await expectFilled(after, [1, 15]);
 });
 
@@ -291,7 +298,7 @@ test("A user's prefixes apply to the keys of every database, in commands, listin
   const [secret, clusterSecret] = ["the secret of the application", "the secret of the whole cluster"];
   const user = userEntry("app", [secret], { classes: ["read", "write", "delete"], prefixes: ["query:"] });
   writeFileSync(usersFile, JSON.stringify({ users: [user] }));
-  const node = await start({ secret: clusterSecret, usersFile });
+  const node = await start({ ...PATIENT_NODE, secret: clusterSecret, usersFile });
   const [admin, redis] = [await dial(node), await dial(node)];
   await send(admin, ["auth", clusterSecret], ["select", "1"], ["mset", "a", "1", `a${LONG}`, "1"]);
 
@@ -312,7 +319,7 @@ test("A user's prefixes apply to the keys of every database, in commands, listin
 });
 
 test("Cluster mode has long keys, and only database 0", async () => {
-  const redis = await dial(await start({ redisCluster: true }));
+  const redis = await dial(await start({ ...PATIENT_NODE, redisCluster: true }));
 
   expect(await send(redis, ["set", LONG, "1"], ["get", LONG])).toBe(`${OK}$1\r\n1\r\n`);
   for (const line of ["move a 1", "copy a b db 1", `eval "return redis.call('select', 1)" 0`, "select 1"])

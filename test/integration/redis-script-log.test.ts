@@ -1,6 +1,6 @@
 import { afterAll, afterEach, expect, test } from "vitest";
 import { ScriptLog } from "../../src/redis/scripts/script-log.ts";
-import { closeDialled, dial, start, stopNodes } from "../support/redis-nodes.ts";
+import { closeDialled, dial, PATIENT_NODE, start, stopNodes } from "../support/redis-nodes.ts";
 import { send } from "../support/redis-words.ts";
 
 afterEach(closeDialled);
@@ -16,7 +16,7 @@ function recorder() {
 
 test("redis.log reaches the node's log once and bounded, also from a script that reruns and fails", async () => {
   const { lines, logger } = recorder();
-  const redis = await dial(await start({ logger }));
+  const redis = await dial(await start({ ...PATIENT_NODE, logger }));
   const script = `redis.log(redis.LOG_DEBUG, 'hidden')
     redis.log(redis.LOG_WARNING, 'é', 7)
     redis.call('get', 'undeclared')

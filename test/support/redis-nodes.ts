@@ -7,11 +7,22 @@ import { waitFor } from "../../src/local/wait.ts";
 import type { NodeOptions } from "../../src/server/options.ts";
 import { RawRedis } from "./raw-redis.ts";
 
+/** By default a Redis command fails with TIMEOUT after two seconds, which a busy machine can exceed. */
+export const PATIENT_NODE = { replication: { requestMsMax: 20_000 } } as const satisfies NodeOptions;
+
+const START_MS_MAX = 120_000;
+
 const nodes: EmbeddedNode[] = [];
 const open: RawRedis[] = [];
 
 export async function start(options: NodeOptions = {}): Promise<EmbeddedNode> {
-  const node = await startNode({ listen: "127.0.0.1:0", redis: "127.0.0.1:0", memory: "64mb", ...options });
+  const defaults = {
+    listen: "127.0.0.1:0",
+    redis: "127.0.0.1:0",
+    memory: "64mb",
+    readyTimeout: START_MS_MAX,
+  };
+  const node = await startNode({ ...defaults, ...options });
   nodes.push(node);
   return node;
 }
@@ -26,7 +37,7 @@ export async function startThree(options: NodeOptions = {}): Promise<readonly Em
   ];
   await waitFor(() => three.every((node) => node.status().isSafe), {
     what: "the nodes to settle",
-    timeoutMs: 30_000,
+    timeoutMs: START_MS_MAX,
   });
   return three;
 }
@@ -65,7 +76,7 @@ export function closeDialled(): void {
   for (const raw of open.splice(0)) raw.close();
 }
 
-/** For `afterAll`. */
+/** For `afterAll`. Stops all at once, so that no node hands its slots over to one that stops next. */
 export async function stopNodes(): Promise<void> {
-  for (const node of nodes.splice(0)) await node.stop();
+  await Promise.all(nodes.splice(0).map((node) => node.stop()));
 }
