@@ -1,12 +1,11 @@
 // Shard channels and keyspace notifications, byte for byte beside a real server in both protocols. Set
 // VALKEY_SERVER to compare with Valkey instead of redis-server.
 
-import { spawn } from "node:child_process";
-import { afterAll, expect, test, vi } from "vitest";
-import { findFreePorts } from "../../src/local/free-port.ts";
+import { afterAll, expect, test } from "vitest";
 import { hasProgram } from "../support/programs.ts";
 import { RawRedis } from "../support/raw-redis.ts";
-import { closeDialled, closedLater, start, stopNodes } from "../support/redis-nodes.ts";
+import { closeDialled, closedLater, PATIENT_NODE, start, stopNodes } from "../support/redis-nodes.ts";
+import { withRealRedis } from "./real-redis.ts";
 
 const SERVER = process.env.VALKEY_SERVER ?? "redis-server";
 const hasServer = await hasProgram(SERVER, ["--version"]);
@@ -39,7 +38,7 @@ const STEPS: readonly (readonly [isSubscriber: boolean, line: string, pushes: nu
 ];
 
 async function transcriptOf(address: string, protocol: number): Promise<readonly string[]> {
-  const subscriber = closedLater(await vi.waitFor(() => RawRedis.open(address)));
+  const subscriber = closedLater(await RawRedis.open(address));
   const other = closedLater(await RawRedis.open(address));
   for (const client of [subscriber, other]) await client.ask(`hello ${protocol}`);
   const transcript: string[] = [];
@@ -56,15 +55,10 @@ afterAll(async () => {
   await stopNodes();
 });
 
-test.runIf(hasServer).for([2, 3])(
-  "replies and pushes equal a real server's in RESP%i",
-  async (protocol, context) => {
-    const address = `127.0.0.1:${(await findFreePorts(1))[0]}`;
-    const flags = ["--bind", "127.0.0.1", "--port", address.split(":")[1]!, "--save", ""];
-    const server = spawn(SERVER, flags, { stdio: "ignore" });
-    context.onTestFinished(() => void server.kill());
-    const node = await start();
+test.runIf(hasServer).for([2, 3])("replies and pushes equal a real server's in RESP%i", (protocol) =>
+  withRealRedis(async (address) => {
+    const node = await start(PATIENT_NODE);
 
     expect(await transcriptOf(node.redisAddress!, protocol)).toEqual(await transcriptOf(address, protocol));
-  },
+  }, SERVER),
 );

@@ -1,7 +1,7 @@
 // A real redis-server on a free loopback port, for the programs that record or compare its replies.
 
 import { spawn } from "node:child_process";
-import { findFreePorts, isPortFree } from "../../src/local/free-port.ts";
+import { findFreePorts } from "../../src/local/free-port.ts";
 import { waitFor } from "../../src/local/wait.ts";
 
 /**
@@ -14,8 +14,12 @@ export async function withRealRedis<T>(
 ): Promise<T> {
   const [port = 0] = await findFreePorts(1);
   const server = spawn(program, ["--port", String(port), "--bind", "127.0.0.1", "--save", ""]);
+  let log = "";
+  server.stdout.setEncoding("utf8").on("data", (text: string) => (log += text));
   try {
-    await waitFor(async () => !(await isPortFree(port)), { what: "redis-server to listen" });
+    // A probe that binds the port could hold it just when the server wants it.
+    const isReady = () => log.includes("Ready to accept connections");
+    await waitFor(isReady, { what: `${program} to listen`, explain: () => log });
     return await use(`127.0.0.1:${port}`);
   } finally {
     server.kill();
