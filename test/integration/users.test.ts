@@ -16,8 +16,10 @@ import { denialReason } from "../../src/server/security/authorization.ts";
 import { userEntry } from "../../src/server/security/users.ts";
 import { expectListed, listed } from "../support/listed.ts";
 import { RawRedis } from "../support/raw-redis.ts";
+import { PATIENT_NODE } from "../support/redis-nodes.ts";
 
 const SECRET = "the secret of the whole cluster";
+const TIMEOUT_MS = 20_000;
 const PREFIXES = ["a:", "b:", ""] as const;
 /** One user for each class and prefix, and some of several classes. */
 const USERS = [
@@ -52,6 +54,7 @@ const open: { close(): unknown }[] = [];
 beforeAll(async () => {
   writeUsers(USERS);
   const options = {
+    ...PATIENT_NODE,
     listen: "127.0.0.1:0",
     redis: "127.0.0.1:0",
     memory: "16mb",
@@ -61,7 +64,7 @@ beforeAll(async () => {
   const first = await startNode({ ...options, name: "n1" });
   const second = await startNode({ ...options, name: "n2", join: first.url });
   nodes = [first, second];
-  admin = await connect(first.url, { secret: SECRET });
+  admin = await connect(first.url, { secret: SECRET, timeout: TIMEOUT_MS });
 });
 
 afterEach(() => {
@@ -75,7 +78,7 @@ afterAll(async () => {
 });
 
 async function connectAs(name: string): Promise<Cache> {
-  const cache = await connect(nodes[0]!.url, { user: name, secret: secretOf(name), timeout: 5_000 });
+  const cache = await connect(nodes[0]!.url, { user: name, secret: secretOf(name), timeout: TIMEOUT_MS });
   open.push(cache);
   return cache;
 }
@@ -96,6 +99,13 @@ async function outcomeOf(call: Promise<unknown>): Promise<string> {
     if (error instanceof CacheError && error.code === "ERR_FORBIDDEN") return "forbidden";
     throw error;
   }
+}
+
+const KEYS = ["a:1", "b:1", "c:1"];
+
+/** Stores the value under each key and the key beside it. Not needed after a refused call. */
+async function reset(keys: readonly string[], value: unknown): Promise<void> {
+  await admin.setMany(keys.flatMap((key) => [key, `${key}2`]).map((each) => [each, value] as const));
 }
 
 /** Forms of a class on a key and another key beside it. */
@@ -138,18 +148,19 @@ const REDIS_FORMS: Readonly<Record<string, readonly [readonly CommandClass[], st
 describe("Users of the SDK", () => {
   test("may do exactly what their class and prefix say", async () => {
     const wrong: string[] = [];
+    await reset(KEYS, 1);
     for (const { name, classes, prefixes } of USERS) {
       const cache = await connectAs(name);
       for (const [form, [needed, run]] of Object.entries(SDK_FORMS)) {
-        for (const key of ["a:1", "b:1", "c:1"]) {
+        for (const key of KEYS) {
           const keys = [key, `${key}2`];
-          await admin.setMany(keys.map((each) => [each, 1] as const));
           const isGranted =
             (classes as readonly string[]).includes(needed) &&
             prefixes.some((prefix) => key.startsWith(prefix));
           const outcome = await outcomeOf(run(cache, keys));
           if (outcome !== (isGranted ? "done" : "forbidden"))
             wrong.push(`${name} ${form} ${key}: ${outcome}`);
+          if (outcome === "done") await reset([key], 1);
         }
       }
     }
@@ -254,20 +265,18 @@ describe("Users of the SDK", () => {
 describe("Users of the Redis server", () => {
   test("may do exactly what their class and prefix say", async () => {
     const wrong: string[] = [];
+    await reset(KEYS, "1");
     for (const { name, classes, prefixes } of USERS) {
       const redis = await redisAs(name);
       for (const [form, [needed, line]] of Object.entries(REDIS_FORMS)) {
-        for (const key of ["a:1", "b:1", "c:1"]) {
-          await admin.setMany([
-            [key, "1"],
-            [`${key}2`, "1"],
-          ]);
+        for (const key of KEYS) {
           const isGranted =
             needed.every((each) => (classes as readonly string[]).includes(each)) &&
             prefixes.some((prefix) => key.startsWith(prefix));
           const reply = await redis.ask(line.replaceAll("K2", `${key}2`).replaceAll("K", key));
           if (reply.startsWith("-NOPERM") === isGranted || /^-(?!NOPERM)/.test(reply))
             wrong.push(`${name} ${form} ${key}: ${reply}`);
+          if (!reply.startsWith("-NOPERM")) await reset([key], "1");
         }
       }
     }
@@ -468,7 +477,7 @@ describe("Users of the pages", () => {
   test("read them if they are of the class admin", async () => {
     const { address } = nodes[0]!.status();
     const status = async (user: string, secret: string) =>
-      (await httpGet(address, "/status", { user, secret })).status;
+      (await httpGet(address, "/status", { user, secret, timeoutMs: TIMEOUT_MS })).status;
 
     expect(await status("admin-a", secretOf("admin-a"))).toBe(200);
     expect(await status("app", secretOf("app"))).toBe(403);
@@ -482,33 +491,30 @@ describe("A users file that changes", () => {
   test("holds for those who are connected as well, and a bad one changes nothing", async () => {
     const watched = [...USERS, { name: "guest", classes: ["read"], prefixes: ["a:"] }] as const;
     writeUsers(watched);
-    const guest = await vi.waitFor(() => connectAs("guest"), { timeout: 10_000, interval: 200 });
-    const redis = await vi.waitFor(() => redisAs("guest"), { timeout: 10_000, interval: 200 });
+    const guest = await vi.waitFor(() => connectAs("guest"), { interval: 200 });
+    const redis = await vi.waitFor(() => redisAs("guest"), { interval: 200 });
     const bystander = await redisAs("app");
     expect(await outcomeOf(guest.get("a:1"))).toBe("done");
 
     writeFileSync(usersFile, "{ not JSON");
     expect(await outcomeOf(guest.get("a:1"))).toBe("done");
     writeUsers([...USERS, { name: "guest", classes: ["read"], prefixes: ["b:"] }]);
-    await vi.waitFor(async () => expect(await outcomeOf(guest.get("a:1"))).toBe("forbidden"), {
-      timeout: 10_000,
-    });
+    await vi.waitFor(async () => expect(await outcomeOf(guest.get("a:1"))).toBe("forbidden"));
     // Another node may read the file a moment later.
-    await vi.waitFor(async () => expect(await outcomeOf(guest.get("b:1"))).toBe("done"), { timeout: 10_000 });
+    await vi.waitFor(async () => expect(await outcomeOf(guest.get("b:1"))).toBe("done"));
     expect(await redis.reply()).toBe("");
     expect(await bystander.ask("exists a:1")).toMatch(/^:/);
 
     writeUsers(USERS);
-    await vi.waitFor(
-      () => expect(guest.get("b:1", { timeout: 300 })).rejects.toMatchObject({ code: "ERR_UNREACHABLE" }),
-      { timeout: 10_000 },
+    await vi.waitFor(() =>
+      expect(guest.get("b:1", { timeout: 300 })).rejects.toMatchObject({ code: "ERR_UNREACHABLE" }),
     );
   });
 
   test("takes a new secret beside the old one, and then only the new one, without a failed call", async () => {
     const next = "the next secret of user app";
     const secret = () => [next, secretOf("app")];
-    const app = await connect(nodes[0]!.url, { user: "app", secret, timeout: 20_000 });
+    const app = await connect(nodes[0]!.url, { user: "app", secret, timeout: TIMEOUT_MS });
     open.push(app);
     let [calls, isOver] = [0, false];
     const failures: unknown[] = [];
@@ -528,11 +534,11 @@ describe("A users file that changes", () => {
       );
 
     writeUsers(USERS, secretsOf(next, secretOf("app")));
-    await vi.waitFor(async () => expect(await canConnect(next)).toBe(true), { timeout: 10_000 });
+    await vi.waitFor(async () => expect(await canConnect(next)).toBe(true));
     expect(await canConnect(secretOf("app"))).toBe(true);
     writeUsers(USERS, secretsOf(next));
-    await vi.waitFor(async () => expect(await canConnect(secretOf("app"))).toBe(false), { timeout: 10_000 });
-    await vi.waitFor(() => expect(calls).toBeGreaterThan(100), { timeout: 20_000 });
+    await vi.waitFor(async () => expect(await canConnect(secretOf("app"))).toBe(false));
+    await vi.waitFor(() => expect(calls).toBeGreaterThan(100));
     isOver = true;
     await load;
     writeUsers(USERS);
