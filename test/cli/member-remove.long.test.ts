@@ -3,7 +3,7 @@
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { connect } from "../../src/index.ts";
 import { LocalCluster } from "../../src/local/local-cluster.ts";
 import { waitFor } from "../../src/local/wait.ts";
@@ -30,11 +30,12 @@ test("an operator evicts a dead member, and ends a lost majority with --force", 
 
   await cluster.kill("node-4");
   expect((await run("member", "remove", "node-4", "--dry-run")).stdout).toContain("no write that a quorum");
-  expect((await run("status", "--check")).code).toBe(3);
+  await untilCheck(3);
   expect((await run("member", "remove", "node-4")).stdout).toMatch(/^removed node-4: /);
   await untilCheck(0);
   expect(await cache.getMany(KEYS)).toEqual(KEYS);
-  expect((await run("doctor", "--for", "1ms")).stdout).not.toContain("node-4");
+  // The other nodes may hear of the eviction later.
+  await vi.waitFor(async () => expect((await run("doctor", "--for", "1ms")).stdout).not.toContain("node-4"));
 
   await Promise.all([cluster.kill("node-2"), cluster.kill("node-3")]);
   const refused = await run("member", "remove", "node-2");
