@@ -1,4 +1,4 @@
-// socket.io with its Redis adapter: two servers, each at another node, know of each other's sockets.
+// socket.io with its Redis adapter: three servers, each at another node, know of each other's sockets.
 
 import { execFile } from "node:child_process";
 import { createServer } from "node:http";
@@ -10,7 +10,8 @@ import { Server } from "socket.io";
 import { io } from "socket.io-client";
 import { afterAll, expect, test, vi } from "vitest";
 
-const addresses = process.env.REDIS_ADDRESSES.split(",").slice(0, 2);
+const addresses = process.env.REDIS_ADDRESSES.split(",");
+const PATIENCE = 60_000;
 const undo = [];
 afterAll(async () => {
   for (const step of undo.reverse()) await step();
@@ -20,58 +21,69 @@ const command = join(import.meta.dirname, "../../dist/src/cli/main.js");
 const cluster = (...args) =>
   promisify(execFile)(process.execPath, [command, "cluster", ...args, "--state", process.env.RINGHOLD_STATE]);
 
-/** Starts one server and one socket at each address, and waits until the servers know of each other. */
+/** Starts one server and one socket at each address. Returns each server with what its socket received. */
 async function startServers(adapterOf) {
-  const servers = [];
-  const received = [];
+  const sites = [];
   for (const address of addresses) {
-    const [publisher, subscriber] = [new Redis(`redis://${address}`), new Redis(`redis://${address}`)];
+    const [publisher, subscriber] = [1, 2].map(() => new Redis(`redis://${address}`));
     for (const client of [publisher, subscriber]) client.on("error", () => {});
     const http = createServer();
     const server = new Server(http, { adapter: adapterOf(publisher, subscriber) });
     await new Promise((resolve) => http.listen(0, "127.0.0.1", resolve));
     const socket = io(`http://127.0.0.1:${http.address().port}`, { transports: ["websocket"] });
+    const received = [];
     socket.on("news", (text) => received.push(text));
     await new Promise((resolve) => socket.on("connect", resolve));
     undo.push(() => [publisher, subscriber].forEach((client) => void client.disconnect()));
     undo.push(() => server.close());
     undo.push(() => socket.close());
-    servers.push(server);
+    sites.push({ server, received });
   }
+  return sites;
+}
 
-  // An adapter subscribes in its own time.
-  for (const server of servers)
-    await vi.waitFor(async () => expect(await server.fetchSockets()).toHaveLength(2), 10_000);
-  return { servers, received };
+/** Waits until each server finds the sockets of all. An adapter subscribes in its own time. */
+async function expectAllSockets(sites) {
+  for (const { server } of sites)
+    await vi.waitFor(async () => expect(await server.fetchSockets()).toHaveLength(sites.length), PATIENCE);
+}
+
+let sent = 0;
+
+/** Delivery is at most once, so each server broadcasts until one of its messages has reached every socket. */
+async function expectBroadcasts(sites) {
+  for (const { server } of sites) {
+    const texts = [];
+    await vi.waitFor(() => {
+      const text = `news ${++sent}`;
+      texts.push(text);
+      server.emit("news", text);
+      expect(texts.some((each) => sites.every(({ received }) => received.includes(each)))).toBe(true);
+    }, PATIENCE);
+  }
+  for (const { received } of sites) expect(received).toEqual([...new Set(received)]);
 }
 
 test("fetchSockets() finds the sockets of all servers, and messages reach them", async () => {
-  const { servers, received } = await startServers(createAdapter);
+  const sites = await startServers(createAdapter);
 
-  servers[0].emit("news", "extra");
-  await vi.waitFor(() => expect(received).toEqual(["extra", "extra"]));
+  await expectAllSockets(sites);
+  await expectBroadcasts(sites);
 });
 
-test("The sharded adapter reaches all servers, also after a node is killed and when it is back", async () => {
-  const { servers, received } = await startServers(createShardedAdapter);
-  let sent = 0;
-  const expectBroadcast = () => {
-    const prefix = `${++sent} `;
-    let attempt = 0;
-    // Delivery is at most once, so broadcast until one message has reached both sockets.
-    return vi.waitFor(() => {
-      const texts = received.filter((text) => text.startsWith(prefix));
-      servers[0].emit("news", prefix + attempt++);
-      expect(new Set(texts).size).toBeLessThan(texts.length);
-    }, 30_000);
-  };
+// A client with one address waits for that node, as it would for a single Redis server.
+test("The sharded adapter of a killed node resumes when it is back, and the others go on", async () => {
+  const sites = await startServers(createShardedAdapter);
+  await expectAllSockets(sites);
+  await expectBroadcasts(sites);
 
-  await expectBroadcast();
   await cluster("kill", "node-3");
   try {
-    await expectBroadcast();
+    await expectBroadcasts(sites.slice(0, 2));
   } finally {
     await cluster("restart", "node-3");
   }
-  await expectBroadcast();
-}, 120_000);
+
+  await expectAllSockets(sites);
+  await expectBroadcasts(sites);
+}, 240_000);
