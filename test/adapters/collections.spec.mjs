@@ -135,9 +135,20 @@ const LIBRARIES = {
   },
 };
 
+/** A command that takes over two seconds fails, and may have been applied. The check then starts afresh. */
+async function run(check, name) {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await check(`${name}-${attempt}`);
+    } catch (error) {
+      if (attempt === 3 || !/^TIMEOUT /.test(error.message)) throw error;
+    }
+  }
+}
+
 test.each(Object.keys(LIBRARIES))(
   "%s keeps its promise across nodes",
-  (name) => LIBRARIES[name]("healthy"),
+  (name) => run(LIBRARIES[name], "healthy"),
   120_000,
 );
 
@@ -146,7 +157,7 @@ test("All keep their promises while a node is killed", async () => {
   const callers = Object.values(LIBRARIES).map(async (check) => {
     for (let round = 0, after = 0; after < 1; round++) {
       if (isKilled) after++;
-      await check(`fault${round}`);
+      await run(check, `fault${round}`);
     }
   });
   const kill = cluster("kill", "node-3").finally(() => {

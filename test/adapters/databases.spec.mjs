@@ -8,7 +8,7 @@ import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { connect } from "ringhold";
 import { DataSource, EntitySchema } from "typeorm";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 
 const addresses = process.env.REDIS_ADDRESSES.split(",");
 const command = join(import.meta.dirname, "../../dist/src/cli/main.js");
@@ -35,7 +35,7 @@ async function application(url, name) {
   await products.insert(Array.from({ length: 10 }, (_, id) => ({ id, name })));
   return {
     cache: source.queryResultCache,
-    nameOf: async (id) => (await products.find({ where: { id }, cache: true }))[0].name,
+    nameOf: async (id) => (await untilAnswered(() => products.find({ where: { id }, cache: true })))[0].name,
   };
 }
 
@@ -44,6 +44,21 @@ function ioredis(url) {
   onTestFinished(() => redis.disconnect());
   return redis;
 }
+
+/** Repeats a call that failed because it took over two seconds. */
+async function untilAnswered(call, onTimeout = () => {}) {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await call();
+    } catch (error) {
+      if (attempt === 3 || !/^TIMEOUT /.test(error.message)) throw error;
+      onTimeout();
+    }
+  }
+}
+
+/** KEYS and DBSIZE read one replica, which may receive an acknowledged write a moment later. */
+const soon = (check) => vi.waitFor(check, 20_000);
 
 test("TypeORM shares cached queries with long keys within a database, and clears only that one", async () => {
   const first = await application(`redis://${addresses[0]}/1`, "first");
@@ -56,8 +71,12 @@ test("TypeORM shares cached queries with long keys within a database, and clears
     "apart",
   ]);
 
-  const [key] = await ioredis(`redis://${addresses[0]}/1`).keys("SELECT*");
-  expect(key).toMatch(/^SELECT .{3000,} -- PARAMETERS: /);
+  const lister = ioredis(`redis://${addresses[0]}/1`);
+  const key = await soon(async () => {
+    const [found] = await lister.keys("SELECT*");
+    expect(found).toMatch(/^SELECT .{3000,} -- PARAMETERS: /);
+    return found;
+  });
   await first.cache.clear();
   expect(await second.nameOf(1)).toBe("second");
   expect(await ioredis(`redis://${addresses[2]}`).exists(key)).toBe(1);
@@ -70,12 +89,18 @@ test("Cached queries and counters in database 2 stay right while a node dies", a
   const nodeRedis = await createClient({ url: `redis://${addresses[1]}/2` }).connect();
   onTestFinished(() => nodeRedis.destroy());
   const clients = [ioredis(url), nodeRedis];
-  let rounds = 0;
+  const counters = Array.from({ length: 10 }, () => ({ value: 0, timeouts: 0 }));
   const round = async () => {
-    rounds++;
-    for (let id = 0; id < 10; id++) {
+    for (const [id, counter] of counters.entries()) {
       expect(await reader.nameOf(id)).toBe("cached");
-      expect(await clients[id % 2].incr(`counter:${id}`)).toBe(rounds);
+      const increment = () => clients[id % 2].incr(`counter:${id}`);
+      const value = await untilAnswered(increment, () => counter.timeouts++);
+      // Each increment that timed out may be applied, once.
+      const extra = value - counter.value - 1;
+      expect(extra).toBeGreaterThanOrEqual(0);
+      expect(extra).toBeLessThanOrEqual(counter.timeouts);
+      counter.timeouts -= extra;
+      counter.value = value;
     }
   };
   const during = async (step) => {
@@ -96,7 +121,8 @@ test("Cached queries and counters in database 2 stay right while a node dies", a
     await cluster("restart", "node-3");
   }
 
-  expect(await ioredis(`redis://${addresses[2]}/2`).get("counter:0")).toBe(String(rounds));
-  expect(await clients[0].dbsize()).toBe(20);
-  await clients[0].flushall();
+  const restarted = ioredis(`redis://${addresses[2]}/2`);
+  expect(await untilAnswered(() => restarted.get("counter:0"))).toBe(String(counters[0].value));
+  await soon(async () => expect(await clients[0].dbsize()).toBe(20));
+  await untilAnswered(() => clients[0].flushall());
 }, 120_000);

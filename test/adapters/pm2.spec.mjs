@@ -14,12 +14,12 @@ import {
   writeFileSync,
 } from "node:fs";
 import { get } from "node:http";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { expect, test, vi } from "vitest";
+import { findFreePorts } from "../../src/local/free-port.ts";
 
 const PATIENCE = { timeout: 60_000, interval: 100 };
 const LIBRARIES = join(import.meta.dirname, "node_modules");
@@ -27,14 +27,6 @@ const readme = readFileSync(join(import.meta.dirname, "../../README.md"), "utf8"
 /** Reports which worker serves a request, without a change to the example. */
 const OBSERVER = `require("node:diagnostics_channel")
   .subscribe("http.server.request.start", () => console.log("served by " + process.pid));`;
-
-async function freePort() {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address();
-  await once(server.close(), "close");
-  return port;
-}
 
 /** The PIDs of the background processes of the application in this folder. */
 function hostsOf(folder) {
@@ -55,7 +47,7 @@ test.concurrent.for(["a local cache", "embedded nodes"])(
   async (kind, { onTestFinished }) => {
     const isLocal = kind === "a local cache";
     const folder = realpathSync(mkdtempSync(join(tmpdir(), "rh-")));
-    const port = await freePort();
+    const [port, seedPort] = await findFreePorts(2);
     const home = join(folder, "pm2");
     // PM2 would otherwise ask its maker's server for the latest version.
     const offline = { PM2_DISCRETE_MODE: "true", PM2_DISABLE_VERSION_CHECK: "true" };
@@ -65,7 +57,7 @@ test.concurrent.for(["a local cache", "embedded nodes"])(
       TMPDIR: folder,
       PM2_HOME: home,
       PORT: port,
-      RINGHOLD_JOIN: isLocal ? "" : `127.0.0.1:${await freePort()}`,
+      RINGHOLD_JOIN: isLocal ? "" : `127.0.0.1:${seedPort}`,
       ...offline,
     };
     const pm2 = (...args) => promisify(execFile)(join(LIBRARIES, ".bin/pm2"), args, { cwd: folder, env });

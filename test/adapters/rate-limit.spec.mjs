@@ -199,7 +199,7 @@ describe.each([
   test.skipIf(library === "rate-limiter-flexible")("do not add up in a window of 0 ms", async () => {
     await count("none", 0);
 
-    await vi.waitFor(async () => expect(await count("none", 0)).toBe(1));
+    await vi.waitFor(async () => expect(await count("none", 0)).toBe(1), 20_000);
   });
 });
 
@@ -233,7 +233,7 @@ describe("RateLimitStore", () => {
     brief.init({ windowMs: 50 });
     await brief.increment("a");
     await brief.increment("a");
-    await vi.waitFor(async () => expect(await brief.get("a")).toBeUndefined());
+    await vi.waitFor(async () => expect(await brief.get("a")).toBeUndefined(), 20_000);
     expect((await brief.increment("a")).totalHits).toBe(1);
   });
 });

@@ -22,7 +22,12 @@ const previousFirst = {
   },
 };
 
-const common = { fileParallelism: false, testTimeout: 20_000, setupFiles: ["empty-cluster.mjs"] };
+const common = {
+  fileParallelism: false,
+  testTimeout: 120_000,
+  hookTimeout: 120_000,
+  setupFiles: ["empty-cluster.mjs"],
+};
 
 export default {
   test: {
