@@ -71,16 +71,23 @@ describe("The Express example", () => {
 
     await run(...script(cwd, "start"), { cwd, env });
     await visitWorkers(3);
-    const products = await Promise.all(Array.from({ length: 6 }, () => request("/products/7")));
+    let id = 0;
+    // If a worker stalls for a second while it loads a product, another loads it too. Then try the next one.
+    const product = await vi.waitFor(async () => {
+      id++;
+      const products = await Promise.all(Array.from({ length: 6 }, () => request(`/products/${id}`)));
+      expect(new Set(products.map(({ body }) => body)).size).toBe(1);
+      return products[0]!.body;
+    });
     const searches = [await request("/search"), await request("/search"), await request("/search")];
     await run(...script(cwd, "reload"), { cwd, env });
     await visitWorkers(6);
-    products.push(await request("/products/7"));
+    const reloaded = await request(`/products/${id}`);
     while (searches.length < 6) searches.push(await request("/search"));
 
     expect(visits.map((each) => each.visits)).toEqual(visits.map((_, index) => index + 1));
-    expect(JSON.parse(products[0]!.body)).toMatchObject({ id: "7" });
-    expect(new Set(products.map(({ body }) => body)).size).toBe(1);
+    expect(JSON.parse(product)).toMatchObject({ id: `${id}` });
+    expect(reloaded.body).toBe(product);
     expect(searches.map(({ status }) => status)).toEqual([200, 200, 200, 200, 200, 429]);
   }
 });

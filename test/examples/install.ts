@@ -11,11 +11,11 @@ import {
   realpathSync,
   rmSync,
   symlinkSync,
-  writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { promisify } from "node:util";
+import { pack } from "../package/pack.ts";
 import { ROOT } from "../support/ensure-built.ts";
 
 const run = promisify(execFile);
@@ -26,7 +26,6 @@ const LEFTOVERS = ["node_modules", "package-lock.json", ".next"];
 
 interface Manifest {
   readonly dependencies: Readonly<Record<string, string>>;
-  readonly files: readonly string[];
 }
 
 /** A temporary folder with the packed package, in which examples can be installed. */
@@ -39,7 +38,7 @@ export class Examples {
    * tests if it can. Otherwise, or with `usesNpm`, it runs `npm install`.
    */
   async install(name: string, { usesNpm = false } = {}): Promise<string> {
-    this.#tarball ??= this.#pack();
+    this.#tarball ??= pack(this.#folder).then(({ tarball }) => tarball);
     const tarball = await this.#tarball;
     const folder = mkdtempSync(join(this.#folder, "app-"));
     const filter = (path: string): boolean => !LEFTOVERS.includes(basename(path));
@@ -64,18 +63,6 @@ export class Examples {
       }
     }
     rmSync(this.#folder, { recursive: true, maxRetries: 3 });
-  }
-
-  /** Packs a copy without scripts, because `prepare` would rebuild dist while other tests use it. */
-  async #pack(): Promise<string> {
-    const copy = join(this.#folder, "package");
-    const manifest = manifestOf(ROOT);
-    const filter = (path: string): boolean => !LEFTOVERS.includes(basename(path));
-    for (const path of manifest.files.filter((each) => existsSync(join(ROOT, each))))
-      cpSync(join(ROOT, path), join(copy, path), { recursive: true, filter });
-    writeFileSync(join(copy, "package.json"), JSON.stringify({ ...manifest, scripts: {} }));
-    const { stdout } = await run("npm", ["pack", "--silent"], { cwd: copy });
-    return join(copy, stdout.trim());
   }
 }
 
