@@ -3,6 +3,7 @@
 
 import type { Hashes } from "../../src/base/hash.ts";
 import { Heap } from "../../src/base/heap.ts";
+import type { MemberId } from "../../src/base/ids.ts";
 import { Prng } from "../../src/base/prng.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
 import type { ClientReply, Topology, TopologyNews } from "../../src/core/messages/replies.ts";
@@ -231,7 +232,7 @@ export class MiniCluster {
 
   #deliver(from: string, effect: Extract<Effect, { kind: "send" }>): void {
     const to = effect.address.split(":")[0]!;
-    const sender = resolveNodeCoreOptions({ id: from, address: "", generation: 1 }).id;
+    const sender = from as MemberId;
     if (this.isLost(from, to, effect.message.kind)) return;
     this.#at(this.#nowMs + DELAY_MS, () => {
       const target = this.nodes.get(to);

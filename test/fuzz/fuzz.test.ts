@@ -3,7 +3,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../src/base/hash.ts";
-import { type EmbeddedNode, startNode } from "../../src/index.ts";
+import { type Cache, type EmbeddedNode, startNode } from "../../src/index.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 import { fuzzArguments } from "./arguments.ts";
 import { fuzzClientCore, fuzzPeerCore } from "./core.ts";
@@ -12,11 +12,13 @@ import { fuzzHttp } from "./http.ts";
 
 let hashes: Hashes;
 let node: EmbeddedNode;
+let patient: Cache;
 let address = "";
 
 beforeAll(async () => {
   hashes = await loadHashes();
   node = await startNode({ listen: "127.0.0.1:0", memory: "32mb", replicas: 1 });
+  patient = node.cache({ timeout: 20_000 });
   address = node.url.replace(/^.*\/\//, "");
 });
 afterAll(() => node.stop());
@@ -26,8 +28,8 @@ let asked = 0;
 async function honest(): Promise<string | undefined> {
   const key = `honest:${asked++}`;
   try {
-    await node.cache().set(key, asked);
-    const value = await node.cache().get(key);
+    await patient.set(key, asked);
+    const value = await patient.get(key);
     return value === asked ? undefined : `${key} is ${String(value)}`;
   } catch (error) {
     return String(error);

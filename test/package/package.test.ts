@@ -72,7 +72,7 @@ const USE = `
 async function use() {
   const options = { listen: "127.0.0.1:0", redis: "127.0.0.1:0", memory: "16mb", logLevel: "silent" };
   const node = await startNode(options);
-  const cache = await connect(node.url);
+  const cache = await connect(node.url, { timeout: 20000 });
   await cache.set("greeting", { text: "hello" });
   const value = await cache.get("greeting");
   const redis = (await import("node:net")).connect(node.redisAddress.split(":")[1], "127.0.0.1");
@@ -212,16 +212,15 @@ export { startNode };
 `;
 
   test.each([
-    ["an ES module", "a.mts", ["--module", "nodenext"]],
-    ["CommonJS", "b.cts", ["--module", "nodenext"]],
-    ["a bundled application", "c.ts", ["--module", "esnext", "--moduleResolution", "bundler"]],
+    ["an ES module and CommonJS", ["a.mts", "b.cts"], ["--module", "nodenext"]],
+    ["a bundled application", ["c.ts"], ["--module", "esnext", "--moduleResolution", "bundler"]],
     // As `moduleResolution: node` of older compilers does: it reads `main` and `types`, and no `exports`.
     [
       "CommonJS in the old resolution",
-      "d.ts",
+      ["d.ts"],
       ["--module", "commonjs", "--resolvePackageJsonExports", "false"],
     ],
-  ])("has its types in TypeScript for %s", async (_kind, name, flags) => {
+  ])("has its types in TypeScript for %s", async (_kind, names, flags) => {
     const types = [
       "--types",
       "node",
@@ -240,6 +239,6 @@ export { startNode };
       ...flags,
     ];
 
-    expect(await output(process.execPath, ...compile, file(name, typed))).toBe("");
+    expect(await output(process.execPath, ...compile, ...names.map((name) => file(name, typed)))).toBe("");
   });
 });

@@ -21,11 +21,13 @@ async function crowd(): Promise<{ readonly cluster: FakeCluster; readonly cache:
   const cache = await connect(`ringhold://${cluster.nodes[0]!.address}`, PATIENT);
   opened.push(cache);
   await cache.setMany(KEYS.map((key) => [key, 1] as const));
+  const places = KEYS.map((key) => ({ key, ...cache.locate(key) }));
   const keysOf = (node: FakeNode, slots: readonly number[]) =>
-    KEYS.filter((key) => {
-      const { slot, replicas } = cache.locate(key);
-      return slots.includes(slot) && (replicas as readonly string[]).includes(node.id);
-    });
+    places
+      .filter(
+        ({ slot, replicas }) => (replicas as readonly string[]).includes(node.id) && slots.includes(slot),
+      )
+      .map(({ key }) => key);
   for (const node of cluster.nodes) {
     node.answer = (request) => {
       const { id } = request;

@@ -2,6 +2,7 @@
 // across the ends of tiny segments, cleaning and eviction underneath what is held, slots dropped faster than
 // they are buried, harmed headers.
 
+import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { AssertionError } from "../../../src/base/assert.ts";
@@ -33,7 +34,9 @@ describeStore(
 
 /** Bytes that tell where they belong: a chunk in the wrong place shows. */
 function bytesOf(seed: number, length: number): Uint8Array {
-  return new Uint8Array(length).map((_, index) => (seed * 31 + index * 7 + (index >> 8)) & 0xff);
+  const bytes = new Uint8Array(length);
+  for (let index = 0; index < length; index++) bytes[index] = seed * 31 + index * 7 + (index >> 8);
+  return bytes;
 }
 
 const KEYS = Array.from({ length: 24 }, (_, index) => `${"k".repeat(1 + ((index * 7) % 60))}${index}`);
@@ -172,6 +175,11 @@ function heldBy(store: BasicStore, slot: Slot, wallMs: number): unknown[] {
   return entries.map((entry) => seen(entry, wallMs));
 }
 
+/** `toEqual` takes microseconds for each byte, so it gets only what a native, stricter comparison rejects. */
+function expectEqual(actual: unknown, expected: unknown): void {
+  if (!isDeepStrictEqual(actual, expected)) expect(actual).toEqual(expected);
+}
+
 describe("SegmentStore against the obvious store", () => {
   test("answers alike after any sequence of calls while nothing has to be evicted, whatever is cleaned", () => {
     fc.assert(
@@ -186,12 +194,12 @@ describe("SegmentStore against the obvious store", () => {
           if (step.type === "clear" || step.type === "drop")
             for (const store of [segments, model]) store.sweep(player.wallMs, 1e6);
           const [one, other] = player.play(step);
-          expect(one).toEqual(other);
+          expectEqual(one, other);
         }
         segments.sweep(player.wallMs, 1e6);
         model.sweep(player.wallMs);
         for (const slot of SLOTS) {
-          expect(heldBy(segments, slot, player.wallMs)).toEqual(heldBy(model, slot, player.wallMs));
+          expectEqual(heldBy(segments, slot, player.wallMs), heldBy(model, slot, player.wallMs));
           expect(segments.digest(slot)).toEqual(model.digest(slot));
           expect(segments.count(slot)).toBe(model.count(slot));
           expect(segments.floor(slot)).toBe(model.floor(slot));
@@ -239,10 +247,12 @@ describe("SegmentStore against the obvious store", () => {
           );
           const model = new ModelStore({ tombstoneTtlMs: 600 }, TEST_HASHES);
           const player = new Player([store, model]);
+          let most = 0;
           for (const step of steps) {
             player.play(step);
-            expect(store.stats().bytes).toBeLessThanOrEqual(bytesMax);
+            most = Math.max(most, store.stats().bytes);
           }
+          expect(most).toBeLessThanOrEqual(bytesMax);
           expectSubset(store, model, player.wallMs);
         },
       ),
@@ -260,9 +270,9 @@ describe("SegmentStore against the obvious store", () => {
       for (const entry of held) {
         const expected = model.peek(slot, entry.key);
         // The model drops tombstones at their time, which the store may not have noticed.
-        if (expected !== undefined) expect(seen(entry, wallMs)).toEqual(seen(expected, wallMs));
+        if (expected !== undefined) expectEqual(seen(entry, wallMs), seen(expected, wallMs));
         else expect(seen(entry, wallMs)).toMatchObject({ value: undefined });
-        expect(store.peek(slot, entry.key)).toEqual(entry);
+        expectEqual(store.peek(slot, entry.key), entry);
       }
       const copy = new ModelStore({ tombstoneTtlMs: 1 }, TEST_HASHES);
       for (const entry of held) copy.merge(slot, entry, 0);
