@@ -10,7 +10,7 @@ import type { Backend } from "./hosting/backend.ts";
 import { type CreateCacheOptions, resolveSettings, type Settings } from "./hosting/settings.ts";
 import { warn } from "./hosting/warn.ts";
 import { loadHashes } from "./io/hashes.ts";
-import { sleep } from "./io/timers.ts";
+import { sleep } from "./io/real-timers.ts";
 
 /** Where the open caches are kept on `globalThis`, so that two loaded copies of this module share them. */
 const CACHES = Symbol.for("ringhold.caches");

@@ -26,7 +26,7 @@ export {
   type ManyEntries,
 } from "./client/api/cache.ts";
 export type { CacheOptions, ClientSecret, ConnectTarget } from "./client/api/options.ts";
-export type { CollectionOptions } from "./client/collections/collection-key.ts";
+export type { CollectionOptions } from "./client/collections/collection-requests.ts";
 export type { Hash } from "./client/collections/hash.ts";
 export type { MemberSet } from "./client/collections/member-set.ts";
 export type {
@@ -36,7 +36,7 @@ export type {
   SortedSet,
 } from "./client/collections/sorted-set.ts";
 export type { EventStream } from "./client/events/event-stream.ts";
-export type { KeyEvent, SubscribeOptions } from "./client/events/event-streams.ts";
+export type { KeyEvent, SubscribeOptions } from "./client/events/open-streams.ts";
 export type { CacheStats } from "./client/load/load-stats.ts";
 export type { LoadContext } from "./client/load/loader-types.ts";
 export { type LoadOptions, loaded } from "./client/load/options.ts";

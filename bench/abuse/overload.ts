@@ -11,7 +11,7 @@
 // Run with `npm run bench:overload -- --seconds 60`.
 
 import { parseArgs } from "node:util";
-import { startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
+import { startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 import { httpGet } from "../../src/local/node-http.ts";
 import { keepTo } from "../lib/cores.ts";
 import { type Callers, type Phase, type PhaseReport, startCallers } from "./overload/callers.ts";

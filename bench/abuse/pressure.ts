@@ -17,7 +17,7 @@ import { PerformanceObserver } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { getHeapStatistics } from "node:v8";
-import { startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
+import { startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 import { type Cache, connect, startNode } from "../../src/index.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
 import { httpGet } from "../../src/local/node-http.ts";

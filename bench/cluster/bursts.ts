@@ -5,7 +5,7 @@
 // Needs a built dist.
 // usage: npm run bench -- bursts [PART OF A NAME]
 
-import { startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
+import { startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 import { type Cache, connect } from "../../src/index.ts";
 
 const FACTORS = [1, 10, 100] as const;

@@ -11,7 +11,7 @@
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { cpuMicrosOf, ownCpuMicros } from "../../src/benchmarks/load/cpu-time.ts";
-import { type Servers, startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
+import { type Servers, startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 import type { Cache, connect } from "../../src/index.ts";
 import { packageFolder } from "../../src/local/package-folder.ts";
 import { median } from "../lib/median.ts";

@@ -13,8 +13,12 @@ import { join } from "node:path";
 import { Redis } from "ioredis6";
 import { Histogram } from "../../src/base/histogram.ts";
 import { keyOf } from "../../src/benchmarks/load/workload.ts";
-import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/redis-program.ts";
-import { type Servers, startRedisServers, startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
+import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/find-redis-server.ts";
+import {
+  type Servers,
+  startRedisServers,
+  startRingholdNodes,
+} from "../../src/benchmarks/peers/start-servers.ts";
 import { connect } from "../../src/index.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
 import { IS_WAIT_KNOWN } from "../lib/core-wait.ts";

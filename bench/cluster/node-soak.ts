@@ -12,7 +12,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Histogram } from "../../src/base/histogram.ts";
 import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
-import { startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
+import { startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 import { CacheError, connect } from "../../src/index.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
 import { fetchNodeStatus } from "../../src/local/node-http.ts";

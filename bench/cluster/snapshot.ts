@@ -20,7 +20,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Histogram } from "../../src/base/histogram.ts";
-import { versionOf } from "../../src/benchmarks/peers/servers.ts";
+import { versionOf } from "../../src/benchmarks/peers/start-servers.ts";
 import { connect } from "../../src/index.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
 import { sendCommand } from "../../src/local/admin-command.ts";

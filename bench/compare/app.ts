@@ -12,8 +12,12 @@ import { execFile, execFileSync } from "node:child_process";
 import { cpus } from "node:os";
 import { fileURLToPath } from "node:url";
 import { parseArgs, promisify } from "node:util";
-import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/redis-program.ts";
-import { type Servers, startRedisServers, startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
+import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/find-redis-server.ts";
+import {
+  type Servers,
+  startRedisServers,
+  startRingholdNodes,
+} from "../../src/benchmarks/peers/start-servers.ts";
 import { median } from "../lib/median.ts";
 import { startEchoServers } from "./app/bare-sockets.ts";
 import type { Cost, Result, Task } from "./app/caller.ts";

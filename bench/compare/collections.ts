@@ -9,8 +9,8 @@ import { createRequire } from "node:module";
 import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { findRedis } from "../../src/benchmarks/peers/redis-program.ts";
-import { startRedisServers } from "../../src/benchmarks/peers/servers.ts";
+import { findRedis } from "../../src/benchmarks/peers/find-redis-server.ts";
+import { startRedisServers } from "../../src/benchmarks/peers/start-servers.ts";
 import { LocalCluster } from "../../src/local/local-cluster.ts";
 
 const RUN_MS = Number(process.argv[2] ?? 2_000);

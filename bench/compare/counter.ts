@@ -13,8 +13,8 @@ import { execFileSync } from "node:child_process";
 import { createRequire } from "node:module";
 import { cpus } from "node:os";
 import { hasClient } from "../../src/benchmarks/load/clients.ts";
-import { findRedis, requireRedis } from "../../src/benchmarks/peers/redis-program.ts";
-import { startRedisServers, startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
+import { findRedis, requireRedis } from "../../src/benchmarks/peers/find-redis-server.ts";
+import { startRedisServers, startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 import { connect } from "../../src/index.ts";
 import { median, timeLone } from "../lib/median.ts";
 

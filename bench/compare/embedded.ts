@@ -6,7 +6,11 @@
 
 import { createRequire } from "node:module";
 import { hasClient } from "../../src/benchmarks/load/clients.ts";
-import { startRedisServers, startRingholdNodes, versionOf } from "../../src/benchmarks/peers/servers.ts";
+import {
+  startRedisServers,
+  startRingholdNodes,
+  versionOf,
+} from "../../src/benchmarks/peers/start-servers.ts";
 import { startNode } from "../../src/index.ts";
 import { waitFor } from "../../src/local/wait.ts";
 import { median } from "../lib/median.ts";

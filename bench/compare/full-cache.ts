@@ -13,7 +13,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Prng } from "../../src/base/prng.ts";
 import { parsePositive } from "../../src/benchmarks/arguments.ts";
-import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/redis-program.ts";
+import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/find-redis-server.ts";
 import { zipf } from "../lib/zipf.ts";
 import { type Subject, startRedis, startRinghold } from "./full-cache/subjects.ts";
 

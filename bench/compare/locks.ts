@@ -14,8 +14,12 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { findRedis, requireRedis } from "../../src/benchmarks/peers/redis-program.ts";
-import { startRedisServers, startRingholdNodes, versionOf } from "../../src/benchmarks/peers/servers.ts";
+import { findRedis, requireRedis } from "../../src/benchmarks/peers/find-redis-server.ts";
+import {
+  startRedisServers,
+  startRingholdNodes,
+  versionOf,
+} from "../../src/benchmarks/peers/start-servers.ts";
 import { connect } from "../../src/index.ts";
 import { findFreePorts } from "../../src/local/free-port.ts";
 import { waitFor } from "../../src/local/wait.ts";

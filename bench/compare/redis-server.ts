@@ -12,7 +12,7 @@ import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { cpus } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
-import { requireRedis } from "../../src/benchmarks/peers/redis-program.ts";
+import { requireRedis } from "../../src/benchmarks/peers/find-redis-server.ts";
 import { findFreePorts } from "../../src/local/free-port.ts";
 import { commandFile } from "../../src/local/node-process.ts";
 import { median } from "../lib/median.ts";

@@ -17,14 +17,14 @@ import type { ClientName, Operation, TargetSpec } from "../../src/benchmarks/loa
 import { runInChildProcess } from "../../src/benchmarks/load/client-process.ts";
 import { hasClient } from "../../src/benchmarks/load/clients.ts";
 import type { Measurement, Work } from "../../src/benchmarks/load/workload.ts";
-import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/redis-program.ts";
+import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/find-redis-server.ts";
 import {
   type Servers,
   startMemcached,
   startRedisCluster,
   startRingholdNodes,
   versionOf,
-} from "../../src/benchmarks/peers/servers.ts";
+} from "../../src/benchmarks/peers/start-servers.ts";
 import { drawChart } from "../lib/chart.ts";
 import { median } from "../lib/median.ts";
 

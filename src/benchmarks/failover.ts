@@ -13,8 +13,8 @@ import { Histogram } from "../base/histogram.ts";
 import { parsePositive, runBenchmark } from "./arguments.ts";
 import type { Target, TargetSpec } from "./load/client-interface.ts";
 import { hasClient, openTarget } from "./load/clients.ts";
-import { findRedis } from "./peers/redis-program.ts";
-import { type Servers, startRedisCluster, startRingholdNodes } from "./peers/servers.ts";
+import { findRedis } from "./peers/find-redis-server.ts";
+import { type Servers, startRedisCluster, startRingholdNodes } from "./peers/start-servers.ts";
 import { FAILOVER_USAGE } from "./usage.ts";
 
 /** Errors and latency of the calls that ended after the kill. */

@@ -12,7 +12,7 @@ import { oneOf, parseNonNegative, parsePositive, parsePositiveInteger, runBenchm
 import { CLIENT_NAMES, type ClientName, OPERATIONS, type Operation } from "./load/client-interface.ts";
 import { runInChildProcess } from "./load/client-process.ts";
 import type { Work } from "./load/workload.ts";
-import { type Servers, startRingholdNodes } from "./peers/servers.ts";
+import { type Servers, startRingholdNodes } from "./peers/start-servers.ts";
 import { LOAD_USAGE } from "./usage.ts";
 
 /** The maximum number of nodes in a local cluster. */

@@ -1,7 +1,7 @@
 // Exit codes and error output: 0 for success, 1 for failure, 2 for a usage error. `status --check` exits with
 // 3 if the cluster is not safe, and 4 if it is unavailable. An error is one line on stderr.
 
-import { adviceForCommand } from "../base/connect-advice.ts";
+import { adviceForCommand } from "../base/connection-error-advice.ts";
 import { CacheError } from "../base/errors.ts";
 
 /** Exit codes; scripts rely on them. */

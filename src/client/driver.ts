@@ -24,7 +24,7 @@ import { closedError } from "./driver/call-errors.ts";
 import { CoreRunner } from "./driver/core-runner.ts";
 import { connectError, FirstConnection } from "./driver/first-connection.ts";
 import { PendingCalls } from "./driver/pending-calls.ts";
-import type { StartGate } from "./events/start-gate.ts";
+import type { StartGate } from "./events/delay-calls-until-subscribed.ts";
 import type { InvalidationPoller } from "./near/invalidation-poller.ts";
 import type { NearCache } from "./near/near-cache.ts";
 import { startNearCache } from "./near/near-cache-setup.ts";

@@ -3,7 +3,6 @@
 
 import type { CacheError, ErrorCode } from "../base/errors.ts";
 import type { Slot } from "../base/ids.ts";
-import type { ChannelMessage, PollReply, PollRequest } from "../core/messages/feeds.ts";
 import type {
   AwaitReply,
   ClaimReply,
@@ -28,6 +27,7 @@ import type {
   UseRequest,
   Want,
 } from "../core/messages/requests.ts";
+import type { ChannelMessage, PollReply, PollRequest } from "../core/messages/subscriptions.ts";
 import type { Change, ReadMode, WriteMode } from "../core/messages/values.ts";
 
 /** Which replica a read tries first: the key's first replica, a lightly loaded one, or the nearest. */

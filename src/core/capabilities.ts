@@ -55,7 +55,9 @@ export const INVALIDATE_UP_TO = "invalidate-up-to";
  */
 export const RECOVERY = "recovery";
 
-/** The node keeps the Redis server's numbered databases and long keys apart (`base/database-keys.ts`). */
+/**
+ * The node keeps the Redis server's numbered databases and long keys apart (`base/redis-key-encoding.ts`).
+ */
 export const DATABASES = "databases";
 
 /** Capability: the node edits hashes, sets and sorted sets, and lets a client briefly reserve a key. */

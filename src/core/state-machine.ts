@@ -17,11 +17,11 @@
 
 import type { MemberId } from "../base/ids.ts";
 import type { NodeEvent } from "./events.ts";
-import type { ChannelMessage } from "./messages/feeds.ts";
 import type { GossipMessage } from "./messages/members.ts";
 import type { PeerMessage } from "./messages/message.ts";
 import type { ClientReply, Topology, TopologyNews } from "./messages/replies.ts";
 import type { ClientRequest } from "./messages/requests.ts";
+import type { ChannelMessage } from "./messages/subscriptions.ts";
 
 /** The monotonic clock and the wall clock, read once per step of the state machine. */
 export interface Now {

@@ -1,7 +1,7 @@
 // Cluster-wide totals for the dashboard: the number of keys, and how fully they are replicated. Pure.
 
 import { SLOT_COUNT } from "../base/ids.ts";
-import type { ClusterReport } from "./report.ts";
+import type { ClusterReport } from "./node-and-cluster-reports.ts";
 
 /**
  * Estimates the number of distinct keys in the cluster: the entries stored on the responding nodes, divided

@@ -2,7 +2,7 @@
 
 import { isInRing } from "../core/messages/members.ts";
 import type { Tolerance } from "../core/ring/fault-domains.ts";
-import type { ClusterReport } from "./report.ts";
+import type { ClusterReport } from "./node-and-cluster-reports.ts";
 
 export interface Verdict {
   /** `fragile`: every key has all its copies, but the failure of one node would interrupt writes. */

@@ -2,7 +2,13 @@
 // event that several nodes report at about the same time becomes one line. Pure.
 
 import { sumOfNodes } from "./metrics.ts";
-import { type ClusterReport, type JournalEntry, SAMPLE_MS, SAMPLES_MAX, type Sample } from "./report.ts";
+import {
+  type ClusterReport,
+  type JournalEntry,
+  SAMPLE_MS,
+  SAMPLES_MAX,
+  type Sample,
+} from "./node-and-cluster-reports.ts";
 
 /** Reports of the same event that are at most this far apart are merged into one line of the event log. */
 const SAME_MS = 15_000;

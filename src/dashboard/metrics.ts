@@ -1,6 +1,6 @@
 // Derives the dashboard's metrics from samples: calls per second, hit ratio, percentiles. Pure.
 
-import type { Sample } from "./report.ts";
+import type { Sample } from "./node-and-cluster-reports.ts";
 
 /** Metrics of one sample. A ratio or percentile is `undefined` if there were no calls to compute it from. */
 export interface SampleMetrics {

@@ -12,7 +12,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { wallMs } from "../io/clock.ts";
 import { identifyProcess, processState } from "../io/os-process.ts";
-import { clearInterval, setInterval, sleep } from "../io/timers.ts";
+import { clearInterval, setInterval, sleep } from "../io/real-timers.ts";
 
 const FILE = "ringhold.lock";
 const TOUCH_MS = 500;

@@ -6,7 +6,7 @@
 import type { FileHandle } from "node:fs/promises";
 import type { Store } from "../core/store/store.ts";
 import { monotonicMs } from "../io/clock.ts";
-import { nextTurn, sleep } from "../io/timers.ts";
+import { nextTurn, sleep } from "../io/real-timers.ts";
 import { FRAME, FrameBuffer, preamble } from "./snapshot-format.ts";
 import type { SnapshotHead } from "./snapshot-metadata.ts";
 import { StoreEncoder } from "./store-encoder.ts";

@@ -9,7 +9,7 @@ import { spawn } from "node:child_process";
 import type { Socket } from "node:net";
 import { basename } from "node:path";
 import { ignoreError } from "../io/ignore-socket-error.ts";
-import { type HostPlan, readLine, type StartReport } from "./host-messages.ts";
+import { type HostPlan, readLine, type StartReport } from "./local-cache-messages.ts";
 
 /**
  * The script of a short-lived launcher, which spawns the cache process and exits. It passes its file

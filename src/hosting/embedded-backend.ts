@@ -2,7 +2,7 @@
 
 import { CacheError } from "../base/errors.ts";
 import { monotonicMs } from "../io/clock.ts";
-import { sleep } from "../io/timers.ts";
+import { sleep } from "../io/real-timers.ts";
 import type { RunningServer } from "../server/node.ts";
 import { type NodeOptions, type ResolvedNodeOptions, resolveNodeOptions } from "../server/options.ts";
 import { type Backend, type BackendPlan, ownClientOptions } from "./backend.ts";

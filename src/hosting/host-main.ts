@@ -2,7 +2,7 @@
 
 import { writeSync } from "node:fs";
 import { CacheError } from "../base/errors.ts";
-import { encodeLine, type HostPlan, type StartReport } from "./host-messages.ts";
+import { encodeLine, type HostPlan, type StartReport } from "./local-cache-messages.ts";
 import { LocalHost } from "./local-cache-server.ts";
 
 async function main(plan: HostPlan): Promise<void> {

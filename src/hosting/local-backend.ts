@@ -6,13 +6,13 @@ import { resolve } from "node:path";
 import { CacheError } from "../base/errors.ts";
 import { type CacheOptions, resolveClientOptions } from "../client/api/options.ts";
 import { dialLink } from "../io/link-dial.ts";
-import { sleep } from "../io/timers.ts";
+import { sleep } from "../io/real-timers.ts";
 import { type NodeOptions, resolveNodeOptions } from "../server/options.ts";
 import { applicationOf } from "./application-identity.ts";
 import { type Backend, type BackendPlan, ownClientOptions } from "./backend.ts";
-import type { HostPlan } from "./host-messages.ts";
 import { HostAttachment } from "./local-cache-connection.ts";
-import { rendezvousFolder } from "./rendezvous-folder.ts";
+import type { HostPlan } from "./local-cache-messages.ts";
+import { rendezvousFolder } from "./shared-temp-folder.ts";
 import { warn } from "./warn.ts";
 
 /** How long `createCache` waits for the local cache to start. Only loading a snapshot takes over a second. */

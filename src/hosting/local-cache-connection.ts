@@ -3,12 +3,12 @@
 
 import type { Socket } from "node:net";
 import { CacheError } from "../base/errors.ts";
-import { sleep } from "../io/timers.ts";
+import { sleep } from "../io/real-timers.ts";
 import { startBackgroundHost } from "./background-process.ts";
 import { connectToHost } from "./host-election.ts";
-import { GOODBYE, type Greeting, HELLO, type HostPlan, readLine } from "./host-messages.ts";
+import { GOODBYE, type Greeting, HELLO, type HostPlan, readLine } from "./local-cache-messages.ts";
 import type { LocalHost } from "./local-cache-server.ts";
-import { rendezvousFolder } from "./rendezvous-folder.ts";
+import { rendezvousFolder } from "./shared-temp-folder.ts";
 
 /** How many times to try connecting to the local cache's process, which may be stopping at that moment. */
 const ATTEMPTS_MAX = 5;

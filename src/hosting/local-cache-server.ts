@@ -6,10 +6,10 @@ import { randomBytes } from "node:crypto";
 import { createServer, type Socket } from "node:net";
 import { monotonicMs } from "../io/clock.ts";
 import { ignoreError } from "../io/ignore-socket-error.ts";
-import { clearInterval, setInterval } from "../io/timers.ts";
+import { clearInterval, setInterval } from "../io/real-timers.ts";
 import { type RunningServer, startServer } from "../server/node.ts";
 import { type Claim, maybeClaim } from "./host-election.ts";
-import { encodeLine, type HostPlan } from "./host-messages.ts";
+import { encodeLine, type HostPlan } from "./local-cache-messages.ts";
 
 /** How long the cache keeps running after a client exits without `close()`, so the client can restart. */
 const LINGER_MS = 10_000;

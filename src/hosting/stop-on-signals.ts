@@ -3,7 +3,7 @@
 // fail over to other nodes. An application that handles the signal must call `cache.close()` itself.
 
 import { constants } from "node:os";
-import { setTimeout } from "../io/timers.ts";
+import { setTimeout } from "../io/real-timers.ts";
 import type { RunningServer } from "../server/node.ts";
 
 const SIGNALS = ["SIGTERM", "SIGINT"] as const;

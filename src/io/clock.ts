@@ -5,7 +5,7 @@ import { uptime } from "node:os";
 import { performance } from "node:perf_hooks";
 import { SuspendAwareClock } from "../base/suspend-aware-clock.ts";
 import type { Now } from "../core/state-machine.ts";
-import { original, queueMicrotask } from "./timers.ts";
+import { original, queueMicrotask } from "./real-timers.ts";
 
 const { now: readWall } = original("Date");
 // Get the real `performance.now` from the prototype, because fake timers override it on the object. Bun has

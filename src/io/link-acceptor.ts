@@ -20,8 +20,8 @@ import { AcceptorHandshake, type HandshakeStep } from "./link-handshake.ts";
 import { isCertifiedFor, nodeCertificateFault } from "./node-certificate.ts";
 import { OutputBufferLimit } from "./output-buffer-limit.ts";
 import { PartialFrameLimit, POLL_INTERVAL_MS } from "./partial-frame-limit.ts";
+import { clearInterval, clearTimeout, setInterval, setTimeout } from "./real-timers.ts";
 import { RoundRobinScheduler } from "./round-robin-scheduler.ts";
-import { clearInterval, clearTimeout, setInterval, setTimeout } from "./timers.ts";
 import { tlsChannelBinding } from "./tls-channel-binding.ts";
 import { CLOSE_CODES, WebSocketLink, webSocketLimits } from "./websocket-link.ts";
 

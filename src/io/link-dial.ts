@@ -12,8 +12,8 @@ import { certificateFaultOf, describeCertificateError, FAULT_HEADER } from "./ce
 import type { DialOptions, Link, TlsOptions } from "./link.ts";
 import { DialerHandshake, type HandshakeStep } from "./link-handshake.ts";
 import { pemText } from "./pem.ts";
+import { clearTimeout, setImmediate, setTimeout } from "./real-timers.ts";
 import { connectPlain } from "./tcp-connect.ts";
-import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
 import { tlsChannelBinding } from "./tls-channel-binding.ts";
 import { WebSocketLink, webSocketLimits } from "./websocket-link.ts";
 

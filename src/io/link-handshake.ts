@@ -10,7 +10,7 @@
 // 4. Only a peer with the cluster's secret can act as a node. A peer that logs in as a user is a client.
 
 import { randomBytes } from "node:crypto";
-import { COMMAND_SECRET_ADVICE } from "../base/connect-advice.ts";
+import { COMMAND_SECRET_ADVICE } from "../base/connection-error-advice.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import { IS_WARM } from "../core/capabilities.ts";
 import type { Path } from "../core/messages/message.ts";

@@ -4,7 +4,7 @@
 // next turn. So a hundred readers of large values delay other clients no more than one does. While memory is
 // short all of them are blocked, and the condition is polled.
 
-import { setImmediate, setTimeout } from "./timers.ts";
+import { setImmediate, setTimeout } from "./real-timers.ts";
 
 /** The budget of reply bytes per event loop turn. Copying and sending this much takes under 0.5 ms. */
 const TURN_BYTES = 256 * 1024;

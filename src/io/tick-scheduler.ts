@@ -6,7 +6,7 @@
 // the sockets before the replies arrived.
 
 import { EventLoopLag } from "../base/event-loop-lag.ts";
-import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
+import { clearTimeout, setImmediate, setTimeout } from "./real-timers.ts";
 
 /** The longest delay that Node's timers support. */
 const DELAY_MS_MAX = 2 ** 31 - 1;

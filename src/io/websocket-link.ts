@@ -30,9 +30,9 @@ import { costOf } from "../wire/schema.ts";
 import type { Link, LinkHandlers, RemoteIdentity } from "./link.ts";
 import type { OutputBufferLimit } from "./output-buffer-limit.ts";
 import type { Writer } from "./partial-frame-limit.ts";
+import { clearTimeout, setImmediate, setTimeout } from "./real-timers.ts";
 import type { RoundRobinScheduler } from "./round-robin-scheduler.ts";
 import { SHORT_FRAME_BYTES_MAX, shortFrame } from "./small-websocket-frame.ts";
-import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
 
 /** Close codes of RFC 6455, section 7.4.1. */
 export const CLOSE_CODES = { normal: 1000, protocolError: 1002, notBinary: 1003, policy: 1008 } as const;

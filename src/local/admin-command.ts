@@ -7,7 +7,7 @@ import type { CommandReply, Failure } from "../core/messages/replies.ts";
 import type { ClientRequest } from "../core/messages/requests.ts";
 import { clientIdentity, type TlsOptions } from "../io/link.ts";
 import { dialLink } from "../io/link-dial.ts";
-import { clearTimeout, setTimeout } from "../io/timers.ts";
+import { clearTimeout, setTimeout } from "../io/real-timers.ts";
 
 /**
  * An admin command for a node. For `evict`, `member` names the node to remove; for `leave`, it names the

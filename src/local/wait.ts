@@ -1,7 +1,7 @@
 // Polls a condition until it holds or a deadline passes.
 
 import { monotonicMs } from "../io/clock.ts";
-import { sleep } from "../io/timers.ts";
+import { sleep } from "../io/real-timers.ts";
 
 export interface WaitOptions {
   /** Describes the condition in the timeout error, such as "node-3 to be ready". */

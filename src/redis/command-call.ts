@@ -4,7 +4,7 @@
 import type { Failure, GetReply } from "../core/messages/replies.ts";
 import type { Want } from "../core/messages/requests.ts";
 import type { Change } from "../core/messages/values.ts";
-import { setImmediate } from "../io/timers.ts";
+import { setImmediate } from "../io/real-timers.ts";
 import { ReadWindow } from "./concurrency-window.ts";
 import type { Answer, Keyspace, Waiter } from "./keyspace.ts";
 import { type CommandSpec, isWrite, keyIndexes } from "./protocol/command-table.ts";

@@ -13,7 +13,7 @@ import { batchesOf } from "../base/batch-by-destination.ts";
 import { type Hashes, slotOfKey } from "../base/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { ScanReply } from "../core/messages/replies.ts";
-import { sleep } from "../io/timers.ts";
+import { sleep } from "../io/real-timers.ts";
 import { SCAN_KEYS_MAX, SLOTS_MAX } from "../wire/limits.ts";
 import { ask, failureOf } from "./command-call.ts";
 import type { Answer, CoreKeyspace, Waiter } from "./keyspace.ts";

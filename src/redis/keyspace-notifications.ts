@@ -1,18 +1,18 @@
 // Keyspace notifications: publishes the key changes of the whole cluster to this node's Redis clients, on the
 // channels `__keyspace@DB__:KEY` and `__keyevent@DB__:EVENT`.
 //
-// This node polls all nodes for key changes (`core/feeds/follower.ts`), but only while a client subscribes to
-// such a channel. If changes may have been missed, it publishes a message on `__ringhold__:gap`, because
-// Redis has no notification for that case.
+// This node polls all nodes for key changes (`core/feeds/cluster-subscription.ts`), but only while a client
+// subscribes to such a channel. If changes may have been missed, it publishes a message on
+// `__ringhold__:gap`, because Redis has no notification for that case.
 
 import { mayUseKey } from "../base/acl-grants.ts";
 import type { MemberId } from "../base/ids.ts";
 import { EVENTS } from "../core/capabilities.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
-import { type Addressee, FOLLOWER_TICK_MS, Follower, type Poll } from "../core/feeds/follower.ts";
-import type { FeedItem, PollReply, PollRequest } from "../core/messages/feeds.ts";
-import { clearInterval, clearTimeout, queueMicrotask, setInterval, setTimeout } from "../io/timers.ts";
-import { notificationOf } from "./notification.ts";
+import { type Addressee, FOLLOWER_TICK_MS, Follower, type Poll } from "../core/feeds/cluster-subscription.ts";
+import type { FeedItem, PollReply, PollRequest } from "../core/messages/subscriptions.ts";
+import { clearInterval, clearTimeout, queueMicrotask, setInterval, setTimeout } from "../io/real-timers.ts";
+import { notificationOf } from "./key-change-to-notification.ts";
 import { GAP_CHANNEL, NotificationFlags } from "./notification-channels.ts";
 import { CommandError } from "./protocol/errors.ts";
 import type { PubSub } from "./pub-sub.ts";

@@ -8,12 +8,13 @@
 //    requests of one event loop turn reach the core as one batch.
 // 2. Every operation gets exactly one answer, at the latest `SWEEP_MS` after its deadline.
 // 3. A failure says `applied: "no"` only when no attempt can have written.
-// 4. `get` and `write` take keys with their database prefix, and shorten long keys (`base/database-keys.ts`).
+// 4. `get` and `write` take keys with their database prefix, and shorten long keys
+//    (`base/redis-key-encoding.ts`).
 // 5. Before the first write to a database other than 0, all nodes are told that such databases are in use.
 
-import { databaseOf, databasePrefix, SHORTENED_LENGTH_MIN } from "../base/database-keys.ts";
 import { IdTable } from "../base/id-table.ts";
 import type { MemberId, Slot } from "../base/ids.ts";
+import { databaseOf, databasePrefix, SHORTENED_LENGTH_MIN } from "../base/redis-key-encoding.ts";
 import { DATABASES } from "../core/capabilities.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
 import { bareValue, freshUntil } from "../core/entry-metadata.ts";
@@ -28,8 +29,8 @@ import type { Change, Entry, ReadMode, WriteMode } from "../core/messages/values
 import { NOT_ALONE } from "../core/read/reads.ts";
 import type { Input } from "../core/state-machine.ts";
 import { IN_USE_VERSION } from "../core/store/invalidation-rules.ts";
-import { isLongKey, storedChangeOf, storedKeyOf } from "../io/long-keys.ts";
-import { clearTimeout, setTimeout } from "../io/timers.ts";
+import { isLongKey, storedChangeOf, storedKeyOf } from "../io/long-redis-keys.ts";
+import { clearTimeout, setTimeout } from "../io/real-timers.ts";
 import { REDIS_CLIENT_HANDLE } from "./internal-client-id.ts";
 import { localFailure } from "./protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "./protocol/values.ts";

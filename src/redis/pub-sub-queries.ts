@@ -7,7 +7,7 @@
 
 import type { MemberId } from "../base/ids.ts";
 import type { ListenedTo, Listeners, Listening, ShardListeners } from "../core/messages/redis-server.ts";
-import { clearTimeout, setTimeout } from "../io/timers.ts";
+import { clearTimeout, setTimeout } from "../io/real-timers.ts";
 import { LISTENED_MAX } from "../wire/limits.ts";
 import { CommandError } from "./protocol/errors.ts";
 import { globOf } from "./protocol/glob.ts";

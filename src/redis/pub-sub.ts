@@ -5,7 +5,7 @@
 // Shard channels (SSUBSCRIBE) are a separate namespace without patterns. Their messages are broadcast too,
 // because a client may subscribe on any node.
 
-import type { Subscribers } from "../core/feeds/channels.ts";
+import type { Subscribers } from "../core/feeds/pub-sub-channels.ts";
 import type { Publish, ShardPublish } from "../core/messages/redis-server.ts";
 import { isNotificationChannel, isNotificationPattern } from "./notification-channels.ts";
 import { type Glob, globOf } from "./protocol/glob.ts";

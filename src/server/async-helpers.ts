@@ -1,7 +1,7 @@
 // Async helpers for the node lifecycle: deferred promises, timeouts, and polling for a condition.
 
 import { readNow } from "../io/clock.ts";
-import { clearTimeout, setTimeout, sleep } from "../io/timers.ts";
+import { clearTimeout, setTimeout, sleep } from "../io/real-timers.ts";
 
 /** Interval at which `until` checks its condition. Only shutdown uses it, so the cost is negligible. */
 const POLL_MS = 5;

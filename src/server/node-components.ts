@@ -8,7 +8,7 @@ import type { NodeCore } from "../core/node-core.ts";
 import type { NodeStatus } from "../core/status.ts";
 import type { Store } from "../core/store/store.ts";
 import { monotonicMs, readNow } from "../io/clock.ts";
-import { sleep } from "../io/timers.ts";
+import { sleep } from "../io/real-timers.ts";
 import { REDIS_CLIENT_HANDLE } from "../redis/internal-client-id.ts";
 import type { RedisServerHandle } from "../redis/redis-server.ts";
 import { type CoreSetup, type CreateCore, coreOptions, type NodeMachine, realCore } from "./core-factory.ts";

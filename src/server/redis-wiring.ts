@@ -8,7 +8,7 @@ import { NOT_ALONE } from "../core/read/reads.ts";
 import type { Now } from "../core/state-machine.ts";
 import type { Store } from "../core/store/store.ts";
 import { readNow } from "../io/clock.ts";
-import { queueMicrotask } from "../io/timers.ts";
+import { queueMicrotask } from "../io/real-timers.ts";
 import type { RedisServerHandle, RedisServerOptions, RedisServerPorts } from "../redis/redis-server.ts";
 import type { NodeMachine } from "./core-factory.ts";
 import { replyWithoutMetadata } from "./links/message-downgrade.ts";

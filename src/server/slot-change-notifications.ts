@@ -21,7 +21,7 @@ import type {
 import type { Entry } from "../core/messages/values.ts";
 import { isRecordKey } from "../core/store/entry.ts";
 import type { StoreWatch } from "../core/store/store.ts";
-import { queueMicrotask } from "../io/timers.ts";
+import { queueMicrotask } from "../io/real-timers.ts";
 import { CHANGED_KEYS_MAX } from "../wire/limits.ts";
 
 /** Maximum changed keys in one notification. With more, it tells subscribers to invalidate all keys. */

@@ -13,7 +13,7 @@ import type { WarmStart } from "../core/warm-start.ts";
 import { DataFolder, type FolderOwner, folderError } from "../disk/data-folder.ts";
 import { type WriteOptions, type Written, writeSnapshot } from "../disk/snapshot-writer.ts";
 import { monotonicMs, readNow } from "../io/clock.ts";
-import { clearTimeout, setTimeout } from "../io/timers.ts";
+import { clearTimeout, setTimeout } from "../io/real-timers.ts";
 import type { NodeLogger } from "./observability/logger.ts";
 import type { ResolvedNodeOptions } from "./options.ts";
 import { entryAllocator } from "./resources/entry-allocator.ts";

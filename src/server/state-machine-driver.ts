@@ -19,8 +19,8 @@ import type { MemberId } from "../base/ids.ts";
 import type { NodeEvent } from "../core/events.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
 import type { ClientHandle, Effect, Input, Machine, Now } from "../core/state-machine.ts";
+import { clearInterval, setInterval } from "../io/real-timers.ts";
 import { TickScheduler } from "../io/tick-scheduler.ts";
-import { clearInterval, setInterval } from "../io/timers.ts";
 import { HEARTBEAT_MS, StallDetector } from "./resources/stall-detector.ts";
 
 /** The state machine's instruction to send a message to member `to`, or to `address` if `to` is "". */

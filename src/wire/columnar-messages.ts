@@ -21,6 +21,7 @@ import type { GetReply, WriteReply } from "../core/messages/replies.ts";
 import type { GetRequest, WriteRequest } from "../core/messages/requests.ts";
 import type { Entry, Outcome, ValueFormat } from "../core/messages/values.ts";
 import type { PackedReader, PackedWriter } from "./column-packing.ts";
+import { pull, pulled } from "./columnar-anti-entropy-messages.ts";
 import {
   BOOL,
   BYTES,
@@ -45,7 +46,6 @@ import {
   writeNotAfters,
   writeRingIds,
 } from "./columnar-fields.ts";
-import { pull, pulled } from "./columnar-pull-messages.ts";
 import { check } from "./field-codecs.ts";
 import {
   basis,

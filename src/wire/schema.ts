@@ -9,16 +9,16 @@
 // (`test/wire/later-builds.test.ts`). The first release does not skip them, and no version accepts a new enum
 // value in an existing field. Such changes must be negotiated as a capability (`handshake.ts`).
 
-import { DATABASE_COUNT } from "../base/database-keys.ts";
 import { SLOT_COUNT } from "../base/ids.ts";
+import { DATABASE_COUNT } from "../base/redis-key-encoding.ts";
 import { DEPARTED_MAX } from "../core/membership/departed-members.ts";
-import type { FeedItem, FeedPlan, PollReply, PollRequest } from "../core/messages/feeds.ts";
 import type { Forwarded, ForwardedRequest } from "../core/messages/forwarding.ts";
 import type { GossipMessage } from "../core/messages/members.ts";
 import type { Message, Path, PeerMessage } from "../core/messages/message.ts";
 import type { Listeners } from "../core/messages/redis-server.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
 import type { ClientRequest, WriteRequest } from "../core/messages/requests.ts";
+import type { FeedItem, FeedPlan, PollReply, PollRequest } from "../core/messages/subscriptions.ts";
 import { PACKED_ITEMS_MAX, PACKED_KEY_BYTES, PACKED_VERSION_BYTES } from "../core/purge/packed-keys.ts";
 import {
   address,

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { findRedis } from "../../src/benchmarks/peers/redis-program.ts";
+import { findRedis } from "../../src/benchmarks/peers/find-redis-server.ts";
 
 const root = mkdtempSync(join(tmpdir(), "ringhold-redis-program-"));
 afterAll(() => rmSync(root, { recursive: true }));

@@ -1,9 +1,9 @@
 // The obvious store: a list that is searched from front to back, without a budget. What an engine holds after
 // any sequence of calls must be what this one holds, as long as the engine's budget is not reached.
 
-import { databaseOf } from "../../src/base/database-keys.ts";
 import type { Hashes } from "../../src/base/hash.ts";
 import type { Slot } from "../../src/base/ids.ts";
+import { databaseOf } from "../../src/base/redis-key-encoding.ts";
 import type { SlotDigest } from "../../src/core/messages/replicas.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import { entryHash } from "../../src/core/store/digest.ts";

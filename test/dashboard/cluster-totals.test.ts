@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { SLOT_COUNT } from "../../src/base/ids.ts";
 import type { MemberStatus } from "../../src/core/status.ts";
 import { estimateKeys, replicationOf } from "../../src/dashboard/cluster-totals.ts";
-import { type NodeReport, parseReport } from "../../src/dashboard/report.ts";
+import { type NodeReport, parseReport } from "../../src/dashboard/node-and-cluster-reports.ts";
 
 function fourMembers(replicas: number): MemberStatus[] {
   const slots = { slotsOwned: SLOT_COUNT / 4, slotsReplicated: (replicas * SLOT_COUNT) / 4 };

@@ -1,8 +1,12 @@
 import { expect, test } from "vitest";
 import type { MemberStatus } from "../../src/core/status.ts";
 import { verdictOf } from "../../src/dashboard/health-banner.ts";
+import {
+  type ClusterReport,
+  type NodeReport,
+  parseReport,
+} from "../../src/dashboard/node-and-cluster-reports.ts";
 import { stepsFor } from "../../src/dashboard/operator-commands.ts";
-import { type ClusterReport, type NodeReport, parseReport } from "../../src/dashboard/report.ts";
 
 const node = (parts: Partial<NodeReport>): NodeReport => ({
   ...parseReport('{"id":"n1"}')!,

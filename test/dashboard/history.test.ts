@@ -1,6 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { History } from "../../src/dashboard/history.ts";
-import { type JournalEntry, type NodeReport, parseReport, type Sample } from "../../src/dashboard/report.ts";
+import {
+  type JournalEntry,
+  type NodeReport,
+  parseReport,
+  type Sample,
+} from "../../src/dashboard/node-and-cluster-reports.ts";
 import { sampleWith } from "./samples.ts";
 
 function reportOf(id: string, samples: readonly Sample[], journal: readonly JournalEntry[] = []): NodeReport {

@@ -1,6 +1,6 @@
 // A sample in which nothing happened, with what a test wants in it.
 
-import type { Sample } from "../../src/dashboard/report.ts";
+import type { Sample } from "../../src/dashboard/node-and-cluster-reports.ts";
 
 export function sampleWith(parts: Partial<Sample>): Sample {
   return {

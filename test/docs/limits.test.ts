@@ -8,7 +8,7 @@ import { RETRIES } from "../../src/client/flow-control/retry-budget.ts";
 import { CLIENT_TIMING } from "../../src/client/requests/timeouts-and-limits.ts";
 import { REPLICATION_DEFAULTS } from "../../src/core/options.ts";
 import { SLICE_MS } from "../../src/disk/snapshot-writer.ts";
-import { CHANNEL_LIMITS } from "../../src/server/links/peer-channel.ts";
+import { CHANNEL_LIMITS } from "../../src/server/links/peer-send-queue.ts";
 import { resolveLinkLimits, VALUE_BYTES_MAX_DEFAULT } from "../../src/wire/limits.ts";
 import { ROOT } from "../support/ensure-built.ts";
 import { allRows, readPage } from "../support/pages.ts";

@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { measureCrowd } from "../../bench/cluster/crowd.ts";
 import { measureFailover } from "../../src/benchmarks/failover.ts";
-import { startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
+import { startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 
 const run = promisify(execFile);
 

@@ -3,11 +3,11 @@
 /// <reference path="../../src/dashboard/page/msgpackr.d.ts" />
 
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
-import { checkCollections } from "../../src/cli/doctor/collection-check.ts";
+import { checkCollections } from "../../src/cli/doctor/large-collection-check.ts";
 import { lineOf, parseLine } from "../../src/cli/import-export/jsonl-format.ts";
 import { NO_PAYLOAD, packRecords } from "../../src/core/collections/collection-format.ts";
+import type { KeyReport } from "../../src/dashboard/node-and-cluster-reports.ts";
 import { textOfValue } from "../../src/dashboard/page/value-preview.ts";
-import type { KeyReport } from "../../src/dashboard/report.ts";
 import { type Cache, connect, type EmbeddedNode } from "../../src/index.ts";
 import type { RawRedis } from "../support/raw-redis.ts";
 import { closeDialled, dial, PATIENT_NODE, startThree, stopNodes } from "../support/redis-nodes.ts";

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import type { MemberId } from "../../src/base/ids.ts";
-import type { ClusterReport } from "../../src/dashboard/report.ts";
+import type { ClusterReport } from "../../src/dashboard/node-and-cluster-reports.ts";
 import { connect } from "../../src/index.ts";
 import { ClusterFolder } from "../support/cluster-command.ts";
 import { hasProgram, run } from "../support/programs.ts";

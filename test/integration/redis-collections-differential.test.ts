@@ -4,8 +4,8 @@
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { Prng } from "../../src/base/prng.ts";
-import { findRedis } from "../../src/benchmarks/peers/redis-program.ts";
-import { type Servers, startRedisServers } from "../../src/benchmarks/peers/servers.ts";
+import { findRedis } from "../../src/benchmarks/peers/find-redis-server.ts";
+import { type Servers, startRedisServers } from "../../src/benchmarks/peers/start-servers.ts";
 import type { EmbeddedNode } from "../../src/index.ts";
 import { compareCommands } from "../redis-suite/collection-commands.ts";
 import { RawRedis } from "../support/raw-redis.ts";

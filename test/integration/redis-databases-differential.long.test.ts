@@ -3,7 +3,7 @@
 
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { Prng } from "../../src/base/prng.ts";
-import { findRedis } from "../../src/benchmarks/peers/redis-program.ts";
+import { findRedis } from "../../src/benchmarks/peers/find-redis-server.ts";
 import type { EmbeddedNode } from "../../src/index.ts";
 import { withRealRedis } from "../redis-suite/real-redis.ts";
 import { RawRedis } from "../support/raw-redis.ts";

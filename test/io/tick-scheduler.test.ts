@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { TickScheduler } from "../../src/io/tick-scheduler.ts";
 
-vi.mock("../../src/io/timers.ts", () => import("../support/global-timers.ts"));
+vi.mock("../../src/io/real-timers.ts", () => import("../support/global-timers.ts"));
 
 /** What waits for the end of the turn. */
 const immediates: (() => void)[] = [];

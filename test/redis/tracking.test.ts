@@ -13,7 +13,7 @@ import { SlotWatch } from "../../src/redis/caching/slot-subscriptions.ts";
 import { ReadTable } from "../../src/redis/caching/tracking-table.ts";
 import { SlotWatchers } from "../../src/server/slot-change-notifications.ts";
 
-vi.mock("../../src/io/timers.ts", () => import("../support/global-timers.ts"));
+vi.mock("../../src/io/real-timers.ts", () => import("../support/global-timers.ts"));
 
 beforeEach(() => {
   vi.useFakeTimers();

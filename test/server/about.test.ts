@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { startNode } from "../../src/index.ts";
-import { BUILD } from "../../src/server/observability/build-name.ts";
+import { BUILD } from "../../src/server/observability/build-version.ts";
 
 test("A node says in its status which build each member runs, as long as it is there", async () => {
   const options = { listen: "127.0.0.1:0", memory: "64mb" };

@@ -1,4 +1,4 @@
-// A node's links to its peers, modelled on server/links/peer-links.ts and server/links/peer-channel.ts. A
+// A node's links to its peers, modelled on server/links/peer-links.ts and server/links/peer-send-queue.ts. A
 // connection is dialled on demand, messages wait for it for at most two seconds, and failed dials back off
 // exponentially.
 

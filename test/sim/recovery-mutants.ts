@@ -2,7 +2,7 @@
 
 import type { Slot } from "../../src/base/ids.ts";
 import { wallMsOf } from "../../src/core/cluster/hybrid-clock.ts";
-import { forgettingVersion } from "../../src/core/replica/majority-loss-clear.ts";
+import { forgettingVersion } from "../../src/core/replica/clear-after-majority-loss.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import type { Control } from "./controls.ts";
 import { ObservedStore } from "./observed-store.ts";

@@ -10,7 +10,7 @@
 import type { Message } from "../../src/core/messages/message.ts";
 import type { Link } from "../../src/io/link.ts";
 import { downgradeFor } from "../../src/server/links/message-downgrade.ts";
-import { mayReceive, type NodeMessage } from "../../src/server/links/peer-channel.ts";
+import { mayReceive, type NodeMessage } from "../../src/server/links/peer-send-queue.ts";
 import { Violation } from "./violation.ts";
 
 /** A released version. Where one is optional, `undefined` stands for the current build. */

@@ -1,6 +1,6 @@
 // Mutants of key events. `controls.ts` lists them.
 
-import type { FeedItem } from "../../src/core/messages/feeds.ts";
+import type { FeedItem } from "../../src/core/messages/subscriptions.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import type { Control } from "./controls.ts";
 import type { NodeFactory } from "./node-process.ts";

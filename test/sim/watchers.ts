@@ -1,5 +1,5 @@
-// Clients that watch keys (`core/feeds/follower.ts`), and writers of those keys. Each key has one writer,
-// which makes one call at a time. Invariants:
+// Clients that watch keys (`core/feeds/cluster-subscription.ts`), and writers of those keys. Each key has one
+// writer, which makes one call at a time. Invariants:
 // 1. Each acknowledged change is reported, or a gap is reported after its call began.
 // 2. Between two gaps, the events of a key come in the order of their versions.
 // 3. At rest, a key's last event since the last gap says whether the key exists. This covers expiry and
@@ -9,8 +9,8 @@ import { slotOfKey } from "../../src/base/hash.ts";
 import { ClientCore } from "../../src/client/client-core.ts";
 import type { ClientInput as CoreInput } from "../../src/client/state-machine-types.ts";
 import { bareValue } from "../../src/core/entry-metadata.ts";
-import { FOLLOWER_TICK_MS, Follower, type FollowerPorts } from "../../src/core/feeds/follower.ts";
-import type { FeedItem, PollReply, Topic } from "../../src/core/messages/feeds.ts";
+import { FOLLOWER_TICK_MS, Follower, type FollowerPorts } from "../../src/core/feeds/cluster-subscription.ts";
+import type { FeedItem, PollReply, Topic } from "../../src/core/messages/subscriptions.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import type { Now } from "../../src/core/state-machine.ts";
 import { Callers } from "./callers.ts";

@@ -1,8 +1,8 @@
-// `src/io/timers.ts` as it would be if it used the global timers of the moment. The product does not, so that
-// nobody's fake timers stop it. Tests of one part that waits want just that: they put this in its place with
-// `vi.mock("…/src/io/timers.ts", () => import("…/support/global-timers.ts"))`.
+// `src/io/real-timers.ts` as it would be if it used the global timers of the moment. The product does not, so
+// that nobody's fake timers stop it. Tests of one part that waits want just that: they put this in its place
+// with `vi.mock("…/src/io/real-timers.ts", () => import("…/support/global-timers.ts"))`.
 
-type Timers = typeof import("../../src/io/timers.ts");
+type Timers = typeof import("../../src/io/real-timers.ts");
 
 export const original: Timers["original"] = (name) => globalThis[name];
 export const setTimeout = ((...parts: Parameters<typeof globalThis.setTimeout>) =>

@@ -246,7 +246,7 @@ const purity: Rule = (file, files) => {
  * The two files that take timers and clocks before a test can replace them, and the names that others have
  * from the first.
  */
-const TIME_SOURCES = ["src/io/timers.ts", "src/io/clock.ts"];
+const TIME_SOURCES = ["src/io/real-timers.ts", "src/io/clock.ts"];
 const TIMERS = /(?<![.\w$#])(?:(?:set|clear)(?:Timeout|Interval|Immediate)|queueMicrotask)\b(?!\s*\??:)/g;
 const CLOCKS =
   /(?<![.\w$#])(?:Date\s*\.\s*now\b|new\s+Date\s*\(\s*\)|performance\b|process\s*\.\s*(?:hrtime|nextTick)\b)/g;
@@ -256,12 +256,12 @@ const realTime: Rule = (file, files) => {
     return [];
   // The one runs in a browser, the other only in processes of the command.
   if (/^src\/(?:dashboard\/page|benchmarks)\//.test(file.path)) return [];
-  const lists = file.withoutComments.matchAll(/import\s*\{([^}]*)\}\s*from\s*"[^"]*\/timers\.ts"/g);
+  const lists = file.withoutComments.matchAll(/import\s*\{([^}]*)\}\s*from\s*"[^"]*\/real-timers\.ts"/g);
   const imported = new Set([...lists].flatMap(([, names]) => names!.split(",").map((one) => one.trim())));
   return [
     ...[...file.code.matchAll(TIMERS)]
       .filter(([timer]) => !imported.has(timer))
-      .map(({ 0: timer, index }) => at(file, index, `does not take ${timer} from src/io/timers.ts`)),
+      .map(({ 0: timer, index }) => at(file, index, `does not take ${timer} from src/io/real-timers.ts`)),
     // An adapter compares its instants with those of the application, and so by the application's clock.
     ...(isAdapter(file)
       ? []

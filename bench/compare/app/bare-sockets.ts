@@ -5,7 +5,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { killAll, type Servers } from "../../../src/benchmarks/peers/servers.ts";
+import { killAll, type Servers } from "../../../src/benchmarks/peers/start-servers.ts";
 
 const MESSAGE_BYTES = 256;
 const ZEROS = Buffer.alloc(1_024 * MESSAGE_BYTES);

@@ -9,8 +9,8 @@ import { promisify } from "node:util";
 import { findFreePorts } from "../../local/free-port.ts";
 import { waitFor } from "../../local/wait.ts";
 import { connectIoredis, hasClient, type Ioredis } from "../load/clients.ts";
-import { findRedis, NO_REDIS, requireRedis } from "../peers/redis-program.ts";
-import { killAll, spawnRedisClusterNode, versionOf } from "../peers/servers.ts";
+import { findRedis, NO_REDIS, requireRedis } from "../peers/find-redis-server.ts";
+import { killAll, spawnRedisClusterNode, versionOf } from "../peers/start-servers.ts";
 import type { LoadTarget } from "../traffic/load-generator.ts";
 import type { Moved, Step, Subject, SubjectOptions } from "./system-under-test.ts";
 

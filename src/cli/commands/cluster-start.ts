@@ -15,7 +15,7 @@ import {
   withSharedNodeFlags,
 } from "../node-options.ts";
 import { integer, option, withOptions } from "../options.ts";
-import { type ClusterView, collectLocalView, processesOf } from "../output/cluster-view.ts";
+import { type ClusterView, collectLocalView, processesOf } from "../output/fetch-cluster-status.ts";
 import { redraw } from "../output/live-view.ts";
 import { renderMembers, renderVerdict, stateOf } from "../output/members-table.ts";
 import { paintFor, printJson, printLine, printMessage } from "../output/output.ts";

@@ -6,7 +6,7 @@ import { Command } from "commander";
 import type { LocalCluster } from "../../local/local-cluster.ts";
 import { STATE_DIRECTORY } from "../../local/state-directory.ts";
 import { option } from "../options.ts";
-import { collectLocalView, processesOf } from "../output/cluster-view.ts";
+import { collectLocalView, processesOf } from "../output/fetch-cluster-status.ts";
 import { renderMembers } from "../output/members-table.ts";
 import { paintFor, printMessage, printResult } from "../output/output.ts";
 import { renderPlan } from "../output/ring-table.ts";

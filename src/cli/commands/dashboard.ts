@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { Command } from "commander";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { option } from "../options.ts";
-import { fetchFirstStatus } from "../output/cluster-view.ts";
+import { fetchFirstStatus } from "../output/fetch-cluster-status.ts";
 import { printMessage, printResult } from "../output/output.ts";
 
 interface DashboardOptions extends ConnectionOptions {

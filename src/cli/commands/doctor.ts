@@ -3,12 +3,12 @@
 
 import type { Command } from "commander";
 import { monotonicMs } from "../../io/clock.ts";
-import { sleep } from "../../io/timers.ts";
+import { sleep } from "../../io/real-timers.ts";
 import type { NodeHttpOptions } from "../../local/node-http.ts";
 import { type ConnectionOptions, connectionArguments, httpOptions } from "../connection.ts";
 import { diagnose, type Sample } from "../doctor/health-checks.ts";
 import { option, timeout, withOptions } from "../options.ts";
-import { collectView } from "../output/cluster-view.ts";
+import { collectView } from "../output/fetch-cluster-status.ts";
 import { paintFor, printJson, printLine } from "../output/output.ts";
 import { clientCommand } from "./client-command.ts";
 

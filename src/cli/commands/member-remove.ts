@@ -8,7 +8,7 @@ import { waitFor } from "../../local/wait.ts";
 import { type ConnectionOptions, commandOptions, httpOptions } from "../connection.ts";
 import { namesOf, ringCensus } from "../count-unreachable-members.ts";
 import { option, withOptions } from "../options.ts";
-import { type ClusterView, collectView } from "../output/cluster-view.ts";
+import { type ClusterView, collectView } from "../output/fetch-cluster-status.ts";
 import { printMessage, printNote, printResult } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import { changeLine } from "../output/rebalance-progress.ts";

@@ -9,7 +9,7 @@ import { isInRing } from "../../core/messages/members.ts";
 import { type ConnectionOptions, commandOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { UsageError } from "../errors.ts";
 import { integer, option, withOptions } from "../options.ts";
-import { collectView } from "../output/cluster-view.ts";
+import { collectView } from "../output/fetch-cluster-status.ts";
 import { printResult } from "../output/output.ts";
 import { renderPlan } from "../output/ring-table.ts";
 import { namedCommand } from "../parse-command-signature.ts";

@@ -8,7 +8,7 @@ import { MEMORY_BYTES_MAX } from "../../server/options.ts";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { UsageError } from "../errors.ts";
 import { amount, integer, option, size, withOptions } from "../options.ts";
-import { collectView } from "../output/cluster-view.ts";
+import { collectView } from "../output/fetch-cluster-status.ts";
 import { printJson, printLine, printMessage, printResult } from "../output/output.ts";
 import { type CallCosts, type Capacity, estimateFreeCapacity, planCapacity } from "../planning/capacity.ts";
 import { untilInterrupted } from "../process/signals.ts";

@@ -4,7 +4,7 @@
 import type { Command } from "commander";
 import { type ConnectionOptions, httpOptions } from "../connection.ts";
 import { option, withOptions } from "../options.ts";
-import { type ClusterView, collectView } from "../output/cluster-view.ts";
+import { type ClusterView, collectView } from "../output/fetch-cluster-status.ts";
 import { printResult } from "../output/output.ts";
 import { type RingRow, renderPlan, renderRing } from "../output/ring-table.ts";
 import { parseSimulated, ringMembersOf, simulate } from "../planning/simulate-ring-change.ts";

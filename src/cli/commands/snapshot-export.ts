@@ -1,7 +1,7 @@
 // `ringhold snapshot export FILE`: writes all entries as JSON Lines, for inspection, editing or migration.
 
 import type { Command } from "commander";
-import { isReservedKey } from "../../base/database-keys.ts";
+import { isReservedKey } from "../../base/redis-key-encoding.ts";
 import type { ClientDriver } from "../../client/driver.ts";
 import type { Cache } from "../../index.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
@@ -67,7 +67,7 @@ async function* exportedLines(
   { prefix = "" }: ExportOptions,
 ): AsyncGenerator<string | undefined> {
   const { lineOf } = await import("../import-export/jsonl-format.ts");
-  const { RedisEntries } = await import("../import-export/redis-entries.ts");
+  const { RedisEntries } = await import("../import-export/redis-only-entries.ts");
   const redis = new RedisEntries(driver);
   if (!redis.mayListDatabases) printNote("only database 0 is exported: the user may not read all keys");
   const read = async (key: string): Promise<LineEntry | undefined> => {

@@ -30,7 +30,7 @@ export function importCommand(): Command {
 
 async function importFrom(file: string, options: ImportOptions): Promise<void> {
   const { importEntries } = await import("../import-export/entry-import.ts");
-  const { RedisEntries } = await import("../import-export/redis-entries.ts");
+  const { RedisEntries } = await import("../import-export/redis-only-entries.ts");
   const report = new ImportReport(options.skip);
   await ImportSource.read(file, (source) =>
     withCache(options, (cache, driver) =>

@@ -3,7 +3,7 @@
 import { Command } from "commander";
 import { type ConnectionOptions, commandOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { EXIT } from "../errors.ts";
-import { collectView } from "../output/cluster-view.ts";
+import { collectView } from "../output/fetch-cluster-status.ts";
 import { printResult } from "../output/output.ts";
 import { exportCommand } from "./snapshot-export.ts";
 import { importCommand } from "./snapshot-import.ts";

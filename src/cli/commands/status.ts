@@ -11,7 +11,7 @@ import {
   fetchFirstStatus,
   isUnavailable,
   worstStatus,
-} from "../output/cluster-view.ts";
+} from "../output/fetch-cluster-status.ts";
 import { redraw } from "../output/live-view.ts";
 import { renderMembers, renderVerdict } from "../output/members-table.ts";
 import { paintFor, printJson, printResult } from "../output/output.ts";

@@ -10,8 +10,8 @@ import {
   throttledShare,
 } from "../../core/status.ts";
 import { hasLeftRing } from "../output/members-table.ts";
-import { checkCollections } from "./collection-check.ts";
 import type { Finding } from "./finding.ts";
+import { checkCollections } from "./large-collection-check.ts";
 import { checkOutage } from "./outage-check.ts";
 import { checkPlacement } from "./placement-checks.ts";
 

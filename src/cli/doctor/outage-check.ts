@@ -4,7 +4,7 @@
 import { SLOT_COUNT } from "../../base/ids.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import { namesOf, type RingCensus, ringCensus } from "../count-unreachable-members.ts";
-import { isUnavailable } from "../output/cluster-view.ts";
+import { isUnavailable } from "../output/fetch-cluster-status.ts";
 import type { Finding } from "./finding.ts";
 
 /**

@@ -8,7 +8,7 @@ import { isLockEntry } from "./detect-lock-entries.ts";
 import type { ExpiryOptions } from "./entry-expiry.ts";
 import { type LineEntry, parseLine } from "./jsonl-format.ts";
 import { type TextLine, textLines } from "./line-splitter.ts";
-import type { RedisEntries } from "./redis-entries.ts";
+import type { RedisEntries } from "./redis-only-entries.ts";
 
 /** Timeout for each imported entry. It is long because a write may queue behind writes of large values. */
 const WRITE_MS_MAX = 30_000;

@@ -4,7 +4,7 @@
 //
 // JSON cannot represent every cached value. Bytes are written as base64 in `bytes` instead of `value`. Values
 // that would not survive a JSON round trip (a Map, a Date, an integer beyond 2^53) go into `packed`, which
-// only Ringhold reads. `collection-fields.ts` describes the fields for hashes, sets and sorted sets.
+// only Ringhold reads. `collection-json.ts` describes the fields for hashes, sets and sorted sets.
 //
 // `packed` has two formats. Format 1 is V8's serialization, which every release can read. Format 1 loses some
 // data, such as the properties of Error objects. Such values are written in Ringhold's own msgpack encoding
@@ -15,7 +15,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { deserialize, serialize } from "node:v8";
-import { DATABASE_COUNT } from "../../base/database-keys.ts";
+import { DATABASE_COUNT } from "../../base/redis-key-encoding.ts";
 import { CollectionValue } from "../../client/values/collection-value.ts";
 import { isWellFormed } from "../../client/values/validate-value.ts";
 import { decodeValue, encodeValue } from "../../client/values/value-codec.ts";
@@ -23,7 +23,7 @@ import { COLLECTION_KINDS } from "../../core/collections/collection-format.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import { escapeControls } from "../output/escape-controls.ts";
 import { parseJson } from "../parse-value.ts";
-import { collectionContent, collectionIn } from "./collection-fields.ts";
+import { collectionContent, collectionIn } from "./collection-json.ts";
 import { type ExpiryOptions, expiryOf, isLifetimeField, shown } from "./entry-expiry.ts";
 
 /** A value whose JSON or V8 form exceeds this size is exported as msgpack, to stay within the line limit. */

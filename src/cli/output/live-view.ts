@@ -1,7 +1,7 @@
 // Live output for `status --watch` and `cluster start`. On a terminal it redraws a block of lines in place;
 // otherwise it prints a line whenever the line changes.
 
-import { sleep } from "../../io/timers.ts";
+import { sleep } from "../../io/real-timers.ts";
 
 /** Milliseconds between redraws: short enough to show a failure promptly, long enough to read. */
 const REDRAW_MS = 500;

@@ -6,7 +6,7 @@
 import { formatCount, formatPercent, type Paint, plainPaint, renderTable } from "../../base/text-table.ts";
 import { formatBytes, formatDuration } from "../../base/units.ts";
 import type { MemberStatus, TrafficStatus } from "../../core/status.ts";
-import { type ClusterView, isUnavailable, type MemberProcess, worstStatus } from "./cluster-view.ts";
+import { type ClusterView, isUnavailable, type MemberProcess, worstStatus } from "./fetch-cluster-status.ts";
 import { changeLine } from "./rebalance-progress.ts";
 
 const UNKNOWN = "-";

@@ -5,7 +5,7 @@ import { formatCount } from "../../base/text-table.ts";
 import { formatDuration } from "../../base/units.ts";
 import type { ChangeStatus } from "../../core/rebalance/ring-change-status.ts";
 import type { NodeStatus } from "../../core/status.ts";
-import type { ClusterView } from "./cluster-view.ts";
+import type { ClusterView } from "./fetch-cluster-status.ts";
 
 /** Returns a one-line summary of the ring change in progress, or `undefined` if there is none. */
 export function changeLine(view: Pick<ClusterView, "asked" | "answers">): string | undefined {

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CacheError } from "../../base/errors.ts";
 import { monotonicMs } from "../../io/clock.ts";
-import { sleep } from "../../io/timers.ts";
+import { sleep } from "../../io/real-timers.ts";
 import { LocalCluster } from "../../local/local-cluster.ts";
 import { httpGet } from "../../local/node-http.ts";
 import type { CallCosts } from "./capacity.ts";

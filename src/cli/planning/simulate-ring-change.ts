@@ -7,7 +7,7 @@ import type { CopyPace } from "../../core/repair/slot-copy-job.ts";
 import type { RingMember } from "../../core/ring/ring.ts";
 import type { MemberStatus } from "../../core/status.ts";
 import { UsageError } from "../errors.ts";
-import type { ClusterView } from "../output/cluster-view.ts";
+import type { ClusterView } from "../output/fetch-cluster-status.ts";
 import type { ChangePlan, MemberLoad } from "./ring-plan.ts";
 
 export const SIMULATED_NODES_MAX = 256;

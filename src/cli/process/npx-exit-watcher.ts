@@ -2,7 +2,7 @@
 // shell, and a signal to npx ends only that shell. The node would keep running and hold its port. Nodes
 // started with `--detach` are not affected: `nodeEnvironment` removes the variables that identify npx.
 
-import { clearInterval, setInterval } from "../../io/timers.ts";
+import { clearInterval, setInterval } from "../../io/real-timers.ts";
 
 /** Interval for checking whether the shell in which npx started this process has exited. */
 const POLL_MS = 250;

@@ -9,7 +9,7 @@ import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
 import { ignoreError } from "../../io/ignore-socket-error.ts";
 import { identifyProcess } from "../../io/os-process.ts";
-import { sleep } from "../../io/timers.ts";
+import { sleep } from "../../io/real-timers.ts";
 import { exitCodeOfSignal } from "./signals.ts";
 
 const HAS_GROUPS = process.platform !== "win32";

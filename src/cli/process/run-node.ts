@@ -8,7 +8,7 @@
 import type { NodeEvent } from "../../core/events.ts";
 import { readNow } from "../../io/clock.ts";
 import { identifyProcess, processState } from "../../io/os-process.ts";
-import { clearTimeout, setTimeout } from "../../io/timers.ts";
+import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import { openServer, type RunningServer } from "../../server/node.ts";
 import { cpuQuota } from "../../server/resources/cpu-quota.ts";
 import { type NodeFlags, nodeOptions, toUsageError } from "../node-options.ts";

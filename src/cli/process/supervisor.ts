@@ -8,7 +8,7 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { monotonicMs } from "../../io/clock.ts";
-import { setTimeout, sleep } from "../../io/timers.ts";
+import { setTimeout, sleep } from "../../io/real-timers.ts";
 import { commandFile, nodeEnvironment } from "../../local/node-process.ts";
 import { stopMsMax } from "../../local/stop-processes.ts";
 import { createLogger, type NodeLogger } from "../../server/observability/logger.ts";

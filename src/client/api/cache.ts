@@ -1,10 +1,10 @@
 // The public `Cache` API. Each method validates its arguments, makes one or more calls through the driver,
 // and decodes the replies. Routing, failover and deadlines are in `client-core.ts`.
 
-import { isReservedKey } from "../../base/database-keys.ts";
 import { type Applied, CacheError } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
+import { isReservedKey } from "../../base/redis-key-encoding.ts";
 import type { CollectionKind } from "../../core/collections/collection-format.ts";
 import { freshUntil, hasMetadata, isPinned, tagsOf } from "../../core/entry-metadata.ts";
 import { isInRing, type Liveness, type RingState } from "../../core/messages/members.ts";
@@ -13,12 +13,12 @@ import type { Want } from "../../core/messages/requests.ts";
 import type { Change, Outcome } from "../../core/messages/values.ts";
 import { unlessAborted } from "../../io/abort-signals.ts";
 import { loadHashes } from "../../io/hashes.ts";
-import { nextTurn, sleep } from "../../io/timers.ts";
+import { nextTurn, sleep } from "../../io/real-timers.ts";
 import { RULES_MAX } from "../../wire/limits.ts";
 import type { BulkLimits } from "../bulk/bulk-concurrency.ts";
 import { clearAll, readMany, writeMany } from "../bulk/bulk-operations.ts";
 import { scanKeys, sweepSlots } from "../bulk/scatter-gather.ts";
-import { CollectionKey, type CollectionOptions } from "../collections/collection-key.ts";
+import { CollectionKey, type CollectionOptions } from "../collections/collection-requests.ts";
 import { Hash } from "../collections/hash.ts";
 import { MemberSet } from "../collections/member-set.ts";
 import { SortedSet } from "../collections/sorted-set.ts";
@@ -27,7 +27,7 @@ import { amended, closedError } from "../driver/call-errors.ts";
 import { withStartAdvice } from "../driver/first-connection.ts";
 import { type CallLimits, ClientDriver } from "../driver.ts";
 import type { EventStream } from "../events/event-stream.ts";
-import { EventStreams, type KeyEvent, type SubscribeOptions } from "../events/event-streams.ts";
+import { EventStreams, type KeyEvent, type SubscribeOptions } from "../events/open-streams.ts";
 import { collectionMetadata, counterMetadata, encodeKept } from "../load/encode-with-metadata.ts";
 import type { CacheStats } from "../load/load-stats.ts";
 import type { LoadContext } from "../load/loader-types.ts";

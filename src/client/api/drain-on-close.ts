@@ -1,7 +1,7 @@
 // Tracks multi-step work that `close` waits for: loads, background refreshes and transactions. This work runs
 // application code, which may hang, so the wait is bounded.
 
-import { sleep } from "../../io/timers.ts";
+import { sleep } from "../../io/real-timers.ts";
 
 /** How long `close` waits for running work. It fits within a container's ten-second stop timeout. */
 const DRAIN_MS_MAX = 5_000;

@@ -3,7 +3,7 @@
 // thousand increments of one counter cost the cluster little more than one.
 
 import type { CacheError } from "../../base/errors.ts";
-import { queueMicrotask } from "../../io/timers.ts";
+import { queueMicrotask } from "../../io/real-timers.ts";
 import type { CallRequest } from "../state-machine-types.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
 

@@ -6,7 +6,7 @@ import { CacheError } from "../../base/errors.ts";
 import { freshUntil, hasMetadata, staleMsOf } from "../../core/entry-metadata.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Change, ReadMode } from "../../core/messages/values.ts";
-import { sleep } from "../../io/timers.ts";
+import { sleep } from "../../io/real-timers.ts";
 import { amended } from "../driver/call-errors.ts";
 
 /** How many compare-and-set attempts are made without a pause. Later attempts back off. */

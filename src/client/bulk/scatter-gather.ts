@@ -3,7 +3,7 @@
 
 import { CacheError } from "../../base/errors.ts";
 import type { Slot } from "../../base/ids.ts";
-import { sleep } from "../../io/timers.ts";
+import { sleep } from "../../io/real-timers.ts";
 import { SCAN_KEYS_MAX } from "../../wire/limits.ts";
 import type { CallLimits, ClientDriver } from "../driver.ts";
 import { describeFailures } from "../requests/call.ts";

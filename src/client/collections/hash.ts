@@ -4,7 +4,7 @@ import type { MemberRecord } from "../../core/collections/collection-format.ts";
 import type { ValueFormat } from "../../core/messages/values.ts";
 import { invalidArgument, type ReadOptions, type WriteOptions } from "../api/arguments.ts";
 import { decodeMember, encodeMember } from "../values/collection-value.ts";
-import type { CollectionKey } from "./collection-key.ts";
+import type { CollectionKey } from "./collection-requests.ts";
 
 /**
  * A hash, from {@link Cache.hash}. A field can hold any value that the cache can store. Every change is

@@ -2,7 +2,7 @@
 
 import type { ReadOptions, WriteOptions } from "../api/arguments.ts";
 import { decodeMember, type Member } from "../values/collection-value.ts";
-import { bareRecords, type CollectionKey } from "./collection-key.ts";
+import { bareRecords, type CollectionKey } from "./collection-requests.ts";
 
 /**
  * A set, from {@link Cache.setOf}. Every change is atomic and is applied once. Calls reject with

@@ -9,7 +9,7 @@ import {
   type WriteOptions,
 } from "../api/arguments.ts";
 import { checkScore, decodeMember, encodeMember, type Member } from "../values/collection-value.ts";
-import type { CollectionKey, Members } from "./collection-key.ts";
+import type { CollectionKey, Members } from "./collection-requests.ts";
 
 export interface ScoredMember<M extends Member = string> {
   readonly member: M;

@@ -11,7 +11,7 @@ import type { ClientReply } from "../../core/messages/replies.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
 import type { SecretList } from "../../io/auth-proofs.ts";
 import { clientIdentity, type DialOptions, type Link, type LinkHandlers } from "../../io/link.ts";
-import { queueMicrotask, sleep } from "../../io/timers.ts";
+import { queueMicrotask, sleep } from "../../io/real-timers.ts";
 import { resolveLinkLimits, VALUE_BYTES_MAX_DEFAULT } from "../../wire/limits.ts";
 import type { ResolvedClientOptions } from "../api/options.ts";
 import { CLIENT_TIMING } from "../requests/timeouts-and-limits.ts";

@@ -4,10 +4,10 @@
 
 import type { Now } from "../../core/state-machine.ts";
 import { readNow } from "../../io/clock.ts";
-import { queueMicrotask } from "../../io/timers.ts";
+import { queueMicrotask } from "../../io/real-timers.ts";
 import { type IncrementRequest, Increments, type StartCall } from "../api/increment-coalescing.ts";
 import type { ClientCore } from "../client-core.ts";
-import { GROUP_READS_MAX } from "../requests/read-group.ts";
+import { GROUP_READS_MAX } from "../requests/read-batch.ts";
 import type { ClientInput, GetOptions } from "../state-machine-types.ts";
 import type { Waiter } from "../waiters.ts";
 import type { CoreRunner } from "./core-runner.ts";

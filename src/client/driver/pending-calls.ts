@@ -3,8 +3,8 @@
 
 import { CacheError } from "../../base/errors.ts";
 import { NumberMap } from "../../base/number-map.ts";
+import { setImmediate } from "../../io/real-timers.ts";
 import type { TickScheduler } from "../../io/tick-scheduler.ts";
-import { setImmediate } from "../../io/timers.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
 import { amended, withRetryAfter } from "./call-errors.ts";
 import type { FirstConnection } from "./first-connection.ts";

@@ -3,7 +3,7 @@
 // the nodes. When the buffer is full, it is emptied and the application is told that it missed events (a
 // gap).
 
-import { type FeedItem, GAP } from "../../core/messages/feeds.ts";
+import { type FeedItem, GAP } from "../../core/messages/subscriptions.ts";
 
 /** The memory limit for the buffered events of one stream. A single larger event is still accepted. */
 export const BUFFERED_BYTES_MAX = 16 * 1024 * 1024;

@@ -12,7 +12,7 @@ import { slotOfKey } from "../../base/hash.ts";
 import { freshUntil, hasMetadata, isNegativeOrPlaceholder, loadMsOf } from "../../core/entry-metadata.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { unlessAborted } from "../../io/abort-signals.ts";
-import { clearTimeout, setTimeout } from "../../io/timers.ts";
+import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import { closedError } from "../driver/call-errors.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { CallReply } from "../state-machine-types.ts";

@@ -2,7 +2,7 @@
 
 import { CacheError } from "../../base/errors.ts";
 import { monotonicMs } from "../../io/clock.ts";
-import { clearTimeout, setTimeout } from "../../io/timers.ts";
+import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import {
   type LockAnswer,
   LockMachine,

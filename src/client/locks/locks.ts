@@ -5,7 +5,7 @@ import { randomUUID } from "node:crypto";
 import { CacheError } from "../../base/errors.ts";
 import { allowManyListeners } from "../../io/abort-signals.ts";
 import { preciseWallMs } from "../../io/clock.ts";
-import { clearTimeout, setTimeout } from "../../io/timers.ts";
+import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import { TIMER_MS_MAX } from "../api/arguments.ts";
 import { CallerQueues } from "../api/per-key-wait-queues.ts";
 import { closedError } from "../driver/call-errors.ts";

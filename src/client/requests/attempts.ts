@@ -1,7 +1,7 @@
 // A client's requests in flight (attempts): which request went to which node, and how much of that
 // connection's congestion window it uses.
 //
-// Reads sent to one node together share their bookkeeping (read-group.ts). A read that does not get a prompt
+// Reads sent to one node together share their bookkeeping (read-batch.ts). A read that does not get a prompt
 // answer becomes a separate call.
 //
 // Invariants:
@@ -29,7 +29,7 @@ import type { TopologyView } from "../connections/topology-view.ts";
 import type { CallRequest, ClientEffect, GetOptions } from "../state-machine-types.ts";
 import { type Attempt, buildRequest, type Call, scopeOf } from "./call.ts";
 import { DirectSet } from "./fast-path-writes.ts";
-import { ReadGroup } from "./read-group.ts";
+import { ReadGroup } from "./read-batch.ts";
 import type { Router } from "./router.ts";
 
 /**

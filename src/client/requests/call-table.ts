@@ -17,7 +17,7 @@ import type { CallRequest, ClientEffect, ClientInput } from "../state-machine-ty
 import { Attempts, type ReadTimes } from "./attempts.ts";
 import { type Attempt, Call, scopeOf } from "./call.ts";
 import { type DirectSet, DirectSets, type FallbackReason } from "./fast-path-writes.ts";
-import { ReadGroup } from "./read-group.ts";
+import { ReadGroup } from "./read-batch.ts";
 import type { RecentWrites } from "./recent-writes.ts";
 import { RetryPolicy } from "./retry-policy.ts";
 import type { Router } from "./router.ts";

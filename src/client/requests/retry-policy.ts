@@ -25,7 +25,7 @@ import { type Attempts, isConditionalWrite } from "./attempts.ts";
 import { type Attempt, type Call, capabilityOf, isReplyTo } from "./call.ts";
 import type { DirectSets, FallbackReason } from "./fast-path-writes.ts";
 import { Outage } from "./outage-fail-fast.ts";
-import type { ReadGroup } from "./read-group.ts";
+import type { ReadGroup } from "./read-batch.ts";
 import type { Router } from "./router.ts";
 import type { ClientTiming } from "./timeouts-and-limits.ts";
 

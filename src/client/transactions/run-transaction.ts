@@ -10,7 +10,7 @@ import type { TransactionItem } from "../../core/messages/values.ts";
 import { changeBytes } from "../../core/replica/compute-write-effect.ts";
 import { recordKeyOf } from "../../core/replica/write-intents.ts";
 import { unlessAborted } from "../../io/abort-signals.ts";
-import { clearTimeout, setTimeout, sleep } from "../../io/timers.ts";
+import { clearTimeout, setTimeout, sleep } from "../../io/real-timers.ts";
 import type { CallerQueues, Ticket } from "../api/per-key-wait-queues.ts";
 import { Transaction, type TransactionPorts } from "./transaction.ts";
 

@@ -16,7 +16,7 @@ import {
   isFieldName,
   RECORDS_MARKER,
   STRUCTURES_MAX,
-} from "./record-format.ts";
+} from "./msgpack-record-format.ts";
 import { readTimestamp, TIMESTAMP } from "./timestamps.ts";
 import { VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./validate-value.ts";
 

@@ -7,8 +7,14 @@
 //    `checkValue` might reject. The caller then uses the general encoder.
 // 3. `PlainReader` must be able to read all output, because no other decoder reads the `records` format.
 
+import {
+  DEFINITION,
+  FIRST_ID,
+  isFieldName,
+  RECORDS_MARKER,
+  STRUCTURES_MAX,
+} from "./msgpack-record-format.ts";
 import { kindOf } from "./object-kinds.ts";
-import { DEFINITION, FIRST_ID, isFieldName, RECORDS_MARKER, STRUCTURES_MAX } from "./record-format.ts";
 import { writeTimestamp } from "./timestamps.ts";
 import { isWellFormed, needsExtension, VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./validate-value.ts";
 

@@ -14,7 +14,7 @@ import { CollectionValue, decodeCollection, encodeCollection } from "./collectio
 import { NOT_PLAIN, PlainReader } from "./fast-msgpack-decoder.ts";
 import { PlainWriter } from "./fast-msgpack-encoder.ts";
 import { packGeneral, undecodable, unpackGeneral } from "./full-msgpack-codec.ts";
-import { hasRecords } from "./record-format.ts";
+import { hasRecords } from "./msgpack-record-format.ts";
 import { isWellFormed } from "./validate-value.ts";
 
 export interface EncodedValue {
@@ -37,7 +37,8 @@ const DECIMAL = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/;
 
 /**
  * Serialises a value into a new buffer, so that the caller may modify the value afterwards.
- * @param useRecords Whether objects are stored as records (`record-format.ts`), which older clients reject.
+ * @param useRecords Whether objects are stored as records (`msgpack-record-format.ts`), which older clients
+ * reject.
  * @throws {CacheError} ERR_INVALID_ARGUMENT for an unstorable value; ERR_TOO_LARGE beyond `bytesMax`
  */
 export function encodeValue(value: unknown, bytesMax: number, useRecords = false): EncodedValue {

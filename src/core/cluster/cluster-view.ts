@@ -23,7 +23,7 @@ export interface ClusterView {
   mayBeInSync(member: MemberId): boolean;
   /**
    * Whether other replicas may have emptied the hash slot without this node knowing yet. They do that when
-   * too many of the slot's replicas restart at once (`replica/majority-loss-clear.ts`).
+   * too many of the slot's replicas restart at once (`replica/clear-after-majority-loss.ts`).
    */
   mayBeClearedElsewhere?(slot: Slot): boolean;
   /** Members that will gain the slot in the next ring change. They already receive copies of its writes. */

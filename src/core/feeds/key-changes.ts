@@ -5,7 +5,7 @@
 //
 // A subscriber gets either an event for each acknowledged write, or a *gap* (a notice of missed events):
 // 1. The subscriber polls every replica that it has not skipped. It reports a gap if it loses a feed, or if
-//    the skipped members or the ring change (`follower.ts`).
+//    the skipped members or the ring change (`cluster-subscription.ts`).
 // 2. A client that writes directly to the replicas waits for the first replica.
 // 3. A coordinator is a replica too. If it acknowledges a write that the source may lack, it queues a gap in
 //    its own feed.
@@ -15,9 +15,9 @@
 // Rejected alternative: reusing the near cache's change log. It has only key hashes, and every subscriber
 // would have to scan the changes of all keys.
 
-import { isShortenedKey } from "../../base/database-keys.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
+import { isShortenedKey } from "../../base/redis-key-encoding.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import { collectionKindOf, packRecords } from "../collections/collection-format.ts";
@@ -28,13 +28,13 @@ import {
   longKeyOf,
   withMetadata,
 } from "../entry-metadata.ts";
-import { type FeedItem, GAP } from "../messages/feeds.ts";
+import { type FeedItem, GAP } from "../messages/subscriptions.ts";
 import { type Content, type Entry, VALUE_FORMAT } from "../messages/values.ts";
 import { FOUND_NOTHING } from "../replica/compute-write-effect.ts";
 import { isCommittedWrite, isSettledFrom, readPrepared } from "../replica/write-intents.ts";
 import { isExpired, isPrepared } from "../store/entry.ts";
 import type { KeyObserver, RemovalCause, Store, StoredChange } from "../store/store.ts";
-import type { Feed, FeedTable } from "./feed-table.ts";
+import type { Feed, FeedTable } from "./subscriber-queues.ts";
 
 export interface KeyChangesParts {
   readonly view: ClusterView;

@@ -1,8 +1,8 @@
 // Finds the subscriptions (feeds) that match a key or a pub/sub channel. A lookup costs one map access for
 // the name, plus one for each distinct prefix length, however many subscriptions there are.
 
-import { isReservedKey } from "../../base/database-keys.ts";
-import type { Topic } from "../messages/feeds.ts";
+import { isReservedKey } from "../../base/redis-key-encoding.ts";
+import type { Topic } from "../messages/subscriptions.ts";
 import { isRecordKey } from "../store/entry.ts";
 
 const NONE: ReadonlySet<never> = new Set();

@@ -3,7 +3,6 @@
 // on their types.
 
 import type { PurgeMessage } from "./eviction-notices.ts";
-import type { PollRequest, Relay } from "./feeds.ts";
 import type { Forward, Forwarded } from "./forwarding.ts";
 import type { GossipMessage } from "./members.ts";
 import type {
@@ -19,6 +18,7 @@ import type { RedisServerMessage } from "./redis-server.ts";
 import type { ReplicationMessage } from "./replicas.ts";
 import type { ClientReply, Pong } from "./replies.ts";
 import type { ClientRequest, Ping } from "./requests.ts";
+import type { PollRequest, Relay } from "./subscriptions.ts";
 
 /** A node's WebSocket endpoints. Gossip has its own, so that a bulk transfer cannot delay probes. */
 export type Path = "client" | "peer" | "gossip";

@@ -24,7 +24,7 @@ export interface AskReport {
   readonly sinceMs: number;
 }
 
-/** A node's report for the dashboard, in the format of `dashboard/report.ts`. */
+/** A node's report for the dashboard, in the format of `dashboard/node-and-cluster-reports.ts`. */
 export interface Report {
   readonly kind: "report";
   /** The report as UTF-8 JSON. */

@@ -1,7 +1,7 @@
 // Messages between the Redis (RESP) servers of different nodes. They never reach the core state machine.
 
 import type { Slot } from "../../base/ids.ts";
-import type { PollReply } from "./feeds.ts";
+import type { PollReply } from "./subscriptions.ts";
 
 /** The `host:port` of the sender's Redis server, "" for none. Sent once per connection. */
 export interface DoorAddress {

@@ -2,9 +2,9 @@
 
 import type { ErrorCode } from "../../base/errors.ts";
 import type { MemberId, RingId } from "../../base/ids.ts";
-import type { PollReply } from "./feeds.ts";
 import type { MemberRecord } from "./members.ts";
 import type { ReplicateReply } from "./replicas.ts";
+import type { PollReply } from "./subscriptions.ts";
 import type { Outcome, ReadMode, ValueFormat, WriteMode } from "./values.ts";
 
 export interface GetReply {

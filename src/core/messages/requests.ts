@@ -2,8 +2,8 @@
 // deadline in the receiver's monotonic clock, past which it must not start the work; 0 for none.
 
 import type { RingId, Slot } from "../../base/ids.ts";
-import type { PollRequest, PostRequest } from "./feeds.ts";
 import type { Replicate } from "./replicas.ts";
+import type { PollRequest, PostRequest } from "./subscriptions.ts";
 import type { Change, ReadScope, WriteMode } from "./values.ts";
 
 /** What a read returns: the `value`, the whole `entry` with version and expiry, or whether it `exists`. */

@@ -6,7 +6,7 @@
 //
 // Invariants:
 // 1. The founder keeps only slots of which it holds every acknowledged write: those with one or two replicas,
-//    where each write needs them all. All other slots are forgotten (`replica/majority-loss-clear.ts`).
+//    where each write needs them all. All other slots are forgotten (`replica/clear-after-majority-loss.ts`).
 // 2. A node that leaves a cluster for its rival discards all its data.
 // 3. If its cluster accepted writes that the rival cannot know, any of the rival's entries may have been
 //    overwritten or deleted. So the node has the rival forget everything, and joins only after that.
@@ -19,7 +19,7 @@ import type { SlotStates } from "../cluster/slot-states.ts";
 import { isInRing } from "../messages/members.ts";
 import type { Forget } from "../messages/node-info.ts";
 import type { NodeCoreOptions } from "../options.ts";
-import { forgetSlot, forgettingVersion } from "../replica/majority-loss-clear.ts";
+import { forgetSlot, forgettingVersion } from "../replica/clear-after-majority-loss.ts";
 import type { NodeIdentity, Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
 import type { Bootstrap } from "./bootstrap.ts";

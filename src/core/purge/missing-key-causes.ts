@@ -9,8 +9,8 @@ import type { SlotStates } from "../cluster/slot-states.ts";
 import type { AbsenceCause, AbsenceQuery } from "../messages/eviction-notices.ts";
 import { compareVersions } from "../store/entry.ts";
 import type { HashedVersion, Store } from "../store/store.ts";
+import type { PurgeLog } from "./evicted-keys-log.ts";
 import type { SlotPeers } from "./other-slot-holders.ts";
-import type { PurgeLog } from "./purge-log.ts";
 
 export interface PurgeHistoryParts {
   readonly log: PurgeLog;

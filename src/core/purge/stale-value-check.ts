@@ -7,7 +7,7 @@
 // 1. If so many sources lack the value that no majority can hold it, it is discarded.
 // 2. If not, those sources are asked why they lack it (`missing-key-causes.ts`). If all missed the write, the
 //    value stays. On any other answer, a node that is still copying the slot discards the value, and an
-//    in-sync replica leaves the decision to a quorum read (`quorum/purge-aware-read.ts`).
+//    in-sync replica leaves the decision to a quorum read (`quorum/eviction-aware-read.ts`).
 //
 // Snapshot copies and older releases keep no log of evictions, so they cannot be asked. A value is then
 // discarded if a source lacks it and has evicted a version at least as high.

@@ -21,8 +21,9 @@ import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import { PROMISE_MS } from "../replica/paxos-promises.ts";
 import type { Now } from "../state-machine.ts";
 import { isKept, isSameVersion } from "../store/entry.ts";
+import { attemptAbove, type DeadVersions, newestAlive } from "./abandoned-write-versions.ts";
+import { PurgeAwareRead } from "./eviction-aware-read.ts";
 import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
-import { PurgeAwareRead } from "./purge-aware-read.ts";
 import {
   type Answer,
   holdersOf,
@@ -31,7 +32,6 @@ import {
   type ReadRoundSuccess,
 } from "./read-round.ts";
 import { isReplaced, type RetryOutcome, retryOutcomeOf } from "./retry-outcome.ts";
-import { attemptAbove, type DeadVersions, newestAlive } from "./superseded-versions.ts";
 import { WriteRound, type WriteRoundOwner } from "./write-round.ts";
 
 /**
@@ -66,7 +66,7 @@ export interface PreparePlan {
   /** Versions left on replicas by abandoned write attempts. The newest valid entry is written over them. */
   readonly dead?: DeadVersions;
   /**
-      * For read repair: a version that one replica refuses to store because it is too old. If the key still has
+   * For read repair: a version that one replica refuses to store because it is too old. If the key still has
    * this version, the round writes the value again with a new version, which that replica will accept.
    */
   readonly rejectedVersion?: number | undefined;

@@ -1,8 +1,8 @@
 // Key scans over whole hash slots, which one replica answers from its own copy. A scan covers only one of the
-// Redis numbered databases. The scan's key prefix determines which (`base/database-keys.ts`).
+// Redis numbered databases. The scan's key prefix determines which (`base/redis-key-encoding.ts`).
 
-import { databaseOf } from "../../base/database-keys.ts";
 import type { Slot } from "../../base/ids.ts";
+import { databaseOf } from "../../base/redis-key-encoding.ts";
 import type { ScanReply } from "../messages/replies.ts";
 import type { ScanRequest } from "../messages/requests.ts";
 import { isExpired, isRecordKey } from "../store/entry.ts";

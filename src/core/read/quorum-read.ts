@@ -8,8 +8,8 @@
 // A write-back can fail in four ways:
 // - `newer`: a write overtook the read. The coordinator reads again.
 // - A replica cannot store the version. If it is full, the others must form the majority. If it rejects a
-//   valid value as older than its last eviction (`quorum/purge-aware-read.ts`), the value gets a new version.
-//   Older releases cannot tell whether such a value is valid, so with them it is dropped.
+//   valid value as older than its last eviction (`quorum/eviction-aware-read.ts`), the value gets a new
+//   version. Older releases cannot tell whether such a value is valid, so with them it is dropped.
 // - `ring`, repeatedly: replicas have promised a higher ballot. The coordinator runs a Paxos prepare phase
 //   (`quorum/paxos-prepare-phase.ts`).
 // - `fenced`: the newest version came from an abandoned attempt, whose retry completed under another version.
@@ -20,11 +20,11 @@ import { EXACT, PURGES } from "../capabilities.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import type { ReplicateReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
+import { attemptAbove, newestAlive } from "../quorum/abandoned-write-versions.ts";
+import { PurgeAwareRead } from "../quorum/eviction-aware-read.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
 import { PrepareRound } from "../quorum/paxos-prepare-phase.ts";
-import { PurgeAwareRead } from "../quorum/purge-aware-read.ts";
 import type { Answer, ReadRoundResult } from "../quorum/read-round.ts";
-import { attemptAbove, newestAlive } from "../quorum/superseded-versions.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import type { Now } from "../state-machine.ts";
 import { compareVersions, isBatched } from "../store/entry.ts";

@@ -25,7 +25,7 @@
 //   would consider itself in sync for slots that it lost there, if the next ring gave them back.
 // - Members that are still copying their slots, except before evictions: they may be waiting for the very
 //   members that are to be evicted. (The next ring does not change their sources:
-//   `repair/former-replicas.ts`.)
+//   `repair/copy-source-candidates.ts`.)
 //
 // Ring states of a member:
 //   joining --enacted--> warming --all slots in sync--> active

@@ -10,7 +10,7 @@ import type { MemberId, Slot } from "../../base/ids.ts";
 import { sourcesNeeded } from "../cluster/cluster-view.ts";
 import type { Ring } from "../ring/ring.ts";
 import type { Now } from "../state-machine.ts";
-import type { FormerReplicas } from "./former-replicas.ts";
+import type { FormerReplicas } from "./copy-source-candidates.ts";
 import { Copy, type CopyParts } from "./slot-copy-job.ts";
 
 export class AntiEntropy {

@@ -11,7 +11,7 @@ import type { Entry } from "../messages/values.ts";
 import type { Ring } from "../ring/ring.ts";
 import type { Now } from "../state-machine.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
-import { FormerReplicas } from "./former-replicas.ts";
+import { FormerReplicas } from "./copy-source-candidates.ts";
 import { PreCopy } from "./pre-copy.ts";
 import { Warming, type WarmingParts } from "./replica-warm-up.ts";
 import type { Copy, FillProgress } from "./slot-copy-job.ts";

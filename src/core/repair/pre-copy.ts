@@ -8,7 +8,7 @@ import { sourcesNeeded } from "../cluster/cluster-view.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Ring } from "../ring/ring.ts";
 import type { Now } from "../state-machine.ts";
-import type { FormerReplicas } from "./former-replicas.ts";
+import type { FormerReplicas } from "./copy-source-candidates.ts";
 import { Copy, type CopyParts, type FillProgress } from "./slot-copy-job.ts";
 
 /** Runs the copy job for a planned ring, and stores the writes that arrive for its slots meanwhile. */

@@ -16,12 +16,12 @@
 import type { RingId, Slot } from "../../base/ids.ts";
 import { SNAPSHOTS } from "../capabilities.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
-import { forgetSlot, forgettingVersion } from "../replica/majority-loss-clear.ts";
+import { forgetSlot, forgettingVersion } from "../replica/clear-after-majority-loss.ts";
 import { PROMISE_MS } from "../replica/paxos-promises.ts";
 import { rememberByLists } from "../ring/memoize-list-pairs.ts";
 import type { Ring } from "../ring/ring.ts";
 import type { Now } from "../state-machine.ts";
-import type { FormerReplicas } from "./former-replicas.ts";
+import type { FormerReplicas } from "./copy-source-candidates.ts";
 import { Copy, type CopyParts, type FillProgress } from "./slot-copy-job.ts";
 
 export interface WarmingParts extends CopyParts {

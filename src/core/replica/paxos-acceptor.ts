@@ -37,9 +37,9 @@ import {
   isWrittenBy,
 } from "../store/entry.ts";
 import type { EntryHead } from "../store/store.ts";
+import { mayBeHeldUnseen } from "./clear-after-majority-loss.ts";
 import { rememberedOf } from "./compute-write-effect.ts";
 import { ABOVE_HELD, PLAIN } from "./deduplication-table.ts";
-import { mayBeHeldUnseen } from "./majority-loss-clear.ts";
 import { isDead, mayBeRepeated, type Replica, type ReplicaParts, wasStored } from "./replica.ts";
 import { isSettledFrom } from "./write-intents.ts";
 

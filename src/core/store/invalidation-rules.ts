@@ -8,10 +8,15 @@
 // are widened instead: the oldest tag rules become "every tagged entry up to this version", and the oldest
 // prefixes become a shorter one. That invalidates too much, but never too little.
 //
-// A numbered database (`base/database-keys.ts`) has one rule, that of its prefix, which is never widened. All
-// other rules apply only to database 0, so the prefix "" flushes that database.
+// A numbered database (`base/redis-key-encoding.ts`) has one rule, that of its prefix, which is never
+// widened. All other rules apply only to database 0, so the prefix "" flushes that database.
 
-import { DATABASE_COUNT, databaseOf, databasePrefix, isDatabasePrefix } from "../../base/database-keys.ts";
+import {
+  DATABASE_COUNT,
+  databaseOf,
+  databasePrefix,
+  isDatabasePrefix,
+} from "../../base/redis-key-encoding.ts";
 import { hasMetadata, tagHashesOf } from "../entry-metadata.ts";
 import type { ValueFormat } from "../messages/values.ts";
 import { isRecordKey } from "./entry.ts";

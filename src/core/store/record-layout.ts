@@ -25,8 +25,8 @@
 // as much as the rest of a read.
 
 import { assert } from "../../base/assert.ts";
-import { DATABASE_COUNT } from "../../base/database-keys.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
+import { DATABASE_COUNT } from "../../base/redis-key-encoding.ts";
 import type { Entry, ValueFormat } from "../messages/values.ts";
 import type { PackedEntry } from "./packed-entry.ts";
 import type { EntryHead } from "./store.ts";

@@ -16,10 +16,10 @@
 //    version older than some of its entries.
 
 import { assert } from "../../base/assert.ts";
-import { databaseOf, isDatabasePrefix } from "../../base/database-keys.ts";
 import { invalidOption } from "../../base/errors.ts";
 import type { Hashes } from "../../base/hash.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { databaseOf, isDatabasePrefix } from "../../base/redis-key-encoding.ts";
 import {
   dataVersionOf,
   freshUntil,

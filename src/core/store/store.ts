@@ -6,7 +6,7 @@
 //    order of arrival.
 // 2. Dropping a tombstone or evicting a value *purges* the entry: the slot's floor rises to its version, and
 //    an older version of an absent key is refused from then on. So a late write cannot bring back a deleted
-//    value. The floor never removes an entry; `purge/purge-log.ts` decides what an absent key means.
+//    value. The floor never removes an entry; `purge/evicted-keys-log.ts` decides what an absent key means.
 // 3. Pinned entries, locks and the entries of running transactions are never evicted.
 // 4. An expired entry is a miss from its instant on. It is kept as a tombstone, without its bytes, because
 //    its version still has to win.

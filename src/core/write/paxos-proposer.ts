@@ -42,12 +42,12 @@ import {
 import type { RetryOutcome } from "../quorum/retry-outcome.ts";
 import { type WriteBasis, WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
 import { ReadTask } from "../read/quorum-read.ts";
+import { mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
 import { needsCurrent, outcomeOf } from "../replica/compute-write-effect.ts";
-import { mayBeHeldUnseen } from "../replica/majority-loss-clear.ts";
 import { PROMISE_MS } from "../replica/paxos-promises.ts";
 import type { Now } from "../state-machine.ts";
 import { isBatched, isPrepared } from "../store/entry.ts";
-import { type AppliedBatch, applyBatch, type ChangeOutcome } from "./apply-batch.ts";
+import { type AppliedBatch, applyBatch, type ChangeOutcome } from "./apply-write-batch.ts";
 import { type Probed, probeBeforeDelete } from "./read-before-delete.ts";
 import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
 

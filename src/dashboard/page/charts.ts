@@ -1,7 +1,7 @@
 // Small charts of the last 15 minutes, one per metric.
 
 import { metricsOf, type SampleMetrics } from "../metrics.ts";
-import type { Sample } from "../report.ts";
+import type { Sample } from "../node-and-cluster-reports.ts";
 import { make, setText } from "./dom.ts";
 import { formats } from "./formats.ts";
 

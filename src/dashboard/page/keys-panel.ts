@@ -1,7 +1,7 @@
 // The dashboard's keys panel: key total, lookup and search, hot keys, largest keys and usage by prefix.
 
 import { estimateKeys } from "../cluster-totals.ts";
-import type { ClusterReport, KeyReport, NodeReport, SearchReport } from "../report.ts";
+import type { ClusterReport, KeyReport, NodeReport, SearchReport } from "../node-and-cluster-reports.ts";
 import { byId, fill, make, setText } from "./dom.ts";
 import { formats } from "./formats.ts";
 import { textOfValue } from "./value-preview.ts";

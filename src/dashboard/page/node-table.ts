@@ -2,7 +2,7 @@
 
 import type { MemberStatus } from "../../core/status.ts";
 import { metricsOf } from "../metrics.ts";
-import type { NodeReport, Sample } from "../report.ts";
+import type { NodeReport, Sample } from "../node-and-cluster-reports.ts";
 import type { Colours } from "./colours.ts";
 import { byId, make, setText } from "./dom.ts";
 import { formats } from "./formats.ts";

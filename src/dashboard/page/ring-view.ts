@@ -2,7 +2,7 @@
 // zone are adjacent, under an outer band for the zone. Under-replicated slots are red. Lines between the arcs
 // show data transfers.
 
-import type { Move } from "../report.ts";
+import type { Move } from "../node-and-cluster-reports.ts";
 
 /**
  * A node's arc in the ring diagram. `share` is the fraction of all hash slots that the node owns, and

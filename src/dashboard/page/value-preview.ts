@@ -3,7 +3,7 @@
 import { addExtension, Unpackr } from "msgpackr/unpack-no-eval";
 import { type CollectionKind, RecordReader } from "../../core/collections/collection-format.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
-import type { KeyReport } from "../report.ts";
+import type { KeyReport } from "../node-and-cluster-reports.ts";
 
 const INDENT = 2;
 const HEX_BYTES_MAX = 512;

@@ -5,7 +5,7 @@
 // the keys before each retry, which delays other writers (`key-reservations.ts`).
 
 import { monotonicMs } from "../../io/clock.ts";
-import { sleep } from "../../io/timers.ts";
+import { sleep } from "../../io/real-timers.ts";
 import type { Context } from "../command-context.ts";
 import { release, reserve } from "./key-reservations.ts";
 import { type AtomicRun, attempt, type Outcome } from "./optimistic-commit.ts";

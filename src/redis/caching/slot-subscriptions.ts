@@ -11,7 +11,7 @@ import type { MemberId, Slot } from "../../base/ids.ts";
 import { SlotSet } from "../../base/slot-set.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { Changed, ChangedKey, Watch, Watching } from "../../core/messages/redis-server.ts";
-import { clearInterval, setInterval } from "../../io/timers.ts";
+import { clearInterval, setInterval } from "../../io/real-timers.ts";
 
 /** Interval between checks for lost change notifications. It bounds how long a client's cache is stale. */
 const HEARTBEAT_MS = 250;

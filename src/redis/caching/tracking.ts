@@ -10,13 +10,13 @@
 // A client tracks either the keys it has read, or (BCAST) every key that begins with one of its prefixes. As
 // in Redis, BCAST covers all databases: the tracking connection is often not the one that reads.
 
-import { isShortenedKey, parseStoredKey } from "../../base/database-keys.ts";
 import { slotOfKey } from "../../base/hash.ts";
+import { isShortenedKey, parseStoredKey } from "../../base/redis-key-encoding.ts";
 import type { ChangedKey } from "../../core/messages/redis-server.ts";
 import type { Want } from "../../core/messages/requests.ts";
 import type { Change, ReadMode } from "../../core/messages/values.ts";
-import { storedKeyOf } from "../../io/long-keys.ts";
-import { clearTimeout, queueMicrotask, setTimeout } from "../../io/timers.ts";
+import { storedKeyOf } from "../../io/long-redis-keys.ts";
+import { clearTimeout, queueMicrotask, setTimeout } from "../../io/real-timers.ts";
 import type { Answer, CoreKeyspace, Keyspace, Waiter } from "../keyspace.ts";
 import { PushReply, type Reply } from "../protocol/reply.ts";
 import { byteText, keyBytes } from "../protocol/values.ts";

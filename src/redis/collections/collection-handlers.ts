@@ -1,8 +1,8 @@
 // The handlers of the hash, set and sorted set commands for client connections. Each runs its command as a
-// plain read, as one write request, or as a transaction (see `collection-command.ts`).
+// plain read, as one write request, or as a transaction (see `collection-command-runner.ts`).
 
 import type { Failure } from "../../core/messages/replies.ts";
-import { isLongKey } from "../../io/long-keys.ts";
+import { isLongKey } from "../../io/long-redis-keys.ts";
 import { runAtomically } from "../atomic/group-commit.ts";
 import { ask, type Call } from "../command-call.ts";
 import type { Context, Handler } from "../command-context.ts";
@@ -10,8 +10,8 @@ import { runOne } from "../commands/transactions.ts";
 import { isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { errorOf } from "../protocol/errors.ts";
 import { ErrorReply, type Reply } from "../protocol/reply.ts";
-import { type CollectionCommand, keyHandlerOf } from "./collection-command.ts";
-import { COLLECTION_COMMANDS } from "./collection-commands.ts";
+import { COLLECTION_COMMANDS } from "./collection-command-registry.ts";
+import { type CollectionCommand, keyHandlerOf } from "./collection-command-runner.ts";
 
 export const COLLECTION_HANDLERS: Readonly<Record<string, Handler>> = Object.fromEntries(
   Object.entries(COLLECTION_COMMANDS).map(([name, command]) => [name, handlerOf(command)]),

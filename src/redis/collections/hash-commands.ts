@@ -17,7 +17,7 @@ import {
   type NativeEdit,
   nativeEdit,
   reading,
-} from "./collection-command.ts";
+} from "./collection-command-runner.ts";
 import {
   listOf,
   lookUpAll,
@@ -27,7 +27,7 @@ import {
   removeCommand,
   scanCommand,
   valueAt,
-} from "./member-commands.ts";
+} from "./shared-collection-commands.ts";
 
 /** A hash value with more bytes than this is rejected as not a number, without being parsed. */
 const NUMBER_BYTES_MAX = 256;

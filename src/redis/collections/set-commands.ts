@@ -9,7 +9,7 @@ import {
   editing,
   nativeEdit,
   reading,
-} from "./collection-command.ts";
+} from "./collection-command-runner.ts";
 import {
   countAt,
   lookUpAll,
@@ -20,7 +20,7 @@ import {
   ranksBetween,
   removeCommand,
   scanCommand,
-} from "./member-commands.ts";
+} from "./shared-collection-commands.ts";
 
 const sadd = editing("set", (call) =>
   nativeEdit(

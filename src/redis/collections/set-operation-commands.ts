@@ -8,8 +8,8 @@ import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { PairsReply, SetReply } from "../protocol/reply.ts";
 import { requireScore, scoreReply } from "../protocol/scores.ts";
-import type { CollectionCommand, CollectionCommands, CommandKeys } from "./collection-command.ts";
-import { ranksBetween } from "./member-commands.ts";
+import type { CollectionCommand, CollectionCommands, CommandKeys } from "./collection-command-runner.ts";
+import { ranksBetween } from "./shared-collection-commands.ts";
 import { positiveAt } from "./sorted-set-commands.ts";
 
 type Operation = "union" | "inter" | "diff";

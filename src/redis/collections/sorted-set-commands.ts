@@ -14,7 +14,7 @@ import {
   type NativeEdit,
   nativeEdit,
   reading,
-} from "./collection-command.ts";
+} from "./collection-command-runner.ts";
 import {
   countAt,
   lookUpAll,
@@ -24,7 +24,7 @@ import {
   removeCommand,
   scanCommand,
   valueAt,
-} from "./member-commands.ts";
+} from "./shared-collection-commands.ts";
 
 const ADD_FLAGS = ["nx", "xx", "gt", "lt", "ch", "incr"];
 

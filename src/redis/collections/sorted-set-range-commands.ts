@@ -6,8 +6,8 @@ import { compareBytes } from "../../core/collections/collection-format.ts";
 import type { Call } from "../command-call.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { parseScoreBound } from "../protocol/scores.ts";
-import type { CollectionCommand, CollectionCommands } from "./collection-command.ts";
-import { listOf, ranksBetween } from "./member-commands.ts";
+import type { CollectionCommand, CollectionCommands } from "./collection-command-runner.ts";
+import { listOf, ranksBetween } from "./shared-collection-commands.ts";
 
 type RangeType = "rank" | "score" | "lex";
 

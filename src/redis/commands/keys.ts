@@ -1,7 +1,7 @@
 // Generic key commands, for any type of value: DEL, EXISTS, the EXPIRE and TTL families, TYPE, OBJECT, COPY,
 // MOVE and RENAME.
 
-import { DATABASE_COUNT } from "../../base/database-keys.ts";
+import { DATABASE_COUNT } from "../../base/redis-key-encoding.ts";
 import { collectionKindOf } from "../../core/collections/collection-format.ts";
 import type { Failure, GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";

@@ -7,7 +7,7 @@
 
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Change, Entry } from "../../core/messages/values.ts";
-import { queueMicrotask, setTimeout } from "../../io/timers.ts";
+import { queueMicrotask, setTimeout } from "../../io/real-timers.ts";
 import { release, reserve } from "../atomic/key-reservations.ts";
 import type { Call } from "../command-call.ts";
 import type { Answer } from "../keyspace.ts";

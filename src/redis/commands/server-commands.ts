@@ -1,7 +1,7 @@
 // Server management commands: INFO, CONFIG, TIME, WAIT, DBSIZE, FLUSHALL.
 
 import { mayUse } from "../../base/acl-grants.ts";
-import { DATABASE_COUNT } from "../../base/database-keys.ts";
+import { DATABASE_COUNT } from "../../base/redis-key-encoding.ts";
 import { type Context, type Handler, newCounters, type Services } from "../command-context.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, matchesGlob } from "../protocol/glob.ts";

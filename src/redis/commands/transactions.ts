@@ -10,7 +10,7 @@
 
 import { slotOfKey } from "../../base/hash.ts";
 import { readNow } from "../../io/clock.ts";
-import { setImmediate } from "../../io/timers.ts";
+import { setImmediate } from "../../io/real-timers.ts";
 import { runAtomically } from "../atomic/group-commit.ts";
 import { canWriteSeveral, versionsOf } from "../atomic/optimistic-commit.ts";
 import { Call, type CallListener } from "../command-call.ts";

@@ -2,7 +2,7 @@
 // replies to COMMAND and COMMAND DOCS, the checks before a command runs, and which commands of a connection
 // may run concurrently. Names, numbers and summaries are those of Redis 7.0, with additions from 7.2.
 
-import { COLLECTION_LINES } from "./collection-command-lines.ts";
+import { COLLECTION_LINES } from "./collection-command-table.ts";
 
 /** The specification of a command or subcommand. A subcommand such as OBJECT ENCODING has its own. */
 export interface CommandSpec {

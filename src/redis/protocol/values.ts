@@ -4,11 +4,11 @@
 // client reads as its decimal text.
 
 import { isUtf8 } from "node:buffer";
-import { clientKeyOf, databaseOf, databasePrefix } from "../../base/database-keys.ts";
+import { clientKeyOf, databaseOf, databasePrefix } from "../../base/redis-key-encoding.ts";
 import { collectionKindOf } from "../../core/collections/collection-format.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
-import { LONG_KEY_BYTES_MAX } from "../../io/long-keys.ts";
+import { LONG_KEY_BYTES_MAX } from "../../io/long-redis-keys.ts";
 import { CommandError, WRONG_TYPE } from "./errors.ts";
 
 export const NO_BYTES: Uint8Array = new Uint8Array(0);

@@ -2,8 +2,8 @@
 
 import { KeyView } from "../atomic/transaction-view.ts";
 import { checkAccess } from "../authorization.ts";
-import { keyHandlerOf } from "../collections/collection-command.ts";
-import { COLLECTION_COMMANDS } from "../collections/collection-commands.ts";
+import { COLLECTION_COMMANDS } from "../collections/collection-command-registry.ts";
+import { keyHandlerOf } from "../collections/collection-command-runner.ts";
 import { Call } from "../command-call.ts";
 import { type KeyHandler, newCounters } from "../command-context.ts";
 import { BIT_COMMANDS } from "../commands/bit-commands.ts";

@@ -17,8 +17,8 @@ import {
   parseReport,
   SAMPLES_MAX,
   type Sample,
-} from "../../dashboard/report.ts";
-import { clearTimeout, setTimeout, sleep } from "../../io/timers.ts";
+} from "../../dashboard/node-and-cluster-reports.ts";
+import { clearTimeout, setTimeout, sleep } from "../../io/real-timers.ts";
 
 /** How long the reports from one poll of the other nodes are reused before polling again. */
 const FRESH_MS = 800;

@@ -3,7 +3,7 @@
 
 import { SLOT_COUNT } from "../../base/ids.ts";
 import type { NodeEvent } from "../../core/events.ts";
-import { JOURNAL_MAX, type JournalEntry } from "../../dashboard/report.ts";
+import { JOURNAL_MAX, type JournalEntry } from "../../dashboard/node-and-cluster-reports.ts";
 
 /** Identical messages are suppressed for this long. */
 const REPEAT_MS = 60_000;

@@ -9,8 +9,8 @@ import type { ClientReply, GetReply, ScanReply } from "../../core/messages/repli
 import type { ClientRequest, ScanRequest } from "../../core/messages/requests.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import type { Input } from "../../core/state-machine.ts";
-import type { KeyReport } from "../../dashboard/report.ts";
-import { clearTimeout, setTimeout } from "../../io/timers.ts";
+import type { KeyReport } from "../../dashboard/node-and-cluster-reports.ts";
+import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 
 /** The ID that routes replies to the dashboard. Client connections use 1 and up, the Redis server 0. */
 export const DASHBOARD_HANDLE = -1;

@@ -2,11 +2,11 @@
 // until it has enough keys or its time is up. The result says if some slots could not be listed.
 
 import { batchesOf } from "../../base/batch-by-destination.ts";
-import { isReservedKey } from "../../base/database-keys.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { isReservedKey } from "../../base/redis-key-encoding.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
-import type { SearchReport } from "../../dashboard/report.ts";
-import { sleep } from "../../io/timers.ts";
+import type { SearchReport } from "../../dashboard/node-and-cluster-reports.ts";
+import { sleep } from "../../io/real-timers.ts";
 import { SLOTS_MAX } from "../../wire/limits.ts";
 import type { KeyLookup } from "./key-lookup.ts";
 

@@ -1,10 +1,10 @@
 // Estimates key counts and sizes by prefix, by sampling some of the slots that this node owns (large slots
 // only in part). Each node reports its own slots, so the reports add up to the cluster's total.
 
-import { describeKey } from "../../base/database-keys.ts";
 import type { Slot } from "../../base/ids.ts";
+import { describeKey } from "../../base/redis-key-encoding.ts";
 import type { Store } from "../../core/store/store.ts";
-import type { PrefixShare } from "../../dashboard/report.ts";
+import type { PrefixShare } from "../../dashboard/node-and-cluster-reports.ts";
 
 /** Sampling stops after this many keys (about 1 ms of work). It is also the most keys read from one slot. */
 const KEYS_MAX = 2_000;

@@ -6,7 +6,7 @@ import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { NodeEvent } from "../../core/events.ts";
 import type { NodeStatus, TrafficStatus } from "../../core/status.ts";
 import type { Store } from "../../core/store/store.ts";
-import type { NodeReport } from "../../dashboard/report.ts";
+import type { NodeReport } from "../../dashboard/node-and-cluster-reports.ts";
 import { readNow } from "../../io/clock.ts";
 import { BUCKETS_MS, type RequestMetrics } from "../observability/request-metrics.ts";
 import { Journal } from "./event-log.ts";

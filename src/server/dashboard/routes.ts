@@ -2,7 +2,7 @@
 // request forgery (CSRF) through a logged-in browser can change nothing.
 
 import { type Grants, mayUseKey } from "../../base/acl-grants.ts";
-import type { KeyReport, SearchReport } from "../../dashboard/report.ts";
+import type { KeyReport, SearchReport } from "../../dashboard/node-and-cluster-reports.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
 import type { Answer, PageRequest } from "../observability/http.ts";
 

@@ -2,7 +2,7 @@
 
 import type { TrafficStatus } from "../../core/status.ts";
 import { metricsOf, sumOfTime } from "../../dashboard/metrics.ts";
-import { SAMPLE_MS, SAMPLES_MAX, type Sample } from "../../dashboard/report.ts";
+import { SAMPLE_MS, SAMPLES_MAX, type Sample } from "../../dashboard/node-and-cluster-reports.ts";
 import { BUCKETS_MS, type RequestTotals } from "../observability/request-metrics.ts";
 
 /** How many of the latest traffic samples are averaged for the rates in the node's status. */

@@ -17,8 +17,8 @@
 
 import type { Server, Socket } from "node:net";
 import { ignoreError } from "../../io/ignore-socket-error.ts";
+import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import { RoundRobinScheduler } from "../../io/round-robin-scheduler.ts";
-import { clearTimeout, setTimeout } from "../../io/timers.ts";
 
 /** The most IP addresses tracked. At the limit, the records of those with no open connection are deleted. */
 const ADDRESSES_MAX = 10_000;

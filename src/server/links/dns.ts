@@ -2,7 +2,7 @@
 
 import { type LookupAddress, lookup as systemLookup } from "node:dns";
 import { CacheError } from "../../base/errors.ts";
-import { clearTimeout, setTimeout } from "../../io/timers.ts";
+import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 
 const LOOKUP_MS_MAX = 2_000;
 /** A DNS name with more addresses than this is rejected. */

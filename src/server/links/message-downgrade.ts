@@ -1,7 +1,7 @@
 // Backward compatibility: strips entry metadata (such as tags) from messages to older nodes and clients,
 // which would take it for part of the value.
 
-import { isReservedKey } from "../../base/database-keys.ts";
+import { isReservedKey } from "../../base/redis-key-encoding.ts";
 import { DATABASES, LOADS } from "../../core/capabilities.ts";
 import { asHeldWithoutMetadata, bareValue, freshUntil, hasMetadata } from "../../core/entry-metadata.ts";
 import type { Message } from "../../core/messages/message.ts";

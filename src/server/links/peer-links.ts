@@ -22,18 +22,18 @@ import { CacheError } from "../../base/errors.ts";
 import { isMemberId, type MemberId } from "../../base/ids.ts";
 import { IS_WARM } from "../../core/capabilities.ts";
 import type { NodeEvent } from "../../core/events.ts";
-import type { PollRequest } from "../../core/messages/feeds.ts";
 import { isGossip } from "../../core/messages/members.ts";
 import type { Message, PeerMessage } from "../../core/messages/message.ts";
 import type { About, ReportMessage, Secrets } from "../../core/messages/node-info.ts";
 import type { RedisServerMessage } from "../../core/messages/redis-server.ts";
 import type { Failure } from "../../core/messages/replies.ts";
+import type { PollRequest } from "../../core/messages/subscriptions.ts";
 import type { Input, NodeIdentity } from "../../core/state-machine.ts";
 import { type Access, type Link, type LinkHandlers, NO_HANDLERS } from "../../io/link.ts";
-import { setTimeout } from "../../io/timers.ts";
+import { setTimeout } from "../../io/real-timers.ts";
 import { FORMATION, ONE_LINK } from "../../wire/handshake.ts";
 import type { SendEffect } from "../state-machine-driver.ts";
-import { Channel, mayReceive, type NodeMessage } from "./peer-channel.ts";
+import { Channel, mayReceive, type NodeMessage } from "./peer-send-queue.ts";
 import { notApplied } from "./rejection-replies.ts";
 
 /** The two kinds of link between nodes: `peer` carries data, and `gossip` carries membership messages. */

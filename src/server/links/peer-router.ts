@@ -3,16 +3,16 @@
 
 import { isUtf8 } from "node:buffer";
 import type { MemberId } from "../../base/ids.ts";
-import type { Subscribers } from "../../core/feeds/channels.ts";
-import type { PollRequest } from "../../core/messages/feeds.ts";
+import type { Subscribers } from "../../core/feeds/pub-sub-channels.ts";
 import type { Publish, RedisServerMessage } from "../../core/messages/redis-server.ts";
+import type { PollRequest } from "../../core/messages/subscriptions.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import type { Input } from "../../core/state-machine.ts";
 import type { MemberStatus } from "../../core/status.ts";
 import { REDIS_CLIENT_HANDLE } from "../../redis/internal-client-id.ts";
 import type { RedisServerHandle } from "../../redis/redis-server.ts";
 import type { DashboardApi } from "../dashboard/dashboard-api.ts";
-import { BUILD } from "../observability/build-name.ts";
+import { BUILD } from "../observability/build-version.ts";
 import type { CredentialRotation } from "../security/credential-rotation.ts";
 import type { SlotWatchers } from "../slot-change-notifications.ts";
 import type { Driver } from "../state-machine-driver.ts";

@@ -4,7 +4,7 @@
 // the smallest. With k counters, a key with more than 1/k of the samples is always tracked, and no count is
 // too low.
 
-import { describeKey } from "../../base/database-keys.ts";
+import { describeKey } from "../../base/redis-key-encoding.ts";
 import type { MetricWriter } from "./prometheus.ts";
 
 /** One in this many reads is sampled. Must be a power of two. */

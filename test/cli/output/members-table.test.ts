@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
-import type { ClusterView } from "../../../src/cli/output/cluster-view.ts";
+import type { ClusterView } from "../../../src/cli/output/fetch-cluster-status.ts";
 import { renderMembers, renderVerdict } from "../../../src/cli/output/members-table.ts";
 import type { MemberStatus, NodeStatus } from "../../../src/core/status.ts";
 

@@ -6,7 +6,7 @@ import { Unpackr } from "msgpackr";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { Prng } from "../../../src/base/prng.ts";
 import { unpackGeneral } from "../../../src/client/values/full-msgpack-codec.ts";
-import { hasRecords } from "../../../src/client/values/record-format.ts";
+import { hasRecords } from "../../../src/client/values/msgpack-record-format.ts";
 import { decodeValue, encodeValue } from "../../../src/client/values/value-codec.ts";
 import { mutate } from "../../fuzz/mutate.ts";
 import { mixedValue, nested, plainValue, wide } from "./arbitraries.ts";

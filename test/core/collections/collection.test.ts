@@ -19,7 +19,7 @@ import {
 import { asPinned, bareValue, isPinned } from "../../../src/core/entry-metadata.ts";
 import type { WriteRequest } from "../../../src/core/messages/requests.ts";
 import type { Change, CollectionEdit, Entry } from "../../../src/core/messages/values.ts";
-import { applyBatch } from "../../../src/core/write/apply-batch.ts";
+import { applyBatch } from "../../../src/core/write/apply-write-batch.ts";
 
 const WALL_MS = 1_800_000_000_000;
 

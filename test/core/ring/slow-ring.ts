@@ -4,7 +4,7 @@
 
 import { SLOT_COUNT } from "../../../src/base/ids.ts";
 import type { RingMember } from "../../../src/core/ring/ring.ts";
-import { computeZoneRule } from "../../../src/core/zone-rule.ts";
+import { computeZoneRule } from "../../../src/core/zone-placement-rule.ts";
 
 /** How much `slot` wants `member`, an index. */
 export type ScoreOf = (slot: number, member: number) => number;

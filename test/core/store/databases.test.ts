@@ -2,14 +2,19 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { databaseOf, databasePrefix, describeKey, parseStoredKey } from "../../../src/base/database-keys.ts";
 import type { Slot } from "../../../src/base/ids.ts";
+import {
+  databaseOf,
+  databasePrefix,
+  describeKey,
+  parseStoredKey,
+} from "../../../src/base/redis-key-encoding.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import { Invalidations } from "../../../src/core/store/invalidation-rules.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
-import { storedKeyOf } from "../../../src/io/long-keys.ts";
+import { storedKeyOf } from "../../../src/io/long-redis-keys.ts";
 import { sampleKeyStats } from "../../../src/server/dashboard/key-stats.ts";
 
 const SLOTS = [0, 1] as Slot[];

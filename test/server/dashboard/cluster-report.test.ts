@@ -3,7 +3,11 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
 import type { ReportMessage } from "../../../src/core/messages/node-info.ts";
 import type { NodeStatus } from "../../../src/core/status.ts";
-import { type ClusterReport, packReport, parseReport } from "../../../src/dashboard/report.ts";
+import {
+  type ClusterReport,
+  packReport,
+  parseReport,
+} from "../../../src/dashboard/node-and-cluster-reports.ts";
 import { ClusterReports } from "../../../src/server/dashboard/cluster-report.ts";
 import { sampleWith } from "../../dashboard/samples.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
-import { JOURNAL_MAX } from "../../../src/dashboard/report.ts";
+import { JOURNAL_MAX } from "../../../src/dashboard/node-and-cluster-reports.ts";
 import { Journal } from "../../../src/server/dashboard/event-log.ts";
 
 const member = "n2" as MemberId;

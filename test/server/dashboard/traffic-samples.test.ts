@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { SAMPLE_MS, SAMPLES_MAX } from "../../../src/dashboard/report.ts";
+import { SAMPLE_MS, SAMPLES_MAX } from "../../../src/dashboard/node-and-cluster-reports.ts";
 import { type Readings, Samples } from "../../../src/server/dashboard/traffic-samples.ts";
 import { RequestMetrics } from "../../../src/server/observability/request-metrics.ts";
 

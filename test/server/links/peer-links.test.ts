@@ -14,7 +14,7 @@ import { recordOf } from "../../core/membership/records.ts";
 import { FIRST_TRY } from "../../first-try.ts";
 import { FakeLink } from "../fakes.ts";
 
-vi.mock("../../../src/io/timers.ts", () => import("../../support/global-timers.ts"));
+vi.mock("../../../src/io/real-timers.ts", () => import("../../support/global-timers.ts"));
 
 const N2 = "n2" as MemberId;
 const PING: Ping = { kind: "ping", sentMs: 1 };

@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { LogSink } from "../../../src/server/observability/log-sink.ts";
 
-vi.mock("../../../src/io/timers.ts", () => import("../../support/global-timers.ts"));
+vi.mock("../../../src/io/real-timers.ts", () => import("../../support/global-timers.ts"));
 
 /** Takes so many bytes, then throws as a full pipe or disk does. */
 class LimitedFile {

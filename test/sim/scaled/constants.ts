@@ -22,14 +22,14 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   "src/core/repair/hinted-handoff.ts": { CLEAR_SLOTS_MAX: 16 },
   "src/core/write/fast-path-handler.ts": { UNCONFIRMED_MAX: 16 },
   // A node that is away for some seconds loses purge notices, and a batch of them is soon full.
-  "src/core/purge/purge-log.ts": { PURGES_MAX: 256 },
+  "src/core/purge/evicted-keys-log.ts": { PURGES_MAX: 256 },
   "src/core/purge/packed-keys.ts": { PACKED_ITEMS_MAX: 32 },
   "src/core/purge/read-repair-queue.ts": { SUSPECTS_MAX: 8, SUSPECT_REPAIRS_MAX: 2 },
   "src/core/purge/stale-value-check.ts": { QUERIES_IN_FLIGHT_MAX: 2 },
 
   // Calls wait for room.
   "src/client/flow-control/congestion-window.ts": { START: 2, SIZE_MIN: 1 },
-  "src/client/requests/read-group.ts": { GROUP_READS_MAX: 3 },
+  "src/client/requests/read-batch.ts": { GROUP_READS_MAX: 3 },
   "src/client/requests/fast-path-writes.ts": {
     CONFIRM_SETS_MAX: 8,
     LACKING_MAX: 2,

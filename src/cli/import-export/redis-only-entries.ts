@@ -1,6 +1,6 @@
 // Exports and imports the entries that only Redis clients can see: those in Redis databases 1 to 15, and
-// those with very long keys (`base/database-keys.ts`). The public `Cache` API rejects their keys, so this
-// file uses the client's low-level `ClientDriver`.
+// those with very long keys (`base/redis-key-encoding.ts`). The public `Cache` API rejects their keys, so
+// this file uses the client's low-level `ClientDriver`.
 
 import { mayUseAllKeys } from "../../base/acl-grants.ts";
 import {
@@ -10,14 +10,14 @@ import {
   databasePrefix,
   headOfKey,
   isShortenedKey,
-} from "../../base/database-keys.ts";
+} from "../../base/redis-key-encoding.ts";
 import { listablePrefixes } from "../../client/api/acl-checks.ts";
 import { scanKeys } from "../../client/bulk/scatter-gather.ts";
 import type { CallLimits, ClientDriver } from "../../client/driver.ts";
 import { decodeValue, encodeValue } from "../../client/values/value-codec.ts";
 import { bareValue } from "../../core/entry-metadata.ts";
 import { IN_USE_VERSION } from "../../core/store/invalidation-rules.ts";
-import { LONG_KEY_BYTES_MAX, longKeyIn, storedChangeOf, storedKeyOf } from "../../io/long-keys.ts";
+import { LONG_KEY_BYTES_MAX, longKeyIn, storedChangeOf, storedKeyOf } from "../../io/long-redis-keys.ts";
 import type { LineEntry } from "./jsonl-format.ts";
 
 /** Timeout for reading or writing one entry. It is long because the call may queue behind large values. */

@@ -22,7 +22,7 @@ import {
   type PollReply,
   type PollRequest,
   type Topic,
-} from "../messages/feeds.ts";
+} from "../messages/subscriptions.ts";
 import type { Ring } from "../ring/ring.ts";
 
 /** How often {@link Follower.tick} must be called. */

@@ -8,11 +8,11 @@
 import { EVENTS } from "../capabilities.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
-import { type ChannelMessage, GAP, type PostRequest, type Relay } from "../messages/feeds.ts";
 import type { Failure } from "../messages/replies.ts";
+import { type ChannelMessage, GAP, type PostRequest, type Relay } from "../messages/subscriptions.ts";
 import { NOT_IN_RING } from "../quorum/request-context.ts";
 import type { ClientHandle } from "../state-machine.ts";
-import type { FeedTable } from "./feed-table.ts";
+import type { FeedTable } from "./subscriber-queues.ts";
 
 /** To drop duplicates, a node remembers between this many and twice as many pub/sub message IDs. */
 const RECENT_MAX = 32_768;

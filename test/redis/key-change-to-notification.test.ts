@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { withMetadata } from "../../src/core/entry-metadata.ts";
-import { type FeedItem, GAP } from "../../src/core/messages/feeds.ts";
-import { storedKeyOf } from "../../src/io/long-keys.ts";
-import { notificationOf } from "../../src/redis/notification.ts";
+import { type FeedItem, GAP } from "../../src/core/messages/subscriptions.ts";
+import { storedKeyOf } from "../../src/io/long-redis-keys.ts";
+import { notificationOf } from "../../src/redis/key-change-to-notification.ts";
 import { NotificationFlags } from "../../src/redis/notification-channels.ts";
 
 const LONG = "x".repeat(2_000);

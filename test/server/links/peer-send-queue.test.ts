@@ -6,10 +6,10 @@ import {
   Channel,
   type NodeMessage,
   roughBytes,
-} from "../../../src/server/links/peer-channel.ts";
+} from "../../../src/server/links/peer-send-queue.ts";
 import { FakeLink } from "../fakes.ts";
 
-vi.mock("../../../src/io/timers.ts", () => import("../../support/global-timers.ts"));
+vi.mock("../../../src/io/real-timers.ts", () => import("../../support/global-timers.ts"));
 
 /**
  * A channel whose dials settle when the test says; randomness is at its upper end, so pauses are as long as

@@ -1,11 +1,11 @@
 // Supports Redis keys that are longer than the store's limit of 1,024 bytes. Such a key is stored under a
-// shortened form that includes its SHA-256 (`base/database-keys.ts`). The full key goes into the entry's
+// shortened form that includes its SHA-256 (`base/redis-key-encoding.ts`). The full key goes into the entry's
 // metadata, where key listings and exports find it. A "qualified" key is a full key with its database prefix.
 //
 // The full key is not kept in an entry of its own, because eviction could then separate it from its value.
 
 import { createHash } from "node:crypto";
-import { isShortenedKey, SHORTENED_LENGTH_MIN, shortenedKey } from "../base/database-keys.ts";
+import { isShortenedKey, SHORTENED_LENGTH_MIN, shortenedKey } from "../base/redis-key-encoding.ts";
 import { hasMetadata, longKeyOf, withMetadata } from "../core/entry-metadata.ts";
 import { type Change, type Entry, VALUE_FORMAT } from "../core/messages/values.ts";
 import { KEY_BYTES_MAX } from "../wire/limits.ts";

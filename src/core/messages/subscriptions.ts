@@ -1,7 +1,7 @@
 // Messages for key events and pub/sub. All need the capability `events`.
 //
 // A *feed* is a queue on one node that collects the items of one topic for one reader. The reader is a client
-// or another node's Redis server, and fetches the items by long polling (`feeds/feed-table.ts`).
+// or another node's Redis server, and fetches the items by long polling (`feeds/subscriber-queues.ts`).
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import type { ValueFormat } from "./values.ts";

@@ -1,5 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { JOURNAL_MAX, type NodeReport, packReport, parseReport } from "../../src/dashboard/report.ts";
+import {
+  JOURNAL_MAX,
+  type NodeReport,
+  packReport,
+  parseReport,
+} from "../../src/dashboard/node-and-cluster-reports.ts";
 import { sampleWith } from "./samples.ts";
 
 const REPORT: NodeReport = {

@@ -22,6 +22,7 @@ import type { Entry } from "../messages/values.ts";
 import { packVersions } from "../purge/packed-keys.ts";
 import type { Now } from "../state-machine.ts";
 import { isSameVersion, isUnevictable } from "../store/entry.ts";
+import { type DeadVersions, newestAlive } from "./abandoned-write-versions.ts";
 import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
 import {
   type Answer,
@@ -32,7 +33,6 @@ import {
   type ReadRoundResult,
   type ReadRoundSuccess,
 } from "./read-round.ts";
-import { type DeadVersions, newestAlive } from "./superseded-versions.ts";
 
 export interface CheckedReadPlan {
   readonly request: ReadRoundRequest;

@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
 import type { Outbox } from "../../../src/core/cluster/outbox.ts";
-import { Channels } from "../../../src/core/feeds/channels.ts";
-import { FeedTable } from "../../../src/core/feeds/feed-table.ts";
-import type { ChannelMessage, Relay } from "../../../src/core/messages/feeds.ts";
+import { Channels } from "../../../src/core/feeds/pub-sub-channels.ts";
+import { FeedTable } from "../../../src/core/feeds/subscriber-queues.ts";
+import type { ChannelMessage, Relay } from "../../../src/core/messages/subscriptions.ts";
 import { Harness, type ScriptedNode } from "../../client/core-harness.ts";
 
 /** Gives each node real channels. Returns the first byte of each message that each node delivers. */

@@ -1,7 +1,7 @@
 // The `ringhold doctor` check for hashes, sets and sorted sets that are large and often written. They are
 // costly because every change replicates the whole collection. Pure.
 
-import { describeKey } from "../../base/database-keys.ts";
+import { describeKey } from "../../base/redis-key-encoding.ts";
 import { formatBytes } from "../../base/units.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import type { Finding } from "./finding.ts";

@@ -6,8 +6,8 @@
 // at most half of its timeout. If the stream is not active by then, it begins by reporting a gap (possibly
 // lost events).
 
-import type { Topic } from "../../core/messages/feeds.ts";
-import { clearTimeout, setTimeout } from "../../io/timers.ts";
+import type { Topic } from "../../core/messages/subscriptions.ts";
+import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import type { CallRequest, ClientInput } from "../state-machine-types.ts";
 
 /** A `watch` or `subscribe` stream that is not yet registered with the nodes. */

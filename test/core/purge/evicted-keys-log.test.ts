@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId, Slot } from "../../../src/base/ids.ts";
-import { PurgeLog } from "../../../src/core/purge/purge-log.ts";
+import { PurgeLog } from "../../../src/core/purge/evicted-keys-log.ts";
 
 const [B, C] = ["b", "c"] as MemberId[] as [MemberId, MemberId];
 const SLOT = 7 as Slot;

@@ -10,7 +10,7 @@ import type { GossipMessage } from "../../core/messages/members.ts";
 import type { Message, PeerMessage } from "../../core/messages/message.ts";
 import { changeBytes } from "../../core/replica/compute-write-effect.ts";
 import type { Link } from "../../io/link.ts";
-import { clearTimeout, setTimeout } from "../../io/timers.ts";
+import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import { capabilityFor } from "../../wire/handshake.ts";
 import { downgradeFor } from "./message-downgrade.ts";
 

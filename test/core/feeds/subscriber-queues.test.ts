@@ -3,14 +3,14 @@ import type { RingId } from "../../../src/base/ids.ts";
 import { BUFFERED_BYTES_MAX, BufferedStream } from "../../../src/client/events/event-stream.ts";
 import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
 import { Outbox } from "../../../src/core/cluster/outbox.ts";
-import { ALL_FEEDS_BYTES_MAX, FEEDS_MAX, FeedTable } from "../../../src/core/feeds/feed-table.ts";
+import { ALL_FEEDS_BYTES_MAX, FEEDS_MAX, FeedTable } from "../../../src/core/feeds/subscriber-queues.ts";
 import {
   type FeedItem,
   GAP,
   type PollReply,
   type PollRequest,
   type Topic,
-} from "../../../src/core/messages/feeds.ts";
+} from "../../../src/core/messages/subscriptions.ts";
 import type { Access } from "../../../src/io/link.ts";
 import { denialReason } from "../../../src/server/security/authorization.ts";
 

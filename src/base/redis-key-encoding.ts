@@ -6,9 +6,9 @@
 //   database 1 to 15    a prefix such as "\0db:01:", then the key
 //   over 1,024 bytes    the first 256 characters of the prefixed key, "\0#", then its SHA-256
 //
-// A long key is kept in full in its entry's metadata (`io/long-keys.ts`). A *qualified key* is a key with its
-// database prefix, before any shortening. The prefix has no braces, so it does not affect Redis hash tags.
-// Snapshots contain stored keys, so this encoding must never change.
+// A long key is kept in full in its entry's metadata (`io/long-redis-keys.ts`). A *qualified key* is a key
+// with its database prefix, before any shortening. The prefix has no braces, so it does not affect Redis hash
+// tags. Snapshots contain stored keys, so this encoding must never change.
 
 /** The number of Redis databases that clients can `SELECT`: 16, as in Redis's default configuration. */
 export const DATABASE_COUNT = 16;

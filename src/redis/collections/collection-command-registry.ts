@@ -1,6 +1,6 @@
 // All hash, set and sorted set commands by name, for client connections and for scripts.
 
-import type { CollectionCommands } from "./collection-command.ts";
+import type { CollectionCommands } from "./collection-command-runner.ts";
 import { HASH_COMMANDS } from "./hash-commands.ts";
 import { SET_COMMANDS } from "./set-commands.ts";
 import { SET_OPERATION_COMMANDS } from "./set-operation-commands.ts";

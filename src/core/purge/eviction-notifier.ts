@@ -13,8 +13,8 @@ import type { SlotStates } from "../cluster/slot-states.ts";
 import type { PurgeAck, Purged } from "../messages/eviction-notices.ts";
 import type { Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
+import type { PurgeLog } from "./evicted-keys-log.ts";
 import { PACKED_ITEMS_MAX, packVersions, unpackVersions } from "./packed-keys.ts";
-import type { PurgeLog } from "./purge-log.ts";
 
 /** Interval for resending eviction notices that a peer has not confirmed or could not apply yet. */
 const RESEND_MS = 500;

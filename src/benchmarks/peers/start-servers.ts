@@ -1,6 +1,6 @@
 // Starts the servers to compare: Ringhold, Redis Cluster, memcached. All use free loopback ports and
 // temporary directories, keep data in memory only, and are removed when the benchmark ends. The Redis servers
-// are Valkey where that is installed (`redis-program.ts`).
+// are Valkey where that is installed (`find-redis-server.ts`).
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -12,7 +12,7 @@ import { findFreePorts } from "../../local/free-port.ts";
 import { LocalCluster } from "../../local/local-cluster.ts";
 import { commandFile } from "../../local/node-process.ts";
 import { waitFor } from "../../local/wait.ts";
-import { requireRedis } from "./redis-program.ts";
+import { requireRedis } from "./find-redis-server.ts";
 
 export interface Servers {
   readonly addresses: readonly string[];

@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { slotOfKey } from "../../../src/base/hash.ts";
-import { GROUP_READS_MAX } from "../../../src/client/requests/read-group.ts";
+import { GROUP_READS_MAX } from "../../../src/client/requests/read-batch.ts";
 import type { GetReply } from "../../../src/core/messages/replies.ts";
 import { type Answer, failure, Harness } from "../core-harness.ts";
 

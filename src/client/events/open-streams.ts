@@ -1,5 +1,6 @@
 // The open `watch` and `subscribe` streams of one client. Each stream has a `Follower`, which long-polls the
-// nodes for events (`core/feeds/follower.ts`), and a buffer that the application reads (`event-stream.ts`).
+// nodes for events (`core/feeds/cluster-subscription.ts`), and a buffer that the application reads
+// (`event-stream.ts`).
 
 import { CacheError } from "../../base/errors.ts";
 import {
@@ -8,16 +9,16 @@ import {
   Follower,
   type FollowerPorts,
   type Poll,
-} from "../../core/feeds/follower.ts";
-import type { FeedItem, PollReply, Topic } from "../../core/messages/feeds.ts";
+} from "../../core/feeds/cluster-subscription.ts";
+import type { FeedItem, PollReply, Topic } from "../../core/messages/subscriptions.ts";
 import { allowManyListeners } from "../../io/abort-signals.ts";
-import { clearInterval, clearTimeout, setInterval, setTimeout } from "../../io/timers.ts";
+import { clearInterval, clearTimeout, setInterval, setTimeout } from "../../io/real-timers.ts";
 import type { CallOptions } from "../api/arguments.ts";
 import { NO_ANSWER_YET } from "../connections/connection-pool.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { CallResult } from "../waiters.ts";
+import { StartGate } from "./delay-calls-until-subscribed.ts";
 import { BufferedStream, type EventStream, type Failure } from "./event-stream.ts";
-import { StartGate } from "./start-gate.ts";
 
 /** A change that `Cache.watch` reports. */
 export interface KeyEvent {

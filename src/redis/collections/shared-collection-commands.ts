@@ -11,7 +11,7 @@ import { checkPattern, globOf } from "../protocol/glob.ts";
 import { PairsReply, type Reply } from "../protocol/reply.ts";
 import { ReplyList } from "../protocol/reply-list.ts";
 import { formatScore, scoreReply } from "../protocol/scores.ts";
-import { type CollectionCommand, editing, nativeEdit } from "./collection-command.ts";
+import { type CollectionCommand, editing, nativeEdit } from "./collection-command-runner.ts";
 
 /** Maximum members that SRANDMEMBER and similar commands return for a negative count (allowing repeats). */
 const REPEATED_MAX = 262_144;

@@ -13,7 +13,13 @@ import type { MemberId } from "../../base/ids.ts";
 import { EVENTS } from "../capabilities.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
-import { type FeedItem, type FeedPlan, GAP, type PollReply, type PollRequest } from "../messages/feeds.ts";
+import {
+  type FeedItem,
+  type FeedPlan,
+  GAP,
+  type PollReply,
+  type PollRequest,
+} from "../messages/subscriptions.ts";
 import type { ClientHandle, Now } from "../state-machine.ts";
 import { TopicIndex } from "./topic-index.ts";
 
