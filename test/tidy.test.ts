@@ -258,7 +258,7 @@ describe("The rule on timers and clocks", () => {
   test.each([
     "setTimeout(f, 1);",
     "const timer = setInterval(f, 1);",
-    'import { setTimeout } from "../io/timers.ts";\nsetImmediate(f);',
+    'import { setTimeout } from "../io/real-timers.ts";\nsetImmediate(f);',
     "queueMicrotask(f);",
     'import { setTimeout } from "node:timers";',
     'import { setTimeout as sleep } from "node:timers/promises";',
@@ -271,7 +271,7 @@ describe("The rule on timers and clocks", () => {
   });
 
   test.each([
-    'import { clearTimeout, setTimeout } from "../io/timers.ts";\nclearTimeout(setTimeout(f, 1));',
+    'import { clearTimeout, setTimeout } from "../io/real-timers.ts";\nclearTimeout(setTimeout(f, 1));',
     "socket.setTimeout(100);",
     "const date = new Date(entry.expiresAt);",
     "const signal = AbortSignal.timeout(100);",
