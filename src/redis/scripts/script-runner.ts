@@ -80,7 +80,17 @@ export class ScriptRunner {
     this.#thread ??= this.#start();
     while (this.#posted < Math.min(POSTED_MAX, this.#jobs.length))
       this.#thread.postMessage(this.#jobs[this.#posted++]!.job);
-    this.#timer ??= setTimeout(() => this.#replace(TIMED_OUT), this.#isUp ? SCRIPT_MS_MAX : START_MS_MAX);
+    this.#timer ??= this.#abortAfter(this.#isUp ? SCRIPT_MS_MAX : START_MS_MAX);
+  }
+
+  /**
+   * Starts the time limit of the running script, as two timers in a row. If the whole process is paused, only
+   * one of them can expire meanwhile, so the script still gets half of its time.
+   */
+  #abortAfter(limitMs: number): NodeJS.Timeout {
+    return setTimeout(() => {
+      this.#timer = setTimeout(() => this.#replace(TIMED_OUT), limitMs / 2);
+    }, limitMs / 2);
   }
 
   #start(): Worker {
