@@ -311,7 +311,9 @@ export class RecordTable {
       this.log.bytesOf(ref).set(value, (keyWord + ((key.length + 3) >> 2)) * 4);
     if (put.dueMs !== 0) this.log.noteDue(this.log.segmentOf(ref), put.dueMs);
     const isValue = value !== undefined && !isTransactionRecordAt(words, at);
-    if (isValue) this.#countValue(slot, words, at);
+    // The keys of numbered databases begin with a zero byte, so other keys need no further check.
+    if (isValue && (this.#databases !== undefined || entry.key.charCodeAt(0) === 0))
+      this.#countValue(slot, words, at);
     this.ledger.add(slot, hash, entry, isValue);
     if (replaced === 0) this.index.insert(slot, hash, ref);
     else if (!isInPlace) {
