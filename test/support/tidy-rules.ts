@@ -81,7 +81,7 @@ const CORE_CONTRACT = [
   "options",
   "entry-metadata",
   "warm-start",
-  "zone-rule",
+  "zone-placement-rule",
 ];
 
 const rowOf = (part: string): number => CORE_ROWS.findIndex((row) => row.includes(part));
