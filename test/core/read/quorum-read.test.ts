@@ -144,7 +144,7 @@ describe("ReadTask", () => {
   test("a background repair gives a value to a replica that rejects its version, even if that replica is slow", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a", "b");
-        trio.a.change.hasPurgeLogs = true;
+    trio.a.change.hasPurgeLogs = true;
     for (const member of ["a", "b"]) trio.put(member, valued(key, "v", 1));
     trio.node("c").purges.inherit(slotOfKey(key), version(5));
     trio.isLost = (to, message) => to === "c" && message.kind === "promise";
