@@ -422,4 +422,9 @@ export const REGRESSIONS: readonly Regression[] = [
     cause:
       "a read repair stopped without rewriting a value, because the replica that lacked it answered last",
   },
+  {
+    scenario: "collections",
+    seed: 70128,
+    cause: "a new replica had copied a write without recording it, and told its retry that it never happened",
+  },
 ];

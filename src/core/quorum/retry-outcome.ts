@@ -59,13 +59,26 @@ export function retryOutcomeOf(
   );
   const isDoneBefore = formers.length > 0 && isDoneBy(majorityOf(previousList.length), before);
   if (isDoneBefore || isDoneBy(majorityOf(replicas), inSync)) return remembered;
-  if (remembered.length === 0 && inSync.length >= sourcesNeeded(replicas)) return undefined;
+  // A replica that gained the slot in a ring change keeps no record of the writes that it copied. It may have
+  // copied this write from a previous replica that did not answer, and a later write may have built on it.
+  const mayBeCopied = before.length < previousList.length && !isUnchangedSinceMove(newest, formers);
+  if (remembered.length === 0 && !mayBeCopied && inSync.length >= sourcesNeeded(replicas)) return undefined;
+
   const unknowing = inSync.filter((answer) => !isKnowing(answer) && !answer.reply.isNewcomer).length;
   const refilling = answers.filter(
     ({ member, reply }) =>
       !reply.counts && reply.isNewcomer && (isOfThisRing || previousList.includes(member)),
   ).length;
   return unknowing + refilling >= sourcesNeeded(replicas) ? undefined : "cannotTell";
+}
+
+/** Whether a node that lost the slot in the last ring change still has the key's newest entry. */
+function isUnchangedSinceMove(newest: Entry | undefined, formers: readonly Answer[]): boolean {
+  return formers.some(
+    ({ reply: { counts, entry } }) =>
+      counts &&
+      (entry === undefined || newest === undefined ? entry === newest : isSameVersion(entry, newest)),
+  );
 }
 
 /**

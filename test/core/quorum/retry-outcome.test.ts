@@ -6,6 +6,8 @@ import { type Hashes, slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Decide } from "../../../src/core/messages/replicas.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
+import type { Answer } from "../../../src/core/quorum/read-round.ts";
+import { retryOutcomeOf } from "../../../src/core/quorum/retry-outcome.ts";
 import { NO_MEMBER } from "../../../src/core/replica/replica.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, version } from "../fixture.ts";
@@ -141,5 +143,23 @@ describe("nobody can tell what became of a set that lost its race", () => {
     for (const member of ["a", "b", "e"]) write(trio, member, WINNER);
 
     expect(repeat(trio)).toMatchObject(MAYBE);
+  });
+});
+
+describe("a write that only b stored, retried after c has taken the place of d", () => {
+  const answer = (member: string, held: Entry, isNewcomer = false) =>
+    ({ member, reply: { kind: "readReply", status: "ok", counts: true, isNewcomer, entry: held } }) as Answer;
+  const OLD = entry({ version: version(0) });
+
+  test.each([
+    ["is undecided without b, because c may have copied it before a later write", WINNER, "cannotTell"],
+    ["was not applied if the key has not changed since", OLD, undefined],
+  ])("%s", (_, newest, expected) => {
+    const answers = [answer("a", newest), answer("c", newest, true)];
+    const result = { status: "ok", answers, newest, formers: [answer("d", OLD)], isComplete: false } as const;
+    const previousList = ["a", "b", "d"] as MemberId[];
+    const context = { operations: [], replicas: 3, previousList, isOfThisRing: false };
+
+    expect(retryOutcomeOf({ ...SET, attempt: 2 }, 0, result, context)).toBe(expected);
   });
 });
