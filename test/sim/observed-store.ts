@@ -23,11 +23,12 @@ export interface StoreObserver {
 }
 
 export class ObservedStore extends SegmentStore {
-  readonly #told: { isTold: boolean };
+  /** The hash of the key that is being removed because of another replica, if any. */
+  readonly #told: { hash: number | undefined };
   readonly #discarded: StoreObserver["discarded"];
 
   constructor(options: SegmentStoreOptions, hashes: Hashes, { watch, evicted, discarded }: StoreObserver) {
-    const told = { isTold: false };
+    const told: { hash: number | undefined } = { hash: undefined };
     const decoder = new TextDecoder();
     const held = new Map<string, { readonly text: string; readonly isBound: boolean }>();
     let evictions = 0;
@@ -45,7 +46,7 @@ export class ObservedStore extends SegmentStore {
         const isEvicted = this.stats().evictionsTotal > evictions;
         evictions += Number(isEvicted);
         const value = held.get(key);
-        if (value === undefined || !isEvicted || told.isTold) return;
+        if (value === undefined || !isEvicted || told.hash === this.hashOf(key)) return;
         if (value.isBound) throw new Violation("pinned entries and locks are never evicted", key);
         evicted(key, value.text);
       },
@@ -57,20 +58,20 @@ export class ObservedStore extends SegmentStore {
   }
 
   override applyPurge(purged: HashedVersion, isFinal: boolean): PurgeResult {
-    return this.#whileTold(() => super.applyPurge(purged, isFinal));
+    return this.#whileTold(purged.hash, () => super.applyPurge(purged, isFinal));
   }
 
   override discard(slot: Slot, key: string): void {
     const entry = isFiller(key) ? undefined : this.peek(slot, key);
     if (entry?.value !== undefined) this.#discarded(key, new TextDecoder().decode(bareValue(entry).value));
-    this.#whileTold(() => super.discard(slot, key));
+    this.#whileTold(this.hashOf(key), () => super.discard(slot, key));
   }
 
-  #whileTold<T>(run: () => T): T {
-    const { isTold } = this.#told;
-    this.#told.isTold = true;
+  #whileTold<T>(hash: number, run: () => T): T {
+    const outer = this.#told.hash;
+    this.#told.hash = hash;
     const result = run();
-    this.#told.isTold = isTold;
+    this.#told.hash = outer;
     return result;
   }
 }
