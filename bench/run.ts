@@ -1,5 +1,5 @@
-// `npm run bench -- NAME [ARGUMENTS]` builds the project and runs one benchmark; `list` prints the names.
-// Without a name it runs the three that need no cluster.
+// `npm run bench -- NAME [ARGUMENTS]` builds the project and runs one benchmark. Without a name, it runs
+// ring, store and codec. `list` prints each name with the first sentence of the benchmark's file.
 
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
@@ -18,7 +18,7 @@ const DEFAULTS = ["ring", "store", "codec"] as const;
 interface Benchmark {
   readonly name: string;
   readonly about: string;
-  /** The arguments of `node`. */
+  /** The arguments to pass to the `node` executable. */
   readonly command: readonly string[];
 }
 
@@ -47,7 +47,7 @@ function firstSentence(source: string): string {
   return /^.*?(?:[.?](?= )|$)/m.exec(header)?.[0].trim() ?? "";
 }
 
-/** Ends this process if the command fails. */
+/** Runs a command, and exits this process if the command fails. */
 function run(program: string, args: readonly string[]): void {
   const { status } = spawnSync(program, args, { cwd: root, stdio: "inherit" });
   if (status !== 0) process.exit(status ?? 1);

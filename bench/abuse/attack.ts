@@ -1,17 +1,17 @@
-// What do honest callers notice while a node is attacked? One node with a secret; callers at a steady rate in
-// an open loop, first by themselves, then under one attack after the other from processes that do not hold
-// the secret, or that hold it and do not read what they ask for.
+// How much do legitimate calls slow down while a node is under a denial-of-service attack?
 //
-// Baseline: the quiet 99th percentile, measured right before each attack. Ideal: the same attacker at work on
-// a bare TCP server that keeps 512 connections and closes all others, while the node beside it is left in
-// peace: what is slower then is slow because attackers share the machine. The node has one half of the
-// machine's cores, and all others the other half, where attackers run when nobody else wants the processor
-// (SCHED_IDLE, where there is `chrt`): those of another machine would not take it from node and callers, and
-// what is asked is what the node does to its callers. What the attacker got done, and what it and the node
-// took of a core, is printed beside.
+// One node with a secret serves calls at a fixed rate (open loop), first undisturbed and then under each
+// attack. Most attackers lack the secret. One has it, but never reads its replies.
 //
-// Goals: at most twice of the quiet one, nothing lost, at most 64 MB more resident memory. Medians of rounds;
-// the first two seconds of an attack are told apart from the rest.
+// Baseline: the p99 latency just before each attack. Ideal: the p99 while the attacker targets a bare TCP
+// server instead of the node. That shows the slowdown caused by merely sharing the machine.
+//
+// The node gets half of the cores, and the other processes share the rest. Attackers run at idle priority
+// (SCHED_IDLE, if `chrt` exists), because a remote attacker would take no CPU time from the callers. The
+// output includes the attacker's connection rate, and the CPU use of the attacker and the node.
+//
+// Goals: at most twice the baseline p99, no data lost, and at most 64 MB more resident memory. Latencies are
+// medians over the rounds. The first two seconds of an attack are reported separately.
 //
 // Run with `npm run bench:attack`, or `npm run bench:attack -- --only half-open --rounds 3`.
 
@@ -52,7 +52,7 @@ const ATTACK_MS = 4_000;
 const RATE = 500;
 const MIB = 2 ** 20;
 const SETTLE_MS = 3_000;
-/** As many strangers of one address as a node hears, and as long. */
+/** The bare server copies a node's limits on the number and lifetime of unauthenticated connections. */
 const KEPT_MAX = 512;
 const KEPT_MS = 4_500;
 
@@ -63,7 +63,7 @@ let made = 0;
 
 function halfOpen(port: number): void {
   let open = 0;
-  // All of them within a second, and as many again each second of those that were cut.
+  // Open 5,000 connections within a second, and keep replacing those that the server closes.
   const fill = () => {
     for (let count = 0; count < 500 && open < 5_000; count++) {
       open++;
@@ -104,9 +104,9 @@ function wrongSecret(port: number): void {
   }, 50);
 }
 
-/** They hold the secret, ask for far more than a connection may buffer, and read nothing. */
+/** Starts 100 authenticated clients that each request 200 MiB and never read the replies. */
 function slowReaders(port: number): void {
-  // One after the other: the socket that was opened last is that of the link that was.
+  // Connect one at a time, so that `opened` is always the WebSocket of the latest connection.
   let last: Promise<void> = Promise.resolve();
   const begin = () => {
     last = last.then(open).catch(() => void setTimeout(begin, 200));
@@ -128,13 +128,13 @@ function slowReaders(port: number): void {
   for (let count = 0; count < 100; count++) begin();
 }
 
-/** For good: a link reads on once it has sent something. */
+/** Pauses the socket permanently. `resume` is disabled because the connection calls it after sending. */
 function stopReading(webSocket: WebSocket): void {
   webSocket.pause();
   webSocket.resume = () => {};
 }
 
-/** Links do not tell their sockets: the last one is found where ws speaks of it. */
+/** The WebSocket that opened last. `dialLink` does not expose it, so the patched `emit` below captures it. */
 let opened: WebSocket | undefined;
 const emit = WebSocket.prototype.emit;
 WebSocket.prototype.emit = function (this: WebSocket, ...given: Parameters<typeof emit>) {
@@ -142,7 +142,7 @@ WebSocket.prototype.emit = function (this: WebSocket, ...given: Parameters<typeo
   return emit.apply(this, given);
 };
 
-/** Lets everybody else have the processor first. */
+/** Gives this process the lowest CPU scheduling priority. */
 function standBack(): void {
   try {
     execFileSync("chrt", ["--idle", "--pid", "0", `${process.pid}`], { stdio: "ignore" });
@@ -151,7 +151,7 @@ function standBack(): void {
   }
 }
 
-// ---- honest callers
+// ---- legitimate callers
 
 interface Heard {
   readonly p99Ms: number;
@@ -160,18 +160,18 @@ interface Heard {
   readonly failed: number;
 }
 
-/** One attack, its beginning told apart. */
+/** The measurements of one attack, split into its first two seconds and the rest. */
 interface Attacked {
   readonly first: Heard;
   readonly rest: Heard;
   /** Connections a second that the attacker made. */
   readonly rate: number;
-  /** Shares of a core. */
+  /** CPU use of the attacker and of the attacked server, as fractions of one core. */
   readonly attackerShare: number;
   readonly nodeShare: number;
 }
 
-/** Half sets and half gets. */
+/** Alternates gets and sets at a fixed rate for `ms`, and returns their latencies and failures. */
 async function call(cache: Cache, ms: number): Promise<Heard> {
   const make = (index: number): Promise<unknown> => {
     const key = `key:${index % 1_000}`;
@@ -182,7 +182,7 @@ async function call(cache: Cache, ms: number): Promise<Heard> {
   return { p99Ms: times.percentileMs(99), maxMs: times.maxMs, calls: times.count, failed: failures };
 }
 
-/** A server that does as little with a stranger as can be done. */
+/** Runs a minimal TCP server for comparison. It only accepts connections, holds them and closes them. */
 function bareServer(): void {
   keepTo("first");
   const kept = new Set<Socket>();
@@ -206,7 +206,7 @@ function forkHere(...args: readonly string[]): ChildProcess {
   return fork(fileURLToPath(import.meta.url), args);
 }
 
-/** Calls while `attack` is at work on `address`, which process `pid` listens on. */
+/** Measures calls to `cache` while `attack` runs against the server at `address`, whose process is `pid`. */
 async function under(attack: Attack, address: string, pid: number, cache: Cache): Promise<Attacked> {
   const attacker = forkHere(attack, address.split(":")[1]!);
   let connections = 0;
@@ -223,7 +223,7 @@ async function under(attack: Attack, address: string, pid: number, cache: Cache)
   const attackerShare = shareOf(cpuMicrosOf([attacker.pid!]));
   const nodeShare = shareOf(cpuMicrosOf([pid]) - nodeBefore);
   attacker.kill("SIGKILL");
-  // What the attacker left is got rid of.
+  // Give the server time to clean up the attacker's connections.
   await sleep(SETTLE_MS);
   return { first, rest, rate: Math.round((connections * 1_000) / ms), attackerShare, nodeShare };
 }
@@ -231,7 +231,7 @@ async function under(attack: Attack, address: string, pid: number, cache: Cache)
 const p99 = (all: readonly Heard[]) => median(all.map(({ p99Ms }) => p99Ms));
 const failedIn = (all: readonly Heard[]) => all.reduce((sum, { failed }) => sum + failed, 0);
 
-/** One attack, round after round: quiet, beside the node, quiet, on the node. */
+/** Measures one attack. Each round attacks the bare server and then the node, each after a quiet period. */
 async function measure(attack: Attack, rounds: number, node: NodeProcess, cache: Cache): Promise<object> {
   const [quiet, beside, begun, attacked]: [Heard[], Heard[], Heard[], Heard[]] = [[], [], [], []];
   const attacks: Attacked[] = [];

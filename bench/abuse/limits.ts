@@ -1,12 +1,12 @@
-// What happens at a node's limits? Three questions: ten times the memory budget written under a limit of the
-// system's, event loops that stand still for 100 ms once a second, and keys made to collide.
+// Does a node withstand a memory limit, event-loop stalls and keys chosen to collide?
 //
-// Goals: never killed, resident growth within a tenth of what the node accounts for; no member taken for
-// dead, and calls that take as long as the stall and no longer; inserting at most half as slowly again as
-// random keys.
+// `memory` writes ten times the node's memory budget, under a cgroup limit (this needs cgroup v1 and root).
+// Goals: the node is not killed, and its resident memory grows by what the node reports, within 10 %.
+// `stalls` blocks each node's event loop for 100 ms once a second. Goals: no node is declared dead, and no
+// call takes longer than a stall.
+// `keys` inserts keys that are likely to collide. Goal: at most 1.5 times as slow as random keys.
 //
-// Run with `npm run bench:limits`, or with one of `memory`, `stalls`, `keys` behind it. `memory` limits the
-// node with a memory cgroup where one can be made (version 1, as root) and says so where not.
+// Run with `npm run bench:limits [-- memory|stalls|keys]`.
 
 import { type ChildProcess, fork } from "node:child_process";
 import { mkdirSync, rmdirSync, writeFileSync } from "node:fs";
@@ -23,7 +23,7 @@ import { type NodeProcess, startNodeProcess } from "../../src/local/node-process
 
 const MIB = 2 ** 20;
 const BUDGET_MB = 256;
-/** 1.25 times the budget and 150 MB. */
+/** The memory limit that the operating system enforces on the node's process. */
 const LIMIT_MB = BUDGET_MB * 1.25 + 150;
 const CGROUP = "/sys/fs/cgroup/memory/ringhold-bench";
 const STALL_MS = 100;
@@ -34,7 +34,7 @@ function print(result: object): void {
   process.stdout.write(`${JSON.stringify(result)}\n`);
 }
 
-/** Limits the process's memory; whether that worked. */
+/** Moves the process into a cgroup with a memory limit. Returns whether that succeeded. */
 function limit(pid: number): boolean {
   try {
     mkdirSync(CGROUP, { recursive: true });
@@ -46,15 +46,12 @@ function limit(pid: number): boolean {
   }
 }
 
-/** Megabytes of a node, by its own account and by the system's. */
+/** A node's memory use in MiB. `resident` comes from the operating system, the rest from the node. */
 interface Memory {
   readonly resident: number;
-  /** Entries and their index. */
+  /** Memory used by the stored entries and their index. */
   readonly store: number;
-  /**
-   * All memory outside the heap: the store's, and buffers of the network that are in use or wait for a
-   * collection.
-   */
+  /** Memory outside the V8 heap: the store, and network buffers that are not yet garbage-collected. */
   readonly outside: number;
   readonly heap: number;
 }
@@ -87,7 +84,7 @@ async function memory(): Promise<void> {
   for (let index = 0; written < 10 * BUDGET_MB * MIB && ended === undefined; ) {
     const calls: Promise<unknown>[] = [];
     for (let bytes = 0; bytes < 2 * MIB; index++) {
-      // From 1 byte to 1 MiB, every power of two as often as the others.
+      // Cycle the value size through the powers of two from 1 byte to 1 MiB.
       const size = 2 ** (index % 21);
       bytes += size;
       written += size;
@@ -119,7 +116,7 @@ async function memory(): Promise<void> {
   if (isLimited) rmdirSync(CGROUP);
 }
 
-/** A node whose event loop stands still for 100 ms once a second. */
+/** Runs a node that blocks its event loop for 100 ms once a second. */
 async function stallingNode(join: string): Promise<void> {
   const node = await startNode({
     listen: "127.0.0.1:0",

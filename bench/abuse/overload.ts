@@ -1,12 +1,14 @@
-// What happens at three times of what a cluster can do? Measures the capacity in a closed loop, then offers a
-// multiple of it in an open loop from processes that wait for nothing, then a tenth of it again.
+// How does a cluster behave under three times the load that it can serve?
 //
-// Baseline: the capacity itself. Ideal: the same goodput, whoever is not served is told at once, no node is
-// taken for dead, and the calls after it are as fast as those before. Goals: goodput of at least 80 % of the
-// capacity, refusals within 50 ms, no member suspected for good, and the quiet 99th percentile again within
-// 2 s. Nodes keep to one half of the machine's cores and callers to the other, in all phases: what calls and
-// refusals cost the callers would be missing in the goodput. With `--shared` they take from each other what
-// they can.
+// The benchmark finds the cluster's capacity, offers three times that rate, and then drops to a tenth of the
+// capacity. Goodput is the rate of successful calls.
+//
+// Baseline: the capacity. Ideal: goodput stays at the capacity, excess calls are rejected at once, and no
+// node is declared dead. Goals: goodput of at least 80 % of the capacity, rejections within 50 ms, no node
+// left suspected, and a normal p99 latency within 2 s after the overload.
+//
+// Nodes and callers run on separate halves of the cores, so that the callers' CPU use does not lower the
+// goodput. With `--shared`, they compete for all cores.
 //
 // Run with `npm run bench:overload -- --seconds 60`.
 
@@ -29,18 +31,18 @@ const { values } = parseArgs({
 });
 
 const CAPACITY_MS = 2_000;
-/** Callers per process that the capacity is looked for with. */
+/** The numbers of concurrent callers per process that are tried to find the cluster's capacity. */
 const OUTSTANDING = [128, 512, 1_024, 2_048];
 const QUIET_MS = 4_000;
 const AFTER_MS = 6_000;
 /**
- * Back to normal: the quiet p99 with half as much again, and a few milliseconds for what a tick of the system
- * costs.
+ * Latency counts as normal again once the p99 is at most this multiple of the p99 before the overload, plus
+ * `NORMAL_MS` for scheduling jitter.
  */
 const NORMAL_FACTOR = 1.5;
 const NORMAL_MS = 5;
 
-/** All processes in the same phase. */
+/** Runs a load phase in all caller processes at once, and divides its call rate evenly among them. */
 async function together(callers: readonly Callers[], phase: Phase): Promise<readonly PhaseReport[]> {
   const share = phase.rate === undefined ? phase : { ...phase, rate: phase.rate / callers.length };
   return Promise.all(callers.map((each) => each.run(share)));
@@ -62,7 +64,7 @@ function failures(reports: readonly PhaseReport[]): Record<string, number> {
   return all;
 }
 
-/** One counter or gauge of all nodes: its largest value, and the sum. */
+/** Reads a metric from every node, and returns its maximum and its sum. */
 async function metric(addresses: readonly string[], pattern: RegExp): Promise<{ max: number; sum: number }> {
   let max = 0;
   let total = 0;
@@ -84,8 +86,8 @@ const REFUSALS = /^ringhold_requests_total\{.*outcome="ERR_OVERLOADED"\}/;
 const RESIDENT = /^process_resident_memory_bytes/;
 
 /**
- * The first quarter of a second from which on no percentile is above the bound, in milliseconds; `undefined`
- * for none.
+ * Returns the milliseconds after which the p99 latency of every 250 ms interval stays within `boundMs`, or
+ * `undefined` if it never does.
  */
 function normalAfterMs(reports: readonly PhaseReport[], boundMs: number): number | undefined {
   const length = Math.max(...reports.map(({ quarters }) => quarters.length));
@@ -108,8 +110,8 @@ async function main(): Promise<void> {
     for (let index = 0; index < Number(values.callers); index++)
       callers.push(await startCallers(servers.addresses, areApart));
     await together(callers, { ms: 2_000, callers: 128, sets });
-    // The more callers, the fuller the frames; from some number on they only wait. The most it ever does is
-    // the capacity.
+    // More concurrent callers improve batching up to a point, and then only queue. So try several levels, and
+    // take the highest throughput as the capacity.
     let capacity = 0;
     for (const outstanding of OUTSTANDING) {
       const reports = await together(callers, { ms: CAPACITY_MS, callers: outstanding, sets });

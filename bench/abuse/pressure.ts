@@ -1,15 +1,13 @@
-// What do callers notice of a node whose heap is nearly full of live objects, and what do the other nodes
-// spend on a peer that stands still?
+// How do a nearly full heap and a paused peer affect a node and its callers?
 //
-// `heap`: a process of 512 MB of heap, nine tenths of it live objects of the application that it is embedded
-// in, serves half sets and half gets at a steady rate. Ideal: the same process without those objects. Goal:
-// no collection and no call above 200 ms.
-// `peer`: of three nodes one is stopped while values are written at a steady rate. Baseline: the same rate
-// before. Goals: the others grow by at most 64 MB, their callers' p99 at most doubles once the stopped one is
-// known for dead, and all copies are in place again after it goes on.
+// `heap`: a node is embedded in an application whose live objects fill 90 % of a 512 MB heap. It serves sets
+// and gets. Ideal: the same process without those objects. Goal: no GC pause or call over 200 ms.
+// `peer`: one of three nodes is paused during writes. Baseline: the same load before the pause. Goals: the
+// other nodes grow by at most 64 MB, the p99 latency at most doubles once the paused node is declared dead,
+// and all data is fully replicated again after it resumes.
 //
-// Run with `npm run bench:pressure`, or with `heap` or `peer` behind it. Open loops: calls are timed from the
-// instant they were due.
+// Calls run at a fixed rate, and are timed from their scheduled start (open loop).
+// Run with `npm run bench:pressure [-- heap|peer]`.
 
 import { fork } from "node:child_process";
 import { once } from "node:events";
@@ -31,7 +29,7 @@ const PEER_RATE = 100;
 const PEER_KEYS = 200;
 const PEER_VALUE_BYTES = 64 * 1024;
 const QUIET_MS = 5_000;
-/** Until everybody takes it for dead. */
+/** The time allowed for the other nodes to declare the paused node dead. */
 const DYING_MS = 5_000;
 const STOPPED_MS = 15_000;
 const MIB = 2 ** 20;
@@ -40,9 +38,9 @@ function print(result: object): void {
   process.stdout.write(`${JSON.stringify(result)}\n`);
 }
 
-// ---- R4
+// ---- a nearly full heap
 
-/** An application with a node in it and so many megabytes of live objects. */
+/** Runs an application with an embedded node. With `isFull`, live objects fill 90 % of its heap. */
 async function application(isFull: boolean): Promise<void> {
   const node = await startNode({ listen: "127.0.0.1:0", memory: "64mb" });
   const ballast: object[] = [];
@@ -66,7 +64,7 @@ async function application(isFull: boolean): Promise<void> {
   });
   observer.observe({ entryTypes: ["gc"] });
   process.on("message", () => {
-    // Read at the end, so that all of it lives until then.
+    // Reading `ballast` here keeps it from being garbage-collected before the end of the run.
     const objects = ballast.reduce((count, item) => count + ("id" in item ? 1 : 0), 0);
     process.send?.({ pauseMsMax: Math.round(pauseMsMax), pauseMs: Math.round(pauseMs), objects });
   });
@@ -105,7 +103,7 @@ async function heap(): Promise<void> {
   }
 }
 
-// ---- R2
+// ---- a paused peer
 
 async function isSafe(address: string): Promise<boolean> {
   const { status } = await httpGet(address, "/safez", { timeoutMs: 2_000 });

@@ -1,18 +1,15 @@
-// What strangers and slow readers cost a node. Question: how much processor time, memory and patience do
-// connections take that never prove themselves, wrong proofs, readers that do not read, and more connections
-// than there are file descriptors? Baseline: the same honest client on the quiet node.
+// What do unauthenticated connections and slow readers cost a node?
 //
-// One node as a process of its own, an honest client here (500 gets a second, open loop), attackers in a
-// third process.
+// The benchmark measures CPU time, memory and latency under four attacks: wrong secrets, connections that
+// never authenticate, clients that never read, and more connections than file descriptors. A legitimate
+// client makes 500 gets a second throughout. Baseline: its latency just before the attack. The node, the
+// client and the attackers are separate processes. Other load on the machine distorts the comparison.
 //
-//   npm run bench -- strangers [flood | strangers | readers | descriptors | timing]
+// `timing` looks for timing leaks in rejected logins, over HTTP and in the connection handshake. It compares
+// known with unknown user names, and secrets that are wrong in the first or the last byte. Attempts use
+// different source addresses to avoid throttling. A Welch's t beyond ±4.5 indicates a leak.
 //
-// `timing` asks what the time of a refusal tells: of user names that exist and that do not, of secrets that
-// are wrong at their first and at their last byte, over HTTP and in the handshake of links, each try from an
-// address of its own so that none is held back. |Welch's t| above 4.5 tells something.
-//
-// The machine's noise is in the honest client's times; quiet and attacked times are taken one after the
-// other.
+// Run with `npm run bench -- strangers [flood|strangers|readers|descriptors|timing]`.
 
 import { type ChildProcess, execFileSync, fork } from "node:child_process";
 import { once } from "node:events";
@@ -47,7 +44,7 @@ function startNode(folder: string, more: readonly string[] = []): Promise<NodePr
   ]);
 }
 
-/** Of a process: resident bytes, processor seconds, open descriptors. */
+/** Returns a process's resident memory in bytes, CPU time in seconds, and open file descriptors. */
 function usageOf(pid: number): { readonly rss: number; readonly cpu: number; readonly fds: number } {
   const cpu = cpuMicrosOf([pid]) / 1e6;
   return { rss: residentBytesOf(pid), cpu, fds: readdirSync(`/proc/${pid}/fd`).length };
@@ -60,7 +57,7 @@ interface Times {
   readonly failed: number;
 }
 
-/** An honest caller's times, at a steady rate. */
+/** Makes 500 gets a second for `ms` as a legitimate client, and returns their latencies. */
 async function callFor(cache: Cache, ms: number): Promise<Times> {
   const times: number[] = [];
   let failed = 0;
@@ -91,7 +88,7 @@ const mb = (bytes: number) => `${(bytes / 1024 / 1024).toFixed(1)} MB`;
 const show = ({ p50, p99, max, failed }: Times) =>
   `p50 ${p50.toFixed(2)} ms, p99 ${p99.toFixed(2)} ms, max ${max.toFixed(1)} ms, ${failed} failed`;
 
-/** Measures the honest client and the node before and during an attack. */
+/** Measures a legitimate client's latency and the node's resource use, before and during an attack. */
 async function measure(kind: string, seconds: number): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "ringhold-strangers-"));
   const { child, address } = await startNode(folder);
@@ -135,8 +132,8 @@ async function measure(kind: string, seconds: number): Promise<void> {
 }
 
 /**
- * A running node that is left with 64 descriptors (its loader needs more to start), and a thousand
- * connections.
+ * Opens 1,000 connections to a node that is limited to 64 file descriptors. The limit is set after startup,
+ * because loading modules needs more.
  */
 async function descriptors(): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "ringhold-strangers-"));
@@ -171,19 +168,19 @@ async function descriptors(): Promise<void> {
   rmSync(folder, { recursive: true });
 }
 
-// ---- what refusals tell
+// ---- timing leaks in rejected logins
 
 const TRIES = 20_000;
-/** Addresses that the tries come from. */
+/** The number of loopback source addresses that the login attempts rotate through. */
 const HOST_COUNT = 60_000;
 
-/** A loopback address that was not used for long. */
+/** Returns the loopback source address for login attempt number `index`. */
 function hostOf(index: number): string {
   const host = index % HOST_COUNT;
   return `127.1.${host >> 8}.${host & 255 || 1}`;
 }
 
-/** Milliseconds from the request to the first byte of its refusal. */
+/** Returns the milliseconds from an HTTP request with wrong credentials to its 401 response. */
 async function timeOfPage(port: number, localAddress: string, authorization: string): Promise<number> {
   const socket = connectTcp({ port, host: "127.0.0.1", localAddress, noDelay: true });
   socket.on("error", () => {});
@@ -197,7 +194,7 @@ async function timeOfPage(port: number, localAddress: string, authorization: str
   return ms;
 }
 
-/** Milliseconds from a user's proof to its refusal. */
+/** Returns the milliseconds that the node takes to reject a handshake with a wrong secret for `user`. */
 async function timeOfProof(address: string, localAddress: string, user: string): Promise<number> {
   const webSocket = new WebSocket(`ws://${address}/client`, { perMessageDeflate: false, localAddress });
   const handshake = new DialerHandshake(IDENTITY, "client", { secret: "wrong secret of many bytes", user });
@@ -214,7 +211,7 @@ async function timeOfProof(address: string, localAddress: string, user: string):
   return ms;
 }
 
-/** Two kinds of tries in an order that follows nothing else; prints their medians and Welch's t. */
+/** Times two kinds of login attempt, interleaved. Prints their median times and Welch's t statistic. */
 async function compare(what: string, tries: number, kinds: readonly Try[]): Promise<void> {
   const times: [number[], number[]] = [[], []];
   for (let index = 0; index < 2 * tries; index++) {
@@ -309,7 +306,7 @@ async function runAttack(kind: string, address: string): Promise<void> {
   process.send!(counts);
 }
 
-/** One connection with a wrong proof. */
+/** Opens one connection and tries to authenticate with a wrong secret. */
 function guess(address: string, count: (what: string) => void): void {
   const webSocket = new WebSocket(`ws://${address}/client`, { perMessageDeflate: false });
   const handshake = new DialerHandshake(IDENTITY, "client", { secret: "wrong secret of many bytes" });
@@ -322,7 +319,7 @@ function guess(address: string, count: (what: string) => void): void {
   webSocket.on("error", () => count("dropped"));
 }
 
-/** Asks for much, and reads nothing of it. */
+/** Authenticates, requests 1,500 values of 1 MiB, and never reads the replies. */
 async function neverRead(address: string, id: number, count: (what: string) => void): Promise<void> {
   const webSocket = new WebSocket(`ws://${address}/client`, { perMessageDeflate: false });
   const handshake = new DialerHandshake({ ...IDENTITY, clientId: 100 + id }, "client", { secret: SECRET });

@@ -1,9 +1,9 @@
-// Does the work for a burst grow linearly? Each kind of call is made by a usual number of callers at once,
-// then by ten and a hundred times as many, on three nodes. Printed for each call: the client's processor time
-// and the requests that the nodes counted. The ideal is the same figure in every column.
+// Does the cost of a burst of calls grow linearly with its size?
 //
-// Needs a built dist.
-// usage: npm run bench -- bursts [PART OF A NAME]
+// Each kind of call is made on three nodes by a typical number of concurrent callers, and then by 10 and 100
+// times as many. The table shows client CPU time and node requests per call. Ideal: equal columns.
+//
+// Run with `npm run bench -- bursts [FILTER]`, where FILTER is part of a row's name.
 
 import { startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 import { type Cache, connect } from "../../src/index.ts";
@@ -14,7 +14,7 @@ interface Burst {
   readonly name: string;
   readonly usual: number;
   readonly clients?: number;
-  /** The nodes are paused with SIGSTOP meanwhile. */
+  /** Whether the nodes are paused with SIGSTOP during the burst. */
   readonly isOutage?: boolean;
   call(cache: Cache, key: string, index: number): Promise<unknown>;
 }

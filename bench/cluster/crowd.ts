@@ -1,11 +1,12 @@
-// What do many connections cost a node, and does it serve them alike? One node with 5,000 idle clients: the
-// memory and the processor time of each; then 200 clients beside them that each make one call after the
-// other: how evenly they are served. The node has one half of the machine's cores and all clients the other.
+// What do thousands of connections cost a node, and does it serve its clients fairly?
 //
-// Baseline: the same node before they came, and the same 200 clients without the crowd. Goals: at most 20 KiB
-// an idle connection; the least served client at least half of what the most served one gets.
+// One node gets 5,000 idle clients, and its memory and CPU time per client are measured. Then 200 more
+// clients make calls back to back. The node and the clients run on separate halves of the cores.
 //
-// Run with `npm run bench:crowd`, or with the number of idle clients behind it.
+// Baseline: the same node and the same 200 clients without the idle ones. Goals: at most 20 KiB per idle
+// connection, and the slowest client completes at least half as many calls as the fastest.
+//
+// Run with `npm run bench:crowd [-- IDLE_CLIENTS]`.
 
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
@@ -16,52 +17,52 @@ import { type Cache, connect, startNode } from "../../src/index.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
 import { keepTo } from "../lib/cores.ts";
 
-/** Connected at a time: a node lets so many strangers of one address in, and many more. */
+/** How many clients connect at once. This is well below a node's limit on unauthenticated connections. */
 const TOGETHER = 50;
-/** Before active clients are counted, they serve to compile what is measured. */
+/** The length of the JIT warm-up before calls are counted, as a fraction of the measured time. */
 const WARMUP_SHARE = 0.2;
 
-/** How many clients, and how long each state is watched. */
+/** The numbers of idle and active clients, and the durations of the measurements. */
 export interface CrowdSize {
   readonly idle: number;
   readonly active: number;
-  /** Twice: until what connecting takes is over, and then to measure. */
+  /** How long to wait after the idle clients connect, and then how long to measure their cost. */
   readonly settleMs: number;
   readonly serveMs: number;
 }
 
-/** How active clients were served. */
+/** The throughput of the active clients, and how evenly it was shared among them. */
 export interface Service {
   readonly callsPerSecond: number;
-  /** Calls of the least and of the most served client, over those of the median one. */
+  /** The lowest and the highest call count of any client, divided by the median client's count. */
   readonly least: number;
   readonly most: number;
 }
 
-/** What the crowd cost. */
+/** Throughput without (`alone`) and with (`beside`) idle clients, and the cost of an idle client. */
 export interface CrowdResult {
   readonly alone: Service;
   readonly beside: Service;
-  /** Resident memory and a second's processor time of the node, for each idle client. */
+  /** The node's resident memory, and its CPU time per second, for each idle client. */
   readonly idleKib: number;
   readonly idleCpuMicros: number;
 }
 
 const SIZE: CrowdSize = { idle: 5_000, active: 200, settleMs: 5_000, serveMs: 5_000 };
 
-/** What a process is to be, beside the one that reports. */
+/** The role of a child process of this benchmark. */
 type Part =
   | { readonly part: "node" }
   | { readonly part: "idle"; readonly address: string; readonly count: number }
   | { readonly part: "active"; readonly address: string; readonly count: number; readonly serveMs: number };
 
-/** Starts everything, measures, and ends it. */
+/** Starts the node and the clients as child processes, measures them, and stops them. */
 export async function measureCrowd({ idle, active, settleMs, serveMs }: CrowdSize): Promise<CrowdResult> {
   const node = start({ part: "node" });
   try {
     const address = await told<string>(node);
     const actives = { part: "active", address, count: active, serveMs } as const;
-    // The first load makes the node's code and buffers, which is not what connections cost.
+    // Run the active clients first, so that JIT code and buffers are not counted as connection memory.
     const alone = await serve(actives);
     await sleep(settleMs);
     const bytesBefore = residentBytesOf(node.pid!);
@@ -146,7 +147,7 @@ async function connectMany(address: string, count: number): Promise<readonly Cac
   return caches;
 }
 
-/** Each makes one call after the other. */
+/** Has every client make gets back to back for `serveMs`, and returns each client's call count. */
 async function countCalls(caches: readonly Cache[], serveMs: number): Promise<readonly number[]> {
   let isOver = false;
   const calls = new Array<number>(caches.length).fill(0);

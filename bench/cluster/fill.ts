@@ -1,13 +1,14 @@
-// Question: do callers notice that nodes fill up and begin to evict? Three real nodes serve calls at a fixed
-// rate; in turns the sets go to a few keys (quiet: nothing grows) and to new ones, from empty to the budget
-// of every node and on, while it evicts. Baseline: the 99th percentile of the quiet turns. Ideal: the same;
-// the bound is twice as much, and no node suspected of another.
+// Do calls slow down while nodes fill up and begin to evict entries?
 //
-// Open loop: a call's time counts from the instant it was due. The turns alternate because the machine may be
-// shared; medians of the turns are compared. Needs `npm run build`: the nodes are the compiled ones.
+// Three nodes serve calls at a fixed rate, in two kinds of phase. A quiet phase overwrites a few keys. A
+// filling phase writes new keys, from an empty cache until well after eviction starts. The phases alternate
+// to even out other load on the machine. Calls are timed from their scheduled start (open loop).
 //
-// Run: `npm run bench -- fill [--rounds 3] [--rate 1000] [--memory 24mb] [--value 4096] [--quiet 8]
-// [--seconds 20]`
+// Baseline and ideal: the median p99 latency of the quiet phases. Goals: at most twice that while filling,
+// and no node is suspected of having failed.
+//
+// Run with `npm run bench -- fill [--rounds 3] [--rate 1000] [--memory 24mb] [--value 4096] [--quiet 8]
+// [--seconds 20]`.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -30,16 +31,16 @@ const { values: args } = parseArgs({
 const ROUNDS = Number(args.rounds);
 const GAP_MS = 1_000 / Number(args.rate);
 const QUIET_KEYS = 1_000;
-/** Gets look for one of so many keys set last. */
+/** Gets pick from this many of the most recently written keys. */
 const RECENT_KEYS = 1_000;
-/** Calls of a turn's beginning that do not count. */
+/** Latencies are not recorded for this long at the start of each phase. */
 const WARMUP_MS = 1_000;
-/** Calls due and not answered; past it none is made, which counts as failed. */
+/** The limit on calls in flight. Beyond it, a scheduled call is skipped and counted as failed. */
 const OPEN_MAX = 20_000;
 
 const value = new Uint8Array(Number(args.value)).map((_, index) => index % 251);
 
-/** Half sets and half gets at fixed instants. */
+/** One phase of load: alternating sets and gets at a fixed rate. */
 class Turn {
   readonly histogram = new Histogram();
   failed = 0;
@@ -120,7 +121,7 @@ try {
     const filling = await new Turn(cache, (set) => `fill:${round}:${set}`).run(Number(args.seconds));
     const evicted = (await evictions(servers.addresses)).map((total, node) => total - evictedBefore[node]!);
     await cache.clear({ timeout: 10_000 });
-    // In the first round everything compiles.
+    // Round 0 only warms up the JIT compiler.
     if (round === 0) continue;
     report(`round ${round}, quiet`, quiet);
     report(`round ${round}, filling, ${evicted.join(" + ")} evicted`, filling);

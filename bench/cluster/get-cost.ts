@@ -1,12 +1,13 @@
-// What does a get cost, in processor time of the client and all nodes, beside another release?
+// How much CPU time does a get cost, compared with another release?
 //
-// Both clusters run at once and take turns in short rounds, so that a change of the machine's speed hits
-// both. Several pairs of clusters are started, because two processes of one program differ by some percent.
-// Three states: memory to spare; a full cache that is evicting; and the worst case, the first three reads of
-// new entries, each of which a replica reports to the others. Keys are drawn evenly.
+// CPU time covers the client and all nodes. One cluster of each release runs, and they alternate in short
+// rounds, so that changes in machine speed affect both. Several such pairs are measured, because identical
+// processes differ by a few percent.
 //
-// usage: npm run bench -- get-cost FOLDER [PAIRS], where FOLDER holds the other release,
-// built
+// Keys are drawn uniformly, in three states: with free memory, with a full cache that is evicting, and with
+// new entries. New entries are the worst case: a replica reports their first three reads to the others.
+//
+// Run with `npm run bench -- get-cost FOLDER [PAIRS]`, where FOLDER holds a build of the other release.
 
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
@@ -57,7 +58,7 @@ async function fill({ cache }: Side, bytes: number): Promise<void> {
   for (let left = bytes; left > 0; left -= FILLER.length) await cache.set(`filler:${fillers++}`, FILLER);
 }
 
-/** Stores the keys of the next rounds, and reads each so many times. */
+/** Writes the keys for the next rounds, and reads each of them `reads` times. */
 async function storeKeys(side: Side, all: readonly string[], reads: number): Promise<void> {
   side.keys = all;
   for (let at = 0; at < all.length; at += 500) {
@@ -67,7 +68,7 @@ async function storeKeys(side: Side, all: readonly string[], reads: number): Pro
   }
 }
 
-/** Microseconds of processor time for each get. */
+/** Runs one round of gets, and returns the CPU microseconds per get of the client and nodes together. */
 async function round({ cache, servers, keys }: Side): Promise<number> {
   const cpuMicros = () => ownCpuMicros() + cpuMicrosOf(servers.pids);
   const beforeMicros = cpuMicros();
@@ -83,7 +84,7 @@ function inTurn(turn: number): readonly number[] {
   return turn % 2 === 0 ? [0, 1] : [1, 0];
 }
 
-/** The means over all rounds but the first two. */
+/** Returns each cluster's mean CPU time per get. Two warm-up rounds are not counted. */
 async function compare(
   sides: readonly Side[],
   beforeRound: (side: Side) => Promise<void>,
@@ -105,7 +106,7 @@ const results = {
   "first reads": [] as number[][],
 };
 for (let pair = 0; pair < Number(pairs); pair++) {
-  // They take turns in starting first, too.
+  // Alternate which release starts first, so that the start order favours neither.
   const folders = [packageFolder(), resolve(otherFolder)];
   const sides: Side[] = [];
   for (const index of inTurn(pair)) sides[index] = await start(folders[index]!);

@@ -1,8 +1,10 @@
-// How many writes to hot keys fail while nodes restart? Eighteen callers change eight registers and eight
-// counters with the default timeout, while five nodes are killed or stopped in turn and started again. The
-// ideal is no failed call.
+// How many calls on heavily contended keys fail while nodes restart?
 //
-// usage: npm run bench -- hot-keys [COMMAND]    COMMAND: another build's dist/src/cli/main.js, for the nodes
+// Eighteen callers update eight values and eight counters, with the default timeout. Meanwhile each of five
+// nodes in turn is killed or stopped, and restarted. Ideal: no call fails.
+//
+// Run with `npm run bench -- hot-keys [COMMAND]`. To test another build's nodes, pass its
+// dist/src/cli/main.js as COMMAND.
 
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -54,7 +56,7 @@ try {
   );
   await sleep(4_000);
   for (let round = 0; round < RESTARTS; round++) {
-    const { name } = cluster.nodes()[round % 5]!; // there are five
+    const { name } = cluster.nodes()[round % 5]!; // the cluster has five nodes
     await (round % 2 === 0 ? cluster.kill(name) : cluster.stopNode(name));
     await sleep(700);
     await cluster.restart(name);

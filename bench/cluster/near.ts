@@ -1,9 +1,11 @@
-// What does a read cost that needs no node, and what do nodes still have to do?
+// How fast are reads from the client's near cache, and how many reads still reach a node?
 //
-// Hits: awaited gets a second of one process, 512 at a time, of values that it has read before. Beside a
-// plain lru-cache (the ideal), the same client without `near` (the baseline), and with redis-server ioredis
-// and node-redis with its client-side cache, in turns. Zipf: a million keys by Zipf's law, of which others
-// write a thousand a second, with 64 MiB near and without.
+// The first part measures cache hits per second in one process, with 512 gets in flight. Ideal: a plain
+// lru-cache. Baseline: the same client without `near`. If Valkey or Redis is installed, ioredis and
+// node-redis (with its client-side cache) are measured too.
+//
+// The second part reads a million keys in a Zipf distribution, with and without a 64 MiB near cache.
+// Meanwhile another client overwrites 1,000 keys a second.
 //
 // Run with `npm run bench -- near`.
 
@@ -23,12 +25,12 @@ const HOT = 1_000;
 const KEYS = 1_000_000;
 
 interface Load {
-  /** How many reads are under way at any time. */
+  /** The number of reads in flight. */
   readonly callers: number;
   readonly ms?: number;
 }
 
-/** Awaited calls a second. */
+/** Runs `read` back to back in concurrent callers, and returns the calls per second. */
 async function rateOf(
   read: (index: number) => Promise<unknown>,
   { callers, ms = MS }: Load,
@@ -54,7 +56,7 @@ async function compare(
     process.stdout.write(`${title}, ${name}: ${Math.round(median(all)).toLocaleString("en")}/s\n`);
 }
 
-/** A thousand times a second somebody else writes one of the keys. */
+/** Overwrites about 1,000 keys a second until aborted, to simulate writes by other clients. */
 async function writeOthers(cache: Cache, signal: AbortSignal): Promise<void> {
   const others = new Prng(2);
   while (!signal.aborted) {
@@ -77,7 +79,7 @@ interface RedisReader {
   set(key: string, value: string): Promise<unknown>;
 }
 
-/** By name; none without Valkey or Redis. */
+/** Starts Valkey or Redis, and returns its clients by name. There are none if neither is installed. */
 async function startRedis(): Promise<{
   readonly clients: Record<string, RedisReader>;
   stop(): Promise<void>;

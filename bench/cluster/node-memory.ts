@@ -1,9 +1,10 @@
-// What does an entry cost a whole node, and does it pause while it fills? One process is given a million keys
-// of 24 bytes with values of 100, by 64 callers. Counted is what its resident memory grows by: the store, and
-// all that a busy process takes beside it. A long call has mostly waited for a core, so on Linux the nodes
-// also say how long they stood still by themselves (`lib/pause-watch.ts`). The first calls stand apart, for
-// they meet code that is not compiled yet.
-// Baseline: Valkey or Redis, filled in the same way. Ideal: 124 bytes.
+// How much memory does a node need per entry, and does it pause while it fills?
+//
+// 64 callers write a million entries with 24-byte keys and 100-byte values. The result is the growth of the
+// node's resident memory, including process overhead. Baseline: Valkey or Redis. Ideal: 124 bytes per entry.
+//
+// Slow calls are mostly caused by waiting for a CPU core. So on Linux, nodes also report their event-loop
+// pauses without that wait (`lib/pause-watch.ts`). The first calls run cold code, and are shown separately.
 //
 // Run with `npm run bench -- node-memory [ENTRIES]`.
 
@@ -51,7 +52,7 @@ async function fill(client: Client, from: number, until: number): Promise<Histog
   return times;
 }
 
-/** Node processes that start from now on write down their pauses. */
+/** Makes the node processes that start after this call log their event-loop pauses to a file. */
 function watchPauses(): void {
   if (!IS_WAIT_KNOWN) return;
   const watch = new URL("../lib/pause-watch.js", import.meta.url);
@@ -59,7 +60,7 @@ function watchPauses(): void {
   process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ""} --import ${watch}`;
 }
 
-/** The longest pause of any node that ended in that time; 0 for none. */
+/** Returns the longest event-loop pause of any node that ended in the given period, or 0 if none did. */
 function longestPauseMs(fromMs: number, untilMs: number): number {
   const lines = existsSync(pausesFile) ? readFileSync(pausesFile, "latin1").split("\n") : [];
   return lines
@@ -68,7 +69,7 @@ function longestPauseMs(fromMs: number, untilMs: number): number {
 }
 
 async function measure(name: string, servers: Servers, open: (address: string) => Promise<Client>) {
-  const [pid, address] = [servers.pids[0]!, servers.addresses[0]!]; // there is at least one
+  const [pid, address] = [servers.pids[0]!, servers.addresses[0]!]; // at least one server was started
   let client: Client | undefined;
   try {
     client = await open(address);

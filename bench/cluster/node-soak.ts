@@ -1,12 +1,12 @@
-// Question: does a node keep to its memory? One real `ringhold node` process with Node's default flags is
-// filled by this one and then written and read for minutes, and its resident memory is compared with the
-// budget that it was given.
-// Baseline: the bound of a tenth around the budget. Ideal: the budget, in the last minute as in the first.
+// Does a node stay within its memory budget under sustained load?
 //
-// Needs `npm run build`: the node is the compiled one. Run:
-// `npm run bench -- node-soak [--entries 10000000] [--value 100] [--memory 2gb] [--seconds 600]
-// [--outstanding 256]` The load is mixed: 60 % gets, 25 % overwrites with sizes from half to one and a half,
-// 10 % new keys, 5 % deletes, all keys random.
+// One `ringhold node` process with default Node.js flags is filled, and then serves random keys for minutes.
+// The load is 60 % gets, 25 % overwrites (0.5 to 1.5 times the size), 10 % new keys and 5 % deletes.
+//
+// Goal: resident memory within 10 % of the budget. Ideal: exactly the budget, from start to finish.
+//
+// Run with `npm run bench -- node-soak [--entries 10000000] [--value 100] [--memory 2gb] [--seconds 600]
+// [--outstanding 256]`.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -32,7 +32,7 @@ const SECONDS = Number(args.seconds);
 const OUTSTANDING = Number(args.outstanding);
 const FILL_BATCH = 256;
 const FILL_BATCHES_OUTSTANDING = 3;
-/** What a call that was refused waits for before the next: a node with more to do than it can says so. */
+/** How long a caller backs off after an overload error or a timeout. */
 const REST_MS = 100;
 const SAMPLE_MS = 5_000;
 const REPORT_MS = 60_000;
@@ -54,7 +54,7 @@ const cache = await connect(`ringhold://${address}`, { timeout: 10_000 });
 const residentBytes = () => residentBytesOf(pid);
 const emptyBytes = residentBytes();
 
-/** Only what a busy node refuses is tried again or counted; all else ends the run. */
+/** Counts an overload error or a timeout, and backs off. Rethrows any other error, which ends the run. */
 async function refused(error: unknown): Promise<false> {
   const isBusy =
     error instanceof CacheError && (error.code === "ERR_OVERLOADED" || error.code === "ERR_TIMEOUT");

@@ -1,10 +1,11 @@
-// Do three nodes serve every call under a CPU quota, from the moment at which they are ready? Each node runs
-// in a cgroup of its own, as in a container with a CPU limit. One is killed, and started again. Calls have
-// the default timeout: 80 % gets, 15 % sets and 5 % increments, in an open loop. The goal at the defaults:
-// no failed call, a p99 of at most 150 ms in every phase, and ready within 15 s.
+// Can three nodes under a CPU quota serve every call as soon as they are ready?
 //
-// Needs Linux, a built dist, and the right to create cgroups (root).
-// usage: npm run bench -- quota [--cpu 0.25] [--rate 1000] [--phase SECONDS] [--command OTHER/main.js]
+// Each node runs in its own cgroup, as in a container with a CPU limit. One is killed and restarted. The load
+// is 80 % gets, 15 % sets and 5 % increments at a fixed rate, with the default timeout. Goals with the
+// default options: no failed call, a p99 latency of at most 150 ms in every phase, and ready within 15 s.
+//
+// Needs Linux, and root to create cgroups.
+// Run with `npm run bench -- quota [--cpu 0.25] [--rate 1000] [--phase SECONDS] [--command OTHER/main.js]`.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -53,7 +54,7 @@ function createGroup(): void {
   else writeFileSync(`${folder}/cpu.max`, `${quotaMicros} ${PERIOD_MICROS}`);
 }
 
-/** The shell enters the cgroup first, so that the quota applies to the whole start. */
+/** Starts a node from a shell that joins the cgroup first, so that the CPU quota covers all of startup. */
 function startNode(index: number): void {
   const node = [values.command, "node", "--listen", addresses[index]!, "--join", addresses.join(",")];
   const script = 'echo $$ > "$0/cgroup.procs" && exec "$@"';

@@ -1,10 +1,10 @@
-// How soon is a cluster back that starts from its snapshots, with all of its keys? And how much is copied to
-// a node that was away for a while under load, of what has changed meanwhile? Baselines: 15 seconds for a
-// million keys on two cores, and 1.2 times what changed. Ideal: the time that reading the files takes, and
-// once.
+// How fast does a cluster restart from snapshots, and how much is sent to a returning node?
 //
-// What changed is counted by the keys written until the node was back, and by the part of all slots that it
-// keeps. What it was sent: entries that it copied, and hints that others kept for it.
+// First, the whole cluster restarts. Goal: 15 s for a million keys on two cores. Ideal: the time needed to
+// read the snapshot files.
+//
+// Then one node is stopped during writes, and restarted. The entries sent to it, by copying or hinted
+// handoff, are compared with its share of the keys written meanwhile. Goal: a ratio of 1.2. Ideal: 1.
 //
 // Run with `npm run bench -- restart [--keys 1000000] [--away 60] [--rate 500]`.
 
@@ -45,7 +45,7 @@ function start(): Promise<LocalCluster> {
   });
 }
 
-/** Calls with the numbers of all keys, some batches at a time. */
+/** Passes the indexes of all keys to `call` in batches, with several batches in flight. */
 async function forAll(call: (indexes: readonly number[]) => Promise<unknown>): Promise<void> {
   let next = 0;
   const work = async () => {
@@ -106,11 +106,11 @@ try {
   await cluster.untilSafe({ timeoutMs: 120_000 });
   print({ safeSeconds: secondsSince(startMs) });
 
-  const [away, ...others] = cluster.nodes(); // five were started
+  const [away, ...others] = cluster.nodes(); // five nodes were started
   const addresses = others.map(({ address }) => address);
   const replayedBefore = await total(addresses, "ringhold_hints_replayed_total");
   const { members } = await cluster.status(away!.name);
-  const { slotsReplicated } = members.find(({ id }) => id === away!.name)!; // a node knows itself
+  const { slotsReplicated } = members.find(({ id }) => id === away!.name)!; // a node always lists itself
   await cluster.stopNode(away!.name);
   const changed = new Set<number>();
   let written = 0;

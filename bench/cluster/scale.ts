@@ -1,11 +1,11 @@
-// What does a cluster of hundreds of nodes cost, and does everybody know what happens in it? Three tables:
+// What does a cluster of hundreds of nodes cost, and how fast do membership changes spread?
 //
-//   ring   how even the shares are, and how much a join moves (scale-ring.ts)
-//   rest   a node to which nobody talks: processor time and packets, of a real one among stand-ins
-//   news   from the simulator: how soon all know of a join, a leave or a death, and of none that was not
+//   ring   how evenly data is spread, and how much of it a join moves (../micro/scale-ring.ts)
+//   rest   CPU time and packets of one idle node, whose peers are lightweight fakes
+//   news   in the simulator: how soon all nodes learn of a join, leave or crash, and any false alarms
 //
-// Baseline: a cluster of five. Goals at 300 members: below 5 % of a core and 500 packets a second at rest;
-// news within 3 s everywhere, and no false death.
+// Baseline: five nodes. Goals at 300 nodes: an idle node needs under 5 % of a core and 500 packets a second,
+// every change reaches all nodes within 3 s, and no live node is declared dead.
 //
 // Run with `npm run bench -- scale --help`.
 

@@ -1,15 +1,15 @@
-// What does a snapshot cost, and how soon is a server back that starts from one? A node with `--data` and a
-// redis-server (BGSAVE) with the same entries, one after the other: seconds to write, bytes on disk, memory
-// beside what the entries take, what callers notice meanwhile, and seconds from the start of the process to
-// the first value. Ideal: callers notice nothing, and the disk is the limit.
+// What does writing a snapshot cost, and how fast does a server restart from one?
 //
-// Latencies are of gets in an open loop, during the snapshot and in some seconds before and after it: the
-// ratio counts. Both are percentiles of all calls of their time: the worst second of many is worse than that
-// also where nothing is written. Redis forks: its extra memory is what it copied because somebody wrote
-// meanwhile, and its page tables; here writes go on at a tenth of the rate of the gets.
+// A node with `--data` is compared with redis-server (BGSAVE), if that is installed. The output shows write
+// time, file size, extra memory, call latency, and the time from process start to the first successful read.
+// Ideal: latency does not change, and the disk is the bottleneck.
 //
-// Run with `npm run bench -- snapshot [ENTRIES]` (default a million). Needs
-// redis-server, or leaves it out. Writes to the folder for temporary files, up to 1 GB for a million entries.
+// Calls run at a fixed rate, and 10 % of them are writes. The p99 of all calls during the snapshot is
+// compared with the p99 of all calls just before and after it. The worst second is not used, because it is an
+// outlier even without a snapshot. For Redis, which forks, extra memory is the copy-on-write size that it
+// reports.
+//
+// Run with `npm run bench -- snapshot [ENTRIES]` (default a million, for up to 1 GB of temporary files).
 
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -29,7 +29,7 @@ import { startNodeProcess } from "../../src/local/node-process.ts";
 import { callAtRate } from "../lib/call-at-rate.ts";
 
 const ENTRIES = Number(process.argv[2] ?? 1_000_000);
-/** Redis writes what it can compress in less room. */
+/** The value is random, so that Redis cannot compress it in its snapshot. */
 const VALUE = randomBytes(75).toString("base64");
 const RATE = 2_000;
 const QUIET_MS = 5_000;
@@ -37,16 +37,16 @@ const BATCH = 1_000;
 const ANSWER_MS = 600_000;
 const MB = 1e6;
 
-/** A server with entries, seen from outside. */
+/** A server under test: a Ringhold node or redis-server. */
 interface Subject {
   readonly name: string;
   readonly pid: number;
   get(key: string): Promise<unknown>;
   set(key: string, value: string): Promise<unknown>;
   setMany(keys: readonly string[]): Promise<unknown>;
-  /** Resolves when the snapshot is on the disk. Returns what it took in memory, where the server says so. */
+  /** Writes a snapshot to disk. Returns the extra memory used, in bytes, if the server reports it. */
   snapshot(): Promise<number | undefined>;
-  /** Stops it without another snapshot. */
+  /** Stops the server without writing another snapshot. */
   stop(): Promise<void>;
 }
 
@@ -74,7 +74,7 @@ async function startRinghold(folder: string): Promise<Subject> {
   };
 }
 
-/** The little of ioredis that is used here. */
+/** The part of the ioredis client that this benchmark uses. */
 interface Ioredis {
   get(key: string): Promise<string | null>;
   set(key: string, value: string): Promise<string>;
@@ -102,11 +102,11 @@ async function startRedis(folder: string): Promise<Subject> {
   ];
   const server = spawn("redis-server", flags, { stdio: "ignore" });
   const redis = new Redis(port);
-  // It tries again until the server listens.
+  // Ignore connection errors: ioredis retries until the server listens.
   redis.on("error", () => {});
   return {
     name: "redis-server",
-    pid: server.pid!, // spawned: it is on this machine
+    pid: server.pid!, // redis-server is installed, so the spawn succeeded
     get: (key) => redis.get(key),
     set: (key, value) => redis.set(key, value),
     setMany: (keys) => redis.mset(...keys.flatMap((key) => [key, VALUE])),
@@ -123,10 +123,7 @@ async function startRedis(folder: string): Promise<Subject> {
   };
 }
 
-/**
- * Gets, and a write for each tenth of them, until the promise resolves; at least for so long. Returns how
- * long they took.
- */
+/** Makes 90 % gets and 10 % sets for at least `ms`, and until `until` settles. Returns their latencies. */
 async function callWhile(subject: Subject, ms: number, until: Promise<unknown> = Promise.resolve()) {
   let isOver = false;
   void until.finally(() => {
@@ -176,7 +173,7 @@ async function measure(start: (folder: string) => Promise<Subject>): Promise<voi
     const bytes = readdirSync(folder).reduce((sum, name) => sum + statSync(join(folder, name)).size, 0);
     const startedMs = performance.now();
     const again = await start(folder);
-    // Redis refuses while it loads.
+    // Poll, because Redis rejects commands while it loads its snapshot.
     while ((await again.get(keyOf(1)).catch(() => undefined)) !== VALUE) await sleep(20);
     const backMs = performance.now() - startedMs;
     await again.stop();

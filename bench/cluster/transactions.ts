@@ -1,8 +1,8 @@
 // What does a transaction cost, compared with a plain write?
 //
-// One caller makes a `set`, a transaction that writes two keys, and one that reads two and writes them, in
-// turns, so that all of them meet the same machine. Then many callers at once. The ideal of a transaction is
-// three times a `set`: its keys are prepared, its record is written, and each takes a majority.
+// One caller alternates between a `set` and several two-key transactions, so that machine noise affects all
+// alike. Then 64 callers run at once. Ideal: a transaction takes three times as long as a `set`, because
+// preparing its keys and writing its commit record each need a majority of replicas.
 //
 // Run with `npm run bench -- transactions`.
 
@@ -27,7 +27,7 @@ const WAYS: Readonly<Record<string, Way>> = {
     cache.transaction((tx) => Promise.all([tx.get(`n${index}`), tx.get(`m${index}`)])),
 };
 
-/** Median ms of each way, and what it is of the first. */
+/** Prints the median latency of each operation for a single caller, and its ratio to a plain `set`. */
 async function compareAlone(cache: Cache): Promise<void> {
   const times = new Map(Object.keys(WAYS).map((name) => [name, [] as number[]]));
   for (let round = 0; round < WARM_UP + ROUNDS; round++) {
@@ -43,7 +43,7 @@ async function compareAlone(cache: Cache): Promise<void> {
     console.log(`${name.padEnd(34)} ${ms.toFixed(2)} ms  ${(ms / baseMs).toFixed(1)} x`);
 }
 
-/** Calls a second of many callers, each with keys of its own. */
+/** Prints the throughput of each operation for many concurrent callers, which share no keys. */
 async function compareTogether(cache: Cache): Promise<void> {
   for (const [name, way] of Object.entries(WAYS)) {
     let done = 0;

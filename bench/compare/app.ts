@@ -1,12 +1,13 @@
-// What does an ordinary call cost an application, with objects as values and one to eight calls in flight?
+// What does a typical call cost an application, compared with Redis clients?
 //
-// Ringhold: three nodes with three copies of each key. Baseline: the better of ioredis and node-redis, with
-// JSON, on one Valkey. Ideal: bare Node.js sockets to three servers.
+// Values are objects, and one to eight calls are in flight. Ringhold runs three nodes, with three copies of
+// each key. Baseline: the better of ioredis and node-redis, with JSON, on one Valkey server. Ideal: bare
+// Node.js sockets to three servers.
 //
 // Every measurement has a new client process and new servers, so that its first seconds show the cost before
-// V8 has optimized the code. The contenders take turns, and each figure is the median of the rounds.
+// V8 has optimized the code. The clients take turns, and each figure is the median of the rounds.
 //
-// Needs Linux' /proc. Run with `npm run bench -- app --help`.
+// Needs Linux, for /proc. Run with `npm run bench -- app --help`.
 
 import { execFile, execFileSync } from "node:child_process";
 import { cpus } from "node:os";
@@ -34,9 +35,9 @@ const HELP = `Usage: npm run bench -- app [options]
 The peer is the server that VALKEY_SERVER names, or else valkey-server or redis-server from the PATH.`;
 
 const COLD_MS = 2_500;
-/** Bare sockets have little code to optimize, so they need no more warm-up than this. */
+/** The warm-up of the bare-socket baseline is short, because it has little code for V8 to optimize. */
 const SOCKETS_WARMUP_MS = COLD_MS;
-/** A caller is killed when it exceeds its planned duration by this much. */
+/** A client process is killed when it exceeds its planned duration by this much. */
 const OVERRUN_MS_MAX = 60_000;
 const CALLER = fileURLToPath(new URL("./app/caller.js", import.meta.url));
 
@@ -61,7 +62,7 @@ const measureMs = 1_000 * positive("seconds");
 const coldMs = Math.min(COLD_MS, warmupMs);
 const redis = findRedis();
 const peers: readonly ClientName[] = redis === undefined ? [] : ["ioredis", "node-redis"];
-/** The results of all rounds, by {@link cellOf}. Rows with the same workload share those of the peers. */
+/** The results of all rounds, by client and workload. Rows with the same workload share Redis results. */
 const results = new Map<string, Result[]>();
 
 function usageError(message: string): never {
@@ -83,7 +84,7 @@ function ownClientOf({ useRecords }: Row): ClientName {
   return useRecords ? "ringhold+records" : "ringhold";
 }
 
-/** Bare sockets stand for small gets and sets only. */
+/** Returns the clients to measure for a row. Bare sockets can only model small gets and sets. */
 function clientsOf(row: Row): readonly ClientName[] {
   const hasFloor = row.workload.value === "session" && row.workload.operation !== "increment";
   return [ownClientOf(row), ...peers, ...(hasFloor ? (["sockets"] as const) : [])];
@@ -138,9 +139,12 @@ function costText(cost: Cost | undefined): string {
   return cost === undefined ? "" : `${whole(cost.appMicros)} + ${whole(cost.serverMicros)}`;
 }
 
-/** Shows the peer that costs the application least, and compares the rate with that of the fastest peer. */
+/**
+ * Formats a table row. It compares Ringhold's CPU time with that of the cheapest Redis client, and its
+ * throughput with that of the fastest.
+ */
 function cellsOf(row: Row, phase: "cold" | "warm"): readonly string[] {
-  // Every row has been measured with these clients.
+  // The results exist: every row was measured with Ringhold and with each Redis client in `peers`.
   const own = medianCost(ownClientOf(row), row, phase)!;
   const others = peers.map((name) => ({ name, ...medianCost(name, row, phase)! }));
   const [best] = others.toSorted((left, right) => left.appMicros - right.appMicros);

@@ -1,8 +1,9 @@
-// What does a change of a sorted set cost at three sizes, and what does it do to other keys?
-// One caller, then 64, send ZINCRBY to one key, while another connection times a GET of other keys every
-// millisecond: three nodes with three copies against one Valkey or Redis server. Members have 22 bytes.
+// What does updating a sorted set cost at three sizes, and does it slow down other keys?
 //
-// usage: npm run bench -- collections [MILLISECONDS PER RUN]
+// One caller, and then 64, send ZINCRBY to one key whose members have 22 bytes. Another connection times a
+// GET of other keys every millisecond. Three Ringhold nodes are compared with one Valkey or Redis server.
+//
+// Run with `npm run bench -- collections [MILLISECONDS_PER_RUN]`.
 
 import { mkdtempSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -24,7 +25,7 @@ interface Client {
 const { Redis } = createRequire(import.meta.url)("ioredis6") as { Redis: new (url: string) => Client };
 const memberOf = (index: number): string => String(index).padStart(22, "m");
 
-/** Returns the changes a second of these callers, and the p99 of the other keys' reads meanwhile. */
+/** Returns a report line with the sorted-set updates per second, and the p99 of reads of other keys. */
 async function measure(callers: readonly Client[], reader: Client, size: number): Promise<string> {
   const startMs = performance.now();
   const isRunning = (): boolean => performance.now() - startMs < RUN_MS;

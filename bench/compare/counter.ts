@@ -1,13 +1,12 @@
-// How many increments a second does one hot counter take? 180 callers over three clients, each of which waits
-// for its number before it asks for the next: three nodes with three copies against one redis-server without
-// any, through ioredis, in turn. Ideal: the same, although a majority stores each change.
+// How many increments per second can one counter take?
 //
-// It also counts how many calls failed, numbers that were told twice, and increments that the counter lacks
-// in the end: all are to be 0. And it times one caller alone on a quiet counter, beside a plain set: the same
-// round trip.
+// 180 callers on three clients increment one key back to back. Three Ringhold nodes are compared with one
+// unreplicated Redis server. Ideal: the same rate, although Ringhold stores each increment on a majority.
 //
-// Needs a built dist; Valkey or Redis, and ioredis, or their rows are left out.
-// usage: npm run bench -- counter [ROUNDS]
+// Failed calls, duplicate results and lost increments are counted, and must all be 0. The benchmark also
+// times an uncontended increment, which should take as long as a plain set.
+//
+// The Redis row needs Valkey or Redis, and ioredis. Run with `npm run bench -- counter [ROUNDS]`.
 
 import { execFileSync } from "node:child_process";
 import { createRequire } from "node:module";
@@ -42,7 +41,7 @@ interface Run {
   readonly failed: number;
   readonly twice: number;
   readonly lost: number;
-  /** Milliseconds of one call of a lone caller, in the middle. */
+  /** The median latency of an uncontended increment, in milliseconds. */
   readonly lone: number;
   readonly loneSet: number;
 }
@@ -83,7 +82,7 @@ async function redis(): Promise<Subject> {
   return { name: `ioredis, 1 ${requireRedis().title}`, open, stop: () => servers.stop() };
 }
 
-/** Clients connect for the run: the first calls meet them as they learn the ring. */
+/** Measures one round with new clients, so the first calls run while they still learn the cluster layout. */
 async function measure(subject: Subject, round: number): Promise<Run> {
   const clients = await Promise.all(Array.from({ length: CLIENTS }, () => subject.open()));
   const key = `counter:${round}`;

@@ -1,8 +1,10 @@
-// How fast does an application read from its embedded node? One caller gets 100-byte texts from a cluster of
-// three nodes, one of them in this process: from the key's first replica, from the nearest, and with ioredis
-// from one Redis server. The subjects take turns, and the median round counts.
+// How fast can an application read through a node embedded in its own process?
 //
-// usage: npm run bench -- embedded [ROUNDS]
+// One caller gets 100-byte strings from three nodes, one of which is in this process. It reads from each
+// key's first replica, and then from the nearest. Baseline: ioredis with one Redis server. The three take
+// turns, and each result is the median of the rounds.
+//
+// Run with `npm run bench -- embedded [ROUNDS]`.
 
 import { createRequire } from "node:module";
 import { hasClient } from "../../src/benchmarks/load/clients.ts";

@@ -1,10 +1,10 @@
-// Question: what does a program that only uses the client pay in bundle size and import time? The baseline is
-// ioredis, and the ideal is a program that imports nothing.
+// How much bundle size and import time does the client add to a program?
 //
-// A bundle is one minified file from esbuild. Import time is the CPU time of a whole Node.js process that
-// loads the package and exits. The subjects take turns, and the table has the median of the rounds.
+// Baseline: ioredis. Ideal: a program that imports nothing. A bundle is one minified file from esbuild.
+// Import time is the CPU time of a Node.js process that loads the package and exits, as the median of the
+// rounds.
 //
-// usage: npm run bench -- footprint [FOLDER]    FOLDER: another build of Ringhold, for comparison
+// Run with `npm run bench -- footprint [FOLDER]`, where FOLDER holds another build to compare with.
 
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -40,7 +40,7 @@ function subject(label: string, source: string): Subject {
   return { label, source, file, cpuMs: [] };
 }
 
-/** The two programs that take one export from a package. */
+/** Returns two test programs that load one export of a package: one by `import`, one by `require`. */
 function subjectsOf([from, name]: readonly [from: string, name: string]): readonly Subject[] {
   const keep = `globalThis.kept = ${name};`;
   return [

@@ -1,13 +1,13 @@
-// Does a full cache keep what it must while its nodes are restarted and killed?
+// Does a full cache keep its pinned keys, locks and hot keys while nodes restart and crash?
 //
-// Callers read Zipf keys (exponent 1) of ten times what the cluster can hold, and write each key that they
-// miss. A quarter of the keys expires within half a minute. 1,000 pinned keys and 100 held locks are never
-// used. Each node is restarted in turn, and then one is killed.
+// Callers read keys in a Zipf distribution (exponent 1), and write each key that they miss. The data set is
+// ten times what the cluster can hold. A quarter of the keys expire within 30 s. 1,000 pinned keys and 100
+// held locks stay untouched. Each node is restarted in turn, and then one is killed.
 //
-// Ideal: no pinned key or lock is lost, none of the 1,000 hottest keys misses, and the hit ratio is as
-// before. Baseline: a Redis Cluster with `allkeys-lru` and one replica, in the same memory.
+// Ideal: no pinned key or lock is lost, none of the 1,000 hottest keys misses, and the hit ratio does not
+// drop. Baseline: a Redis Cluster with `allkeys-lru`, one replica per master, and the same total memory.
 //
-// usage: npm run bench:full-cache -- [--only ringhold|redis] [--rate CALLS] [--seconds S]
+// Run with `npm run bench:full-cache -- [--only ringhold|redis] [--rate CALLS] [--seconds S]`.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -19,7 +19,7 @@ import { type Subject, startRedis, startRinghold } from "./full-cache/subjects.t
 
 const MEMORY_BYTES = 96 * 2 ** 20;
 const VALUE = "v".repeat(1_000);
-/** Ten times what one of three nodes holds. */
+/** Ten times as many keys as fit into the cluster, where each of the three nodes stores every key. */
 const KEYS = Math.round((10 * MEMORY_BYTES) / 3 / VALUE.length);
 const HOTTEST = 1_000;
 const PINNED = 1_000;
@@ -47,15 +47,12 @@ function noCounts(): Counts {
   return { reads: 0, hits: 0, hottestMisses: 0, failed: 0 };
 }
 
-/** The hottest keys outlive the run: their misses are losses. */
+/** Returns a key's TTL. The hottest keys never expire during a run, so a miss on one means it was lost. */
 function ttlOf(rank: number): number {
   return rank >= HOTTEST && rank % 4 === 0 ? 5_000 + (rank % 25_000) : 3_600_000;
 }
 
-/**
- * Callers at a steady pace. Returns what runs an action and counts the calls made meanwhile, and what stops
- * them.
- */
+/** Starts a load at a steady rate. `during` runs an action and counts the calls made meanwhile. */
 function startCallers(subject: Subject): {
   during(action: () => Promise<unknown>): Promise<Counts>;
   stop(): Promise<void>;

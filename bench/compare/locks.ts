@@ -1,10 +1,10 @@
-// What does a lock cost? Callers take and free locks, each one of its own: 64 at a time, and one alone. Then
-// some wait for one and the same: how often does it change hands? Three Ringhold nodes with three copies,
-// beside Redlock on three Redis masters as its manual describes it, through ioredis, and three etcd members
-// through their HTTP gateway, which keep their log in memory here.
+// What does a distributed lock cost, compared with Redlock and etcd?
 //
-// Needs a built dist; Valkey or Redis, and etcd, or their rows are left out.
-// usage: npm run bench -- locks [ROUNDS]
+// Callers acquire and release separate locks: 64 callers at once, and then one alone. Then eight callers
+// compete for one lock. The systems are three Ringhold nodes, Redlock on three Redis masters (through
+// ioredis), and three etcd members (through their HTTP gateway, without fsync).
+//
+// A system that is not installed is skipped. Run with `npm run bench -- locks [ROUNDS]`.
 
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -28,7 +28,7 @@ import { median, timeLone } from "../lib/median.ts";
 const rounds = Number(process.argv[2] ?? 5);
 const CALLERS = 64;
 const RUN_MS = 2_000;
-/** Until the code of the nodes is compiled, and has been for a while. */
+/** The warm-up is long enough for V8 to finish optimizing the nodes' code. */
 const WARM_UP_MS = 15_000;
 const LONE_CALLS = 500;
 const WAITING_CALLERS = 8;
@@ -38,7 +38,7 @@ interface Subject {
   readonly name: string;
   /** Whether callers can wait for a lock. */
   readonly hasQueue: boolean;
-  /** Takes the lock and frees it again. */
+  /** Acquires the lock and releases it. */
   use(name: string): Promise<void>;
   stop(): Promise<void>;
 }
@@ -121,11 +121,11 @@ async function etcd(): Promise<Subject> {
       timeoutMs: 30_000,
     },
   );
-  // One lease for the whole client, as its own libraries have it.
+  // Use one etcd lease for all locks of this client, as etcd's client libraries do.
   const { ID: lease } = await ask("/v3/lease/grant", { TTL: 600 });
   return {
     name: "etcd, 3 members",
-    // Callers of one lease share a lock.
+    // All callers use one etcd lease, so they would share a lock instead of waiting for each other.
     hasQueue: false,
     async use(name) {
       const { key } = await ask("/v3/lock/lock", { name: Buffer.from(name).toString("base64"), lease });
@@ -152,7 +152,7 @@ function postJson(url: string, body: object, agent: Agent): Promise<Record<strin
   });
 }
 
-/** Locks a second of so many callers. */
+/** Returns how many locks per second the concurrent callers acquire and release in total. */
 async function rateOf(
   { use }: Subject,
   callers: number,
@@ -174,7 +174,7 @@ async function rateOf(
 interface Measured {
   readonly rate: number;
   readonly loneMs: number;
-  /** 0 where nobody can wait. */
+  /** Acquisitions per second of one contended lock; 0 for a system in which callers cannot wait. */
   readonly handsRate: number;
 }
 

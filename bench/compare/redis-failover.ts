@@ -1,14 +1,14 @@
-// How long does a key not answer when its node is killed under an ioredis Cluster load? Three nodes behind
-// their Redis doors (`--redis-cluster`), and beside them a Redis Cluster of three masters and three replicas
-// with its defaults (node timeout 15 s). 64 workers ask one key each, over and over; what counts is the
-// longest time between two successes of one worker, and calls that failed.
+// How long is a key unavailable to Redis Cluster clients after its node is killed?
 //
-// And under `redis-benchmark --cluster`, which ends with the first connection that breaks, whatever the
-// server: what counts is when, after the kill, a run first began that ended without an error.
+// Three Ringhold nodes with `--redis-cluster` are compared with a Redis Cluster of three masters and three
+// replicas, with default settings (node timeout 15 s). 64 ioredis workers each use one key in a loop. The
+// results are the failed calls, and the longest gap between two successes of any worker.
 //
-// Needs redis-server, redis-benchmark and redis-cli (Debian's redis-server and redis-tools) for the baseline,
-// and a built dist.
-// usage: npm run bench -- redis-failover [ROUNDS]
+// A second test uses `redis-benchmark --cluster`, which exits as soon as any connection breaks. It is rerun
+// until it succeeds, and the result is the time from the kill to the start of that run.
+//
+// Needs redis-server, redis-benchmark and redis-cli (Debian's redis-server and redis-tools).
+// Run with `npm run bench -- redis-failover [ROUNDS]`.
 
 import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
 import { mkdtempSync } from "node:fs";
@@ -26,7 +26,7 @@ const CALM_MS = 2_000;
 interface Target {
   readonly ports: readonly number[];
   readonly victimPid: number;
-  /** How long it is watched after the kill. */
+  /** How long the load continues after the node is killed. */
   readonly watchMs: number;
   stop(): Promise<void>;
 }
@@ -48,7 +48,7 @@ async function ringhold(): Promise<Target> {
 }
 
 async function redisCluster(): Promise<Target> {
-  // The bus of a Redis Cluster listens 10,000 ports above.
+  // Redis Cluster also listens on each port plus 10,000, which must be a valid port too.
   const ports = (await findFreePorts(12)).filter((port) => port < 55_000).slice(0, 6);
   if (ports.length < 6) throw new Error("Too few free ports below 55000: try again");
   const servers: ChildProcess[] = ports.map((port) => {
@@ -71,7 +71,7 @@ async function redisCluster(): Promise<Target> {
   const addresses = ports.map((port) => `127.0.0.1:${port}`);
   const create = ["--cluster", "create", ...addresses, "--cluster-replicas", "1", "--cluster-yes"];
   execFileSync("redis-cli", create, { stdio: "ignore" });
-  // Replicas that have not copied yet do not take over.
+  // Wait for the initial replication: a Redis replica that has not synced cannot be promoted.
   await sleep(13_000);
   return {
     ports: ports.slice(0, 3),

@@ -1,12 +1,11 @@
-// How much does a Redis client pay for using Ringhold? redis-benchmark runs against a single node's Redis
-// (RESP) server and against Valkey, in turn, so that what else the machine does hits both. Ideal: the same.
-// Beside requests per second (the load generator shares the cores) it prints what one request costs the
-// server in processor time, which other programs change little; the ratio is of requests per second of
-// processor time.
+// How fast does a node serve Redis clients, compared with Valkey?
 //
-// Needs Valkey or else Redis, with its command-line client and benchmark tool, Linux' /proc, and a built
-// dist.
-// usage: npm run bench -- redis-server [ROUNDS]
+// redis-benchmark alternates between one Ringhold node and Valkey, so that machine noise affects both. It
+// prints requests per second and the server's CPU time per request. The final ratio is based on CPU time,
+// because throughput suffers from sharing cores with the load generator. Ideal: equal results.
+//
+// Needs Linux, for /proc, and Valkey or Redis with its command-line client and benchmark tool.
+// Run with `npm run bench -- redis-server [ROUNDS]`.
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { cpus } from "node:os";
@@ -19,7 +18,7 @@ import { median } from "../lib/median.ts";
 
 const peer = requireRedis();
 const rounds = Number(process.argv[2] ?? 3);
-/** Requests of one run: some seconds on a slow machine. */
+/** The redis-benchmark runs. Each has enough requests to last a few seconds on a slow machine. */
 const RUNS = [
   { test: "get", pipeline: 1, requests: 50_000 },
   { test: "set", pipeline: 1, requests: 50_000 },
@@ -56,7 +55,7 @@ async function startSubjects(): Promise<readonly Subject[]> {
   ];
 }
 
-/** Requests per second, and microseconds of processor time for each. */
+/** Runs redis-benchmark, and returns requests per second and the server's CPU microseconds per request. */
 function measure(
   subject: Subject,
   { test, pipeline, requests }: (typeof RUNS)[number],

@@ -1,18 +1,16 @@
-// How often is a slow source asked, and how long do callers wait, when a cache stands before it?
+// How well does the cache protect a slow data source from a stampede of callers?
 //
-// Every part counts the calls of one `load` function over all processes of an application. The ideal is one
-// for each value that has ended.
+// The benchmark measures caller latency, and counts the calls of one `load` function across all processes of
+// an application. Ideal: one load for each missing or expired value. It has five parts:
 //
-//   crowd 1,000 callers in ten processes ask for one key that is not there; once more while the key's first
-//            node is killed
-//   renewal  one key with a ttl of a second, read 5,000 times a second
-//   outage   the source fails for half a minute
-//   tags     one `invalidateTags` for many values
-//   zipf     a thousand keys by Zipf's law; against `get` and `set`, and bentocache, which keeps values in
-//            the process as well, as `getOrSet` does with the option `near`
+//   crowd    1,000 callers in ten processes read one missing key; again while its first replica is killed
+//   renewal  one key with a TTL of one second is read 5,000 times a second
+//   outage   the data source fails for 30 s
+//   tags     one `invalidateTags` call invalidates many values
+//   zipf     1,000 keys in a Zipf distribution: `getOrSet` against plain `get` and `set`, and against
+//            bentocache, which also caches in the process, like `getOrSet` with the option `near`
 //
-// bentocache is taken from where the adapters' tests install it (`npm run test:adapters`); without it, or
-// without redis-server, its row is skipped, and it says so.
+// The bentocache row needs a Redis server, and the packages that `npm run test:adapters` installs.
 //
 // Run with `npm run bench:stampede -- --help`.
 
@@ -39,15 +37,15 @@ const HELP = `Usage: npm run bench:stampede -- [options]
 `;
 
 const LOAD_MS = 200;
-/** Beside the libraries that it needs. */
+/** The bentocache client program. It is in test/adapters because bentocache is installed there. */
 const BENTO = "test/adapters/stampede.mjs";
 
-/** What the processes of an application saw together. */
+/** The combined results of all caller processes. */
 interface Seen {
   readonly calls: number;
   readonly failed: number;
   readonly loadsAtMs: readonly number[];
-  /** Of the slowest process. */
+  /** The highest p99 latency of any caller process. */
   readonly p99Ms: number;
   readonly maxMs: number;
   readonly lastStaleMs: number;
@@ -63,7 +61,7 @@ const PLAN: Omit<CallerTask, "addresses" | "seed" | "startAt"> = {
   rate: 100,
 };
 
-/** Processes that connect first, and then begin at one moment. `during` runs as they do. */
+/** Starts caller processes that all begin their calls at the same instant. `during` runs alongside them. */
 async function runCallers(
   addresses: readonly string[],
   processes: number,
@@ -147,7 +145,7 @@ async function measureTags(cache: Cache, count: number): Promise<void> {
     const entries = Array.from({ length: size }, (_, index) => [`tagged:${from + index}`, index] as const);
     await cache.setMany(entries, { ttl: "1h", tags: ["all"] });
   }
-  // Third copies are still on their way.
+  // Writes are acknowledged by two of three replicas, so wait for the third to catch up.
   await sleep(3_000);
   const startMs = performance.now();
   await cache.invalidateTags(["all"]);
@@ -166,7 +164,7 @@ async function measureZipf(
 ): Promise<void> {
   const plan = { keys: 1_000, ttlMs: 2_000, loadMs: 50, ms: 20_000, rate: 1_000 };
   const seen = new Map<Way, Seen>();
-  // Nodes that have just started run slower code than those of a cluster in use.
+  // Report the first run separately, because V8 has not yet optimized the nodes' code.
   const first = await runCallers(addresses, 4, { ...plan, way: "getOrSet", staleMs: 10_000 });
   tell("Zipf, on a cluster that has just started, getOrSet", first);
   for (const way of ["getOrSet", "getOrSet, near", "get and set"] as const) {

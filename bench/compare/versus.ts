@@ -1,12 +1,11 @@
-// How fast is Ringhold from a Node application, against what one would otherwise run?
+// How fast is Ringhold from a Node.js application, compared with Redis Cluster and memcached?
 //
-// Baselines: ioredis (with and without auto-pipelining) and node-redis on a Redis Cluster of 3 masters (for
-// sets with 3 replicas besides), and memjs on 3 memcached. Ideal: a client that does nothing (`null`).
-// Ringhold: 3 nodes, 3 copies of each key. The Redis Cluster runs Valkey where that is installed.
+// Ringhold runs three nodes, with three copies of each key. Baselines: ioredis (with and without
+// auto-pipelining) and node-redis on a Redis Cluster of three masters, and memjs on three memcached servers.
+// For writes, each master has a replica. Valkey is used if installed. Ideal: a no-op client (`null`).
 //
-// Every measurement runs in a client process of its own; the systems take turns, `--rounds` times, and
-// medians are compared within that. Without the peers' servers or packages their rows are skipped, and it
-// says so.
+// Every measurement runs in a new client process. The systems take turns for `--rounds` rounds, and the
+// medians are compared. A row is skipped if its server or client package is not installed.
 //
 // Run with `npm run bench:versus -- --help`.
 
@@ -30,7 +29,7 @@ import { median } from "../lib/median.ts";
 
 type SystemName = "ringhold" | "redis" | "redisReplicated" | "memcached" | "none";
 
-/** One client on one system. */
+/** A client library paired with the server system that it is measured on. */
 interface Contender {
   readonly name: string;
   readonly client: ClientName;
@@ -38,7 +37,7 @@ interface Contender {
   readonly write?: "async" | "quorum" | "all";
 }
 
-/** One comparison: the same work for all contenders. */
+/** A workload, and the clients that are compared on it. */
 interface Comparison {
   readonly name: string;
   readonly operation: Operation;
@@ -181,7 +180,7 @@ type Values = {
   keys: string;
 };
 
-/** The comparisons asked for, with those contenders that can be had. */
+/** Returns the comparisons selected by the flags, without the clients or servers that are not installed. */
 function chosen({ only, clients }: Values): Comparison[] {
   const names = only?.split(",");
   const unknown = names?.filter((name) => !COMPARISONS.some((comparison) => comparison.name === name)) ?? [];
@@ -226,7 +225,7 @@ async function startSystems(comparisons: readonly Comparison[]): Promise<Map<Sys
   return systems;
 }
 
-/** What has been written to which system. */
+/** The data sets that are already loaded, as `system:valueBytes:keyCount`. */
 const filled = new Set<string>();
 
 async function compare(
@@ -332,7 +331,7 @@ function chartOf(comparisons: readonly Comparison[], rows: readonly Row[]): stri
   return drawChart("Operations a second, one client process", groups, describeMachine());
 }
 
-/** Each figure's own median over the runs. */
+/** Returns the median of each metric, taken separately over the row's runs. */
 function medianOf({ runs }: Row): Measurement {
   const of = (read: (run: Measurement) => number) => median(runs.map(read));
   return {

@@ -1,23 +1,23 @@
-// Callers at a steady rate in an open loop: a call is made when it is due, whether or not those before it
-// have been answered, and its time counts from the instant it was due. So a server that stands still is seen
-// in all the calls that were due meanwhile, not in one.
+// An open-loop load generator. Each call starts on schedule, even if earlier calls are unanswered, and is
+// timed from its scheduled start. A server stall therefore shows in the latency of every call that was due
+// during it (no coordinated omission).
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Histogram } from "../../src/base/histogram.ts";
 
-/** What is called, and how often. */
+/** The call to make, its rate, and the duration of the load. */
 export interface Calls {
   readonly ms: number;
   /** Calls a second. */
   readonly rate: number;
-  /** Makes the call of this number, from 0. */
+  /** Makes one call. `index` counts the calls from 0. */
   make(index: number): Promise<unknown>;
 }
 
-/** How calls went. */
+/** The latencies and failures of a run of calls. */
 export interface CallsMade {
   readonly times: Histogram;
-  /** How many failed, by the error's code. */
+  /** The number of failed calls, by error code. */
   readonly failed: Readonly<Record<string, number>>;
 }
 
@@ -27,7 +27,7 @@ export async function callAtRate({ ms, rate, make }: Calls): Promise<CallsMade> 
   const failed: Record<string, number> = {};
   const startMs = performance.now();
   let open = 0;
-  // All that are due, so that those due in a stall at the end count too.
+  // Loop by call count, not by time, so that a stall near the end does not drop scheduled calls.
   for (let made = 0; made < (ms * rate) / 1_000; ) {
     const dueMs = startMs + (made * 1_000) / rate;
     if (dueMs > performance.now()) {

@@ -1,14 +1,13 @@
-// A chart of what was measured, as SVG without script or fonts of its own: groups of bars, in each group the
-// longest as long as there is room, because only what stands in one group may be compared.
+// Draws benchmark results as a bar chart in plain SVG, without scripts or embedded fonts. Each group of bars
+// is scaled to its own maximum, so bars are comparable only within a group.
 
 import { escapeXml } from "../../src/benchmarks/escape-xml.ts";
 
-/** One bar. */
 export interface Bar {
   readonly label: string;
-  /** 0 or more. */
+  /** The value that the bar shows. It must not be negative. */
   readonly value: number;
-  /** Drawn in the colour of what the chart is about. */
+  /** Whether the bar shows a Ringhold result, which is drawn in the highlight colour. */
   readonly isOwn: boolean;
 }
 
@@ -31,7 +30,7 @@ const STYLE = [
   "@media(prefers-color-scheme:dark){text{fill:#e6edf3}.own{fill:#4493f8}.peer{fill:#6e7681}}",
 ].join("");
 
-/** The chart as the text of an SVG file. Values are written with their thousands apart. */
+/** Returns the chart as the text of an SVG file. Values are printed with thousands separators. */
 export function drawChart(title: string, groups: readonly BarGroup[], footer: string): string {
   const parts: string[] = [];
   let y = TOP;

@@ -1,12 +1,12 @@
-// Which cores a process may use, so that callers who attack or overload nodes do not take the processor from
-// them, as those of another machine would not.
+// Sets CPU affinity. Benchmarks put load generators and nodes on different cores, as if they ran on different
+// machines.
 
 import { execFileSync } from "node:child_process";
 import { cpus } from "node:os";
 
 /**
- * Keeps this process, and what it starts from now on, to one half of the machine's cores. `false` where that
- * cannot be done: a single core, no `taskset`.
+ * Restricts this process and its future children to one half of the machine's cores. Returns `false` if the
+ * machine has a single core or lacks `taskset`.
  */
 export function keepTo(half: "first" | "second"): boolean {
   const count = cpus().length;

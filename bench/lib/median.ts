@@ -1,12 +1,11 @@
-// The middle of what was measured in several rounds: one round that something else disturbed does not move
-// it.
+// Benchmarks report the median of several rounds, so that one disturbed round does not skew the result.
 
-/** The median; of an even number the upper one of the two in the middle. 0 for none. */
+/** Returns the median: the upper of the two middle values for an even count, and 0 for an empty list. */
 export function median(numbers: readonly number[]): number {
   return [...numbers].sort((a, b) => a - b)[numbers.length >> 1] ?? 0;
 }
 
-/** Makes so many calls, one after the other. Returns the median of their milliseconds. */
+/** Runs `call` sequentially, `calls` times, and returns its median duration in milliseconds. */
 export async function timeLone(calls: number, call: () => Promise<unknown>): Promise<number> {
   const times: number[] = [];
   for (let count = 0; count < calls; count++) {

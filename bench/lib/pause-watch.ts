@@ -1,20 +1,19 @@
-// Loaded into a node before its program (`--import`), this writes down when its event loop stands still. Time
-// in which the system let others run is left out: where processes share cores that is most of a long call,
-// and none of the node's doing. Linux only.
+// Logs the event-loop pauses of a process that preloads this module with `--import`. Time spent waiting for a
+// CPU core is subtracted, because other processes cause it. Linux only.
 //
-// Each pause is a line in the file that the `file` of this module's address names: the wall time at its end,
-// and its length, in milliseconds.
+// The `file` query parameter of this module's URL names the log. Each line has the Unix time at which a pause
+// ended and its length, both in milliseconds.
 
 import { appendFileSync } from "node:fs";
 import { waitedMs } from "./core-wait.ts";
 
-/** A pause may seem longer by as much. */
+/** The sampling interval. A logged pause can be too long by up to this much. */
 const LOOK_MS = 1;
 const NOTED_MS_MIN = 2;
 
-const file = new URL(import.meta.url).searchParams.get("file")!; // whoever loads this names it
+const file = new URL(import.meta.url).searchParams.get("file")!; // the importer must set this parameter
 
-/** A clock that stands still while this thread waits for a core. */
+/** A clock that excludes the time that this thread spends waiting for a CPU core. */
 const ownMs = (): number => performance.now() - waitedMs();
 
 let lastMs = ownMs();

@@ -1,31 +1,29 @@
-// Measures how long single calls take on a machine that is not quiet. The wall time of a call includes the
-// time in which another process had the core, or in which the whole machine stood still; no call took longer
-// than the processor's time that the process used meanwhile, so the smaller of the two is counted. That still
-// holds what the machine did on the process's account, such as interrupts: how much that is, steps say that
-// do nothing ({@link SlowSteps.idle}) and are timed for as long.
+// Measures the duration of single synchronous calls on a busy machine. Wall time includes time in which this
+// process was not running. So a slow call counts as the smaller of its wall time and the process's CPU time.
+//
+// CPU time still includes noise, such as interrupts. To estimate that noise, time empty calls
+// ({@link SlowSteps.idle}) for equally long.
 
 import { PerformanceObserver } from "node:perf_hooks";
 import { waitedMs } from "./core-wait.ts";
 
-/** Faster calls are taken by the wall clock. */
+/** Calls faster than this are measured by wall time alone, without reading the CPU time. */
 const SLOW_MS = 0.3;
-/**
- * Calls at least as slow are remembered, to be told from collections; past so many the rest counts as it is.
- */
+/** Calls slower than this are recorded individually (up to `LONG_MAX`), to match them with GC pauses. */
 const LONG_MS = 2;
 const LONG_MAX = 10_000;
 
-/** What was seen of a call over {@link LONG_MS}, and of the calls before it since the last reading. */
+/** A call slower than {@link LONG_MS}. Its counters include earlier calls since the last usage reading. */
 interface LongStep {
   readonly startMs: number;
   readonly wallMs: number;
   readonly ms: number;
   readonly pageFaults: number;
-  /** Times that another process was given the core. */
+  /** The number of involuntary context switches. */
   readonly switches: number;
 }
 
-/** Collects the times of calls, wall and corrected, in a histogram of 1.1-fold steps from 100 ns. */
+/** A histogram of call durations, without time off the CPU. Buckets start at 100 ns and grow by 10 %. */
 export class SlowSteps {
   readonly #callsPerReading: number;
   readonly #counts = new Float64Array(256);
@@ -40,14 +38,14 @@ export class SlowSteps {
   readonly #long: LongStep[] = [];
 
   /**
-   * `callsPerReading`: calls between two readings of the process's account; what is used between them is
-   * counted to a slow call too.
+   * @param callsPerReading How many calls pass between two readings of `process.resourceUsage()`. A slow call
+   * is charged with all CPU time since the last reading.
    */
   constructor(callsPerReading = 32) {
     this.#callsPerReading = callsPerReading;
   }
 
-  /** Runs `call` and counts its time. */
+  /** Runs `call` and records its duration. */
   time(call: () => void): void {
     if (++this.#calls % this.#callsPerReading === 0) this.#usage = process.resourceUsage();
     const start = performance.now();
@@ -74,7 +72,7 @@ export class SlowSteps {
     this.#counts[Math.max(0, Math.min(255, Math.round(Math.log(ms / 1e-4) / Math.log(1.1))))]!++;
   }
 
-  /** A call that does nothing: looks at the clock for two microseconds. */
+  /** Times a busy-wait of two microseconds, to measure the machine's own noise. */
   idle(): void {
     this.time(() => {
       const endMs = performance.now() + 0.002;
@@ -83,8 +81,8 @@ export class SlowSteps {
   }
 
   /**
-   * The calls over 2 ms that are so without the collections that fell into them: how many, the longest, what
-   * is known of each.
+   * Returns the calls that still exceed 2 ms after GC pauses are subtracted: their count, the longest
+   * duration, and a description of each.
    */
   longWithout(gc: GcWatch): {
     readonly count: number;
@@ -106,7 +104,7 @@ export class SlowSteps {
     };
   }
 
-  /** Upper end of the step that holds the quantile, in microseconds. */
+  /** Returns the upper bound of the histogram bucket that contains the quantile, in microseconds. */
   micros(quantile: number): number {
     let rest = this.#count * quantile;
     for (let index = 0; index < this.#counts.length; index++) {
@@ -129,7 +127,7 @@ export class GcWatch {
   #waitedMs = waitedMs();
   maxMs = 0;
   wallMaxMs = 0;
-  /** Those over a tenth of a millisecond, in the order in which they were reported. */
+  /** The GC pauses longer than 0.1 ms, in the order in which they were reported. */
   readonly #pauses: { readonly startMs: number; readonly endMs: number }[] = [];
 
   constructor() {
@@ -140,15 +138,15 @@ export class GcWatch {
         this.#count++;
         this.#totalMs += duration;
         this.wallMaxMs = Math.max(this.wallMaxMs, duration);
-        // Waiting since the last look may have fallen into the pause or beside it: the truth lies between the
-        // two figures.
+        // Subtract all recent waiting for a CPU core, although some of it may lie outside this pause. The
+        // true maximum is therefore between `maxMs` and `wallMaxMs`.
         this.maxMs = Math.max(this.maxMs, duration - (waited - this.#waitedMs));
       }
       this.#waitedMs = waited;
     }).observe({ entryTypes: ["gc"] });
   }
 
-  /** Milliseconds of collections between two instants of `performance.now()`. */
+  /** Returns the milliseconds spent in GC pauses between two `performance.now()` times. */
   within(startMs: number, endMs: number): number {
     let sum = 0;
     for (const pause of this.#pauses) {

@@ -1,10 +1,7 @@
-// Welch's t test: whether two samples have different means, when their variances may differ too. For tests of
-// timing.
+// Welch's t-test, used to detect timing leaks. It tests whether two samples have different means, without
+// assuming equal variances.
 
-/**
- * The statistic t. The largest twentieth of each sample is left out: interruptions, which tell nothing of the
- * code.
- */
+/** Returns Welch's t statistic. The largest 5 % of each sample are dropped as scheduling noise. */
 export function welchT(a: readonly number[], b: readonly number[]): number {
   const [x, y] = [describe(a), describe(b)];
   return (x.mean - y.mean) / Math.sqrt(x.variance / x.count + y.variance / y.count);

@@ -1,8 +1,8 @@
-// Keys as callers ask for them: a few very often, most of them seldom.
+// Draws keys from a Zipf distribution, as in real cache traffic: a few are hot, and most are rarely used.
 
 import type { Prng } from "../../src/base/prng.ts";
 
-/** Draws ranks from 0 to `keys - 1`, rank r with a chance in proportion to (r + 1)^-exponent. */
+/** Returns a generator of ranks from 0 to `keys - 1`. Rank r has the weight (r + 1)^-exponent. */
 export function zipf({ keys, exponent }: Record<"keys" | "exponent", number>, prng: Prng): () => number {
   const sums = new Float64Array(keys);
   let sum = 0;

@@ -1,9 +1,8 @@
-// What does a frame cost to encode and to decode? Gets and their replies with 100-byte values, in frames of
-// 1, 64 and 512.
+// What does it cost to encode and decode a frame of the wire protocol?
 //
-// Baselines: JSON (values as base64 text) and msgpackr on plain arrays of objects. Neither of them checks
-// what it reads; ours walks the headers first and checks every field after. Ideal: the encoded bytes copied
-// once.
+// Frames hold 1, 64 or 512 get requests, or their replies with 100-byte values. Baselines: JSON (with base64
+// values) and msgpackr on arrays of objects. Unlike Ringhold's decoder, neither validates its input. Ideal:
+// the cost of copying the encoded bytes once.
 //
 // Run with `npm run bench -- codec`.
 
@@ -24,7 +23,7 @@ const VALUE_BYTES = 100;
 const packr = new Packr({ useRecords: false });
 const unpackr = new Unpackr({ useRecords: false, int64AsType: "number" });
 
-/** One way to turn messages into bytes and back. */
+/** A message codec under test. */
 interface Way {
   readonly name: string;
   encode(messages: readonly Message[]): Uint8Array | string;

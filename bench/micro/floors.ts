@@ -1,9 +1,8 @@
-// How fast could it be? What a round trip costs that does nothing: an echo over bare TCP, an echo over ws,
-// and an echo over a link of this project with its frames, each between two processes; and a client that asks
-// nobody.
+// What is the minimum cost of a round trip between two processes?
 //
-// Baseline and ideal are these floors themselves: an operation that shares a frame with n - 1 others cannot
-// cost less than the n-th part of an echo and what `bench/micro/path.ts` says of the way without sockets.
+// The benchmark measures an echo over bare TCP and over a WebSocket (ws). These are lower bounds. An
+// operation in a frame of n operations costs at least 1/n of an echo, plus the socket-free cost that
+// `bench/micro/path.ts` measures.
 //
 // Run with `npm run bench:floors`.
 
@@ -20,10 +19,10 @@ import { cpuMicrosOf, ownCpuMicros } from "../../src/benchmarks/load/cpu-time.ts
 const ECHOES = ["tcp", "ws"] as const;
 type Echo = (typeof ECHOES)[number];
 
-/** A frame of twenty gets, and of their answers with 100-byte values. */
+/** Payload sizes in bytes. The larger two match a frame of twenty gets, and of their 100-byte replies. */
 const SIZES = [64, 640, 2_400] as const;
 
-/** What one floor came to. */
+/** The measured cost of an echo, for one transport and payload size. */
 export interface Floor {
   readonly echo: Echo;
   readonly bytes: number;
@@ -33,7 +32,7 @@ export interface Floor {
   readonly serverCpuMicros: number;
 }
 
-/** Round trips of `bytes` each way, one at a time, for `measureMs` after a quarter of that to warm up. */
+/** Measures sequential echoes of `bytes` for `measureMs`, after a warm-up of a quarter of that time. */
 export async function measureFloor(echo: Echo, bytes: number, measureMs: number): Promise<Floor> {
   const file = fileURLToPath(import.meta.url);
   const execArgv = file.endsWith(".ts") ? ["--import", "tsx"] : [];

@@ -1,8 +1,10 @@
-// Would it pay to transfer the slots with the most hot entries first? Keys drawn by Zipf's law lie in slots
-// by their hash; what a store knows to be hot is what was read twice or more (its main queue). Printed: the
-// share of all reads whose slot is there after a part of the slots, in the order of slots, by hot entries,
-// and by the true share of reads, which no store knows.
-// Ideal: all reads after the first slots. Run with `npm run bench -- hot-slots`.
+// Would rebalancing gain from transferring the hash slots with the most hot entries first?
+//
+// Keys with Zipf popularity are spread over the slots. An entry is hot if it was read at least twice, which a
+// store can tell. The output is the share of reads covered after part of the slots has been transferred. It
+// compares three orders: by slot number, by hot entries, and by true read share, which no store knows.
+//
+// Ideal: the first few slots cover all reads. Run with `npm run bench -- hot-slots`.
 
 import { Prng } from "../../src/base/prng.ts";
 

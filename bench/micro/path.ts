@@ -1,17 +1,15 @@
-// What does an operation cost without sockets? Three nodes and a client in this process, joined by links that
-// encode and decode real frames but never enter the kernel: everything from the caller's promise to the store
-// and back, and nothing else.
+// How much CPU time does an operation cost without sockets?
 //
-// Baseline: the same work over sockets (`bench/compare/versus.ts`); the difference is ws, Node's streams and
-// system calls. Ideal: the codec alone (`bench/micro/codec.ts`) and one promise. CPU time of this process, so
-// that a busy machine hurts little.
+// Three nodes and a client run in this process. Their connections encode and decode real frames, but never
+// enter the kernel. Baseline: the same work over sockets (`bench/compare/versus.ts`), which adds ws, streams
+// and system calls. Ideal: the codec alone (`bench/micro/codec.ts`) and one promise.
 //
-// V8 takes what calls make here for long-lived after a while and puts it into the old heap, where it costs a
-// quarter of a call. With each node in a process of its own it makes no difference whether V8 may do that, so
-// it is told not to.
+// V8's allocation-site pretenuring is turned off. In this shared process, it would allocate short-lived
+// objects in the old generation, at about a quarter of a call's cost. It makes no difference to nodes in
+// separate processes.
 //
-// Run with `npm run bench -- path [get|set|async|getMany|setMany] [outstanding]`; with `node --cpu-prof` it
-// says where the time goes.
+// Run with `npm run bench -- path [get|set|async|getMany|setMany] [outstanding]`. For a profile, use `node
+// --cpu-prof`.
 
 import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -90,7 +88,7 @@ class LocalLink implements Link {
   unref(): void {}
 }
 
-/** Makes a connection: the dialler's side first. */
+/** Creates an in-process connection, and returns the dialling end. Each pair lists the dialler first. */
 function connectLocally(
   path: Path,
   [dialler, acceptor]: readonly [RemoteIdentity, RemoteIdentity],
@@ -103,12 +101,12 @@ function connectLocally(
   there.handlers = onAccepted(there);
   const handlers = onDialled(here);
   here.handlers = handlers;
-  // Turned away: the dialler hears of it once it has the link, as over a socket.
+  // If the acceptor rejected the connection, tell the dialler asynchronously, as a socket would.
   if (!here.isOpen) setImmediate(() => handlers.onClose("turned away"));
   return here;
 }
 
-/** The node of `server/node-components.ts`, less HTTP, logs and sockets. */
+/** A node assembled as in `server/node-components.ts`, but without HTTP, logging or sockets. */
 class LocalNode {
   readonly identity: RemoteIdentity;
   readonly clients: ClientLinks;
@@ -216,7 +214,7 @@ function remoteIdentity(
   };
 }
 
-/** A whole cluster with a client in this process. */
+/** Starts three nodes and a client inside this process, and returns the client as a benchmark target. */
 export async function openLocalTarget(write: "async" | "quorum" | "all" = "quorum"): Promise<Target> {
   const hashes = await loadHashes();
   const nodes = new Map<string, LocalNode>();

@@ -1,12 +1,13 @@
-// Question: what do building a ring, finding a key's slot and finding its replicas cost, and how much does a
-// join move?
-// Baseline: a ring of 256 random tokens per member (hash of id and number, sorted; binary search for the
-// owner), as most consistent hashing libraries have it, and xxHash32 in WebAssembly for the hash of a key.
-// Ideal: a build well under the 20 ms at 50 members that an event loop can bear; a lookup that is one array
-// access; a slot at a few nanoseconds per byte of the key; primaries at 1.00 times the mean, and a join that
-// moves 1.00 times the joiner's share.
+// What do building the hash ring and looking up a key cost, and how much data does a join move?
 //
-// Samples of lookups are batches of 10,000 calls in a fixed random order. Run: `npm run bench -- ring`.
+// Baselines: classic consistent hashing with 256 random tokens per member and a binary search, and xxHash32
+// in WebAssembly for hashing keys.
+//
+// Ideal: building a ring of 50 members blocks the event loop for well under 20 ms. A replica lookup is one
+// array access, and hashing takes a few nanoseconds per key byte. All members own equal shares, and a join
+// moves only the new member's share.
+//
+// Each lookup sample is a batch of 10,000 calls in a fixed random order. Run with `npm run bench -- ring`.
 
 import { execFileSync } from "node:child_process";
 import { cpus } from "node:os";
@@ -44,11 +45,11 @@ const members = (count: number): RingMember[] =>
 const buildRing = (count: number): Ring => Ring.build(members(count), ringParameters(REPLICAS), hashes);
 
 interface TokenRing {
-  /** Ascending. */
+  /** The tokens of all members, in ascending order. */
   readonly tokens: Float64Array;
 }
 
-/** Token and member in one number, so that a numeric sort keeps them together. */
+/** Builds the baseline ring. Each number packs a token and its member, so one numeric sort orders both. */
 function buildTokenRing(count: number): TokenRing {
   const tokens = new Float64Array(count * TOKENS_PER_MEMBER);
   members(count).forEach(({ id }, member) => {

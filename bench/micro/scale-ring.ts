@@ -1,7 +1,9 @@
-// Question: how even is the ring of many members, and how much does a join move?
-// Baseline: a ring of five. Ideal: every member has the mean of copies, and a join moves the joiner's share.
+// How evenly does a large hash ring spread data, and how much data does a join move?
 //
-// Run: `npm run bench -- scale-ring [MEMBERS,...]`. `bench/micro/ring.ts` has what a ring costs.
+// Baseline: a ring of five members. Ideal: all members store equal shares, and a join moves only the new
+// member's share. For the CPU cost of a ring, see `bench/micro/ring.ts`.
+//
+// Run with `npm run bench -- scale-ring [MEMBERS,...]`.
 
 import { pathToFileURL } from "node:url";
 import type { MemberId } from "../../src/base/ids.ts";
@@ -10,25 +12,25 @@ import { Ring, type RingMember, ringParameters } from "../../src/core/ring/ring.
 import { idealMovedCopiesShare, movedCopiesShare } from "../../src/core/ring/ring-diff.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 
-/** Sizes from one machine to the largest ring, nearly: one more joins. */
+/** The member counts to measure. The largest stays below the ring's limit, so that one more can join. */
 export const RING_SIZES: readonly number[] = [5, 20, 50, 100, 300, 1_000];
 const REPLICAS = 3;
-/** Joins of other names; what one moves differs by some percent. */
+/** The number of joins to average. The data moved varies by a few percent with the new member's name. */
 const JOINS = 4;
 
-/** One ring; all ratios are 1 in the ideal. */
+/** The results for one ring size. Each ratio is ideally 1. */
 export interface RingRow {
   readonly members: number;
   readonly zones: number;
-  /** Copies that a join moves over the joiner's share: the mean of four joins. */
+  /** The data that a join moves, divided by the new member's fair share. The mean of four joins. */
   readonly moved: number;
-  /** Copies of the member that has most over the mean. */
+  /** The largest number of hash slots that any member stores, divided by the mean. */
   readonly fullest: number;
-  /** The same of first copies. */
+  /** The largest number of hash slots for which any member is the first replica, divided by the mean. */
   readonly fullestOwner: number;
 }
 
-/** Measures a ring of equal members, in equal zones as far as they divide, and joins to it. */
+/** Measures the balance of a ring of equal members, spread evenly over zones, and what a join moves. */
 export async function measureRing(members: number, zones: number): Promise<RingRow> {
   const hashes = await loadHashes();
   const memberOf = (index: number, name = `node-${index + 1}`): RingMember => {

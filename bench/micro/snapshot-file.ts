@@ -1,11 +1,9 @@
-// How fast does a store go into a snapshot and come out of it, with no node around it and nobody who calls?
-// Baseline: what the disk takes, measured by writing the same bytes again from one buffer. Ideal: the same.
+// How fast can an idle store write a snapshot file and load it again?
 //
-// Processor time says more than the clock where others use the machine. Each row is of one round; the first
-// one runs cold code.
+// Baseline and ideal: the time needed to write as many bytes to disk from one buffer. On a busy machine,
+// trust CPU time over wall time. Each row shows one round, and the first round runs cold code.
 //
-// Run with `npm run bench -- snapshot-file [ENTRIES]` (default a million). Writes to
-// the folder for temporary files, 175 MB for a million entries.
+// Run with `npm run bench -- snapshot-file [ENTRIES]` (default a million, for a 175 MB temporary file).
 
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -37,7 +35,7 @@ function fill(store: SegmentStore): void {
   }
 }
 
-/** Runs something that reads or writes, and prints how fast it did. @param work Returns how many bytes */
+/** Runs `work`, which returns the number of bytes that it read or wrote, and prints its throughput. */
 async function timed(name: string, work: () => Promise<number>): Promise<void> {
   const usage = process.cpuUsage();
   const startMs = performance.now();

@@ -1,16 +1,14 @@
-// Question: how often does the off-heap store hold what is asked for, against lru-cache?
-// Baseline: lru-cache with room for as many entries.
-// Ideal: S3-FIFO's published lead over LRU (some 5 to 11 points on skewed traces of this size), and never
-// below LRU.
+// What hit ratio does the store reach, compared with lru-cache?
 //
-// Traces: 200,000 keys, 3 million requests, the first third not counted; a miss is followed by a set. Zipf
-// with exponents 0.8 and 1.0; Zipf 1.0 with a tenth of requests to keys that come only once (a scan); Zipf
-// 1.0 whose popularity shifts by a tenth of the keys every 500,000 requests. The store is given bytes,
-// lru-cache a number of entries: the mean number that the store held in the counted part, so that the two
-// differ in what they keep and not in how much. The last column gives lru-cache the same bytes of resident
-// memory instead, at 506 bytes an entry.
+// Baseline: lru-cache with room for as many entries as the store held on average. The last column instead
+// gives lru-cache the same memory, at 506 bytes per entry. Ideal: never below LRU, and ahead by the 5 to 11
+// percentage points published for S3-FIFO, the store's eviction policy.
 //
-// Run: `npm run bench -- store-hits`
+// Each trace has 200,000 keys and 3 million requests, of which the first third is warm-up. Every miss is
+// followed by a set. Two traces are Zipf, with exponents 0.8 and 1.0. The third adds 10 % of requests for
+// keys that occur only once (a scan). In the fourth, popularity shifts by 20,000 keys every 500,000 requests.
+//
+// Run with `npm run bench -- store-hits`.
 
 import { parseArgs } from "node:util";
 import { LRUCache } from "lru-cache";
@@ -28,10 +26,7 @@ const COUNTED_FROM = REQUESTS / 3;
 const SHIFT_EVERY = 500_000;
 const SHIFT_BY = 20_000;
 const VALUE = new Uint8Array(100);
-/**
- * What an entry of lru-cache with a Uint8Array took in resident memory, from `bench/micro/store-memory.ts`
- * and the like.
- */
+/** The resident memory of one lru-cache entry, as measured by `bench/micro/store-memory.ts`. */
 const LRU_ENTRY_BYTES = 506;
 const STORE_ENTRY_BYTES = 172;
 

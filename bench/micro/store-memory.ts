@@ -1,19 +1,17 @@
-// Question: how many bytes does an entry take, how fast are gets and sets, and how long does the garbage
-// collector stop the process, with one and with five million entries?
-// Baselines: a plain Map and lru-cache with the value's bytes in a Uint8Array each, and Redis, when
-// `redis-server` is installed (memory only: it is another process). Ideal: the payload, 124 bytes: a key of
-// 24 and a value of 100.
+// How do the store's memory use, speed and GC pauses compare at millions of entries?
 //
-// Each engine runs in a process of its own, one after the other. It is warmed up on a small store first, so
-// that the growth of resident memory over the entries is the store's, not the code's. Gets and sets go to
-// random keys, the key's text is made anew for each call as a codec would, and the same work without a store
-// is subtracted nowhere: it is the line `none`.
+// Baselines: a Map and lru-cache with one Uint8Array per value, and Redis for memory only, if `redis-server`
+// is installed. Ideal: 124 bytes per entry, for a 24-byte key and a 100-byte value.
 //
-// `node` is a whole node, filled by a client: the process around the store has its part in it. It also says
-// for how long its event loop stood still at most. It needs `npm run build`.
+// Each engine runs in its own process. It first warms up on a small store, so that compiled code is not
+// counted as entry memory. Calls use random keys, and build each key string anew, as the decoder would. The
+// engine `none` shows this overhead, which is not subtracted from the other rows.
 //
-// Run: `npm run bench -- store-memory [--entries 1000000,5000000] [--engines
-// segments,lru-cache,map,none,redis,node] [--calls 3000000]`
+// The engine `node` is a whole node, filled by a client. Its figures include process overhead and the longest
+// event-loop delay.
+//
+// Run with `npm run bench -- store-memory [--entries 1000000,5000000] [--calls 3000000]
+// [--engines segments,lru-cache,map,none,redis,node]`.
 
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -40,7 +38,7 @@ const { values: args } = parseArgs({
     entries: { type: "string", default: "1000000,5000000" },
     engines: { type: "string", default: "none,segments,map,lru-cache,redis" },
     calls: { type: "string", default: "3000000" },
-    /** Set in the processes that measure. */
+    /** An internal flag that marks a child process, which measures one engine. */
     child: { type: "boolean", default: false },
   },
 });
@@ -49,7 +47,7 @@ const CALLS = Number(args.calls);
 const BATCH = 4_096;
 const WALL_MS = 1_700_000_000_000;
 
-/** The least that all of them can do. */
+/** The interface shared by the cache implementations under test. */
 interface Engine {
   get(key: string): number;
   set(key: string): void;
@@ -78,7 +76,7 @@ function ofStore(store: Store): Engine {
   };
 }
 
-/** An engine with room for so many entries. */
+/** Creates the named cache implementation, with room for `entries` entries. */
 async function makeEngine(name: string, entries: number): Promise<Engine> {
   const hashes = await loadHashes();
   if (name === "segments") return ofStore(new SegmentStore({ bytesMax: entries * 250 }, hashes));
@@ -93,7 +91,7 @@ async function makeEngine(name: string, entries: number): Promise<Engine> {
 
 const keyBytes = Buffer.from(`user:${"0".repeat(19)}`);
 
-/** Key number `index`, made from bytes as a codec makes it. */
+/** Returns key number `index` as a new string, decoded from bytes like a key from the network. */
 function keyOf(index: number): string {
   let rest = index;
   for (let at = keyBytes.length - 1; at > 14; at--) {
@@ -141,7 +139,7 @@ async function fill(engine: Engine, entries: number): Promise<void> {
   });
 }
 
-/** Calls a second, of the wall clock's time and of the processor's, the collector's threads included. */
+/** Calls per second of wall time, and per second of CPU time including the garbage collector's threads. */
 interface Rate {
   readonly wall: number;
   readonly processor: number;
@@ -197,7 +195,7 @@ async function measureNode(entries: number): Promise<void> {
   const budget = `${Math.ceil((entries * 250) / 2 ** 20) + 16}mb`;
   const { pid, address, kill } = await startNodeProcess(["--memory", budget, "--replicas", "1"]);
   const cache = await connect(`ringhold://${address}`, { timeout: 60_000 });
-  // How late the event loop was is counted from one question to the next.
+  // The metric is the longest event-loop delay since the previous scrape, so each read resets it.
   const lateMs = async () => {
     const { body } = await httpGet(address, "/metrics", { timeoutMs: 10_000 });
     return 1_000 * Number(/^ringhold_event_loop_late_seconds_max (\S+)/m.exec(body)?.[1]);
@@ -266,7 +264,7 @@ async function connectTo(port: number): Promise<Socket> {
   }
 }
 
-// ---- all of them
+// ---- main program
 
 function commit(): string {
   try {

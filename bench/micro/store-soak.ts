@@ -1,17 +1,16 @@
-// Question: does the off-heap store stay fast, small and free of pauses while it is written for a long time?
-// Baseline: the bounds in the table below it prints: no collection over 10 ms, no store step over 2 ms, a
-// get's p99.9 under 50 microseconds, resident memory within a tenth of the budget.
-// Ideal: the same figures in the last second as in the first.
+// Does the store stay fast, compact and free of pauses under sustained writes?
 //
-// Run:
-//   npm run bench -- store-soak [--entries 5000000] [--value 100] [--memory MIB] [--seconds 60] [--ttl MS]
-//     [--load overwrite|mixed|fill]
+// Goals: no GC pause over 10 ms, no store call over 2 ms, a p99.9 under 50 microseconds for gets, and
+// resident memory within 10 % of the budget. Ideal: the same figures in the last second as in the first. The
+// row `nothing` times empty calls for equally long, to show the machine's own noise.
+//
 // Loads:
-//   overwrite  random overwrites with the same size, half as many gets
-//   mixed      60 % gets, 25 % overwrites with sizes from half to one and a half, 10 % new keys, 5 % deletes
-//   fill       new keys only: evicts all the time
-// For as long as calls are timed, steps that do nothing are timed as well: what they show is the machine's,
-// not the store's.
+//   overwrite  random overwrites of the same size, and half as many gets
+//   mixed      60 % gets, 25 % overwrites (0.5 to 1.5 times the size), 10 % new keys, 5 % deletes
+//   fill       only new keys, so the store evicts constantly
+//
+// Run with `npm run bench -- store-soak [--entries 5000000] [--value 100] [--memory MIB] [--seconds 60]
+// [--ttl MS] [--load overwrite|mixed|fill]`.
 
 import { parseArgs } from "node:util";
 import { slotOfKey } from "../../src/base/hash.ts";
@@ -33,13 +32,13 @@ const { values: args } = parseArgs({
 });
 const ENTRIES = Number(args.entries);
 const VALUE_SIZE = Number(args.value);
-/** By default a budget with a quarter to spare. */
+/** The store's memory budget in bytes. The default is 25 % more than the entries need. */
 const MEMORY = Number(args.memory) * 2 ** 20 || Math.ceil(ENTRIES * (VALUE_SIZE + 76) * 1.25);
 const TTL_MS = Number(args.ttl);
 const BATCH = 2_048;
 const SWEEP_EVERY_MS = 100;
 const MIB = 2 ** 20;
-/** Steps over 2 ms that are described, of each kind. */
+/** How many calls slower than 2 ms are printed in detail, for each kind of call. */
 const LONG_SHOWN_MAX = 20;
 
 const hashes = await loadHashes();
@@ -73,10 +72,7 @@ function entryOf(key: string, value: Uint8Array | undefined): Entry {
 const keyOf = (index: number) => `user:${String(index).padStart(19, "0")}`;
 const wait = () => new Promise((resolve) => setImmediate(resolve));
 
-/**
- * Runs the code once on a small store, so that what the process itself grows by is not counted as the
- * store's.
- */
+/** Warms up on a small store, so that the process's own growth is not counted as store memory. */
 async function warmUp(): Promise<void> {
   const small = new SegmentStore({ bytesMax: 16 * MIB }, hashes);
   for (let index = 0; index < 300_000; index++) {
@@ -95,7 +91,7 @@ let merges = new SlowSteps();
 let sweeps = new SlowSteps(1);
 let nothing = new SlowSteps();
 let gc = new GcWatch();
-/** The most records that one merge moved, evicted or replaced. */
+/** The largest number of records that a single write moved, evicted or replaced. */
 let recordsMax = 0;
 let nextNew = ENTRIES;
 let sweptMs = 0;

@@ -1,11 +1,10 @@
-// Question: what does the store cost per call, in process? Baselines: a bare lru-cache with string keys and a
-// byte budget, and a bare Map, which copy the value's bytes on `set` as the store does, but have no versions,
-// slots, floors, digests or expiry.
-// Ideal: the baselines' time. What is above it is the price of the stores' rules; the aim is one to two
-// microseconds a call.
+// What does one call to the in-memory store cost?
 //
-// Every sample is a batch of 1,000 calls on keys in a fixed random order, divided by 1,000: percentiles are
-// over batches, so a single slow call (a collection) shows only as its share. Run: `npm run bench -- store`.
+// Baselines and ideal: lru-cache with a byte budget, and a Map. Both copy the value on `set`, as the store
+// does. The store also maintains versions, hash slots, digests and expiry. Goal: 1 to 2 microseconds a call.
+//
+// Each sample is the mean of 1,000 calls on keys in a fixed random order, so the percentiles understate
+// single slow calls, such as GC pauses. Run with `npm run bench -- store`.
 
 import { execFileSync } from "node:child_process";
 import { cpus } from "node:os";
@@ -21,7 +20,7 @@ import { loadHashes } from "../../src/io/hashes.ts";
 
 const SEED = 1;
 const HELD = 100_000;
-/** New keys come round again only long after they were evicted. */
+/** The size of the pool of new keys. It is large enough that a key is evicted long before it is reused. */
 const NEW_KEYS = 300_000;
 const KEY_LENGTH = 24;
 const VALUE_SIZE = 100;
@@ -51,7 +50,7 @@ const held = keysNamed("held:", HELD);
 const absent = keysNamed("absent:", HELD);
 const fresh = keysNamed("fresh:", NEW_KEYS);
 
-/** A view of a frame, as the wire layer hands it in. */
+/** Returns a value as a view into a larger buffer, which is how values arrive from the network. */
 function someValue(index: number): Uint8Array {
   const start = (index * 64) % (frame.length - VALUE_SIZE);
   return frame.subarray(start, start + VALUE_SIZE);
@@ -73,7 +72,7 @@ function someEntry(key: string, index: number, expiresAt: number): Entry {
 }
 
 type MakeStore = () => Store;
-/** Room for as many entries, when a few percent are not in use. */
+/** Creates a store with room for `HELD` entries, plus a few percent to spare. */
 const makeSegments: MakeStore = () => new SegmentStore({ bytesMax: HELD * 190 }, hashes);
 
 function fullStore(make: MakeStore, expiresAt = 0): Store {
@@ -97,7 +96,7 @@ function fullCache(): LRUCache<string, Uint8Array> {
   return cache;
 }
 
-/** A task of `BATCH` calls that goes on through `keys` where the last batch stopped. */
+/** Returns a task that makes `BATCH` calls. Each run continues through `keys` where the last one stopped. */
 function batch(keys: readonly Placed[], call: (placed: Placed, index: number) => number): () => void {
   let position = 0;
   return () => {

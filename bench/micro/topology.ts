@@ -1,12 +1,13 @@
-// What does a join cost a node that has a thousand clients, in a cluster of a hundred? A real node with real
-// connections. The other members are played to its core: they answer at once, and the new one comes by the
-// records that a cluster would tell: prepared by all, in the ring, settled by all, and active.
+// What does a member's join cost a node that has 1,000 clients, in a cluster of 100?
 //
-// Baselines: the same node with the same clients at rest; the join with fifty clients in place of a
-// thousand; and clients of builds that are told the whole topology at each change. Goals: a thousand clients
-// take less than a tenth of a core for as long as the join lasts, and no request is refused.
+// The node and its client connections are real. The other members are simulated inside the node's process:
+// they answer at once, and send the gossip updates of a real join.
 //
-// Run with `npm run bench -- topology`, or with the number of members and of clients behind it.
+// Baselines: the same node without a join, a join with 50 clients, and a join in which clients get the whole
+// topology at each change instead of a delta. Goals: 1,000 clients cost less than 10 % of a core during the
+// join, and no request is rejected.
+//
+// Run with `npm run bench -- topology [MEMBERS] [CLIENTS]`.
 
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
@@ -29,14 +30,14 @@ import { startServer } from "../../src/server/node.ts";
 import { keepTo } from "../lib/cores.ts";
 
 const REPLICAS = 3;
-/** Late in the order of names: others decide on changes of the ring. */
+/** This ID sorts after those of the simulated members, so the real node never leads a ring change. */
 const NODE_ID = "the-real-one" as MemberId;
-/** Clients that connect at a time. */
+/** How many clients connect at once. */
 const TOGETHER = 50;
-/** How long the played members take to prepare for the ring, and to settle on it. */
+/** The duration of each phase of the simulated join: preparing the new ring, and syncing data after it. */
 const PHASE_MS = 2_000;
 const JOIN_MS = 2 * PHASE_MS + 1_000;
-/** Parts in which the members' records of a phase arrive. */
+/** The number of batches in which the simulated members' gossip updates arrive in each join phase. */
 const STEPS = 20;
 const FEW_CLIENTS = 50;
 
@@ -44,26 +45,26 @@ type Part =
   | { readonly part: "node"; readonly members: number; readonly isWhole: boolean }
   | { readonly part: "clients"; readonly address: string; readonly count: number };
 
-/** What the clients have heard. */
+/** Counts of the messages that the clients received. */
 interface Heard {
   readonly answers: number;
   readonly refusals: number;
   readonly topologies: number;
 }
 
-/** One stretch of time: percent of a core that the node took, and what its clients heard. */
+/** One measurement period: the node's CPU use in percent of a core, and the messages to its clients. */
 interface Stretch extends Heard {
   readonly cpuPercent: number;
 }
 
-/** The node before a join, and during one. */
+/** Measurements of the node without a join (`rest`) and during one. */
 export interface JoinFigures {
   readonly clients: number;
   readonly rest: Stretch;
   readonly join: Stretch;
 }
 
-// ---- the other members
+// ---- simulated cluster members
 
 interface Due {
   readonly atMs: number;
@@ -72,7 +73,7 @@ interface Due {
 
 const hashes = await loadHashes();
 
-/** A node to whose core so many others are played. */
+/** A node's state machine, extended to simulate the messages of all other cluster members. */
 class NodeAmongOthers extends NodeCore {
   readonly #isWhole: boolean;
   readonly #records = new Map<MemberId, MemberRecord>();
@@ -102,7 +103,7 @@ class NodeAmongOthers extends NodeCore {
     return computeRingId(members, ringParameters(REPLICAS), hashes);
   }
 
-  /** Another member joins, from now on. */
+  /** Schedules the gossip updates of a new member's join, starting at `nowMs`. */
   join(nowMs: number): void {
     const before = [...this.#records.values()];
     const newcomer: MemberRecord = { ...recordOf(before.length + 1), ringState: "joining" };
@@ -165,7 +166,7 @@ function gossip(message: GossipMessage, from: MemberId = recordOf(1).id): Input 
   return { kind: "gossip", from, fromAddress: "127.0.0.1:1", message };
 }
 
-/** What a member says that holds nothing. */
+/** Returns the reply of a simulated member that stores no data. */
 function answerPeer(from: MemberId, message: PeerMessage, now: Now): readonly Input[] {
   const say = (reply: PeerMessage): readonly Input[] => [{ kind: "peer", from, message: reply }];
   switch (message.kind) {
@@ -238,7 +239,7 @@ async function runNode(part: Extract<Part, { part: "node" }>): Promise<void> {
   process.send!(node.url.replace(/^.*\/\//, ""));
 }
 
-/** Each asks for a key once a second, and sends a heartbeat every five, as one of a large cluster does. */
+/** Runs the clients. Each sends a get every second and a heartbeat every five, as in a large cluster. */
 async function runClients({ address, count }: Extract<Part, { part: "clients" }>): Promise<void> {
   const links: Link[] = [];
   let heard: Heard = { answers: 0, refusals: 0, topologies: 0 };
@@ -268,7 +269,7 @@ async function runClients({ address, count }: Extract<Part, { part: "clients" }>
       Array.from({ length: Math.min(TOGETHER, count + 1 - from) }, (_, i) => connectOne(from + i)),
     );
   let turn = 0;
-  // A fiftieth of them in each of fifty turns a second.
+  // Spread the load evenly: every 20 ms, a different fiftieth of the clients sends.
   setInterval(() => {
     turn++;
     for (let index = turn % 50; index < links.length; index += 50) {
@@ -295,7 +296,7 @@ async function ask<T>(child: ChildProcess, question?: string): Promise<T> {
   return ((await answer) as [T])[0];
 }
 
-/** Lets one member join a node's cluster of so many, and watches the node. */
+/** Measures a node with `count` clients while a member joins its cluster of `members` nodes. */
 export async function measureJoin(members: number, count: number, isWhole: boolean): Promise<JoinFigures> {
   const node = start({ part: "node", members, isWhole });
   const children = [node];
@@ -312,7 +313,7 @@ export async function measureJoin(members: number, count: number, isWhole: boole
       const cpuPercent = (cpuMicrosOf([node.pid!]) - before) / (JOIN_MS * 10);
       return { cpuPercent, ...(await ask<Heard>(clients, "end")) };
     };
-    // The first join makes the node's code.
+    // The first join only warms up the JIT compiler.
     await watch("join");
     const rest = await watch();
     const join = await watch("join");

@@ -1,10 +1,10 @@
-// What does it cost to encode and decode an object, beside JSON?
+// What does it cost to encode and decode an object, compared with JSON?
 //
-// Baselines: JSON with its conversion to and from UTF-8, and the general path (validation, then msgpackr),
-// which is all that 0.2.0 has. The codecs take turns on all values, so that V8 cannot specialize them for one
-// kind of object. The last value is the worst case: the one-pass codec gives up at its very end.
+// Baselines: JSON including UTF-8 conversion, and the general codec (validation, then msgpackr), which is the
+// only one in release 0.2.0. The codecs alternate over all values, so that V8 cannot specialize them for one
+// object shape. The last value is the worst case: the fast codec must fall back at its last element.
 //
-// usage: npm run bench -- values [ROUNDS]
+// Run with `npm run bench -- values [ROUNDS]`.
 
 import { ownCpuMicros } from "../../src/benchmarks/load/cpu-time.ts";
 import { packGeneral, unpackGeneral } from "../../src/client/values/full-msgpack-codec.ts";
@@ -14,7 +14,7 @@ import { median } from "../lib/median.ts";
 
 const rounds = Number(process.argv[2] ?? 7);
 const WARMUP_ROUNDS = 2;
-/** Each measurement converts about this much JSON. */
+/** Each measurement repeats its value until it has processed about this many bytes, counted as JSON. */
 const BATCH_BYTES = 1_000_000;
 const LIMIT = Number.POSITIVE_INFINITY;
 

@@ -1,9 +1,9 @@
-// Callers in a process of their own: told one phase after the other (so many callers in a closed loop, or so
-// many calls a second), they report what became of their calls. Half of the calls are gets, half sets, unless
-// told otherwise.
+// A child process that generates load for the overload benchmark. The parent sends it one phase at a time:
+// either a number of concurrent callers (closed loop) or a call rate (open loop). It reports the outcomes.
 //
-// In an open loop calls are made at fixed instants, whatever has been answered. A success is timed from the
-// instant it was due, a refusal from the call: how late this process was to call says nothing of who refused.
+// In an open loop, calls start on schedule even if earlier ones are unanswered. A successful call is timed
+// from its scheduled start. A rejected call is timed from its actual start, so that this process's own lag
+// does not count as a slow rejection.
 
 import { fork } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -13,7 +13,8 @@ import { type Cache, CacheError, connect } from "../../../src/index.ts";
 import { keepTo } from "../../lib/cores.ts";
 
 /**
- * One phase; `rate` makes it an open loop, without it `callers` make their next call when the last has ended.
+ * One period of load. With `rate`, calls start on a fixed schedule (open loop). Without it, each of the
+ * `callers` starts a call when its previous one ends (closed loop).
  */
 export interface Phase {
   readonly ms: number;
@@ -23,21 +24,21 @@ export interface Phase {
   readonly sets: number;
 }
 
-/** What became of the calls that were made in a phase. Times in milliseconds. */
+/** The outcomes of the calls of one load phase. Times are in milliseconds. */
 export interface PhaseReport {
   readonly made: number;
   readonly succeeded: number;
   readonly refused: number;
-  /** Neither: by code. */
+  /** The number of calls that failed with an error other than `ERR_OVERLOADED`, by error code. */
   readonly failed: Readonly<Record<string, number>>;
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly refusalP50Ms: number;
   readonly refusalP99Ms: number;
   readonly refusalMaxMs: number;
-  /** Refusals that took longer than 50 ms. */
+  /** The number of `ERR_OVERLOADED` rejections that took longer than 50 ms. */
   readonly refusedLate: number;
-  /** Per quarter of a second: successes that ended in it, and their 99th percentile. */
+  /** For each 250 ms interval: the number of calls that succeeded in it, and their p99 latency. */
   readonly quarters: readonly { readonly succeeded: number; readonly p99Ms: number }[];
 }
 
@@ -47,13 +48,13 @@ const LATE_MS = 50;
 const QUARTER_MS = 250;
 const BURST = 64;
 
-/** A process that makes calls. */
+/** A handle on a child process that generates load. */
 export interface Callers {
   run(phase: Phase): Promise<PhaseReport>;
   stop(): void;
 }
 
-/** Starts one and connects it; on the second half of the cores, if they are to be apart from the nodes. */
+/** Starts a load-generating process. With `areApart`, it runs on the cores that the nodes do not use. */
 export async function startCallers(addresses: readonly string[], areApart: boolean): Promise<Callers> {
   const file = fileURLToPath(import.meta.url);
   const child = fork(file, [JSON.stringify(addresses), areApart ? "apart" : "shared"], {
@@ -132,16 +133,16 @@ class Run {
       for (let dueMs = this.#startMs + started * gapMs; dueMs <= nowMs; dueMs += gapMs) {
         started++;
         void this.#call(dueMs);
-        // Who was refused is to hear of it before the others have called.
+        // Yield regularly, so that rejections are recorded before the rest of the burst has been sent.
         if (started % BURST === 0) await undefined;
       }
-      // A low rate leaves the processor to the nodes: timers are precise enough for what takes milliseconds.
+      // Sleep rather than spin, to leave CPU time to the nodes. Millisecond precision is enough here.
       await sleep(1);
     }
     while (this.#open > 0) await sleep(1);
   }
 
-  /** No async function: what the callers cost is missing in the goodput. */
+  /** Makes one call. It avoids `async` to save CPU time, which would lower the measured throughput. */
   #call(dueMs: number): Promise<void> {
     const calledMs = performance.now();
     this.#made++;

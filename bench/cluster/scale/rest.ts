@@ -1,5 +1,5 @@
-// What a node costs at rest among so many members: a real one among stand-ins (stand-ins.ts), in processes
-// and, where the system allows it, in a network of their own, so that all packets there are theirs.
+// Measures the cost of one idle node in a large cluster, whose other members are fakes (stand-ins.ts). If
+// possible, they run in their own network namespace, so that only their packets are counted.
 
 import { type ChildProcess, fork, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -17,12 +17,12 @@ const CLUSTER_NAME = "scale";
 const JOIN_MS_MAX = 120_000;
 const FILE = fileURLToPath(import.meta.url);
 
-/** One node at rest. */
+/** The resource use of one idle node. */
 export interface RestFigures {
   readonly members: number;
-  /** Percent of a core. */
+  /** The node's CPU use, in percent of one core. */
   readonly cpuPercent: number;
-  /** Sent and received in a second; `undefined` where they cannot be told from others' packets. */
+  /** Packets sent and received per second; `undefined` if no network namespace could isolate them. */
   readonly packets: number | undefined;
   readonly residentMib: number;
 }
@@ -37,7 +37,7 @@ type Part =
   | { readonly part: "node" }
   | { readonly part: "standIns"; readonly count: number; readonly node: RealNode };
 
-/** Watches one node for `measureMs`, once it has reached all members for `settleMs`. */
+/** Waits until one node reaches all members, waits `settleMs` more, and measures it for `measureMs`. */
 export async function measureRest(
   members: number,
   { settleMs, measureMs }: { readonly settleMs: number; readonly measureMs: number },
@@ -103,7 +103,8 @@ async function measure({ members, settleMs, measureMs }: Extract<Part, { part: "
 }
 
 /**
- * TCP segments of this network. Both ends are in it, so each that the node sends or receives is sent once.
+ * Returns the number of TCP segments sent in this network namespace. The node's peers are in it too, so this
+ * counts each segment to or from the node once.
  */
 function packetsSoFar(): number {
   const [names, values] = readFileSync("/proc/net/snmp", "utf8")

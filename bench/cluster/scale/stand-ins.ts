@@ -1,9 +1,8 @@
-// Members that only seem to be there: each listens at a port of its own and says what a node of this build
-// says to one other while nobody calls, and nothing else. Hundreds of them fit into one process, so that a
-// real node can be watched among them.
+// Lightweight fake cluster members. Each listens on its own port, and sends only what an idle node would
+// send. Hundreds fit into one process, so one real node can be measured as part of a large cluster.
 //
-// What they do: answer pings, probes and full syncs; ping the node as often as `core/node/heartbeats.ts`
-// would; probe it, and compare tables with it, as often as it happens to one member of so many.
+// They answer pings, gossip probes and membership syncs. They also send these to the real node at the rates
+// that it would see in a real cluster (for pings, see `core/node/heartbeats.ts`).
 
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -22,7 +21,7 @@ import { dialLink } from "../../../src/io/link-dial.ts";
 const REPLICAS = 3;
 const { leaseMs, probeIntervalMs, syncIntervalMs } = MEMBERSHIP_DEFAULTS;
 
-/** The node among them, as it is reached and known. */
+/** The identity and address of the one real node among the fake members. */
 export interface RealNode {
   readonly id: string;
   readonly address: string;
@@ -35,7 +34,7 @@ interface StandIn {
   pingedMs: number;
 }
 
-/** Starts them and has the node take them for members of its ring, all of them settled. */
+/** Starts `count` fake members, and announces them to the real node as active, in-sync ring members. */
 export async function startStandIns(count: number, node: RealNode): Promise<void> {
   const generation = Date.now();
   const standIns: StandIn[] = [];

@@ -1,6 +1,6 @@
-// The floor of the `app` benchmark: the least that three Node.js servers can cost. A get is an echo of 256
-// bytes from one of three TCP servers. A set goes to all three, and waits for two. The client writes once per
-// server and turn of the event loop. Nothing is encoded or stored.
+// The lower bound for the `app` benchmark: three Node.js TCP servers that only echo. A get sends 256 bytes to
+// one server. A set sends them to all three, and waits for two replies. The client writes once per server in
+// each event-loop iteration. Nothing is encoded or stored.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

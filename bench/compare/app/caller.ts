@@ -12,7 +12,7 @@ export interface Task {
   readonly workload: Workload;
   readonly addresses: readonly string[];
   readonly pids: readonly number[];
-  /** The cold period is the beginning of the warm-up. */
+  /** How much of the start of the warm-up is measured as the cost of cold (unoptimized) code. */
   readonly coldMs: number;
   readonly warmupMs: number;
   readonly measureMs: number;
@@ -49,7 +49,7 @@ async function callForever(): Promise<never> {
       else done++;
     } catch {
       failed++;
-      // A call that fails at once must not keep the timers from running.
+      // Sleep, or a loop of calls that fail immediately would starve the timers.
       await sleep(1);
     }
   }

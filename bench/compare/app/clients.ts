@@ -46,7 +46,7 @@ export async function openClient(
 }
 
 async function openRinghold(addresses: readonly string[], value: unknown, records: boolean): Promise<Calls> {
-  // The built package, because that is the code that applications run.
+  // Load the built package rather than the sources, because that is what applications run.
   const library: { connect: typeof connect } = require("ringhold");
   const cache = await library.connect({ seeds: addresses, timeout: 5_000, records });
   return {

@@ -1,4 +1,4 @@
-// The rows of the `app` benchmark, and the values that they store.
+// The workloads of the `app` benchmark, one per row of its result table, and the values that they store.
 
 export type Operation = "get" | "set" | "increment";
 
@@ -9,11 +9,11 @@ export interface Workload {
 }
 
 export interface Row {
-  /** The name for `--only`. */
+  /** The name that selects this row with the `--only` flag. */
   readonly name: string;
   readonly title: string;
   readonly workload: Workload;
-  /** Whether Ringhold's client has the option `records`. */
+  /** Whether Ringhold's client is connected with the value-encoding option `records`. */
   readonly useRecords?: true;
 }
 

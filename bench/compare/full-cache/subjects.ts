@@ -1,5 +1,5 @@
-// The two clusters of `bench/compare/full-cache.ts`, with the same memory in all: three Ringhold nodes, and a
-// Redis Cluster of three masters with one replica each.
+// The two clusters that `bench/compare/full-cache.ts` compares, with equal total memory: three Ringhold
+// nodes, and a Redis Cluster of three masters with one replica each.
 
 import { execFileSync } from "node:child_process";
 import { mkdtempSync } from "node:fs";
@@ -14,7 +14,7 @@ import { LocalCluster } from "../../../src/local/local-cluster.ts";
 import { waitFor } from "../../../src/local/wait.ts";
 
 const LEASE_MS = 600_000;
-/** Redis Cluster's default is 15 s. */
+/** Redis Cluster's failure detection timeout, shortened from its default of 15 s. */
 const NODE_TIMEOUT_MS = 2_000;
 
 /** A cluster under test. */
@@ -22,13 +22,13 @@ export interface Subject {
   readonly nodes: number;
   get(key: string): Promise<unknown>;
   set(key: string, value: string, ttlMs: number): Promise<unknown>;
-  /** Stores what must not be lost, as well as the cluster can. */
+  /** Stores a value with the best protection from eviction that the cluster offers. */
   pin(key: string, value: string): Promise<unknown>;
-  /** Whether the lock was free. It is held to the end. */
+  /** Tries to acquire a lock, and returns whether it succeeded. The lock is held until the run ends. */
   tryLock(name: string): Promise<boolean>;
-  /** Stops the node in order, starts it again, and resolves when every key has all its copies. */
+  /** Stops the node gracefully, restarts it, and resolves when all keys are fully replicated again. */
   restart(node: number): Promise<void>;
-  /** The same with SIGKILL, of a node that answers reads. */
+  /** Kills a node that serves reads with SIGKILL, restarts it, and waits until it is in sync. */
   killOne(): Promise<void>;
   stop(): Promise<void>;
 }
@@ -95,7 +95,7 @@ export async function startRedis(totalBytes: number): Promise<Subject> {
     pin: (key, value) => client.set(key, value),
     tryLock: async (name) => (await client.set(`lock:${name}`, "held", "PX", LEASE_MS, "NX")) === "OK",
     async restart(node) {
-      // As an operator would: a master hands over to its replica first.
+      // Fail a master over to its replica before stopping it, as an operator would.
       if (isMaster(node)) {
         ask(ports.indexOf(/port=(\d+)/.exec(ask(node, "info", "replication"))![1]!), "cluster", "failover");
         await until("the failover", () => !isMaster(node));
@@ -106,7 +106,7 @@ export async function startRedis(totalBytes: number): Promise<Subject> {
     async killOne() {
       const node = ports.findIndex((_, index) => isMaster(index));
       await servers.end(node, "SIGKILL");
-      // Started sooner it would come back as an empty master, and empty its replica.
+      // Wait for the failover. Otherwise the node would return as an empty master and wipe its replica.
       await sleep(4 * NODE_TIMEOUT_MS);
       await startAgain(node);
     },

@@ -1,5 +1,5 @@
-// One process of the application in `../stampede.ts`: callers that read through a cache from a slow source,
-// and count how often they had to ask it.
+// One application process of the stampede benchmark. It reads from a slow data source through a cache, and
+// records each time that it has to load from the source.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../../../src/base/prng.ts";
@@ -11,35 +11,35 @@ export type Way = (typeof WAYS)[number];
 
 export interface CallerTask {
   readonly way: Way;
-  /** Ringhold nodes, or one Redis server. */
+  /** The addresses of the Ringhold nodes, or of one Redis server. */
   readonly addresses: readonly string[];
   readonly seed: number;
-  /** Keys are drawn by Zipf's law: the n-th is asked for 1/n as often as the first. */
+  /** The number of keys. They follow a Zipf distribution: the n-th is read 1/n as often as the first. */
   readonly keys: number;
   readonly ttlMs: number;
   readonly staleMs: number;
-  /** What the source takes for an answer. */
+  /** How long the simulated data source takes to return a value. */
   readonly loadMs: number;
-  /** When calls begin, in wall time: all processes at once. */
+  /** The Unix time, in milliseconds, at which all caller processes begin their calls. */
   readonly startAt: number;
   readonly ms: number;
   /** Calls a second. */
   readonly rate: number;
-  /** The source fails between these instants after the start. */
+  /** The period in which the simulated data source fails, in milliseconds after the start. */
   readonly downMs?: readonly [from: number, to: number];
 }
 
 export interface CallerResult {
   readonly calls: number;
-  /** When the source was asked, after the start, in ms. */
+  /** The time of each load from the data source, in milliseconds after the start. */
   readonly loadsAtMs: readonly number[];
   readonly failed: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly maxMs: number;
   /**
-   * When the last answer came that was loaded before the source came back, for a key that the process had
-   * asked for since; after the start, 0 for never.
+   * When the last stale value was read after the data source's outage, in milliseconds after the start; 0 if
+   * never. The first read of each key after the outage is not counted, because it triggers the refresh.
    */
   readonly lastStaleMs: number;
 }
@@ -75,7 +75,7 @@ async function run(task: CallerTask, open: OpenReader): Promise<CallerResult> {
     ms: task.ms,
     rate: task.rate,
     async make() {
-      // The inverse of Zipf's distribution with exponent 1, near enough.
+      // Approximates a Zipf distribution with exponent 1, by inverse transform sampling.
       const key = Math.floor(keys ** prng.float()) - 1;
       const { atMs } = await reader.read(`stampede:${key}`, load);
       if (sinceStart() < downMs[1]) return;
@@ -95,7 +95,7 @@ async function run(task: CallerTask, open: OpenReader): Promise<CallerResult> {
   };
 }
 
-/** Carries out the task in the process's first argument. */
+/** Runs the task given as JSON in the first command-line argument, and sends the result to the parent. */
 export async function runCaller(open: OpenReader): Promise<void> {
   const result = await run(JSON.parse(process.argv[2]!) as CallerTask, open);
   process.send?.(result, () => process.disconnect());

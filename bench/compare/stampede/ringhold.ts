@@ -1,4 +1,4 @@
-// The application on Ringhold.
+// The caller process of the stampede benchmark that uses Ringhold as its cache.
 
 import { connect } from "../../../src/index.ts";
 import { type CallerTask, type Loaded, type Reader, runCaller } from "./caller.ts";
