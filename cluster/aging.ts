@@ -1,11 +1,11 @@
-// What becomes of values that ought to be gone: keys that are deleted while one of their owners is away, and
-// keys that expire while nodes fail and join. Each scenario starts its own five nodes and judges every key.
+// Chaos scenarios that check that deleted and expired keys stay gone. Each starts its own five nodes.
 //
-// An owner that is away misses the deletes and comes back with everything it held: whether a key comes back
-// with it is looked at with both kinds of reads, at once and when every copy is in place. A ttl counts from
-// some instant between call and acknowledgement, so a key must be there until its ttl after the call, and
-// gone its ttl after the acknowledgement, give or take what one machine's clocks and sleeps are allowed.
-// Reads that were held up themselves decide nothing.
+// Deletes: a paused replica misses the deletes, and resumes with its old data. All keys are then read with
+// default and quorum reads, both immediately and after the replicas are in sync.
+//
+// Expiry: keys expire while nodes fail and join. A TTL starts between the call and its acknowledgement. So a
+// key must exist until call time + TTL, and be gone after acknowledgement time + TTL, within a small
+// tolerance. A read that was itself delayed is inconclusive.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../src/base/prng.ts";
@@ -20,27 +20,27 @@ import {
   type ScenarioResult,
 } from "./scenarios.ts";
 
-/** How much and how long. */
+/** Options of the delete and expiry scenarios. */
 export interface AgingOptions extends Pick<ScenarioOptions, "keys" | "onProgress"> {
-  /** How long the owner is away, in ms. @default 20000 */
+  /** How long the replica is paused, in milliseconds. @default 20000 */
   readonly awayMs?: number;
-  /** The longest ttl, in ms; the shortest is a thirtieth of it. @default 30000 */
+  /** The longest TTL, in milliseconds. The shortest is 1/30 of it. @default 30000 */
   readonly ttlMsMax?: number;
 }
 
 const KEYS = 10_000;
 const BATCH = 500;
 const CLIENT = { timeout: 5_000 };
-/** The shortest ttl is this part of the longest. */
+/** The ratio of the longest TTL to the shortest. */
 const TTL_SPREAD = 30;
-/** By so much a ttl may be off. */
+/** How much earlier or later than its TTL a key may expire. */
 const TTL_ERROR_MS = 50;
-/** How long before its time a key is looked for, so that an answer is there in time. */
+/** A key is read this long before it expires, so that the reply arrives while it must still exist. */
 const EARLY_LOOK_MS = 300;
-/** Sets under way at one time. */
+/** The number of sets in flight. */
 const CALLERS = 16;
 
-/** Deletes every key while one of five nodes stands still, and looks for them when it is back. */
+/** Deletes every key while one of five nodes is paused, and checks that none reappears when it resumes. */
 export function deletesWhileAway(options: AgingOptions = {}): Promise<ScenarioResult> {
   const { keys: count = KEYS, awayMs = 20_000, onProgress } = options;
   const session = { nodes: NODES, nodeArguments: NODE_ARGUMENTS, client: CLIENT };
@@ -70,8 +70,8 @@ export function deletesWhileAway(options: AgingOptions = {}): Promise<ScenarioRe
 }
 
 /**
- * Sets keys that live for different times, while a node is killed, comes back and another joins, and looks at
- * each twice.
+ * Writes keys with random TTLs while one node is killed and restarted and another joins. Reads each key just
+ * before and just after it should expire.
  */
 export function expiryThroughFailover(options: AgingOptions = {}): Promise<ScenarioResult> {
   const { keys: count = KEYS, ttlMsMax = 30_000 } = options;
@@ -112,16 +112,14 @@ export function expiryThroughFailover(options: AgingOptions = {}): Promise<Scena
   });
 }
 
-/** A key may be gone from `leastMs` on, and must be from `mostMs` on. */
+/** The period in which a key must expire: no earlier than `leastMs`, and no later than `mostMs`. */
 interface Life {
   readonly key: string;
   readonly leastMs: number;
   readonly mostMs: number;
 }
 
-/**
- * What was seen of one key before its time and after it; "unknown" when a look failed or was itself too late.
- */
+/** The results of reading a key before and after its expiry. "unknown" means a failed or delayed read. */
 interface Age {
   readonly early: "right" | "gone" | "served" | "unknown";
   readonly late: Age["early"];

@@ -1,10 +1,10 @@
-// A chaos run: five real nodes, each on a host of its own where that can be made (namespaces.ts), a load
-// and a register storm from this process, and one fault after the other, drawn from a seed. After each the
-// cluster must come to rest, every key that was ever written is compared with the ledger, and the storm's
-// history is judged.
+// A chaos run injects random faults, one at a time, into five real nodes. If possible, each node has its own
+// network namespace (namespaces.ts). This process runs two workloads: a steady load, and a "storm" of
+// contended calls on a few keys (register-storm.ts).
 //
-// The schedule is repeatable: kinds, nodes and durations follow from the seed alone. What the machine does
-// meanwhile is not.
+// After each fault, the cluster must recover, all acknowledged writes must be intact, and the storm's history
+// must be linearizable. The seed determines the faults, their nodes and their durations, but not the timing
+// of the real processes.
 
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -22,76 +22,76 @@ import { type LocalSession, withLocalSession } from "./local-session.ts";
 import { HostNetwork, type HostNumber, OBSERVER } from "./namespaces.ts";
 import { RegisterStorm } from "./register-storm.ts";
 
-/** How long and how hard. */
+/** The duration, load and faults of a chaos run. */
 export interface ChaosOptions {
-  /** No fault begins after so many minutes. @default 2 */
+  /** No new fault is injected after this many minutes. @default 2 */
   readonly minutes?: number;
   /** Injects each kind of fault once, however long that takes, and ignores `minutes`. @default false */
   readonly isOnePass?: boolean;
-  /** @default 1 */
+  /** The seed that determines the sequence of faults. @default 1 */
   readonly seed?: number;
   /** Calls a second. @default 1000 */
   readonly rate?: number;
-  /** Keys under load. @default 5000 */
+  /** The number of keys that the load uses. @default 5000 */
   readonly keys?: number;
-  /** Only these kinds; all that can be done here otherwise. */
+  /** The names of the faults to inject. The default is all faults that this machine supports. */
   readonly only?: readonly string[];
-  /** Plain processes on the loopback interface, even where hosts can be made. @default false */
+  /** Runs the nodes on the loopback interface, even if network namespaces are available. @default false */
   readonly isPlain?: boolean;
   readonly onProgress?: (line: string) => void;
 }
 
-/** One fault and what came of it. Times in milliseconds. */
+/** One injected fault and its measured effects. Times are in milliseconds. */
 export interface ChaosRow {
   readonly fault: string;
-  /** The numbers of the nodes it was done to. */
+  /** The numbers of the nodes that the fault was injected into. */
   readonly nodes: readonly number[];
-  /** Of the load: one writer for each key. */
+  /** The number of calls made by the steady load, in which each key has a single writer. */
   readonly calls: number;
   readonly failed: number;
   /**
-   * Of the storm: ten callers on six keys. A write that loses its race while a replica is gone may end as
-   * unknown.
+   * The number of calls made by the contended workload (ten callers on six keys). `stormFailed` includes
+   * writes with an unknown outcome, which can occur when a write loses a race while a replica is down.
    */
   readonly stormCalls: number;
   readonly stormFailed: number;
-  /** Failed calls are part of the fault: keys without a majority, or a client that is cut off. */
+  /** Whether this fault is expected to fail calls, for example because some keys lose their quorum. */
   readonly mayFail: boolean;
-  /** Acknowledged writes that are gone, and values that nobody wrote. */
+  /** The number of acknowledged writes that were lost, plus values read that were never written. */
   readonly lost: number;
-  /** Keys of the storm that no order of the calls explains; and those whose search was given up. */
+  /** The numbers of keys whose history is not linearizable, and on which the checker gave up. */
   readonly notLinearizable: number;
   readonly undecided: number;
   /**
-   * Healthy nodes that some node called dead while the fault lasted; `undefined` where the fault makes that
-   * right.
+   * The largest number of healthy nodes that any node considered dead during the fault; `undefined` if the
+   * fault justifies declaring a node dead.
    */
   readonly saidDead: number | undefined;
   readonly silenceMs: number;
-  /** Of the load's calls that fell due while the fault lasted. */
+  /** The p99 latency of the steady load's calls that were scheduled during the fault. */
   readonly p99Ms: number;
-  /** From the end of the fault until no call failed or took long any more, from when it was made. */
+  /** The time from the end of the fault to the last failed or slow call, ignoring time queued in callers. */
   readonly normalMs: number;
   /**
-   * The same from when calls were due: the callers have worked off what had queued up behind the calls that
-   * waited.
+   * The time from the end of the fault until the callers cleared their backlog. Unlike `normalMs`, this times
+   * each call from its scheduled start.
    */
   readonly workedOffMs: number;
   /**
-   * From the end of the fault until every slot had all its copies and every node said so; `undefined` when it
-   * did not within a minute.
+   * The time from the end of the fault until every node reported all data fully replicated; `undefined` if
+   * that took more than a minute.
    */
   readonly safeMs: number | undefined;
-  /** How late this process itself was at worst: silence and times include that. */
+  /** The load generator's own worst scheduling delay. The measured stalls and latencies include it. */
   readonly ownDelayMs: number;
   readonly findings: readonly string[];
 }
 
 export interface ChaosResult {
   readonly seed: number;
-  /** Why there were no hosts; `undefined` where there were. */
+  /** Why the run used no network namespaces; `undefined` if it used them. */
   readonly obstacle: string | undefined;
-  /** Kinds that could not be done here, with the reason. */
+  /** The names of the faults that this machine does not support. */
   readonly missing: readonly string[];
   readonly rows: readonly ChaosRow[];
 }
@@ -100,14 +100,14 @@ const NODES = 5;
 const CALM_MS = 1_500;
 const CALL_TIMEOUT_MS = 5_000;
 const SAFE_TIMEOUT_MS = 60_000;
-/** Of the calls of the storm, whatever the fault. */
+/** The largest fraction of the contended workload's calls that may fail during a fault. */
 const STORM_FAILED_SHARE_MAX = 0.01;
-/** How often nodes are asked whom they take for dead. */
+/** The interval for polling the nodes about which members they consider dead. */
 const LOOK_MS = 500;
-/** A call that takes longer than this is not normal yet. */
+/** The cluster does not count as recovered while calls take longer than this. */
 const LONG_CALL_MS = 100;
 const SECRET = "a secret of the chaos run";
-/** The node whose wall clock can be set; the library that does it costs time at every look at a clock. */
+/** The only node that runs with a fake wall clock, because libfaketime slows down every clock read. */
 const FAKED_NODE = NODES;
 const FAKETIME = [
   "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1",
@@ -117,23 +117,23 @@ const FAKETIME = [
 interface Tools {
   readonly cluster: LocalCluster;
   readonly network: HostNetwork | undefined;
-  /** Sets how far off the faked node's wall clock is, in seconds; `undefined` where it cannot be. */
+  /** Sets the offset of the fake wall clock, in seconds; `undefined` if libfaketime is not installed. */
   readonly setClock: ((seconds: number) => void) | undefined;
-  /** What ends a fault that is done again and again; set by its beginning. */
+  /** Stops a repeating fault. The fault's `begin` function sets it. */
   stop?: (() => void) | undefined;
 }
 
 interface Kind {
   readonly name: string;
-  /** In words, for the table. */
+  /** The description of the fault in the result table. */
   readonly title: string;
   readonly needs: "nothing" | "prlimit" | "hosts" | "clock" | "hosts and clock";
   readonly mayFail?: boolean;
-  /** Milliseconds from the beginning of the fault to its end, at least and at most. */
+  /** The minimum and maximum duration of the fault, in milliseconds. */
   readonly lasts: readonly [number, number];
-  /** How many nodes it is done to. */
+  /** How many randomly chosen nodes the fault is injected into. */
   readonly nodes: number;
-  /** Everybody stays alive, however badly: nobody may be called dead. */
+  /** Whether all nodes keep working during this fault, so that none may be declared dead. */
   readonly isHealthy?: boolean;
   begin(tools: Tools, nodes: readonly number[]): Promise<void>;
   end(tools: Tools, nodes: readonly number[]): Promise<void>;
@@ -143,7 +143,7 @@ const nameOf = (node: number): string => `node-${node}`;
 const others = (nodes: readonly number[]): number[] =>
   Array.from({ length: NODES }, (_, index) => index + 1).filter((node) => !nodes.includes(node));
 
-/** A healthy node that runs only some of the time. */
+/** Returns a fault that repeatedly pauses and resumes one node, which must not be declared dead. */
 function interrupted(name: string, title: string, cycle: DutyCycle): Kind {
   return {
     ...{ name, title },
@@ -223,7 +223,7 @@ const KINDS: readonly Kind[] = [
     name: "split",
     title: "2 | 3, client with the 3",
     needs: "hosts",
-    // Keys with two copies on the other side have no majority on this one.
+    // A key with two of its three replicas beyond the partition has no quorum on the client's side.
     mayFail: true,
     lasts: [3_000, 8_000],
     nodes: 2,
@@ -269,7 +269,7 @@ const KINDS: readonly Kind[] = [
     nodes: 0,
     begin: async (tools) => {
       await tools.network!.resetObserver();
-      // One that fails is one reset less; the first has shown that it can be done.
+      // Ignore a failed reset: the first one, above, has shown that resets work on this machine.
       const timer = setInterval(() => tools.network!.resetObserver().catch(() => {}), 1_000);
       tools.stop = () => clearInterval(timer);
     },
@@ -344,7 +344,7 @@ function processOf(cluster: LocalCluster, name: string): number | undefined {
   return cluster.nodes().find((node) => node.name === name)?.pid;
 }
 
-/** From now on every request of the process for more memory is refused: what it has it may go on using. */
+/** Sets or lifts a limit that makes the process's new memory allocations fail. It keeps what it has. */
 function limitMemory(pid: number | undefined, isLimited: boolean): void {
   if (pid === undefined) return;
   execFileSync("prlimit", ["--pid", `${pid}`, `--as=${isLimited ? "4096" : "unlimited"}:`], {
@@ -364,7 +364,7 @@ function hasPrlimit(): boolean {
 /** The names of all kinds of faults. */
 export const FAULT_NAMES: readonly string[] = KINDS.map(({ name }) => name);
 
-/** Runs the faults. Heals and removes everything, whatever happens. */
+/** Starts a cluster and injects the faults. Always removes the nodes and their network afterwards. */
 export async function runChaos(options: ChaosOptions = {}): Promise<ChaosResult> {
   const { seed = 1, isPlain = false, onProgress = () => {} } = options;
   const obstacle = isPlain ? "plain processes were asked for" : HostNetwork.obstacle();
@@ -376,7 +376,7 @@ export async function runChaos(options: ChaosOptions = {}): Promise<ChaosResult>
     const secretFile = join(root, "secret");
     writeFileSync(secretFile, SECRET, { mode: 0o600 });
     const places = placesOf(network, clock?.environment ?? {});
-    // Nobody is to be evicted: the run is about failing over and coming back.
+    // A long `--dead-grace` keeps failed nodes in the ring: this run tests failover, not rebalancing.
     const session: LocalClusterOptions = {
       places,
       secretFile,
@@ -500,7 +500,7 @@ async function oneFault(
   };
 }
 
-/** The most members that any node called dead at once, looked at now and then for so long. */
+/** Polls the nodes for `ms`, and returns the most members that any node considered dead at one time. */
 async function deadSaidDuring(cluster: LocalCluster, ms: number): Promise<number> {
   const untilMs = performance.now() + ms;
   let most = 0;
@@ -517,14 +517,14 @@ function p99Of(ends: readonly CallEnd[]): number {
   return times[Math.floor(times.length * 0.99)] ?? 0;
 }
 
-/** Whether the guarantees held that do not depend on speed: nothing lost, linearizable, and recovered. */
+/** Whether the safety guarantees held for a fault: no data lost, linearizable calls, and full recovery. */
 export function isRowSafe({ lost, notLinearizable, safeMs }: ChaosRow): boolean {
   return lost === 0 && notLinearizable === 0 && safeMs !== undefined;
 }
 
 /**
- * Whether the row is safe and also met the availability targets, which a busy machine can miss: no avoidable
- * call failed, at most 1% of the contended calls failed, and no healthy node was declared dead.
+ * Whether a fault met both the safety guarantees and the availability targets, which a busy machine can miss:
+ * no avoidable call failed, at most 1% of contended calls failed, and no healthy node was declared dead.
  */
 export function isRowKept(row: ChaosRow): boolean {
   const { failed, mayFail, stormCalls, stormFailed, saidDead = 0 } = row;
@@ -545,7 +545,7 @@ function canDo({ needs }: Kind, hasHosts: boolean, hasClock: boolean): boolean {
   return (!needs.includes("hosts") || hasHosts) && (!needs.includes("clock") || hasClock);
 }
 
-/** `undefined` places: plain processes, none of which has a place. */
+/** Returns each node's address and launch settings. Without a `network`, all nodes use loopback. */
 function placesOf(network: HostNetwork | undefined, clock: Readonly<Record<string, string>>): NodeHost[] {
   return Array.from({ length: NODES }, (_, index) => {
     const host: HostNumber = index + 1;
@@ -555,7 +555,7 @@ function placesOf(network: HostNetwork | undefined, clock: Readonly<Record<strin
   });
 }
 
-/** A wall clock that a file sets, for one process; `undefined` where libfaketime is not installed. */
+/** Sets up a fake wall clock whose offset is read from a file; `undefined` if libfaketime is missing. */
 function fakedClock(
   folder: string,
 ): { readonly environment: Record<string, string>; set(seconds: number): void } | undefined {

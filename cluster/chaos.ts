@@ -1,13 +1,15 @@
-// `npm run chaos [-- --rounds N] [--keys N] [--only NAME,...] [--json]`: every scenario against real
-// processes, ten rounds each of what may happen any time, and a table of what was promised and what was seen.
-// It takes about ten minutes.
-// `npm run chaos -- --only lifecycles`: deploys, autoscaling and crashes of an application with embedded
-// nodes (lifecycles/lifecycles.ts), on Linux. `--only` also takes the name of each.
-// `npm run chaos -- --nodes N [--zones N] [--rate N] [--keys N] [--json]`: that many nodes on hosts of their
-// own, as root on Linux: joins, a rolling restart, and the loss and return of a zone (zones.ts).
-// `npm run chaos -- --minutes N [--seed S] [--faults NAME,...] [--plain] [--json]`: a chaos run with faults
-// of hosts, network and clocks (chaos-run.ts), and a table of what each did. All exit 0 only when every
-// promise was kept.
+// `npm run chaos` injects faults into real node processes, and prints a table of results. It exits with 0
+// only if every check passed. Every mode accepts `--json`.
+//
+//   [--rounds N] [--keys N] [--only NAME,...]
+//       The standard scenarios (scenarios.ts, aging.ts). They take about ten minutes.
+//   --only lifecycles
+//       Deploys, autoscaling and crashes of an application with embedded nodes, on Linux. `--only` also
+//       accepts the names in lifecycles/lifecycles.ts.
+//   --nodes N [--zones N] [--rate N] [--keys N]
+//       Joins, a rolling restart and a zone outage in a large cluster (zones.ts), as root on Linux.
+//   --minutes N [--seed S] [--faults NAME,...] [--plain]
+//       Random process, network and clock faults (chaos-run.ts).
 
 import { parseArgs, styleText } from "node:util";
 import { formatCount, renderTable } from "../src/base/text-table.ts";
@@ -41,7 +43,7 @@ const DEFAULT_SCENARIOS: Scenarios = {
 };
 const SCENARIOS: Scenarios = { ...DEFAULT_SCENARIOS, ...LIFECYCLES };
 
-/** Runs what was asked for and returns the exit code. */
+/** Runs the scenarios that the command line selects, and returns the exit code. */
 async function main(): Promise<number> {
   const { values } = parseArgs({
     options: {
@@ -113,7 +115,7 @@ async function zones(values: {
   return report([result], values.json);
 }
 
-/** A whole number from 1 on; 0 for anything else that was given. */
+/** Parses a flag as a positive integer. Returns 0 if it is invalid, and `undefined` if it is absent. */
 function countOf(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   const count = Number(text);

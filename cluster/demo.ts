@@ -1,7 +1,6 @@
-// `npm run demo`: five real nodes, 50,000 keys, a mixed load; one node is killed with SIGKILL, another is
-// added, and at the end every key is compared with what was acknowledged. Exits 0 only when no call failed
-// and no acknowledged write is lost. With `--safety-only`, failed calls are reported but tolerated: a busy
-// machine causes them.
+// `npm run demo` starts five nodes with 50,000 keys under a mixed load, kills one node and adds another. It
+// then checks every key against the acknowledged writes, and exits with 0 only if no call failed and no write
+// was lost. `--safety-only` tolerates failed calls, which a busy machine can cause.
 
 import { parseArgs, styleText } from "node:util";
 import { formatCount, renderLabelledValues } from "../src/base/text-table.ts";
@@ -20,16 +19,16 @@ const RATE = 2_000;
 const VICTIM = "node-3";
 const FIRST_PORT = 7400;
 /**
- * Short, so that the demo shows how the copies of a dead node are made anew; the default gives a node a
- * minute to come back.
+ * How long a dead node stays in the ring. It is shorter than the default of a minute, so that the demo can
+ * show the node's data being replicated again.
  */
 const DEAD_GRACE = "6s";
-/** Generous, so that a busy machine fails no call; how long callers really waited is in the table. */
+/** The timeout is long, so that a busy machine fails no call. The report shows the actual latencies. */
 const CALL_TIMEOUT_MS = 5_000;
-/** The load runs this long before the kill: a picture of good days, to compare with. */
+/** How long the load runs on the healthy cluster before a node is killed. */
 const CALM_MS = 2_000;
 
-/** What the phases did to the callers. */
+/** The keys that the join moved, and the longest caller stalls after the kill and during rebalancing. */
 interface Seen {
   readonly moved: MovedKeys;
   readonly killSilenceMs: number;
@@ -117,7 +116,7 @@ async function hurtAndMend(cluster: LocalCluster, load: LoadGenerator): Promise<
   return { moved, killSilenceMs, moveSilenceMs: load.takeLongestStallMs() };
 }
 
-/** The usual ports if they are free, so that `ringhold status` finds the cluster; any others if not. */
+/** Returns the default port if its range is free, so that `ringhold status` works; else 0, for any ports. */
 async function chooseBasePort(): Promise<number> {
   for (let port = FIRST_PORT; port <= FIRST_PORT + NODES; port++) {
     if (await isPortFree(port)) continue;

@@ -1,19 +1,15 @@
-// A process that runs only some of the time, in turns of SIGSTOP and SIGCONT: a starved machine, or a garbage
-// collector at its worst.
+// Pauses and resumes a process repeatedly with SIGSTOP and SIGCONT, to simulate CPU starvation or long
+// garbage collection pauses.
 
 import type { LocalCluster } from "../src/local/local-cluster.ts";
 
-/** Milliseconds of each turn. */
+/** How long the process is paused, and how long it runs, in each cycle. */
 export interface DutyCycle {
   readonly stopMs: number;
   readonly goMs: number;
 }
 
-/**
- * Stops the node, lets it go on, and so forth.
- *
- * @returns what ends it; the node then runs
- */
+/** Starts pausing and resuming the node. Returns a function that ends this and leaves the node running. */
 export function startDutyCycle(
   cluster: Pick<LocalCluster, "pause" | "resume">,
   name: string,

@@ -1,12 +1,13 @@
-// Is a history of one key linearizable? The search of Wing and Gong with Lowe's memo, as in porcupine: walk
-// the calls and returns in time order; try to let a call take effect now; when a return is met whose call has
-// not taken effect, go back. States already met with the same set of finished calls are not entered again.
+// Checks whether the history of one key is linearizable, by the Wing-Gong search with Lowe's memoization, as
+// in Porcupine. The search walks calls and returns in time order, and tries to apply each call. It backtracks
+// when it reaches the return of a call that is not applied yet. It never revisits a state with the same set
+// of applied calls.
 //
-// An operation of unknown outcome has no return: it may take effect at any time after its call, or never. Of
-// a plain register, a set of unknown outcome whose value nobody read is left out: if a history has a valid
-// order with it, it has one without.
+// An operation with an unknown outcome has no return: it may take effect at any time after its call, or
+// never. For a plain register, such a write is dropped if its value was never read, since it cannot affect
+// the result.
 
-/** One operation on a register. `state` numbers: 0 is absent, others stand for values. */
+/** A read or write of a single value (a register). Values are numbered, and 0 means absent. */
 export interface RegisterOperation {
   readonly f: "read" | "write";
   /** What was read, or what was written (0 for a delete). */
@@ -16,31 +17,31 @@ export interface RegisterOperation {
   readonly returnMs: number;
 }
 
-/** One operation on a key of any kind. States are texts or numbers that tell all there is to know. */
+/** One operation on a key of any data type. A `State` is a string or number that encodes the whole value. */
 export interface KeyOperation<State> {
   readonly callMs: number;
   /** Infinity when the outcome is unknown. */
   readonly returnMs: number;
-  /** The state after it; `undefined` when it cannot have answered what it did in this state. */
+  /** Returns the state after this operation, or `undefined` if its result is impossible in `state`. */
   next(state: State): State | undefined;
 }
 
 export type Verdict = "linearizable" | "violated" | "unknown";
 
-/** Steps after which the search gives up with "unknown". */
+/** The number of steps after which the linearizability search gives up and returns "unknown". */
 const STEPS_MAX = 2_000_000;
 
 interface Node {
   /** Index of the operation. */
   readonly operation: number;
   readonly isCall: boolean;
-  /** The return that belongs to a call. */
+  /** For a call event, the list node of its return event. */
   match: Node | undefined;
   previous: Node | undefined;
   next: Node | undefined;
 }
 
-/** Judges operations on one register, starting from `initial` (0: absent). */
+/** Checks whether the reads and writes of one register are linearizable. An `initial` of 0 means absent. */
 export function checkRegister(operations: readonly RegisterOperation[], initial = 0): Verdict {
   const relevant = withoutUnreadUnknowns(operations).map(({ f, state, callMs, returnMs }) => ({
     callMs,
@@ -50,7 +51,7 @@ export function checkRegister(operations: readonly RegisterOperation[], initial 
   return checkKey(relevant, initial);
 }
 
-/** Judges operations on one key, starting from `initial`. */
+/** Checks whether the operations on one key are linearizable, starting from the state `initial`. */
 export function checkKey<State extends string | number>(
   relevant: readonly KeyOperation<State>[],
   initial: State,
@@ -79,7 +80,7 @@ export function checkKey<State extends string | number>(
       }
       continue;
     }
-    // A return whose call has not taken effect: something before must be undone.
+    // This operation returned before it was applied, so backtrack by undoing the last applied call.
     const last = undo.pop();
     if (last === undefined) return "violated";
     state = last.state;
@@ -102,8 +103,8 @@ function withoutUnreadUnknowns(operations: readonly RegisterOperation[]): readon
 }
 
 /**
- * A doubly linked list of calls and returns in time order, behind a head. At one instant, calls come before
- * returns.
+ * Builds a doubly linked list of call and return events in time order, and returns its sentinel head. Calls
+ * sort before returns with the same time.
  */
 function buildList(operations: readonly Pick<RegisterOperation, "callMs" | "returnMs">[]): Node {
   const events: { atMs: number; node: Node }[] = [];
@@ -133,7 +134,7 @@ function newNode(operation: number, isCall: boolean): Node {
   return { operation, isCall, match: undefined, previous: undefined, next: undefined };
 }
 
-/** Whether the set of done operations with `operation` added, and the state, are new. */
+/** Memoizes a search position (`done` plus `operation`, and `state`). Returns `false` if already visited. */
 function remember(seen: Set<string>, done: Uint32Array, operation: number, state: string | number): boolean {
   const word = operation >>> 5;
   const bit = 1 << (operation & 31);
@@ -145,7 +146,7 @@ function remember(seen: Set<string>, done: Uint32Array, operation: number, state
   return true;
 }
 
-/** Of a long history most is done or has not begun: only what lies between is written out. */
+/** Encodes the bit set as a short string, by omitting its leading all-one and trailing all-zero words. */
 function nameOf(done: Uint32Array): string {
   let [from, to] = [0, done.length];
   while (from < to && done[from] === 0xffff_ffff) from++;
@@ -155,7 +156,7 @@ function nameOf(done: Uint32Array): string {
   return name;
 }
 
-/** Takes a call and its return out of the list; their own links stay, for {@link unlift}. */
+/** Unlinks a call and its return from the list. They keep their pointers, so {@link unlift} can undo it. */
 function lift(call: Node): void {
   call.previous!.next = call.next;
   if (call.next !== undefined) call.next.previous = call.previous;

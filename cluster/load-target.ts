@@ -1,5 +1,5 @@
-// The cache as a load generator's target. The generator makes bulk calls only to fill the cache before a run
-// and to verify it afterwards. Neither is measured, so neither should end a run because the machine is slow.
+// Adapts a cache client for the load generator. Bulk calls only fill the cache before a run and verify it
+// afterwards. They are not measured, so they get a long timeout that a slow machine will not exceed.
 
 import type { LoadTarget } from "../src/benchmarks/traffic/load-generator.ts";
 import type { Cache } from "../src/index.ts";

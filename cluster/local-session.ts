@@ -1,5 +1,5 @@
-// A throw-away local cluster together with a client: what the demo and the resilience runs work on. Its state
-// lives in a temporary directory that goes with it.
+// A temporary local cluster with a connected client, for the demo and the chaos scenarios. Its state is in a
+// temporary directory, which is removed afterwards.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { type Cache, connect } from "../src/index.ts";
 import { LocalCluster, type LocalClusterOptions } from "../src/local/local-cluster.ts";
 
-/** How the client behaves. */
+/** Options for the client that connects to the temporary cluster. */
 export interface SessionClientOptions {
-  /** Milliseconds for one call. @default 2000 */
+  /** The timeout of each call, in milliseconds. @default 2000 */
   readonly timeout?: number;
   readonly write?: "async" | "quorum" | "all";
   readonly read?: "one" | "quorum";
@@ -24,8 +24,8 @@ export interface LocalSession {
 }
 
 /**
- * Starts a cluster on free ports unless told otherwise, connects, lets `use` work with both, and removes
- * everything, whatever happens.
+ * Starts a cluster (on free ports by default), connects a client, and runs `use` with both. Always stops the
+ * cluster and removes its files afterwards.
  */
 export async function withLocalSession<T>(
   options: LocalClusterOptions & { readonly client?: SessionClientOptions },
@@ -34,7 +34,7 @@ export async function withLocalSession<T>(
   const root = mkdtempSync(join(tmpdir(), "ringhold-"));
   const startMs = performance.now();
   const removeRoot = (): void => rmSync(root, { recursive: true, force: true });
-  // Ctrl-C: the nodes end with this process, and the directory must not stay behind.
+  // Turn Ctrl-C into a normal exit, so that the exit handler removes the temporary directory.
   const onInterrupt = (): void => process.exit(130);
   process.once("exit", removeRoot).once("SIGINT", onInterrupt).once("SIGTERM", onInterrupt);
   try {

@@ -1,30 +1,29 @@
-// Hosts of their own on one machine: Linux network namespaces on a bridge, so that faults of the network can
-// be done to real processes. Everything is done with `ip`, `tc` and `ss` of iproute2, as root;
-// {@link HostNetwork.obstacle} says why it cannot be.
+// Simulates separate hosts with Linux network namespaces on a bridge, to inject network faults into real
+// processes. It needs root, and `ip`, `tc` and `ss` from iproute2 (see {@link HostNetwork.obstacle}).
 //
 //   this process (.254) --- bridge --- veth --- host 1 (.1)
 //                             |------ veth --- host 2 (.2) ...
 //
-// One way of a link is cut by a neighbour entry: the sender's frames go to a hardware address that nobody
-// has. Nobody is told anything, as with a broken switch; connections stay open and nothing arrives. (A
-// dropped route would tell the sender at once.) Loss of power is the host's cable pulled before its processes
-// are killed, so that no connection is seen to end.
+// To cut one direction of a link, a static neighbour (ARP) entry sends the frames to an unused MAC address.
+// As with a broken switch, connections stay open and nothing arrives. Removing the route would instead give
+// the sender an error at once. To simulate power loss, a host's link goes down before its processes are
+// killed, so that peers see no connection close.
 //
-// Whatever was made goes with {@link HostNetwork.remove}, and so does every process on the hosts. That is
-// done also when this process ends before, by a signal too, unless it is SIGKILL.
+// {@link HostNetwork.remove} deletes the network and kills all processes on its hosts. It also runs when this
+// process exits, including on SIGINT, SIGTERM and SIGHUP.
 
 import { execFile, execFileSync, spawnSync } from "node:child_process";
 
-/** A host by its number, from 1; {@link OBSERVER} is the process that made the network. */
+/** The number of a simulated host, from 1. {@link OBSERVER} stands for this process. */
 export type HostNumber = number;
 
-/** The number of the host that this process is. */
+/** The host number of this process, which runs outside the namespaces. */
 export const OBSERVER: HostNumber = 254;
 
-/** Locally administered, and nobody's. */
+/** A locally administered MAC address that no interface has, so frames sent to it are lost. */
 const NOWHERE = "02:00:00:00:de:ad";
 const HOSTS_MAX = 64;
-/** What still passes where large frames are lost. */
+/** The MTU of a link while it simulates the loss of large packets. */
 const NARROW_BYTES = 600;
 const COMMAND_TIMEOUT_MS = 5_000;
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
@@ -37,22 +36,21 @@ export class HostNetwork {
   readonly #subnet: readonly [string, ...string[]];
   readonly #onExit = (): void => this.remove();
   /**
-   * Stays while hosts are removed: npm sends on the Ctrl-C that this process has got already, and the second
-   * one would end it half-way.
+   * This handler stays installed during cleanup. npm forwards Ctrl-C, so the signal arrives twice, and the
+   * second one would otherwise kill this process halfway through.
    */
   readonly #onSignal = (_: NodeJS.Signals, number: number): void => process.exit(128 + number);
   #isRemoved = false;
 
   private constructor(count: number, isIpv6: boolean) {
-    // Two runs on one machine have different names and networks most of the time; a clash is an error of
-    // `ip`.
+    // The process ID keeps the names and subnets of concurrent runs apart. On a rare clash, `ip` fails.
     this.#name = `rh${process.pid}`;
     this.#prefix = isIpv6 ? `fd52:199:${process.pid % 250}::` : `10.199.${process.pid % 250}.`;
     this.#subnet = isIpv6 ? ["/64", "nodad"] : ["/24"];
     this.#count = count;
   }
 
-  /** Why hosts cannot be made here; `undefined` when they can. */
+  /** Returns why network namespaces cannot be created on this machine, or `undefined` if they can. */
   static obstacle(): string | undefined {
     if (process.platform !== "linux") return "network namespaces are a thing of Linux";
     if (process.getuid?.() !== 0) return "only root may make network namespaces";
@@ -67,9 +65,9 @@ export class HostNetwork {
   }
 
   /**
-   * Makes hosts 1 to `count`, each with one IPv4 address, or with one IPv6 address.
+   * Creates simulated hosts 1 to `count`, each with one IPv4 or IPv6 address.
    *
-   * @throws {Error} when a command fails; what was made until then is removed
+   * @throws {Error} if a command fails, after removing the partly built network
    */
   static create(count: number, { isIpv6 = false } = {}): HostNetwork {
     if (!Number.isInteger(count) || count < 1 || count > HOSTS_MAX) {
@@ -92,15 +90,12 @@ export class HostNetwork {
     return `${this.#prefix}${host}`;
   }
 
-  /** The command that runs another one on the host; the process keeps its id. */
+  /** Returns the command prefix that runs a program on the host. The program keeps the spawned PID. */
   launcher(host: HostNumber): readonly string[] {
     return ["ip", "netns", "exec", this.#namespace(host)];
   }
 
-  /**
-   * What hosts of `sources` send to hosts of `targets` is lost from now on; with `isOneWay` false the answers
-   * too.
-   */
+  /** Silently drops all packets from `sources` to `targets`, and in reverse too unless `isOneWay` is set. */
   async cut(
     sources: readonly HostNumber[],
     targets: readonly HostNumber[],
@@ -116,7 +111,7 @@ export class HostNetwork {
     await Promise.all([...away, ...back]);
   }
 
-  /** Undoes every cut between the two groups, both ways. */
+  /** Restores traffic between the two groups of hosts, in both directions. */
   async heal(hosts: readonly HostNumber[], others: readonly HostNumber[]): Promise<void> {
     const hear = (host: HostNumber, group: readonly HostNumber[]) =>
       this.#neighbours(
@@ -129,25 +124,24 @@ export class HostNetwork {
     ]);
   }
 
-  /** Pulls the host's cable, or puts it in again. */
+  /** Sets the host's network link up or down, like plugging or unplugging its cable. */
   async plug(host: HostNumber, isIn: boolean): Promise<void> {
     await run("ip", ["link", "set", this.#cable(host), isIn ? "up" : "down"]);
   }
 
-  /** Resets every TCP connection of the host: both ends are told. */
+  /** Resets every TCP connection of the host. Both ends see the connection fail. */
   async reset(host: HostNumber): Promise<void> {
     await run("ip", ["netns", "exec", this.#namespace(host), "ss", "-K", "-t", "state", "established"]);
   }
 
-  /** Resets every TCP connection of this process's host with the others. */
+  /** Resets every TCP connection between this process and the simulated hosts. */
   async resetObserver(): Promise<void> {
     await run("ss", ["-K", "-t", "state", "established", "src", this.address(OBSERVER)]);
   }
 
   /**
-   * Loses every frame of the host that is larger than {@link NARROW_BYTES}, without a word: its ends believe
-   * that 1,500 pass. Segments leave one by one meanwhile, since the kernel hands bundles of them through
-   * whatever their size.
+   * Starts or ends an MTU black hole: the host's frames over {@link NARROW_BYTES} are silently dropped.
+   * Segmentation offload is disabled meanwhile, because offloaded packets would bypass the MTU.
    */
   async narrow(host: HostNumber, isNarrow: boolean): Promise<void> {
     const bundle = ["link", "set", "eth0", "gso_max_segs", isNarrow ? "1" : "65535"];
@@ -155,7 +149,7 @@ export class HostNetwork {
     await run("ip", ["link", "set", this.#cable(host), "mtu", isNarrow ? `${NARROW_BYTES}` : "1500"]);
   }
 
-  /** Limits what the host sends, in kilobits a second; `undefined` ends that. */
+  /** Limits the host's outgoing bandwidth, in kilobits per second. `undefined` removes the limit. */
   async limit(host: HostNumber, kilobits: number | undefined): Promise<void> {
     const device = ["dev", "eth0", "root"];
     const how = ["tbf", "rate", `${kilobits}kbit`, "burst", "32kbit", "latency", "400ms"];
@@ -164,7 +158,7 @@ export class HostNetwork {
     await run("tc", ["-n", this.#namespace(host), ...words]);
   }
 
-  /** Removes the hosts, with the processes on them, and the bridge, as far as they are there. Idempotent. */
+  /** Kills the processes on the hosts, and deletes the namespaces and the bridge. Idempotent. */
   remove(): void {
     if (this.#isRemoved) return;
     this.#isRemoved = true;
@@ -173,7 +167,7 @@ export class HostNetwork {
     for (const pid of pids.split("\n").filter(Boolean)) tryKill(Number(pid));
     batch([
       ...hosts.map((host) => `netns del ${this.#namespace(host)}`),
-      // A host whose connections have not ended stays for minutes, and its cable with it.
+      // Delete each veth explicitly: open connections can keep a deleted namespace alive for minutes.
       ...hosts.map((host) => `link del ${this.#cable(host)}`),
       `link del ${this.#name}`,
     ]);
@@ -186,8 +180,8 @@ export class HostNetwork {
     const [mask, ...flags] = this.#subnet;
     command(["link", "add", bridge, "type", "bridge"]);
     command(["addr", "add", this.address(OBSERVER) + mask, "dev", bridge, ...flags]);
-    // A bridge whose own frame size was set does not follow that of its ports. Setting what is there already
-    // does not count.
+    // Pin the bridge's MTU, so that it does not follow a port's lower MTU. Only a real change pins it, so set
+    // another value first.
     command(["link", "set", bridge, "mtu", "1400"]);
     command(["link", "set", bridge, "mtu", "1500"]);
     command(["link", "set", bridge, "up"]);
@@ -203,8 +197,8 @@ export class HostNetwork {
   }
 
   /**
-   * In one go: `ip` starts in some milliseconds, and a cut is meant to be of one instant. `-force`: what is
-   * not there need not go.
+   * Changes the host's neighbour (ARP) table in one `ip` batch, so that all changes apply at nearly the same
+   * time. `-force` continues past the deletion of an entry that does not exist.
    */
   async #neighbours(host: HostNumber, changes: readonly string[]): Promise<void> {
     const isHere = host === OBSERVER;
@@ -226,7 +220,7 @@ function command(words: readonly string[]): void {
   execFileSync("ip", words, { stdio: "pipe", timeout: COMMAND_TIMEOUT_MS });
 }
 
-/** What they print. Commands that fail do not matter: what they name was never made, or is gone already. */
+/** Runs `ip` cleanup commands, and returns their output. It ignores failures: the object is already gone. */
 function batch(commands: readonly string[]): string {
   const input = commands.map((line) => `${line}\n`).join("");
   const options = { input, encoding: "utf8", timeout: COMMAND_TIMEOUT_MS * 2 } as const;
@@ -237,13 +231,13 @@ function tryKill(pid: number): void {
   try {
     process.kill(pid, "SIGKILL");
   } catch {
-    // It has just ended.
+    // The process has already exited.
   }
 }
 
 /**
- * Without holding up this process, which makes calls meanwhile. A batch that found nothing to undo has done
- * its work.
+ * Runs a command asynchronously, so that the load in this process continues. With `input` (an `ip` batch),
+ * failures are ignored, because the batch may delete entries that do not exist.
  */
 function run(program: string, words: readonly string[], input?: string): Promise<void> {
   return new Promise((resolve, reject) => {

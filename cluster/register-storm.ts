@@ -1,50 +1,50 @@
-// A storm of reads, writes and deletes on a few keys, recorded and judged: is every key's history
-// linearizable? Meant for quorum writes with quorum reads, which promise that whatever fails.
+// A "storm" is a workload of concurrent reads, writes and deletes on a few keys. Each key's history is
+// checked for linearizability, which quorum reads with quorum writes must provide under any fault.
 //
-// Each caller makes one call at a time; many share a key. Values are never written twice. A call without an
-// answer may still take effect at any time, and is recorded so; one that certainly failed is left out.
+// Each caller makes one call at a time, and every written value is unique. An unanswered write is recorded as
+// one that may take effect at any later time. A call that definitely failed is left out of the history.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { CacheError } from "../src/base/errors.ts";
 import { Prng } from "../src/base/prng.ts";
 import { checkRegister, type RegisterOperation } from "./linearizability.ts";
 
-/** What a storm needs of a cache that was connected with quorum reads and writes. */
+/** The cache methods that this workload calls. The client must use quorum reads and writes. */
 export interface StormTarget {
   get(key: string): Promise<unknown>;
   set(key: string, value: string): Promise<unknown>;
   delete(key: string): Promise<unknown>;
 }
 
-/** Shape and pace of a storm. */
+/** The concurrency, key count and pace of the contended workload. */
 export interface StormOptions {
-  /** @default 10 */
+  /** The number of concurrent callers. @default 10 */
   readonly callers?: number;
-  /** @default 6 */
+  /** The number of keys that the callers share. @default 6 */
   readonly keys?: number;
-  /** Milliseconds a caller rests between two calls, on average. @default 20 */
+  /** The average pause between two calls of one caller, in milliseconds. @default 20 */
   readonly restMs?: number;
   readonly seed: number;
 }
 
-/** What was found. */
+/** The call counts of the workload, and the results of its linearizability check. */
 export interface StormVerdict {
   readonly calls: number;
-  /** Without an answer: they may have happened. */
+  /** The number of writes with an unknown outcome, which may or may not have been applied. */
   readonly unknown: number;
-  /** Certainly not done. */
+  /** The number of failed reads, and of writes that were definitely not applied. */
   readonly failed: number;
-  /** Up to ten messages of calls without success. */
+  /** The error messages of up to ten unsuccessful calls. */
   readonly failures: readonly string[];
-  /** Keys whose history no order of its calls explains. */
+  /** The keys whose history is not linearizable. */
   readonly violatedKeys: readonly string[];
-  /** Keys whose search was given up. */
+  /** The keys on which the linearizability checker reached its step limit without a result. */
   readonly undecidedKeys: readonly string[];
 }
 
 const FAILURES_MAX = 10;
 
-/** One storm; each run uses keys of its own. */
+/** One run of concurrent calls on a few shared keys. Runs with different seeds use different keys. */
 export class RegisterStorm {
   readonly #target: StormTarget;
   readonly #callers: number;
@@ -69,7 +69,7 @@ export class RegisterStorm {
     for (const key of this.#keys) this.#histories.set(key, []);
   }
 
-  /** Begins to make calls; they go on until {@link stop}. */
+  /** Starts the callers, which run until {@link stop} is called. */
   start(): void {
     this.#isRunning = true;
     const callers = Array.from({ length: this.#callers }, (_, index) =>
@@ -78,7 +78,7 @@ export class RegisterStorm {
     this.#run = Promise.all(callers);
   }
 
-  /** Waits for the calls under way, reads every key once more, and judges. */
+  /** Waits for the calls in flight, reads every key once more, and checks the histories. */
   async stop(): Promise<StormVerdict> {
     this.#isRunning = false;
     await this.#run;
@@ -135,7 +135,7 @@ function describe(error: unknown): string {
   return error instanceof CacheError ? `${error.code} ${error.message}` : String(error);
 }
 
-/** What nobody wrote is a state that nobody can explain. */
+/** Converts a value read to its number for the checker: 0 if absent, and -1 if the value is malformed. */
 function stateOf(value: unknown): number {
   if (value === undefined) return 0;
   const number = typeof value === "string" && value.startsWith("v") ? Number(value.slice(1)) : Number.NaN;

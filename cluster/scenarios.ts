@@ -1,7 +1,6 @@
-// Faults done to real processes under load, and what callers noticed. Each scenario starts its own five-node
-// cluster on free ports, runs rounds, and returns plain data with a list of checks: what was seen, the limit,
-// and whether it was kept. The limits are the promises of the README; tests run the same functions with fewer
-// and shorter rounds, and assert only the safety checks.
+// Chaos scenarios that kill, pause and restart real node processes under load. Each starts its own cluster on
+// free ports, and returns a list of checks: a measured value, its limit, and whether it passed. The limits
+// are the guarantees in the README. Tests run fewer and shorter rounds, and assert only the safety checks.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { CacheError } from "../src/base/errors.ts";
@@ -10,44 +9,41 @@ import type { LocalCluster } from "../src/local/local-cluster.ts";
 import { loadTarget } from "./load-target.ts";
 import { withLocalSession } from "./local-session.ts";
 
-/** How hard a scenario is. */
+/** The length and load of a chaos scenario. */
 export interface ScenarioOptions {
-  /** @default 10 */
+  /** How many times the fault is injected. @default 10 */
   readonly rounds?: number;
   /** Calls a second. @default 2000 */
   readonly rate?: number;
-  /** Keys under load. @default 20000 */
+  /** The number of keys that the load uses. @default 20000 */
   readonly keys?: number;
-  /** Milliseconds of load before each fault, and after it was seen by all. @default 1500 */
+  /** How long the load runs undisturbed before and after each fault, in milliseconds. @default 1500 */
   readonly calmMs?: number;
   readonly onProgress?: (line: string) => void;
 }
 
-/** One promise and what came of it. */
+/** A measured value, compared with its limit. */
 export interface Check {
   readonly what: string;
   readonly seen: number;
-  /** The most that is allowed; `undefined` when the number is only stated. */
+  /** The highest value that passes; `undefined` if the value is only reported. */
   readonly limit: number | undefined;
   readonly isKept: boolean;
-  /** `safety` must hold on any machine. `performance` depends on its speed, so tests do not assert it. */
+  /** A `safety` check must pass on any machine. Tests ignore `performance` checks, which depend on speed. */
   readonly kind: "safety" | "performance";
 }
 
-/** One fault and what callers noticed of it. */
+/** The measurements of one round, in which one fault is injected and repaired. */
 export interface Round {
   readonly node: string;
   readonly load: LoadResult;
-  /**
-   * The longest silence from the fault until it was known or over; the rest of the round's silence belongs to
-   * the mending.
-   */
+  /** The longest caller stall between the fault and the start of its repair, such as a restart. */
   readonly hurtSilenceMs: number;
-  /** Milliseconds until all other nodes called the node dead; `undefined` where none was meant to die. */
+  /** Milliseconds until all other nodes considered the node dead; `undefined` if this was not measured. */
   readonly deadMs: number | undefined;
 }
 
-/** What a scenario found. */
+/** The measurements, checks and example failures of one chaos scenario. */
 export interface ScenarioResult {
   readonly scenario: string;
   readonly rounds: readonly Round[];
@@ -57,19 +53,19 @@ export interface ScenarioResult {
 }
 
 export const NODES = 5;
-/** Nobody may be evicted while its round lasts: the rounds are about failover, not about moving data. */
+/** A long `--dead-grace` keeps failed nodes in the ring: the scenarios test failover, not rebalancing. */
 export const NODE_ARGUMENTS = ["--dead-grace", "10m"];
-/** Generous, so that a busy machine fails no call: how long callers may wait has limits of its own. */
+/** The timeout is long, so that a busy machine fails no call. Separate checks limit how long calls stall. */
 const CALL_TIMEOUT_MS = 5_000;
-/** The promise for a crash: the kernel closes its sockets, so everybody knows at once. */
+/** The longest allowed stall after a crash. It is short, because the kernel closes the sockets at once. */
 const KILL_SILENCE_MS_MAX = 250;
-/** A paused process closes nothing: its silence has to be noticed first. */
+/** The longest allowed stall for a paused node. Its sockets stay open, so only a timeout detects it. */
 const PAUSE_SILENCE_MS_MAX = 500;
 const DEAD_MS_MAX = 5_000;
-/** A client that is not served by then is stuck, not slow. */
+/** How long a client may take to recover after a full outage. Only a hung client should exceed this. */
 const RECOVERY_TIMEOUT_MS = 30_000;
 
-/** SIGKILL any one of five nodes under load, round after round, with a restart in between. */
+/** In each round, kills one of five nodes with SIGKILL under load, and then restarts it. */
 export function killOne(options: ScenarioOptions = {}): Promise<ScenarioResult> {
   return runRounds("SIGKILL one of five, quorum writes", options, {
     silenceMsMax: KILL_SILENCE_MS_MAX,
@@ -78,7 +74,7 @@ export function killOne(options: ScenarioOptions = {}): Promise<ScenarioResult> 
   });
 }
 
-/** The same with `async` writes: what was lost is stated, not promised. */
+/** Kills one of five nodes per round under `async` writes. Lost writes are reported, but allowed. */
 export function killOneAsync(options: ScenarioOptions = {}): Promise<ScenarioResult> {
   return runRounds("SIGKILL one of five, async writes", options, {
     silenceMsMax: KILL_SILENCE_MS_MAX,
@@ -88,7 +84,7 @@ export function killOneAsync(options: ScenarioOptions = {}): Promise<ScenarioRes
   });
 }
 
-/** SIGSTOP one of five nodes for some seconds under load. */
+/** In each round, pauses one of five nodes with SIGSTOP for a few seconds under load. */
 export function pauseOne(
   options: ScenarioOptions & { readonly pauseMs?: number } = {},
 ): Promise<ScenarioResult> {
@@ -104,7 +100,7 @@ export function pauseOne(
   });
 }
 
-/** Restarts all five nodes, one after another, with SIGTERM, under load: the way to upgrade. */
+/** Restarts all five nodes one at a time with SIGTERM under load, as in a rolling upgrade. */
 export function rollingRestart(options: ScenarioOptions = {}): Promise<ScenarioResult> {
   return runRounds(
     "rolling restart with SIGTERM",
@@ -119,7 +115,8 @@ export function rollingRestart(options: ScenarioOptions = {}): Promise<ScenarioR
 }
 
 /**
- * SIGKILLs all five nodes, the next as soon as `/safez` says so: memory only, and yet nothing may be gone.
+ * Kills and restarts all five nodes in turn, and waits for `/safez` to report full replication in between. No
+ * data may be lost, although the nodes store nothing on disk.
  */
 export function rollingKill(options: ScenarioOptions = {}): Promise<ScenarioResult> {
   return runRounds(
@@ -135,8 +132,8 @@ export function rollingKill(options: ScenarioOptions = {}): Promise<ScenarioResu
 }
 
 /**
- * Kills all nodes: a call must end by its deadline and name the addresses tried; when one node is back, the
- * next call works.
+ * Kills all nodes, and checks that calls fail by their deadline with an error that lists the addresses tried.
+ * Then restarts one node, and checks that the next call succeeds.
  */
 export function killAll(
   options: Pick<ScenarioOptions, "onProgress"> & { readonly timeoutMs?: number } = {},
@@ -187,11 +184,9 @@ export function killAll(
 interface Fault {
   readonly silenceMsMax: number;
   readonly write?: "async" | "quorum";
-  /** Whether the next fault follows as soon as the last is mended, without calm in between. */
+  /** Whether each fault follows immediately after the previous one is repaired. */
   readonly isBackToBack?: boolean;
-  /**
-   * Does it to the node; resolves when that is known or over, to how long the others took to call it dead.
-   */
+  /** Injects the fault. Resolves to the milliseconds until the node was declared dead, if measured. */
   readonly hurt: (cluster: LocalCluster, name: string) => Promise<number | undefined>;
   readonly mend: (cluster: LocalCluster, name: string) => Promise<void>;
 }
@@ -260,9 +255,9 @@ function nameOfRound(cluster: LocalCluster, round: number): string {
 }
 
 /**
- * What callers noticed, against the promises.
+ * Returns the checks on what callers saw: failed calls, skipped calls, stalls and stale reads.
  *
- * @param silenceMsMax `undefined`: stated only
+ * @param silenceMsMax The longest allowed stall; `undefined` to report stalls without a limit
  */
 export function loadChecks(results: readonly LoadResult[], silenceMsMax: number | undefined): Check[] {
   const sum = (field: "failed" | "skipped" | "staleReads"): number =>
@@ -279,9 +274,9 @@ export function loadChecks(results: readonly LoadResult[], silenceMsMax: number 
   ];
 }
 
-/** What is left of what was acknowledged, against the promises. */
+/** Returns the checks that no acknowledged write was lost, and that no value appeared without a write. */
 export function lossChecks(verdict: Verdict, write?: Fault["write"]): Check[] {
-  // With `async`, a coordinator that dies may take what it alone had: that is stated, not promised.
+  // An `async` write can be lost if its node dies before replicating it, so such losses are only reported.
   const limit = write === "async" ? undefined : 0;
   return [
     check("acknowledged writes lost", verdict.lost, limit),
@@ -296,7 +291,7 @@ function deadChecks(rounds: readonly Round[]): Check[] {
     : [performanceCheck("dead everywhere after, ms", Math.max(...times), DEAD_MS_MAX)];
 }
 
-/** Returns a safety check. One without a limit always passes. */
+/** Returns a safety check that `seen` is at most `limit`. Without a limit, it always passes. */
 export function check(what: string, seen: number, limit: number | undefined): Check {
   return { what, seen, limit, isKept: limit === undefined || seen <= limit, kind: "safety" };
 }

@@ -1,10 +1,10 @@
-// The life of a large cluster in some zones, with real nodes on hosts of their own (namespaces.ts) and under
-// load: new nodes join one after another; all are restarted, those of one zone in turn, and then each other
-// zone in one go; a whole zone loses its power and is evicted, and its nodes come back as new members, one a
-// second. Nobody who calls may notice, and nothing that was acknowledged may be gone.
+// A chaos scenario for a large cluster under load, with several availability zones and one network namespace
+// per node (namespaces.ts). First, new nodes join. Then all nodes restart: one at a time in the first zone,
+// and a whole zone at a time in the others. Finally, one zone loses power, is removed from the ring, and
+// rejoins as new members. No call may fail, and no acknowledged write may be lost.
 //
-// So many processes on one machine are slow, so the load is small, and how long things take is only stated.
-// How late the load itself was tells a busy machine from a slow cluster.
+// So many processes on one machine are slow, so the load is light and timings have no limits. The load
+// generator's own delay is reported, to distinguish a busy machine from a slow cluster.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,28 +18,28 @@ import { withLocalSession } from "./local-session.ts";
 import { HostNetwork, type HostNumber } from "./namespaces.ts";
 import { check, loadChecks, lossChecks, type Round, type ScenarioResult } from "./scenarios.ts";
 
-/** How large, and how hard. */
+/** The cluster size and load of the multi-zone scenario. */
 export interface ZonesOptions {
-  /** In the end; the last fifth joins under load. At most 64. */
+  /** The final number of nodes, at most 64. The last fifth of them join under load. */
   readonly nodes: number;
-  /** At least 3, so that two copies of each key are left without one of them. */
+  /** The number of zones. It must be at least 3, so that two copies of each key survive a zone outage. */
   readonly zones: number;
   /** Calls a second. @default 30 */
   readonly rate?: number;
-  /** Keys under load. @default 2000 */
+  /** The number of keys that the load uses. @default 2000 */
   readonly keys?: number;
   readonly onProgress?: (line: string) => void;
 }
 
 const SECRET = "a secret of nodes in zones";
 const PORT = 7400;
-/** Generous: that the machine is slow is to fail no call. */
+/** The timeout is long, so that a slow machine fails no call. */
 const CALL_TIMEOUT_MS = 30_000;
-/** For one node to be ready, or all to be safe: minutes, where others use the processors too. */
+/** The timeout for a node to start or the cluster to recover, which can take minutes on a busy machine. */
 const PATIENCE_MS = 600_000;
 const RETURN_EVERY_MS = 1_000;
 
-/** @throws {Error} where no hosts can be made */
+/** Runs the multi-zone scenario. @throws {Error} if network namespaces cannot be created */
 export async function liveInZones(options: ZonesOptions): Promise<ScenarioResult> {
   const { nodes, zones, rate = 30, keys = 2_000, onProgress = () => {} } = options;
   const obstacle = HostNetwork.obstacle();
@@ -59,14 +59,14 @@ export async function liveInZones(options: ZonesOptions): Promise<ScenarioResult
     const session = {
       ...{ places: places.slice(0, firstCount), secretFile, basePort: PORT },
       readyTimeoutMs: PATIENCE_MS,
-      // Longer than a restart takes where so many share the processors.
+      // Keep a dead node in the ring for longer than a restart takes when all nodes share one machine.
       nodeArguments: ["--dead-grace", `${10 + nodes}s`],
       client: { timeout: CALL_TIMEOUT_MS, secret: SECRET },
     };
     return await withLocalSession(session, async ({ cluster, cache, readyMs }) => {
       onProgress(`${firstCount} nodes in ${zones} zones, ready after ${Math.round(readyMs / 1000)} s`);
       const load = new LoadGenerator(cache, { keys, rate });
-      // Nodes that have just started have enough to do.
+      // Let the nodes finish their startup work before adding load.
       await untilSafe(cluster);
       await load.fill();
       const phases = {
@@ -121,7 +121,7 @@ function placeOf(network: HostNetwork, host: HostNumber, zones: number): NodeHos
 const nameOf = (host: HostNumber): string => `node-${host}`;
 const untilSafe = (cluster: LocalCluster) => cluster.untilSafe({ timeoutMs: PATIENCE_MS });
 
-/** The next as soon as the one before is ready. */
+/** Adds the nodes one at a time, each once the previous one is ready, and waits for full replication. */
 async function joinAll(cluster: LocalCluster, places: readonly NodeHost[]): Promise<void> {
   for (const place of places) await cluster.add({ place, timeoutMs: PATIENCE_MS });
   await untilSafe(cluster);
@@ -131,13 +131,13 @@ async function restartEach(cluster: LocalCluster, hosts: readonly HostNumber[]):
   for (const host of hosts) await restartTogether(cluster, [host]);
 }
 
-/** The next may follow: all copies are where they belong. */
+/** Restarts the nodes on these hosts at once, and waits until all data is fully replicated again. */
 async function restartTogether(cluster: LocalCluster, hosts: readonly HostNumber[]): Promise<void> {
   await Promise.all(hosts.map((host) => cluster.restart(nameOf(host), { timeoutMs: PATIENCE_MS })));
   await untilSafe(cluster);
 }
 
-/** Until the others have evicted all of them and made their copies anew. */
+/** Powers off the hosts, and waits until the other nodes have evicted them and re-replicated their data. */
 async function loseAll(
   cluster: LocalCluster,
   network: HostNetwork,
@@ -149,7 +149,7 @@ async function loseAll(
   const witness = cluster.nodes().find(({ name }) => !names.has(name))!;
   await waitFor(
     async () => {
-      // A busy one may not answer in time.
+      // A busy node may not answer in time. In that case, poll again.
       const status = await cluster.status(witness.name).catch(() => undefined);
       return status?.members.every(({ id, ringState }) => !names.has(id) || ringState === "evicted");
     },
@@ -158,7 +158,7 @@ async function loseAll(
   await untilSafe(cluster);
 }
 
-/** One a second, whether those before have joined or not. */
+/** Powers the hosts on again, one per second, without waiting for the earlier ones to join. */
 async function returnAll(
   cluster: LocalCluster,
   network: HostNetwork,

@@ -48,7 +48,7 @@ spec:
             # Use the machine as the zone, so that the replicas of a key are on different machines.
             - name: RINGHOLD_ZONE
               valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
-            # The brackets suit both IPv4 and IPv6.
+            # Brackets around the IP address work for both IPv4 and IPv6.
             - { name: RINGHOLD_ADVERTISE, value: "[$(POD_IP)]:7400" }
             - { name: RINGHOLD_JOIN, value: "app-nodes:7400" }
             - { name: RINGHOLD_MEMORY, value: 256mb }

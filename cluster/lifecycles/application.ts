@@ -1,5 +1,5 @@
-// The program of one instance: an application that embeds a node, stops it on SIGTERM, and makes the cache
-// calls that the platform sends it.
+// The application that the deployment scenarios run. It embeds a node, stops it on SIGTERM, and makes the
+// cache calls that the parent process (platform.ts) sends it.
 
 import dns from "node:dns";
 import { readFileSync } from "node:fs";
@@ -32,7 +32,7 @@ async function main({ options, hostsFile }: Launch): Promise<void> {
   });
 }
 
-/** Answers lookups of the service name from the file, so that no name server is asked. */
+/** Patches `dns.lookup` to resolve the service name from `hostsFile` instead of a DNS server. */
 function resolveServiceFrom(hostsFile: string): void {
   const systemLookup = dns.lookup;
   const lookup = (host: string, options: dns.LookupAllOptions, done: LookupCallback): void => {

@@ -1,4 +1,4 @@
-// The platform's handle on one application process (application.ts).
+// A handle on one child process that runs the test application (application.ts).
 
 import { type ChildProcess, fork } from "node:child_process";
 import cluster from "node:cluster";
@@ -8,10 +8,10 @@ import { fileURLToPath } from "node:url";
 import type { NodeOptions, NodeStatus } from "../../src/index.ts";
 import { type Call, type Launch, type Outcome, type Reply, START_ID } from "./messages.ts";
 
-/** For a start, a call, a stop or a cluster to settle. What takes longer is stuck, not slow. */
+/** The timeout for any start, call, stop or rebalancing. It is so long that only a hang can exceed it. */
 export const PATIENCE_MS = 120_000;
 
-/** `npm run chaos` runs the compiled files, and tests run the sources. */
+/** `.js` under `npm run chaos`, which runs compiled files, and `.ts` in tests, which run the sources. */
 const EXTENSION = extname(import.meta.url);
 const PROGRAM = fileURLToPath(new URL(`application${EXTENSION}`, import.meta.url));
 
@@ -51,7 +51,7 @@ export class Instance {
     });
   }
 
-  /** Never rejects. */
+  /** Sends a cache call to the application process, and resolves to its outcome. Never rejects. */
   call(call: Call): Promise<Outcome> {
     if (!this.#process.connected) return Promise.resolve({ kind: "refused" });
     const id = ++this.#lastId;
@@ -71,7 +71,7 @@ export class Instance {
     return (await this.resultOf({ kind: "status" })) as NodeStatus;
   }
 
-  /** Sends the signal, and SIGKILL if the process is stuck. Resolves like {@link ended}. */
+  /** Sends the signal, and later SIGKILL if the process hangs. Resolves to the exit code or signal. */
   end(signal: "SIGTERM" | "SIGKILL"): Promise<number | string> {
     this.#process.kill(signal);
     const timer = setTimeout(() => this.#process.kill("SIGKILL"), PATIENCE_MS);
@@ -94,7 +94,7 @@ export class Instance {
 function spawnApplication(launch: Launch, isWorker: boolean): ChildProcess {
   const args = [JSON.stringify(launch)];
   const execArgv = EXTENSION === ".ts" ? ["--import", "tsx"] : [];
-  // JSON would turn the `undefined` of a miss into `null`.
+  // Use "advanced" IPC serialization, because JSON would turn a cache miss (`undefined`) into `null`.
   const settings = {
     execArgv,
     serialization: "advanced" as const,
@@ -102,7 +102,7 @@ function spawnApplication(launch: Launch, isWorker: boolean): ChildProcess {
   };
   if (!isWorker) return fork(PROGRAM, args, settings as Parameters<typeof fork>[2]);
   cluster.setupPrimary({ ...settings, exec: PROGRAM, args });
-  // The worker repeats the errors of its process, which the instance logs.
+  // Ignore the worker's error events: they duplicate those of its process, which are already logged.
   return cluster.fork().on("error", () => {}).process;
 }
 

@@ -1,5 +1,5 @@
-// What platforms do to an application with embedded nodes: deploys, autoscaling, crashes, cold starts and
-// reloads of workers. Nodes and calls have default options.
+// Deployment scenarios for an application with embedded nodes: deploys, autoscaling, crashes, cold starts and
+// worker reloads. Nodes and calls use the default options.
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -17,7 +17,7 @@ import {
   untilSettled,
 } from "./run.ts";
 
-/** How long the platform takes to notice a crash and to schedule a replacement. */
+/** How long the simulated container platform takes to notice a crash and schedule a replacement. */
 const RESCHEDULE_MS = 5_000;
 const VERDICT_MS_MAX = 15_000;
 const DEPLOYS = 10;
@@ -25,7 +25,7 @@ const WORKERS = 3;
 
 type Run = (options: LifecycleOptions) => Promise<ScenarioResult>;
 
-/** By the name that `--only` takes. */
+/** The deployment scenarios, by the name that selects them in `npm run chaos -- --only NAME`. */
 export const LIFECYCLES = {
   "one-replaced": underLoad(blueGreen("one instance is replaced", 1)),
   "1-of-2": underLoad(crash({ lost: 1, of: 2 })),
@@ -98,7 +98,7 @@ function startMachines(platform: Platform, count: number): Promise<Instance[]> {
   return platform.start(platform.newMachines(count));
 }
 
-/** The old instances get SIGTERM together, as soon as the new ones are ready. */
+/** A blue-green deploy: all old instances get SIGTERM as soon as the new ones are ready. */
 function blueGreen(title: string, count: number): Lifecycle {
   return {
     title,
@@ -111,7 +111,7 @@ function blueGreen(title: string, count: number): Lifecycle {
   };
 }
 
-/** The oldest instances are killed, which include the founder of the cluster. */
+/** A scenario that kills and replaces the oldest instances, including the one that founded the cluster. */
 function crash({ lost, of }: { readonly lost: number; readonly of: number }): Lifecycle {
   return {
     title: `${lost} of ${of} crashed and replaced`,
@@ -131,7 +131,7 @@ async function startReplacements(platform: Platform, nodes: readonly NodeOptions
   return { replacedMs };
 }
 
-/** Five instances with data folders stop together, and those of `next` start. */
+/** A scenario that stops five instances with data folders at once, and starts the nodes `next` returns. */
 function warmStart(
   title: string,
   next: (platform: Platform, first: readonly Instance[]) => NodeOptions[],
@@ -147,7 +147,7 @@ function warmStart(
   };
 }
 
-/** Returns five new machines, which always get the same five data folders. */
+/** Returns node options for five new machines. Every call assigns the same five data folders. */
 function withFolders(platform: Platform): NodeOptions[] {
   return platform.newMachines(5).map((node, index) => ({ ...node, data: join(platform.folder, `${index}`) }));
 }
@@ -168,8 +168,8 @@ async function awaitOutageVerdict(platform: Platform, first: readonly Instance[]
 }
 
 /**
- * As a Kubernetes Deployment does: when a new instance is ready, an old one gets SIGTERM, and the next new
- * one starts without waiting for the old one to end.
+ * Runs rolling deploys like a Kubernetes Deployment. When a new instance is ready, an old one gets SIGTERM,
+ * and the next new one starts without waiting for the old one to exit.
  */
 async function deployRepeatedly(platform: Platform): Promise<void> {
   for (let deploy = 0; deploy < DEPLOYS; deploy++) {
@@ -192,7 +192,7 @@ function startWorkers(platform: Platform): Promise<Instance[]> {
   return platform.start(nodes, { isWorker: true });
 }
 
-/** As `pm2 reload` does: each worker is stopped once its successor is ready. */
+/** Replaces the workers like `pm2 reload`: each is stopped once its replacement is ready. */
 async function reloadWorkers(platform: Platform, first: readonly Instance[]): Promise<void> {
   const join = workerAddresses(platform);
   for (const [index, old] of first.entries()) {
@@ -201,7 +201,7 @@ async function reloadWorkers(platform: Platform, first: readonly Instance[]): Pr
   }
 }
 
-/** Each worker is stopped once the successor of the previous one is ready. */
+/** Restarts the workers one at a time, each on its previous port. */
 async function restartWorkers(platform: Platform, first: readonly Instance[]): Promise<void> {
   for (const old of first) {
     await platform.stop([old]);
@@ -209,7 +209,10 @@ async function restartWorkers(platform: Platform, first: readonly Instance[]): P
   }
 }
 
-/** `node:cluster` lets workers share a port. Nodes that did so would be separate caches at one address. */
+/**
+ * Checks that only one node starts when several `node:cluster` workers are given the same port. If they
+ * shared the port, one address would lead to several separate caches.
+ */
 function shareOneAddress(options: LifecycleOptions): Promise<ScenarioResult> {
   return runOnPlatform("workers are given one address", options, async (platform) => {
     const nodes = Array.from({ length: WORKERS }, () => ({ listen: workerAddresses(platform)[0] }));

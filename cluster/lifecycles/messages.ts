@@ -1,4 +1,4 @@
-// What the platform and an application process (application.ts) send each other.
+// The IPC messages between the simulated container platform and an application process (application.ts).
 
 import type { Applied, NodeOptions } from "../../src/index.ts";
 
@@ -12,7 +12,7 @@ export interface Launch {
   readonly hostsFile: string;
 }
 
-/** `fill` and `audit` are not measured, and have a long timeout. The other calls have default options. */
+/** A call for the application to make. The bulk calls `fill` and `audit` get a long timeout. */
 export type Call =
   | { readonly kind: "get" | "delete"; readonly key: string }
   | { readonly kind: "set"; readonly key: string; readonly value: string }
@@ -20,7 +20,7 @@ export type Call =
   | { readonly kind: "audit"; readonly keys: readonly string[] }
   | { readonly kind: "status" };
 
-/** `refused`: the application is shutting down, and did not pass the call to its cache. */
+/** A call's result. `refused` means that the application was shutting down and did not make the call. */
 export type Outcome =
   | { readonly kind: "done"; readonly value: unknown }
   | { readonly kind: "failed"; readonly error: string; readonly applied: Applied }

@@ -1,7 +1,7 @@
-// A small container platform on loopback. It starts instances of an application at new addresses, lists the
-// running ones under one DNS name, and stops or kills them.
+// A simulated container platform on the loopback interface. It starts instances of an application at new
+// addresses, lists the running ones under one DNS name, and stops or kills them.
 //
-// Each 127.0.0.x address stands for a machine. Linux has all of them; macOS needs an alias for each.
+// Each 127.0.0.x address represents a machine. Linux has all these addresses; macOS needs an alias for each.
 
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,13 +11,13 @@ import { findFreePorts } from "../../src/local/free-port.ts";
 import { Instance } from "./instance.ts";
 import { SERVICE_NAME } from "./messages.ts";
 
-/** The most ports that a lifecycle uses on one machine. */
+/** The largest number of ports that any scenario uses on one simulated machine. */
 const PORT_COUNT = 6;
 
 export class Platform {
-  /** Every machine uses the same ports. The service name is joined at the first. */
+  /** The ports that every simulated machine uses. Nodes join the cluster through the first one. */
   readonly ports: readonly number[];
-  /** Temporary, and removed with the platform. */
+  /** A temporary folder, which is removed when the scenario ends. */
   readonly folder = mkdtempSync(join(tmpdir(), "ringhold-lifecycle-"));
   /** The nodes' logs and the platform's actions, in order of arrival. */
   readonly log: string[] = [];
@@ -28,15 +28,15 @@ export class Platform {
   readonly #overrides: NodeOptions;
   readonly #hostsFile = join(this.folder, "hosts.json");
   readonly #all: Instance[] = [];
-  /** The instances that have not ended, and have not been told to. */
+  /** The instances that have neither exited nor been sent a stop signal. */
   readonly #running = new Set<Instance>();
   #lastHost = 1;
 
-  /** Lets `use` work with a new platform, then kills its instances and removes its folder. */
+  /** Runs `use` with a new platform, and then kills its instances and removes its folder. */
   static async with<T>(overrides: NodeOptions, use: (platform: Platform) => Promise<T>): Promise<T> {
     const platform = new Platform(await findFreePorts(PORT_COUNT), overrides);
     const removeFolder = (): void => rmSync(platform.folder, { recursive: true, force: true, maxRetries: 3 });
-    // Ctrl-C: the instances end with this process, and the folder must not stay behind.
+    // Turn Ctrl-C into a normal exit, so that the exit handler removes the temporary folder.
     const onInterrupt = (): void => process.exit(130);
     process.once("exit", removeFolder).once("SIGINT", onInterrupt).once("SIGTERM", onInterrupt);
     try {
@@ -62,7 +62,7 @@ export class Platform {
     return Promise.all(this.serving().map((instance) => instance.status()));
   }
 
-  /** Returns the options of the nodes of new machines: an address that was never used, and the service. */
+  /** Returns node options for `count` new simulated machines, each with a previously unused IP address. */
   newMachines(count: number, { nodesEach = 1 } = {}): NodeOptions[] {
     const hosts = Array.from({ length: count }, () => `127.0.0.${++this.#lastHost}`);
     const join = `${SERVICE_NAME}:${this.ports[0]}`;
@@ -82,7 +82,7 @@ export class Platform {
   async tryStart(nodes: readonly NodeOptions[], { isWorker = false } = {}): Promise<Instance[]> {
     const startMs = performance.now();
     const shared = { hostsFile: this.#hostsFile, isWorker, onLog: (line: string) => this.log.push(line) };
-    // Published first, so that no new instance finds the name without its peers.
+    // Add the addresses to DNS before starting, so that every new instance can find its peers.
     this.#publish(nodes);
     const instances = nodes.map(
       (node) => new Instance({ ...shared, options: { ...node, ...this.#overrides } }),
@@ -92,7 +92,7 @@ export class Platform {
     return instances;
   }
 
-  /** Sends SIGTERM to all at once, and resolves when they have ended. Never rejects. */
+  /** Sends SIGTERM to all the instances at once, and resolves when they have exited. Never rejects. */
   async stop(instances: readonly Instance[]): Promise<void> {
     const startMs = performance.now();
     const codes = await this.#end(instances, "SIGTERM");
@@ -129,7 +129,7 @@ export class Platform {
     return Promise.all(instances.map((instance) => instance.end(signal)));
   }
 
-  /** The name includes instances that are not ready yet, or the first ones could not find each other. */
+  /** Updates the DNS entry. It includes unready instances, or the first ones could not find each other. */
   #publish(starting: readonly NodeOptions[]): void {
     const nodes = [...[...this.#running].map(({ options }) => options), ...starting];
     const hosts = new Set(nodes.map(({ listen }) => listen?.split(":")[0]));

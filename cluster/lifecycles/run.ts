@@ -1,4 +1,4 @@
-// Runs one lifecycle under load, and checks what the application saw against the goals.
+// Runs one deployment scenario under load, and checks failed calls, lost keys and timings against limits.
 
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,28 +14,28 @@ import { Traffic } from "./traffic.ts";
 /** Kubernetes and ECS send SIGKILL this long after SIGTERM. */
 const STOP_MS_MAX = 30_000;
 const WRITABLE_MS_MAX = 15_000;
-/** The load runs this long before the first change, and must write this long without failure in the end. */
+/** How long the load runs before the change, and how long writes must succeed again after it. */
 const CALM_MS = 2_000;
 
 export interface LifecycleOptions {
-  /** Given to every node. Tests raise the timeouts, so that a slow machine fails no safety check. */
+  /** Options for every node. Tests raise the timeouts, so that a slow machine fails no safety check. */
   readonly overrides?: NodeOptions;
   readonly onProgress?: (line: string) => void;
 }
 
-/** What happens to an application, and what it may cost. */
+/** A deployment scenario: a change to an application's instances, and the losses that it may cause. */
 export interface Lifecycle {
   readonly title: string;
-  /** `nothing`: no call fails and no key is lost. `calls`: no key is lost. No old value is ever allowed. */
+  /** Whether calls may fail, and whether keys may be lost. An outdated value is never allowed. */
   readonly mayLose: "nothing" | "calls" | "calls and keys";
   /** Starts the first instances. */
   readonly setUp: (platform: Platform) => Promise<Instance[]>;
-  /** Changes the instances while the load runs. */
+  /** Starts, stops or kills instances while the load runs. */
   readonly change: (platform: Platform, first: readonly Instance[]) => Promise<Observed> | Promise<void>;
 }
 
 export interface Observed {
-  /** When the replacements of crashed instances were started, on the scale of `performance.now()`. */
+  /** The `performance.now()` time at which the replacements for crashed instances were started. */
   readonly replacedMs?: number;
   readonly checks?: readonly Check[];
 }
@@ -61,7 +61,7 @@ export function runLifecycle(lifecycle: Lifecycle, options: LifecycleOptions): P
   });
 }
 
-/** Runs `use` on a new platform. If it throws or misses a goal, the result names a file with the logs. */
+/** Runs a scenario on a new platform. If it throws or a check fails, the result names a file of logs. */
 export function runOnPlatform(
   title: string,
   { overrides = {}, onProgress }: LifecycleOptions,
@@ -82,7 +82,7 @@ export function runOnPlatform(
   });
 }
 
-/** Waits until the ring consists of the serving instances, and all copies are in place. */
+/** Waits until the hash ring contains exactly the serving instances, and all data is fully replicated. */
 export async function untilSettled(platform: Platform): Promise<void> {
   let verdicts: string[] = [];
   await waitFor(
@@ -133,7 +133,7 @@ async function judge(
       ),
       check("keys lost", lost.length, lostMax),
       check("old values in the end", wrong.length, 0),
-      // A default read asks one replica, which may lag behind the write quorum on a slow machine.
+      // Not safety checks: a default read asks one replica, which may lag behind on a slow machine.
       performanceCheck("keys missed under load", missedKeys.size, lostMax),
       performanceCheck("old values read under load", staleReads.length, 0),
       check("failed starts and crashes", platform.faults.length, 0),

@@ -1,6 +1,6 @@
-// A light load of gets, sets and deletes, spread over the ready instances as by a load balancer. A ledger
-// judges every read. Unlike the load generator of the benchmarks, it tells a forgotten key from an old value:
-// a crash may cause the first, and nothing may cause the second.
+// A light load of gets, sets and deletes, spread over the ready instances as by a load balancer. Every read
+// is checked against a ledger of the writes. Lost keys and outdated values are counted separately, because a
+// crash may lose a key but must never bring back an old value.
 
 import { Prng } from "../../src/base/prng.ts";
 import { Ledger, ledgerValue } from "../../src/benchmarks/traffic/write-ledger.ts";
@@ -9,7 +9,7 @@ import type { Call, Outcome } from "./messages.ts";
 import type { Platform } from "./platform.ts";
 
 const KEYS: readonly string[] = Array.from({ length: 3_000 }, (_, index) => `key:${index}`);
-/** The load writes only these. The others keep their first value, so no later write hides their loss. */
+/** The keys that the load overwrites. The rest are written once, so no later write can hide their loss. */
 const WRITTEN_KEYS = KEYS.slice(0, 500);
 const VALUE_BYTES = 200;
 const CALL_EVERY_MS = 20;
@@ -22,12 +22,12 @@ export class Traffic {
   readonly staleReads: string[] = [];
   /** The keys that a read under load should have found, and did not. */
   readonly missedKeys = new Set<string>();
-  /** When the first write after the last failed one was acknowledged; `Infinity` while writes fail. */
+  /** The time since which writes have succeeded again after the last failure; `Infinity` while they fail. */
   writableSinceMs = 0;
   readonly #platform: Platform;
   readonly #ledger = new Ledger();
   readonly #prng = new Prng(1);
-  /** The ledger allows one write at a time for each key. */
+  /** The keys with a write in flight. The ledger that checks reads supports only one such write per key. */
   readonly #keysInFlight = new Set<string>();
   readonly #inFlight = new Set<Promise<void>>();
   #timer: NodeJS.Timeout | undefined;
@@ -102,7 +102,7 @@ export class Traffic {
     }
   }
 
-  /** A call that a signal overtakes is refused by the application. It is no call of the cache. */
+  /** Sends a call to a random instance. A call that it refuses during shutdown is not counted. */
   async #send(call: Call): Promise<Outcome> {
     const instance = this.#anyInstance();
     const outcome = await instance.call(call);

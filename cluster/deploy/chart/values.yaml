@@ -26,7 +26,7 @@ persistence:
   # Whether each node writes snapshots to a volume, so that entries survive a restart of all nodes.
   # Kubernetes does not allow changes to these three values after the installation.
   enabled: true
-  # Three times memoryMiB, plus reserve.
+  # The size of each volume. Allow three times memoryMiB, plus some headroom.
   size: 4Gi
   # The default is the cluster's default storage class.
   storageClass: ""

@@ -7,6 +7,6 @@ metadata:
   name: {{ quote $name }}
   labels: {{ include "ringhold.selector" . }}
 data:
-  # An upgrade keeps the secret of the installation.
+  # `helm upgrade` keeps the secret that was generated at installation.
   secret: {{ dig "data" "secret" (randAlphaNum 48 | b64enc) $installed | quote }}
 {{- end }}

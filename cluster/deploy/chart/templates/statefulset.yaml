@@ -49,7 +49,7 @@ spec:
             # Use the machine as the zone, so that the replicas of a key are on different machines.
             - name: RINGHOLD_ZONE
               valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
-            # The brackets suit both IPv4 and IPv6.
+            # Brackets around the IP address work for both IPv4 and IPv6.
             - { name: RINGHOLD_ADVERTISE, value: "[$(POD_IP)]:7400" }
             - { name: RINGHOLD_JOIN, value: "{{ $name }}-nodes:7400" }
             - { name: RINGHOLD_SECRET_FILE, value: /etc/ringhold/secret }
