@@ -16,7 +16,7 @@ export abstract class Callers {
   #isStopped = false;
   #active = 0;
 
-  /** @param name Of each client, before its number. */
+  /** @param name The prefix of the clients' names, to which a number is appended */
   constructor(world: World, name: string, stream: string, clients = 2) {
     this.world = world;
     this.clients = Array.from({ length: clients }, (_, index) => world.startClient(`${name}${index + 1}`));
@@ -31,12 +31,12 @@ export abstract class Callers {
     return this.#isStopped;
   }
 
-  /** Calls under way. */
+  /** The number of calls in flight. */
   get active(): number {
     return this.#active;
   }
 
-  /** Within so many milliseconds, unless all stop before. */
+  /** Runs `action` after a random delay of up to `msMax`, unless the callers have been stopped by then. */
   protected later(msMax: number, action: () => void): void {
     this.world.queue.after(this.chance.below(msMax), () => {
       if (!this.#isStopped) action();
@@ -55,12 +55,12 @@ export abstract class Callers {
     });
   }
 
-  /** A quorum read that is in the history, so that the key's replicas are compared at the end. */
+  /** Makes a quorum read and records it, so that the key's replicas are compared at the end of the run. */
   protected read(client: ClientProcess, key: string, then: (result: Settled) => void): void {
     this.record(client, { f: "get", key, read: "quorum" }, then);
   }
 
-  /** A call that is in the history. */
+  /** Makes a call and records it in the history that the checkers examine. */
   protected record(client: ClientProcess, operation: Operation, then: (result: Settled) => void): void {
     const { history, queue } = this.world;
     const id = `${client.host} ${history.operations.length}`;
@@ -71,7 +71,7 @@ export abstract class Callers {
     });
   }
 
-  /** Told with the run's events, so that a campaign shows that anything was done at all. */
+  /** Counts an event for the campaign report, which shows whether these callers did any work. */
   protected count(what: string): void {
     this.world.count(`sim: ${what}`);
   }

@@ -2,14 +2,14 @@
 
 import type { RunResult } from "./run-seed.ts";
 
-/** One seed to run. `twice`: a second time, to compare fingerprints. */
+/** One seed of one scenario. With `twice` it runs a second time, to check that it is deterministic. */
 export interface Job {
   readonly scenario: string;
   readonly seed: number;
   readonly twice: boolean;
 }
 
-/** What a run tells, in a form that crosses processes. */
+/** The result of a job, in a form that a worker process can send to its parent. */
 export interface JobResult {
   readonly scenario: string;
   readonly seed: number;
@@ -38,14 +38,14 @@ export function jobResult(result: RunResult, runs: number, failure: string): Job
 }
 
 /**
- * Every seed of every scenario. Seeds go round the scenarios, so that a campaign that is stopped has seen all
- * of them.
+ * Yields a job for every seed of every scenario. Each seed runs in all scenarios before the next seed, so a
+ * campaign that is stopped early has still covered every scenario.
  */
 export function* jobsOf(plan: {
   readonly scenarios: readonly string[];
   readonly first: number;
   readonly count: number;
-  /** Every so many seeds one is run twice; 1 for each, 0 for none. */
+  /** Every n-th seed runs twice, to check determinism. 1 means all seeds, and 0 means none. */
   readonly twiceEvery: number;
 }): Generator<Job, void> {
   const { scenarios, first, count, twiceEvery } = plan;

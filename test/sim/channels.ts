@@ -17,12 +17,12 @@ const BACKOFF_MS_MAX = 2000;
 /** A connection lost before this age counts as a failed attempt. */
 const STABLE_MS_MIN = 1000;
 
-/** A node at the other end, as it introduced itself. */
+/** The node at the other end of a connection, as it identified itself in the handshake. */
 export interface Peer {
   readonly id: MemberId;
   readonly address: string;
   readonly generation: number;
-  /** As it was when the connection opened; "" of a node without a cluster. */
+  /** The peer's cluster ID when the connection opened; "" if it had no cluster. */
   readonly genesisId: string;
 }
 
@@ -51,9 +51,9 @@ export interface ChannelsParts {
   readonly queue: EventQueue;
   readonly connections: Connections;
   readonly prng: Prng;
-  /** Does the work now, or when the process reads again. */
+  /** Runs `work` now or, if the process is paused, when it resumes. */
   accept(work: () => void): void;
-  /** A connection to a member opened on this path, or the last one closed. */
+  /** Reports that a connection to the member has opened on this path, or that the last one has closed. */
   news(member: MemberId, path: "peer" | "gossip", isUp: boolean, capabilities?: readonly string[]): void;
   /** A dial to the member was refused. */
   refused(member: MemberId): void;
@@ -61,7 +61,7 @@ export interface ChannelsParts {
   unsupported(member: MemberId, message: Message): void;
 }
 
-/** The channels of one process; a new process has new ones. */
+/** The outgoing connections and send queues of one node process. A restart discards them. */
 export class Channels {
   readonly #parts: ChannelsParts;
   readonly #epoch: number;
@@ -93,8 +93,8 @@ export class Channels {
   }
 
   /**
-   * Takes a connection that has just opened, whoever dialled. Of two processes of one member, only the later
-   * is talked to.
+   * Registers a new connection, inbound or outbound. If two processes claim the same member ID, only the
+   * connections to the later one are kept.
    */
   opened(connection: Connection, peer: Peer): void {
     const path = connection.path as "peer" | "gossip";
@@ -116,7 +116,7 @@ export class Channels {
     this.#flush(channel);
   }
 
-  /** A connection is gone. */
+  /** Handles a closed connection. */
   closed(connection: Connection): void {
     const peer = this.#peers.get(connection.id);
     if (peer === undefined) return;
@@ -131,7 +131,7 @@ export class Channels {
     this.#parts.news(peer.id, path, false);
   }
 
-  /** Cuts what is open to the member and dials again at once. */
+  /** Closes the connections to the member on this path, and dials again at once. */
   redial(member: MemberId, path: "peer" | "gossip"): void {
     const shared = this.#sharedChannel({ to: member, address: "", path });
     const channel = this.#channel({ to: member, address: "", path });
@@ -140,7 +140,7 @@ export class Channels {
     if (channel.address !== "" && !channel.isDialling) this.#dial(channel);
   }
 
-  /** Cuts everything that is open, and forgets what waits. */
+  /** Closes all connections, and drops all queued messages. */
   unlink(): void {
     for (const channel of this.#byName.values()) {
       channel.waiting = [];
@@ -158,7 +158,7 @@ export class Channels {
     const { connections, queue, accept } = this.#parts;
     for (const link of [...channel.links]) {
       connections.close(link, this.#sideOf(link));
-      // The news comes in its own turn, not in the middle of this one.
+      // Report the close in a separate event, so that the node is not re-entered during its current step.
       queue.after(0, () => {
         if (this.#isCurrent) accept(() => this.closed(link));
       });
@@ -191,7 +191,7 @@ export class Channels {
     return channel;
   }
 
-  /** Gossip goes along with data while it has no connection of its own. */
+  /** Returns the data channel if gossip should use it, because gossip has no connection of its own. */
   #sharedChannel(destination: Destination): Channel | undefined {
     if (destination.path !== "gossip" || this.#channel(destination).links.length > 0) return undefined;
     const data = this.#channel({ ...destination, path: "peer" });
@@ -244,7 +244,8 @@ export class Channels {
             channel.isDialling = false;
             const peer = connection.sides[1].endpoint.id as MemberId;
             if (channel.to !== "" && channel.to !== peer) failed();
-            // A seed named by address only: what waits for it goes out under its name.
+            // A seed node was dialled by address only. Its ID is now known, so requeue its messages under the
+            // ID.
             else if (channel.to === "") this.#handOver(channel, peer);
           });
         },
@@ -252,7 +253,7 @@ export class Channels {
     );
   }
 
-  /** A host has the name of its node. */
+  /** Moves the messages queued for an address to the channel of the member that answered there. */
   #handOver(channel: Channel, peer: MemberId): void {
     const named = this.#channel({ to: peer, address: channel.address, path: channel.path });
     named.waiting.push(...channel.waiting.splice(0));

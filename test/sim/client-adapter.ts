@@ -9,13 +9,13 @@ import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import type { Change, ReadMode, WriteMode } from "../../src/core/messages/values.ts";
 import type { Now } from "../../src/core/state-machine.ts";
 
-/** One call of an application. Values are texts. */
+/** One cache call by an application. All values are strings. */
 export type Operation =
   | {
       readonly f: "get";
       readonly key: string;
       readonly read: ReadMode;
-      /** Whether the version is told as well. */
+      /** Whether the result includes the entry's version. */
       readonly wantsVersion?: true;
       readonly readFrom?: "nearest" | undefined;
     }
@@ -27,26 +27,26 @@ export type Operation =
       /** 0 for no expiry. */
       readonly ttlMs: number;
       readonly condition: "none" | "absent" | "present" | "version";
-      /** With the condition `version`: that, and the value that was read with it. */
+      /** For the condition `version`: the expected version, and the value that was read with it. */
       readonly ifVersion?: number;
       readonly expected?: string;
     }
   | { readonly f: "delete"; readonly key: string; readonly write: WriteMode }
   | { readonly f: "touch"; readonly key: string; readonly ttlMs: number; readonly write: WriteMode }
-  /** All keys, and how many there are; `key` is "". Reads of no mode. */
+  /** Lists or counts all keys. `key` is "", and there is no read mode. */
   | { readonly f: "scan" | "count"; readonly key: string }
   /** Removes everything; `key` is "". */
   | { readonly f: "clear"; readonly key: string; readonly write: WriteMode }
   | { readonly f: "increment"; readonly key: string; readonly by: number; readonly write: WriteMode };
 
-/** The right to load a value, and where it was given. */
+/** The answer to a request for a load lease (the right to load a missing key), and the node that gave it. */
 export interface Claim {
   readonly status: "fresh" | "taken" | "yours";
   readonly version: number;
   readonly address: string;
 }
 
-/** What loading through the cache consists of (`loaders.ts`). The tag of a key is the key. */
+/** The steps of read-through loading (`loaders.ts`). Each key is tagged with its own name. */
 export type LoadOperation =
   | { readonly f: "claim"; readonly key: string; readonly waitMs: number; readonly isEarly: boolean }
   | { readonly f: "release"; readonly key: string; readonly claim: Claim; readonly restMs: number }
@@ -57,33 +57,35 @@ export type LoadOperation =
       readonly claim: Claim;
       readonly ttlMs: number;
     }
-  /** `version`: as in `InvalidateUpToRequest`; left out for the one step of released clients. */
+  /** `version` is as in `InvalidateUpToRequest`. Omit it to invalidate in one step, as older clients do. */
   | { readonly f: "invalidate"; readonly key: string; readonly version?: number };
 
-/** What an account is to hold: `undefined` for what is there. Version 0: nothing was there. */
+/**
+ * One key of a transaction. An `undefined` value leaves it unchanged, and version 0 expects it to be absent.
+ */
 export interface CommitItem {
   readonly key: string;
   readonly ifVersion: number;
   readonly value: string | undefined;
 }
 
-/** Changes all of the keys or none (`transfers.ts`). */
+/** Commits a transaction: changes all of the keys or none (`transfers.ts`). */
 export interface CommitOperation {
   readonly f: "commit";
-  /** That of its record. */
+  /** The key of the transaction's commit record. */
   readonly key: string;
   readonly isWriting: boolean;
   readonly items: readonly CommitItem[];
 }
 
-/** What a machine that wants a lock has to know or to change (`lockers.ts`). */
+/** A request made by the state machine of a distributed lock (`lockers.ts`). */
 export interface LockOperation {
   readonly f: "lock";
   readonly key: string;
   readonly request: LockRequest;
 }
 
-/** Any write, as it is sent (`collection-callers.ts`). */
+/** A write of any kind, given in its wire form (`collection-callers.ts`). */
 export interface WriteOperation {
   readonly f: "write";
   readonly key: string;
@@ -102,12 +104,12 @@ export type Settled =
       readonly value: string | undefined;
       readonly outcome: boolean | number | undefined;
       readonly keys?: readonly string[];
-      /** Of a get that wants it; 0 when nothing is there. */
+      /** The entry's version, if the get asked for it; 0 for a miss. */
       readonly version?: number;
       readonly claim?: Claim;
       /** The bytes of a hash, set or sorted set that a get has found. */
       readonly collection?: Uint8Array;
-      /** Of what a machine that wants a lock has asked. */
+      /** The answer to a lock request. */
       readonly lock?: LockAnswer;
     }
   | {
@@ -125,7 +127,7 @@ export type ClientInput =
       readonly operation: Operation | SpecialOperation;
       readonly timeoutMs: number;
     }
-  /** Gets of one moment: as many calls, of which `call` is the first and the others follow. */
+  /** A multi-key get. Each key is a call of its own, numbered consecutively from `call`. */
   | {
       readonly kind: "gets";
       readonly call: number;
@@ -137,7 +139,7 @@ export type ClientInput =
       readonly kind: "link";
       readonly address: string;
       readonly isUp: boolean;
-      /** Of a node of an earlier release. */
+      /** The negotiated capabilities, if the node runs an earlier release. */
       readonly capabilities?: readonly string[];
     }
   | { readonly kind: "message"; readonly address: string; readonly message: ClientReply };

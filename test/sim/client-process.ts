@@ -29,12 +29,12 @@ export class ClientProcess implements Endpoint {
   readonly host: string;
   readonly id: string;
   readonly role = "client" as const;
-  /** Counts the processes that there have been. */
+  /** The number of the current process. It rises with each restart of the client. */
   epoch = 1;
   readonly isRunning = true;
 
   readonly loop: ProcessLoop;
-  /** For how long its machine has been asleep in all. */
+  /** The total time for which the client's machine has been suspended. */
   sleptMs = 0;
   readonly #env: ClientEnvironment;
   readonly #create: (loop: ProcessLoop, epoch: number) => ClientMachine;
@@ -63,8 +63,8 @@ export class ClientProcess implements Endpoint {
   }
 
   /**
-   * The process is to die the next time it has something to say to several nodes, when only the first of them
-   * have been told. Another one starts in its place.
+   * Makes the client crash the next time it sends to several nodes, after only some of the messages have gone
+   * out. A new process then replaces it.
    */
   dieBetweenNodes(): void {
     this.#isDying = true;
@@ -80,7 +80,7 @@ export class ClientProcess implements Endpoint {
     this.#dialling.clear();
     const calls = [...this.#calls.values()];
     this.#calls.clear();
-    // Whoever waited for them cannot know.
+    // The callers of the pending calls cannot know whether those were applied.
     const message = "The client died";
     const settled = { ok: false, code: "ERR_CLOSED", message, applied: "maybe" } as const;
     this.#env.queue.after(0, () => {
@@ -94,7 +94,7 @@ export class ClientProcess implements Endpoint {
     return this.loop.isResponsive;
   }
 
-  /** Calls that have not settled. */
+  /** The number of calls in flight. */
   get pending(): number {
     return this.#calls.size;
   }
@@ -109,7 +109,7 @@ export class ClientProcess implements Endpoint {
     this.loop.accept(() => this.#step({ kind: "call", call, operation, timeoutMs }));
   }
 
-  /** Reads keys at one moment; each is a call. */
+  /** Reads several keys at once. Each key gets its own result. */
   getMany(
     keys: readonly string[],
     options: { readonly read: ReadMode; readonly timeoutMs: number },
@@ -129,7 +129,7 @@ export class ClientProcess implements Endpoint {
     this.loop.release(() => {});
   }
 
-  /** The machine falls asleep. Returns what wakes it up. */
+  /** Suspends the client's machine. Returns a function that resumes it. */
   sleep(sleep: Sleep): () => void {
     const sinceMs = this.#env.queue.nowMs;
     this.loop.fallAsleep(sleep);
@@ -139,7 +139,7 @@ export class ClientProcess implements Endpoint {
     };
   }
 
-  /** As in the real client: the cluster of its open connections. */
+  /** The cluster ID of the client's open connections, as in the real client; "" if there are none. */
   get genesisId(): string {
     return this.#links.values().next().value?.genesisId ?? "";
   }
@@ -151,7 +151,7 @@ export class ClientProcess implements Endpoint {
   called(): void {}
 
   opened(): void {
-    // The dial's own callback has the address.
+    // Nothing to do: the callback passed to `dial` registers the connection, because it knows the address.
   }
 
   received(connection: Connection, _side: SideIndex, messages: readonly Message[]): void {

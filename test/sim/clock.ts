@@ -8,10 +8,11 @@ import type { Now } from "../../src/core/state-machine.ts";
 export const EPOCH_MS = 1_800_000_000_000;
 
 /**
- * What is left of time to a machine that stands still, when it goes on. `suspended`: a laptop whose lid was
- * shut. Its monotonic clock has stood still, and others have not. `paused`: a virtual machine that was held
- * up, or moved. All its clocks have stood still, and its wall clock has been set before it goes on. `saved`:
- * the same, and nobody has set the wall clock yet.
+ * The ways in which a machine can be stopped, which differ in how its clocks behave:
+ * - `suspended`: a closed laptop. Only the monotonic clock stops.
+ * - `paused`: a paused or migrated virtual machine. All clocks stop, and the wall clock is corrected before
+ *   the machine resumes.
+ * - `saved`: like `paused`, but the machine resumes before its wall clock is corrected.
  */
 export type Sleep = "suspended" | "paused" | "saved";
 
@@ -21,15 +22,13 @@ export class HostClock {
   monoOffsetMs = 0;
   /** Whether the wall clock has ever been wrong. */
   wasOff = false;
-  /**
-   * How far off the wall clock is when nothing is wrong with it: no two machines agree to the millisecond.
-   */
+  /** The normal error of the wall clock without any fault: no two machines agree to the millisecond. */
   readonly #usualErrorMs: number;
   #wallOffsetMs = 0;
   /** Relative speed error of the wall clock: 0.0002 is 200 parts per million fast. */
   #drift = 0;
   #driftSinceMs = 0;
-  /** What the process goes by, made at its first look (src/io/clock.ts). */
+  /** The clock that the process reads (src/io/clock.ts). Created on first use. */
   #steady: SuspendAwareClock | undefined;
   /** Added to virtual time to give the clock that runs on while the machine is suspended. */
   #bootOffsetMs = 0;
@@ -40,7 +39,7 @@ export class HostClock {
     this.#usualErrorMs = usualErrorMs;
   }
 
-  /** Another process begins, which knows nothing of how the machine slept. */
+  /** Resets the clock state for a new process, which knows nothing of earlier suspensions. */
   restart(): void {
     this.#steady = undefined;
     this.#asleep = undefined;
@@ -54,17 +53,17 @@ export class HostClock {
     return { monoMs: this.#steady.read(monoMs, wallMs), wallMs };
   }
 
-  /** When the process's monotonic clock will show this, in virtual time. */
+  /** Returns the virtual time at which the process's monotonic clock will read `monoMs`. */
   worldMsAt(monoMs: number): number {
     return monoMs - this.monoOffsetMs - (this.#steady?.sleptMs ?? 0);
   }
 
-  /** The machine stands still from now on. */
+  /** Suspends the machine at the virtual time `worldMs`. */
   fallAsleep(worldMs: number, sleep: Sleep): void {
     this.#asleep = { sinceMs: worldMs, sleep };
   }
 
-  /** It goes on. Returns for how long it stood still without a trace in the process's monotonic clock. */
+  /** Resumes the machine. Returns how many ms of the suspension the process cannot detect. */
   wakeUp(worldMs: number): number {
     if (this.#asleep === undefined) return 0;
     const { sinceMs, sleep } = this.#asleep;
@@ -87,7 +86,7 @@ export class HostClock {
     );
   }
 
-  /** By how many ms the wall clock is further off than usual. */
+  /** Returns the wall clock's error in ms, beyond its normal error. */
   errorMs(worldMs: number): number {
     return this.wallMs(worldMs) - (EPOCH_MS + worldMs) - this.#usualErrorMs;
   }
@@ -98,7 +97,7 @@ export class HostClock {
     this.wasOff = true;
   }
 
-  /** Sets the wall clock right, and keeps it right. */
+  /** Corrects the wall clock, and stops its drift. */
   correct(): void {
     this.#wallOffsetMs = 0;
     this.#drift = 0;

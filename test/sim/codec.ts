@@ -9,23 +9,23 @@ export type Role = "node" | "client";
 
 export interface Codec {
   encode(messages: readonly Message[]): Uint8Array;
-  /** @throws {Violation} when the bytes are refused */
+  /** @throws {Violation} when the bytes cannot be decoded */
   decode(bytes: Uint8Array, path: Path, from: Role): readonly Message[];
 }
 
-/** A frame on its way. */
+/** A frame in transit. */
 export interface Frame {
   readonly messages: readonly Message[];
-  /** `undefined` of one that the codec is left out of. */
+  /** The encoded frame; `undefined` if this frame bypasses the codec. */
   readonly bytes: Uint8Array | undefined;
 }
 
-/** One frame in so many is compared in full. */
+/** Every n-th frame is decoded again and compared with the original messages. */
 const COMPARED_EVERY = 16;
 
 /**
- * Turns messages into bytes and back with the given codec. Long campaigns may do so with every `every`-th
- * frame only: a quarter of their time is the codec's.
+ * Encodes and decodes messages with the given codec. Encoding takes a quarter of a run's time, so long
+ * campaigns may set `every` to encode only every n-th frame.
  */
 export class CheckedCodec {
   readonly #codec: Codec;

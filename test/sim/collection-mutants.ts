@@ -6,7 +6,7 @@ import type { Control } from "./controls.ts";
 import type { NodeFactory } from "./node-process.ts";
 import { WrappedNode } from "./wrapped-node.ts";
 
-/** Nodes that change the writes of collections that clients send. */
+/** Returns a factory of broken nodes that apply `change` to each client write to a collection. */
 function changingWrites(change: (request: WriteRequest) => WriteRequest): NodeFactory {
   class Mutant extends WrappedNode {
     override step(input: Input, now: Now): readonly Effect[] {
@@ -22,7 +22,7 @@ function changingWrites(change: (request: WriteRequest) => WriteRequest): NodeFa
   return (...made) => new Mutant(...made);
 }
 
-/** Records 0 as the result of every operation in a batch that it receives from another node. */
+/** A broken replica that records 0 as the result of every operation in a batch from another node. */
 class ForgetfulReplica extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
     if (

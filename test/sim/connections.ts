@@ -15,9 +15,9 @@ import { checkDecodable, type Release, sharedCapabilities } from "./releases.ts"
 
 /** A process at one end of connections. */
 export interface Endpoint {
-  /** The machine it runs on, as the network knows it. */
+  /** The name of the simulated machine that the process runs on. */
   readonly host: string;
-  /** A node's member id: two hosts may claim one. A client's name. */
+  /** A node's member ID, or a client's name. Two hosts may claim the same member ID. */
   readonly id: string;
   readonly role: Role;
   /** The earlier release that it runs. @default the current build */
@@ -27,15 +27,15 @@ export interface Endpoint {
   readonly isRunning: boolean;
   /** False while paused or stalled: nothing is accepted or read. */
   readonly isResponsive: boolean;
-  /** "" while unknown. Two processes with different ones refuse each other. */
+  /** The cluster ID; "" while unknown. Processes of different clusters refuse each other. */
   readonly genesisId: string;
-  /** What it says of itself now; `undefined` of a client. */
+  /** Returns the identity that a node presents in a handshake; `undefined` for a client. */
   introduce(): NodeIdentity | undefined;
-  /** Somebody called: of interest to a node that knows no cluster. */
+  /** Reports that another node has contacted this one. A node without a cluster uses this for discovery. */
   called(by: NodeIdentity): void;
-  /** The node that this one dialled answered, and turned out to be in another cluster or in none. */
+  /** Reports that a dialled node answered, but belongs to another cluster or to none. */
   met?(node: NodeIdentity): void;
-  /** Whether this node, while it has no cluster, would join that one. @default always */
+  /** Whether this node, while it has no cluster, would join the given cluster. @default always */
   wouldJoin?(genesisId: string): boolean;
   /** A connection is ready for use. */
   opened(connection: Connection, side: SideIndex): void;
@@ -44,7 +44,7 @@ export interface Endpoint {
   closed(connection: Connection, side: SideIndex): void;
 }
 
-/** 0: who dialled. 1: who accepted. */
+/** A side of a connection: 0 dialled, and 1 accepted. */
 export type SideIndex = 0 | 1;
 
 export type DialFailure = "refused" | "timeout" | "mismatch";
@@ -54,11 +54,9 @@ interface Side {
   readonly epoch: number;
   readonly release: Release | undefined;
   isOpen: boolean;
-  /** Earliest instant at which this side's next frame may arrive: keeps the order. */
+  /** The earliest time at which this side's next frame may arrive, so that frames stay in order. */
   arrivesAfterMs: number;
-  /**
-   * Frames that the network holds back (cut or lost), oldest first, and the pause before the next attempt.
-   */
+  /** Frames that await retransmission after a network cut or packet loss, oldest first. */
   held: Frame[];
   heldBytes: number;
   retransmitMs: number;
@@ -76,7 +74,7 @@ export interface Connection {
 
 /** How long a dial waits for an answer. */
 const DIAL_TIMEOUT_MS = 1000;
-/** TCP's first retransmission after 200 ms, then twice that, and so on up to this. */
+/** The first TCP retransmission timeout. It doubles with each attempt, up to the maximum below. */
 const RETRANSMIT_MS = 200;
 const RETRANSMIT_MS_MAX = 10_000;
 /** Bytes that may wait in one direction of a stuck connection; past it the connection breaks. */
@@ -88,7 +86,7 @@ export class Connections {
   readonly #codec: CheckedCodec;
   readonly #digest: TraceDigest;
   readonly #listeners = new Map<string, Endpoint>();
-  /** Hosts without power: they neither accept nor refuse. */
+  /** Hosts without power. A connection attempt to one of them times out instead of being refused. */
   readonly #silentHosts = new Set<string>();
   readonly #open = new Map<string, Set<Connection>>();
   #nextId = 1;
@@ -132,7 +130,7 @@ export class Connections {
         if (dialler.epoch === epoch && dialler.isRunning) outcome.onFailure(why);
       });
     };
-    // An address that was never listened at: its machine is up and refuses.
+    // An address on which no process ever listened refuses the connection.
     const acceptor = this.#listeners.get(target.address);
     if (acceptor === undefined) {
       fail("refused", 1);
@@ -140,7 +138,7 @@ export class Connections {
     }
     const there = () => this.#network.delayMs(dialler.host, acceptor.host, target.path);
     const back = () => this.#network.delayMs(acceptor.host, dialler.host, target.path);
-    // TCP's greeting and ours: two round trips.
+    // Connecting takes two round trips: the TCP handshake, then Ringhold's own.
     const toMs = there() + back() + there();
     const backMs = back();
     this.#queue.after(toMs, () => {
@@ -180,8 +178,8 @@ export class Connections {
   }
 
   /**
-   * Calls whoever listens at the address, and hangs up. `onAnswer` hears what that one said of itself, or
-   * `undefined` when nobody answered. It is not called when the calling process ends first.
+   * Connects to the address, exchanges identities and disconnects. `onAnswer` receives the other node's
+   * identity, or `undefined` if there was no answer. It is not called if the calling process exits first.
    */
   call(caller: Endpoint, address: string, onAnswer: (who: NodeIdentity | undefined) => void): void {
     const { epoch } = caller;
@@ -223,13 +221,13 @@ export class Connections {
     else this.#sendLoosely(connection, from, frame);
   }
 
-  /** This side closes; the other hears of it if the network lets it. */
+  /** Closes one side of the connection. The other side is notified, unless the network is cut. */
   close(connection: Connection, from: SideIndex): void {
     this.#closeSide(connection, from);
     this.#tellClosed(connection, from);
   }
 
-  /** Breaks every connection of a process that goes on running: both sides hear of it. */
+  /** Resets every connection of a running process. Both sides are notified. */
   reset(endpoint: Endpoint): void {
     for (const connection of [...(this.#open.get(endpoint.host) ?? [])]) {
       const index: SideIndex = connection.sides[0].endpoint === endpoint ? 0 : 1;
@@ -237,7 +235,7 @@ export class Connections {
     }
   }
 
-  /** The process at one end is gone. `isSilent`: nobody is told. */
+  /** Closes the connections of an exited process. With `isSilent`, the other sides are not notified. */
   abandon(endpoint: Endpoint, isSilent: boolean): void {
     for (const connection of [...(this.#open.get(endpoint.host) ?? [])]) {
       for (const index of [0, 1] as const) {
@@ -276,13 +274,13 @@ export class Connections {
     this.#open.get(side.endpoint.host)?.delete(connection);
   }
 
-  /** FIN or RST: takes one delay, is lost in a cut. */
+  /** Sends a FIN or RST to the other side. It takes one network delay, and is lost if the network is cut. */
   #tellClosed(connection: Connection, from: SideIndex): void {
     const to: SideIndex = from === 0 ? 1 : 0;
     const source = connection.sides[from].endpoint;
     const target = connection.sides[to];
     if (this.#network.isCut(source.host, target.endpoint.host)) return;
-    // Behind everything that this side has sent and that is not stuck.
+    // The close arrives after all frames that this side has sent, except those awaiting retransmission.
     const delayMs = this.#network.delayMs(source.host, target.endpoint.host, connection.path);
     const atMs = Math.max(this.#queue.nowMs + delayMs, connection.sides[from].arrivesAfterMs + 0.001);
     this.#queue.at(atMs, () => {
@@ -306,7 +304,7 @@ export class Connections {
         this.#arrive(connection, from, frame);
         return;
       }
-      // Held back while this side lives; a closed side's frames are lost with its socket.
+      // Queue the frame for retransmission, unless the sender has closed its socket.
       if (!side.isOpen) return;
       side.held.push(frame);
       side.heldBytes += size();
@@ -335,7 +333,7 @@ export class Connections {
     });
   }
 
-  /** The connection breaks under its user: too much is stuck, or somebody between reset it. */
+  /** Aborts the connection and notifies both sides, after a send buffer overflow or an injected reset. */
   #breakSide(connection: Connection, index: SideIndex): void {
     const side = connection.sides[index];
     this.#closeSide(connection, index);
@@ -349,7 +347,7 @@ export class Connections {
     for (let copy = 0; copy < copies; copy++) {
       if (this.#network.isLost(source, target, connection.path, () => this.#codec.sizeOf(frame))) continue;
       const delayMs = this.#network.delayMs(source, target, connection.path);
-      // Not before the other side knows of the connection.
+      // A frame must not arrive before the receiver knows of the connection.
       const atMs = Math.max(this.#queue.nowMs + delayMs, connection.sides[from].arrivesAfterMs + 0.001);
       this.#queue.at(atMs, () => {
         if (!this.#network.isCut(source, target)) this.#arrive(connection, from, frame);
@@ -366,8 +364,8 @@ export class Connections {
     }
     if (!side.isOpen) {
       this.#answerReset(connection, to);
-      // Between nodes a late frame of a closed connection is let through in the harsh mode, as if it had been
-      // read before.
+      // In `datagram` mode, a frame between nodes is delivered even after the connection has closed, as if it
+      // had been read just before.
       const isLate = this.#network.profile.mode === "datagram" && connection.path !== "client";
       if (!isLate) return;
     }
@@ -378,7 +376,7 @@ export class Connections {
     side.endpoint.received(connection, to, this.#codec.decode(frame, connection.path, sender));
   }
 
-  /** A frame for a connection that this host does not know: a host with power answers with RST. */
+  /** Answers a frame for an unknown connection with a RST, unless the host has no power. */
   #answerReset(connection: Connection, at: SideIndex): void {
     const { endpoint } = connection.sides[at];
     const from: SideIndex = at === 0 ? 1 : 0;
@@ -411,8 +409,8 @@ function newSide(endpoint: Endpoint): Side {
 }
 
 /**
- * What the handshake checks: a node without a genesis id may learn it by dialling; nobody talks to one that
- * has none.
+ * The handshake's cluster check. The acceptor must have a cluster ID. The dialler must have the same one, or
+ * have none and be willing to join.
  */
 function isSameCluster(dialler: Endpoint, acceptor: Endpoint): boolean {
   if (acceptor.genesisId === "") return false;

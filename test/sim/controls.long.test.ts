@@ -5,12 +5,12 @@ import { CONTROLS } from "./controls.ts";
 import { type RunResult, runOnce } from "./run-seed.ts";
 import { scenarioNamed } from "./scenarios/index.ts";
 
-/** A broken variant that survives this many seeds shows that the checkers do not see it. */
+/** A mutant (a deliberately broken build) that survives this many seeds counts as undetected. */
 const SEEDS_MAX = 40;
 
 /**
- * Seeds that caught a mutant only after others had not. Trying them first saves the search. If a change of
- * the code makes one miss, the test only takes longer.
+ * For each mutant, a seed that is known to catch it, which is tried first to save time. If a code change
+ * makes that seed miss, the test only takes longer.
  */
 const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "early-ack": 3,
@@ -38,7 +38,7 @@ beforeAll(async () => {
 describe("the checkers", () => {
   test.each(CONTROLS)("catch $name: $title", ({ name, scenario, overrides, catches, firstSeed = 1 }) => {
     const seeds = Array.from({ length: SEEDS_MAX }, (_, index) => firstSeed + index);
-    // Full stores take longer to simulate: only the mutants that ask for them get them.
+    // Full stores are slow to simulate, so they are off unless the mutant asks for them.
     const options = { hashes, overrides: { isFull: false, ...overrides } };
 
     let caught: RunResult | undefined;

@@ -24,14 +24,14 @@ export interface Control {
   readonly name: string;
   readonly title: string;
   readonly overrides: Partial<WorldOptions>;
-  /** The scenario in which it must be caught, and the invariants that may catch it. */
+  /** The scenario that must catch the mutant, and the invariants whose violation counts as catching it. */
   readonly scenario: string;
   readonly catches: readonly string[];
   /** @default 1 */
   readonly firstSeed?: number;
 }
 
-/** Says `written` as soon as a set arrives, before anything was replicated. */
+/** A broken node that acknowledges a set as soon as it arrives, before replicating it. */
 class EarlyAcknowledger extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
     const effects = super.step(input, now);
@@ -49,7 +49,7 @@ class EarlyAcknowledger extends WrappedNode {
   }
 }
 
-/** Claims that its answers count, whatever the core says: a restarted node is believed at once. */
+/** A broken replica that always claims to be in sync, even directly after a restart. */
 class HastyReplica extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
     return super.step(input, now).map((effect): Effect => {
@@ -61,7 +61,7 @@ class HastyReplica extends WrappedNode {
   }
 }
 
-/** Takes what it has loaded for the truth: it counts at once, and learns nothing from the others. */
+/** A broken replica that trusts its snapshot: it claims to be in sync, and copies nothing from the others. */
 class StubbornReplica extends HastyReplica {
   override step(input: Input, now: Now): readonly Effect[] {
     const isCopy = input.kind === "peer" && input.message.kind === "pulled";
@@ -69,10 +69,7 @@ class StubbornReplica extends HastyReplica {
   }
 }
 
-/**
- * Copies nothing before the ring changes, and counts at once when it has: a change without rehearsal and
- * without a barrier.
- */
+/** A broken replica that copies no data before a ring change, and claims to be in sync directly after it. */
 class UnpreparedNewcomer extends HastyReplica {
   readonly #preCopies = new Set<number>();
 
@@ -92,8 +89,7 @@ class UnpreparedNewcomer extends HastyReplica {
 }
 
 /**
- * Takes a slot for copied when its source has answered, and keeps nothing of the answer: it counts with what
- * it happens to hold.
+ * A broken replica that discards the entries it copies from other replicas, but treats the copy as complete.
  */
 class EmptyCopier extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
@@ -101,14 +97,14 @@ class EmptyCopier extends WrappedNode {
   }
 }
 
-/** A copy as if its source had held nothing. */
+/** Removes all entries from a reply to a slot copy request. */
 function withoutEntries(input: Input): Input {
   if (input.kind !== "peer" || input.message.kind !== "pulled") return input;
   const { message } = input;
   return { ...input, message: { ...message, entries: [] } };
 }
 
-/** Promises whatever it is asked to, and does not remember it. */
+/** A broken Paxos acceptor that grants every prepare request, and does not remember its promises. */
 class PromiseBreaker extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
     if (input.kind !== "peer" || input.message.kind !== "promise") return super.step(input, now);
@@ -123,7 +119,7 @@ class PromiseBreaker extends WrappedNode {
   }
 }
 
-/** Takes whoever does not answer for not there, and founds a cluster without them. */
+/** A broken node that assumes that silent nodes do not exist, and founds a cluster without them. */
 class HastyFounder extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
     if (input.kind !== "looked") return super.step(input, now);
@@ -131,7 +127,7 @@ class HastyFounder extends WrappedNode {
   }
 }
 
-/** Runs each retry as a new write while a peer lacks Paxos. In a cluster of current nodes it is correct. */
+/** A broken node that runs each retry as a new write, but only while some peer lacks Paxos support. */
 class NoPaxosRepeater extends WrappedNode {
   readonly #withoutPaxos = new Set<string>();
 
@@ -144,13 +140,13 @@ class NoPaxosRepeater extends WrappedNode {
     if (input.kind !== "client" || this.#withoutPaxos.size === 0) return super.step(input, now);
     const { request } = input;
     if (request.kind !== "write" || request.attempt === 1) return super.step(input, now);
-    // Far from the numbers that the client itself gives.
+    // Use a sequence number far above those that the client assigns.
     const fresh = request.attempt * 1e6 + request.opSeq;
     return super.step({ ...input, request: withoutOperationIds(request, fresh) }, now);
   }
 }
 
-/** Goes on with quorum operations however long it has been out of touch. */
+/** A broken node that keeps serving quorum operations however long it has been cut off from the cluster. */
 class Tenacious extends WrappedNode {
   constructor(options: NodeCoreOptions, ports: NodePorts, now: Now) {
     const membership = { ...options.membership, leaseMs: Number.MAX_SAFE_INTEGER };
@@ -158,10 +154,10 @@ class Tenacious extends WrappedNode {
   }
 }
 
-/** More than this between two steps is sleep: upkeep is far more frequent. */
+/** A longer gap between two steps means that the machine was suspended: timers fire far more often. */
 const AWAKE_MS_MAX = 1_000;
 
-/** Goes by clocks that stand still while its machine sleeps, and looks at no other. */
+/** A broken node that does not notice a suspension, because it uses only a clock that stops meanwhile. */
 class Sleepwalker extends WrappedNode {
   readonly #wallOffsetMs: number;
   #lastMs: number;
@@ -174,7 +170,7 @@ class Sleepwalker extends WrappedNode {
   }
 
   override deadline(): number {
-    // Rounding must not put it before the instant at which it has come.
+    // Add a little, so that rounding cannot schedule the tick just before the deadline.
     return super.deadline() + this.#sleptMs + 0.001;
   }
 
@@ -188,7 +184,7 @@ class Sleepwalker extends WrappedNode {
   }
 }
 
-/** Says that it stored what it refused as older: order by clocks without the rule that makes it safe. */
+/** A broken replica that answers "stored" when it has rejected a write as older than its own entry. */
 class YesSayer extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
     return super.step(input, now).map((effect): Effect => {
@@ -200,7 +196,7 @@ class YesSayer extends WrappedNode {
   }
 }
 
-/** Acknowledges what it stored itself and keeps hints for: a sloppy quorum. */
+/** A broken coordinator that acknowledges a quorum write once it has stored it locally (a sloppy quorum). */
 class SloppyCoordinator extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
     if (input.kind !== "client" || input.request.kind !== "write") return super.step(input, now);
@@ -208,7 +204,7 @@ class SloppyCoordinator extends WrappedNode {
   }
 }
 
-/** Says that it keeps the records of transactions, and does not: whoever asks decides anew. */
+/** A broken node that drops transaction commit records, so that a transaction can be decided twice. */
 class Redecider extends WrappedNode {
   constructor(options: NodeCoreOptions, ports: NodePorts, now: Now) {
     const { store } = ports;
@@ -224,7 +220,7 @@ class Redecider extends WrappedNode {
   }
 }
 
-/** Tells of what is prepared as if it were done. */
+/** A broken replica that returns prepared transaction writes as if they were committed. */
 class HastyTeller extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
     return super.step(input, now).map((effect): Effect => {
@@ -237,7 +233,7 @@ class HastyTeller extends WrappedNode {
   }
 }
 
-/** Keeps what was loaded whatever has come since the load began. */
+/** A broken node that stores a loaded value even if the key was written or deleted during the load. */
 class GreedyKeeper extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
     if (input.kind === "client") return super.step({ ...input, request: withoutVersion(input.request) }, now);
@@ -251,9 +247,9 @@ function withoutVersion(request: ClientRequest): ClientRequest {
   return { ...request, change: { ...request.change, condition: "none", ifVersion: 0 } };
 }
 
-/** Is told what is invalidated while it is there, and takes no notice of what was before. */
+/** A broken node that applies new invalidations, but ignores those from before it joined or restarted. */
 class UninformedNewcomer extends WrappedNode {
-  /** Who is invalidating something: they ask first how new everything is. */
+  /** The nodes that have begun an invalidation. Its first message is a query that names no tag or prefix. */
   readonly #invalidating = new Set<string>();
 
   override step(input: Input, now: Now): readonly Effect[] {
@@ -266,7 +262,7 @@ class UninformedNewcomer extends WrappedNode {
   }
 }
 
-/** Always says this of the changes that it is asked about. */
+/** Returns a broken node that overrides these fields in its replies to near cache invalidation polls. */
 const tellerOf = (said: Partial<FollowReply>) =>
   class extends WrappedNode {
     override step(input: Input, now: Now): readonly Effect[] {
@@ -277,16 +273,16 @@ const tellerOf = (said: Partial<FollowReply>) =>
     }
   };
 
-/** A try as an operation of its own, without the instant after which it must not start. */
+/** Disguises a retry as a new operation: a new sequence number, attempt 1, and no deadline. */
 function withoutOperationIds<R extends WriteRequest | ClearRequest>(message: R, fresh: number): R {
   return { ...message, opSeq: fresh, attempt: 1, notAfter: 0 };
 }
 
-/** Gives every attempt at one kind of operation a number of its own: nodes cannot recognise a retry. */
+/** A broken client that gives each retry of one kind of operation a new ID, which defeats deduplication. */
 class ForgetfulClient implements ClientMachine {
   readonly #core: ClientMachine;
   readonly #kind: "write" | "clear";
-  /** Far from the numbers that the client itself gives. */
+  /** Starts far above the sequence numbers that the client assigns. */
   #fresh = 1e9;
 
   constructor(core: ClientMachine, kind: "write" | "clear") {
@@ -308,10 +304,10 @@ class ForgetfulClient implements ClientMachine {
   }
 }
 
-/** Takes a set for done as soon as any two replicas have it. */
+/** A broken client that treats a set as complete once any two replicas have it, even without the first. */
 class HastyWriter implements ClientMachine {
   readonly #core: ClientMachine;
-  /** By the number of the request: whom it was sent to, and who has stored it. */
+  /** By request ID: the replicas to which the write was sent, and those that have stored it. */
   readonly #sent = new Map<number, { readonly to: string[]; readonly storedBy: Set<string> }>();
 
   constructor(core: ClientMachine) {
@@ -342,7 +338,7 @@ class HastyWriter implements ClientMachine {
   }
 }
 
-/** How far a client that counts in two ways is ahead with one of them. */
+/** The offset between the two operation counters of {@link TwoMindedClient}. */
 const AHEAD = 5;
 
 class AlwaysNearestCore extends ClientCore {
@@ -352,7 +348,7 @@ class AlwaysNearestCore extends ClientCore {
   }
 }
 
-/** Numbers the sets that it sends to replicas itself apart from all other writes. */
+/** A broken client that uses one operation counter for direct writes to replicas and another for the rest. */
 class TwoMindedClient implements ClientMachine {
   readonly #core: ClientMachine;
 
@@ -374,7 +370,7 @@ class TwoMindedClient implements ClientMachine {
   }
 }
 
-/** Takes what a client has sent to it for known to the others. */
+/** A broken replica that assumes that a write sent directly by a client has reached all replicas. */
 class Trusting extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
     const effects = super.step(input, now);
@@ -400,7 +396,7 @@ const createWith =
   (options, ports, now) =>
     new Variant(options, ports, now);
 
-/** What a change of the ring without its barrier breaks. */
+/** The invariants that can fail when new replicas serve requests before they have copied their slots. */
 const RING_CATCHES = [
   "acknowledged means stored",
   "no acknowledged write lost",
@@ -443,7 +439,7 @@ export const CONTROLS: readonly Control[] = [
     title: "what was loaded from a snapshot counts at once, whatever the others hold",
     overrides: { createNode: createWith(StubbornReplica) },
     scenario: "warm",
-    // Before, it shows only as replicas that stay different.
+    // Earlier seeds detect this mutant only as replicas that never converge.
     firstSeed: 3,
     catches: ["acknowledged means stored", "no acknowledged write lost", "linearizable", "increment lost"],
   },
@@ -466,7 +462,7 @@ export const CONTROLS: readonly Control[] = [
     title: "a client takes a write for done that the key's first replica has not got",
     overrides: {
       createClient: (spec) => new HastyWriter(createDirectClient(spec)),
-      // Where frames take about the same time, the first replica has it before anybody can ask.
+      // Vary the delays. Otherwise the first replica gets the write before any read can reach it.
       network: { tailChance: 0.3 },
     },
     scenario: "calm",
@@ -545,7 +541,7 @@ export const CONTROLS: readonly Control[] = [
   {
     name: "no-news",
     title: "a node that joins or comes back is not told what was invalidated",
-    // What was invalidated is still there when a replica that knows of it has ended, and come back.
+    // Long TTLs keep invalidated values alive until a replica has restarted.
     overrides: { createNode: createWith(UninformedNewcomer), loadedMsMax: 60_000 },
     scenario: "loading",
     catches: ["no load over what is newer"],
@@ -584,7 +580,7 @@ export const CONTROLS: readonly Control[] = [
     overrides: { createNode: createWith(HastyTeller) },
     scenario: "transfers",
     catches: ["transactions are strictly serializable"],
-    // Before, it shows only as replicas that stay different.
+    // Earlier seeds detect this mutant only as replicas that never converge.
     firstSeed: 2,
   },
   {
@@ -614,7 +610,7 @@ export const CONTROLS: readonly Control[] = [
   ...WATCH_MUTANTS,
 ];
 
-/** @throws {Error} naming the controls there are */
+/** Returns the mutant with this name. @throws {Error} listing the valid names, if there is none */
 export function controlNamed(name: string): Control {
   const control = CONTROLS.find((each) => each.name === name);
   if (control === undefined)

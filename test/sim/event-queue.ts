@@ -11,7 +11,7 @@ interface Event {
   readonly run: () => void;
 }
 
-/** The one queue of a run. */
+/** The event queue that all processes of a simulation run share. */
 export class EventQueue {
   #nowMs = 0;
   #count = 0;
@@ -48,8 +48,8 @@ export class EventQueue {
   }
 
   /**
-   * Carries out the next event if it is due by `untilMs`; else moves the clock there. Says whether there was
-   * one.
+   * Runs the next event if it is due by `untilMs`, and otherwise advances the clock to `untilMs`. Returns
+   * whether an event ran.
    */
   step(untilMs: number): boolean {
     const next = this.#heap.peek();

@@ -12,14 +12,14 @@ import type { NodeProcess } from "./node-process.ts";
 import { prngFor } from "./randomness.ts";
 import type { World } from "./world.ts";
 
-/** `pick` and `other` choose among what runs at that moment: a number from 0 to 1 each. */
+/** One scheduled fault. `pick` and `other`, each from 0 to 1, select its targets when it starts. */
 export interface Fault {
   readonly kind: FaultKind;
   readonly atMs: number;
   readonly ms: number;
   readonly pick: number;
   readonly other: number;
-  /** Meaning depends on the kind: a chance, a delay, a clock error... from 0 to 1. */
+  /** The fault's severity, from 0 to 1. Each kind scales it to a probability, a delay or a clock error. */
   readonly strength: number;
 }
 
@@ -44,7 +44,7 @@ export const FAULT_KINDS = [
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
 const SLEEPS: readonly Sleep[] = ["suspended", "paused", "saved"];
-/** How long it takes until somebody sets the clocks of a machine that was saved. */
+/** The longest time until the wall clock of a restored virtual machine is corrected. */
 const CLOCK_LATE_MS_MAX = 2_000;
 
 /** Mean pause between two faults of a kind, and how long one lasts at most. */
@@ -66,21 +66,21 @@ const TIMING: Record<FaultKind, { readonly everyMs: number; readonly msMax: numb
   sleep: { everyMs: 6000, msMax: 8000 },
 };
 
-/** What may keep a node from the others for as long as it takes to evict it, where that is not long. */
+/** The faults that can isolate a node for long enough to be evicted, if the grace period is short. */
 const CUTS: readonly FaultKind[] = ["partition", "oneWay", "flaky", "flipFlop"];
-/** No fault lasts longer. */
+/** The longest duration of any fault. */
 const FAULT_MS_MAX = 8_000;
 
-/** Nodes that must stay in the cluster, and at most so many are started. */
+/** The smallest and largest cluster sizes that random leaves and joins may produce. */
 const NODES_MIN = 4;
 const NODES_MAX = 8;
 /**
- * Where two are cut off and evicted together, both their copies are given up; of so few only one may go
- * (membership/member-eviction-rules.ts).
+ * The largest cluster size when evictions are quick. In a larger cluster two isolated nodes could be evicted
+ * together, which loses two copies of a key (membership/member-eviction-rules.ts).
  */
 const NODES_MAX_EVICTING = 5;
 
-/** Draws the faults of one run, in the order of time. @param always A kind that there is in any case */
+/** Draws the faults of one run, sorted by time. @param always A kind of fault that is always enabled */
 export function drawFaults(seed: number, durationMs: number, always?: FaultKind): Fault[] {
   const chance = prngFor(seed, "faults");
   const faults: Fault[] = [];
@@ -90,7 +90,7 @@ export function drawFaults(seed: number, durationMs: number, always?: FaultKind)
     const { everyMs, msMax } = TIMING[kind];
     const paceMs = everyMs * (0.4 + 1.2 * own.float());
     for (let atMs = own.float() * paceMs; atMs < durationMs; atMs += paceMs * (0.3 + 1.4 * own.float())) {
-      // Short ones are as interesting as long ones: the square spreads them over the scales.
+      // Squaring the random number makes short faults common, while long ones still occur.
       const ms = 20 + msMax * own.float() ** 2;
       faults.push({ kind, atMs, ms, pick: own.float(), other: own.float(), strength: own.float() });
     }
@@ -111,7 +111,7 @@ export function drawNetwork(seed: number): Partial<NetworkProfile> {
   };
 }
 
-/** Puts the faults on the world's queue; returns what ends them all. */
+/** Schedules the faults. Returns a function that cancels those that have not started. */
 export function scheduleFaults(world: World, faults: readonly Fault[]): () => void {
   let isOver = false;
   for (const fault of faults) {
@@ -192,7 +192,9 @@ function apply(world: World, fault: Fault, isOver: () => boolean): void {
   }
 }
 
-/** A one-way cut that comes and goes: what Rapid (Suresh et al. 2018) shows to be hardest on gossip. */
+/**
+ * Cuts and restores one direction of a link repeatedly: a hard case for gossip (Suresh et al. 2018, Rapid).
+ */
 function flipFlop(
   world: World,
   link: { readonly from: string; readonly to: string; readonly untilMs: number; readonly everyMs: number },
@@ -208,7 +210,7 @@ function revive(world: World, node: NodeProcess, strength: number): void {
     world.restart(node.id, strength < 0.15 ? `${node.id}:${7500 + world.nodes.size}` : undefined);
 }
 
-/** Every node that ever started and has not left runs, is in the ring, and has filled its slots. */
+/** Whether every node that has not left is running, is in the ring, and has copied all its slots. */
 export function isMemoryComplete(world: World): boolean {
   for (const node of world.nodes.values()) {
     if (node.hasLeft) continue;
@@ -221,15 +223,14 @@ export function isMemoryComplete(world: World): boolean {
 }
 
 /**
- * Whether a node that is cut off may be evicted before the cut ends. What it holds is then given up, so it
- * must not happen while another one has lost its memory: the two would be more copies than a majority can do
- * without.
+ * Whether an isolated node may be evicted before a network cut ends. An eviction discards the node's data. If
+ * another node restarts empty at the same time, a majority of a key's copies can be lost.
  */
 function evictsSoon(world: World): boolean {
   return world.running.some(({ options }) => (options?.membership.deadGraceMs ?? 0) <= FAULT_MS_MAX);
 }
 
-/** Nothing is cut, and nobody doubts that anybody in the ring is alive. */
+/** Whether all running nodes can reach each other, and consider every ring member alive. */
 function isEverybodyInTouch(world: World): boolean {
   const { running, network } = world;
   return running.every(
@@ -245,7 +246,9 @@ function hasWrongClock(world: World): boolean {
   return [...world.nodes.values()].some(({ loop }) => Math.abs(loop.clock.errorMs(world.nowMs)) > 1);
 }
 
-/** A node, and in half of the cases what else may run on its machine: another node, and clients. */
+/**
+ * Picks the processes on one machine: a node and, in half of the cases, possibly another node and clients.
+ */
 function machineOf(world: World, { pick, other }: Fault): string[] {
   const prng = prngFor(world.seed, `machine ${pick} ${other}`);
   const nodes = prng.shuffled(world.running.map(({ id }) => id as string));
@@ -253,7 +256,7 @@ function machineOf(world: World, { pick, other }: Fault): string[] {
   return [...nodes.slice(0, 1 + prng.below(2)), ...[...world.clients.keys()].filter(() => prng.chance(0.4))];
 }
 
-/** Two groups of all hosts, clients too. */
+/** Splits all nodes and clients into two random groups. */
 function split(world: World, { pick, other }: Fault): [string[], string[]] {
   const hosts = [...world.running.map(({ id }) => id as string), ...world.clients.keys()];
   const groups: [string[], string[]] = [[], []];

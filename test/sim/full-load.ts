@@ -1,5 +1,5 @@
 // Keeps stores full and keys expiring, the normal state of a cache, in half of the seeds of every scenario.
-// Filler keys share slots with the checked keys, so the floors of those slots keep rising.
+// Filler keys share hash slots with the checked keys, so entries are constantly evicted from those slots.
 //
 // Some hot keys are written once and then only read. Invariant: while the cluster is healthy, no replica
 // evicts a key that is in use on another replica.
@@ -13,25 +13,25 @@ import { Violation } from "./violation.ts";
 import type { World } from "./world.ts";
 
 const STORE_BYTES = 256 * 1024;
-/** A store's memory is written once in some five seconds. */
+/** The size of a filler value. Fillers replace a store's contents about every five seconds. */
 const FILLER_BYTES = 3_000;
 const FILLER_PAUSE_MS_MAX = 80;
-/** Scenarios that wait for minutes go on at a tenth of that pace, or a seed would take minutes too. */
+/** After this time, fillers are written at a tenth of the rate, so that long scenarios stay cheap to run. */
 const FAST_MS = 60_000;
-/** Written at the start: enough to fill the stores of five nodes. */
+/** The number of filler keys written at the start: enough to fill the stores of five nodes. */
 const FIRST_FILLERS = 140;
-/** Long keys, so that few tombstones overflow their share. */
+/** Expiring keys are long, so that a few tombstones exceed the memory reserved for tombstones. */
 const EXPIRING_KEY_BYTES = 400;
 const HOT_READS: readonly ReadMode[] = ["one", "one", "quorum"];
 const HOT_PAUSE_MS_MAX = 500;
-/** After trouble, until all replicas have heard of the uses again. */
+/** The time after a fault until all replicas know again which keys are being read. */
 const RECOVERY_MS = 3_000;
 
 export function drawsFullStores(seed: number): boolean {
   return seed % 2 === 0;
 }
 
-/** In a third of the seeds some nodes have far more memory: their queues do not turn when the others' do. */
+/** Returns a node's memory limits. In a third of the seeds, some nodes have far more and evict much later. */
 export function fullStoreOf(
   seed: number,
   host: string,
@@ -41,14 +41,14 @@ export function fullStoreOf(
   return { bytesMax: STORE_BYTES * (isLarge ? 32 : 1), tombstoneShare };
 }
 
-/** They are in no history. */
+/** Whether the key only serves to fill the stores. Such keys are not recorded in the history. */
 export function isFiller(key: string): boolean {
   return key.includes("}fill:");
 }
 
 /**
- * Counters, accounts and keys that a scenario must find again are pinned, as an application would pin them.
- * So are the odd-numbered ones of the other keys.
+ * Whether the key is pinned (exempt from eviction) when stores are full. This applies to counters, accounts,
+ * keys that a scenario must find again, and the odd-numbered ones among the other checked keys.
  */
 export function isPinnedWhenFull(key: string): boolean {
   if (isFiller(key) || key.startsWith("hot-")) return false;
@@ -56,9 +56,9 @@ export function isPinnedWhenFull(key: string): boolean {
 }
 
 export class FullLoad extends Callers {
-  /** Share of the fillers that are read once, which takes them to the main queue and makes that turn. */
+  /** The share of filler keys that are read once. A read moves a key to the main eviction queue. */
   readonly #readShare: number;
-  /** By hot key: since when every read has found it, and when the last one began. */
+  /** For each hot key: since when every read has been a hit, and when the last read began. */
   readonly #inUse = new Map<string, { readonly sinceMs: number; readonly lastMs: number }>();
   readonly #client: ClientProcess;
   #written = 0;
@@ -109,7 +109,7 @@ export class FullLoad extends Callers {
     });
   }
 
-  /** In the slot of a key that callers have used, of a lock, or in any. */
+  /** Returns a new filler key. Most share a hash slot with a checked key or with a lock. */
   #fillerKey(): string {
     const number = ++this.world.fillersWritten;
     const used = this.chance.pick(this.world.history.operations)?.operation.key || "w";

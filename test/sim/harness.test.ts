@@ -107,7 +107,7 @@ describe("Connections", () => {
       world.crash("b", isSilent);
       world.run(100);
 
-      // A refused dial is news too, so a dead process may be reported more than once.
+      // Each refused dial is reported too, so a dead process may be reported as down more than once.
       expect(new Set(core("a").news)).toEqual(new Set(isSilent ? ["up"] : ["up", "down"]));
     }
   });

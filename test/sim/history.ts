@@ -11,20 +11,20 @@ import type { Operation, Settled } from "./client-adapter.ts";
 
 export interface Recorded {
   readonly id: number;
-  /** The caller: at most one operation at a time. */
+  /** The caller's name. Each caller has at most one operation in flight. */
   readonly caller: string;
   /** Host of the client that carried it. */
   readonly host: string;
   readonly operation: Operation;
-  /** Virtual ms. */
+  /** When the call began, in virtual ms. */
   readonly callMs: number;
-  /** Virtual ms; Infinity while under way. For an info, when the caller gave up. */
+  /** When the call returned or the caller gave up, in virtual ms. Infinity while it is in flight. */
   returnMs: number;
   type: "ok" | "fail" | "info" | "open";
-  /** For an ok. */
+  /** The value that a successful get returned. */
   value: string | undefined;
   outcome: boolean | number | undefined;
-  /** For a scan that is ok. */
+  /** The keys that a successful scan returned. */
   keys?: readonly string[];
   code: ErrorCode | undefined;
 }
@@ -65,7 +65,7 @@ export class History {
   }
 
   /**
-   * Operations by key, each list in the order of calls, those that change all keys among them. Keys in the
+   * Groups the operations by key, in call order. A `clear` appears in every key's list. The keys are in the
    * order of their first use.
    */
   byKey(): Map<string, Recorded[]> {
@@ -89,7 +89,7 @@ export class History {
   }
 }
 
-/** One line of a history, for messages. */
+/** Formats an operation as one line, for failure messages. */
 export function describeRecorded(recorded: Recorded): string {
   const { operation, type } = recorded;
   const arg =

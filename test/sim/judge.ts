@@ -17,25 +17,23 @@ import { checkLookersAtRest, judgeLookers } from "./lookers.ts";
 import { Violation } from "./violation.ts";
 import type { World } from "./world.ts";
 
-/** What the scenario's faults leave of the promises. */
+/** The guarantees to check at the end of a run. A scenario relaxes those that its faults may break. */
 export interface Promises {
-  /** Quorum writes and quorum reads of registers: linearizable. @default true */
+  /** Whether quorum reads and writes of plain keys must be linearizable. @default true */
   readonly isLinearizable?: boolean;
-  /** Reads, of one replica too, see every acknowledged quorum write. @default false */
+  /** Whether even single-replica reads must see every acknowledged quorum write. @default false */
   readonly isReadOneCurrent?: boolean;
-  /**
-   * Increments of shared counters are exact: only while the acting primary does not change. @default false
-   */
+  /** Whether shared counters must lose no increment. Needs an unchanging coordinator. @default false */
   readonly isSharedCounterExact?: boolean;
-  /** How late an expired value may be read. @default 1000 */
+  /** How long after its expiry a value may still be read. @default 1000 */
   readonly expiryAllowanceMs?: number;
-  /** Time to come to rest. @default 60000 */
+  /** The time that the cluster gets to stabilize after the faults stop. @default 60000 */
   readonly settleMs?: number;
-  /** Time for replicas to agree after that. @default 30000 */
+  /** The time that replicas get to converge once the cluster is stable. @default 30000 */
   readonly convergeMs?: number;
 }
 
-/** Stops callers and faults, waits for rest and agreement, reads everything, judges everything. */
+/** Ends a run: stops callers and faults, waits for convergence, reads every key and checks the history. */
 export function finish(world: World, promises: Promises = {}): void {
   restoreService(world, promises);
   judge(world, promises);
@@ -57,7 +55,7 @@ export function restoreService(world: World, promises: Promises = {}): void {
   readEverything(world);
 }
 
-/** Waits until all natural replicas of every key that was used hold the same. */
+/** Waits until, for every key in the history, all replicas hold the same entry. */
 function awaitAgreement(world: World, { convergeMs = 30_000 }: Promises): void {
   const boundMs = convergeMs;
   const keys = [...world.history.byKey().keys()];
@@ -90,7 +88,7 @@ export function readEverything(world: World): void {
 
 const GIVEN_UP = "sim: search given up";
 
-/** @throws {Violation} at the first broken promise */
+/** Runs the history checkers on every key. @throws {Violation} at the first violated guarantee */
 export function judge(world: World, promises: Promises): void {
   const registers = new Map<string, Recorded[]>();
   const expiring = new Map<string, Recorded[]>();
@@ -125,7 +123,7 @@ export function judge(world: World, promises: Promises): void {
   }
 }
 
-/** Histories without asynchronous writes, and without reads of one replica. */
+/** Drops the keys that had asynchronous writes, and the single-replica reads of the other keys. */
 function quorumOnly(byKey: ReadonlyMap<string, readonly Recorded[]>): Map<string, Recorded[]> {
   const result = new Map<string, Recorded[]>();
   for (const [key, operations] of byKey) {

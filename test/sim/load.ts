@@ -46,9 +46,7 @@ export function readLoadedKeys(
   );
 }
 
-/**
- * Begins to read every loaded key, and does not wait: what comes back is judged with the rest of the history.
- */
+/** Starts a read of every preloaded key without waiting. The results are checked with the history. */
 export function beginReadingLoadedKeys(
   world: World,
   client: ClientProcess,
@@ -64,10 +62,7 @@ export function beginReadingLoadedKeys(
   );
 }
 
-/**
- * Carries out the operations, all under way at once, each under its own caller's name, and waits for the
- * last.
- */
+/** Starts all operations concurrently, each as a separate caller, and waits until all have finished. */
 function callAll(world: World, client: ClientProcess, operations: readonly Operation[]): Recorded[] {
   let left = operations.length;
   const all = operations.map((operation) => {

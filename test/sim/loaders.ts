@@ -19,9 +19,9 @@ const FAILED_REST_MS = 500;
 
 interface Sourced {
   readonly key: string;
-  /** What the source says. */
+  /** The key's current value in the data source. */
   number: number;
-  /** What the source said at least when the last acknowledged deletion or invalidation began. */
+  /** The lowest value that a read may return: the source's value at the last acknowledged invalidation. */
   settled: number;
 }
 
@@ -63,8 +63,8 @@ export class Loaders extends Callers {
       if (!result.ok || result.claim?.status !== "yours") return goOn();
       this.count("loads");
       const { claim } = result;
-      // Some loads fail, and some lose their callers and store all the same: others then share the
-      // placeholder.
+      // Some loads fail. Others are abandoned by their callers but still store a result, so that several
+      // loads share one placeholder entry.
       const restMs = this.chance.pick([0, 0, 0, ABANDONED_REST_MS, FAILED_REST_MS])!;
       if (restMs > 0) this.later(50, () => this.call(client, { f: "release", key, claim, restMs }, () => {}));
       if (restMs === FAILED_REST_MS) return goOn();
@@ -81,7 +81,7 @@ export class Loaders extends Callers {
     goOn: () => void,
   ): void {
     const ttlMs = 100 + this.chance.below(this.#ttlMsMax);
-    // A change that keeps the key's queue busy, so that the delete and the store are decided in one batch.
+    // A touch keeps the key's write queue busy, so that the delete and the loaded value end up in one batch.
     if (this.chance.chance(0.2)) {
       this.call(client, { f: "touch", key: loaded.key, ttlMs, write: "quorum" }, () => {});
       this.#changeSource(client, this.#keys.find(({ key }) => key === loaded.key)!, "delete", () => {});

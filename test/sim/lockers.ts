@@ -21,37 +21,39 @@ const CALLERS = 6;
 const LEASE_MS_MIN = 300;
 const LEASE_MS_MAX = 2_000;
 const PAUSE_MS_MAX = 300;
-/** How long a write is on its way to the storage, at most. */
+/** The longest delay of a write to the external storage. */
 const STORAGE_MS_MAX = 400;
-/** A client's process stands still, or its clock is set, so often at most. */
+/** The longest interval between two faults (a pause or a clock jump) on a client. */
 const TROUBLE_MS_MAX = 5_000;
 const CLOCK_MS_MAX = 20_000;
 
-/** What one lock protects. */
+/** The state of the resource that one lock protects. */
 interface Protected {
   readonly key: string;
-  /** The token of the last holder. */
+  /** The fencing token of the latest holder. */
   token: number;
-  /** The highest token that the storage has seen. */
+  /** The highest fencing token that the storage has seen. */
   seen: number;
   readonly holders: Set<Locker>;
 }
 
-/** One call for a lock. */
+/** One attempt to acquire and hold a lock. */
 interface Locker {
   readonly client: ClientProcess;
   readonly machine: LockMachine;
   readonly what: Protected;
   readonly leaseMs: number;
-  /** For how long its machine had been asleep when it took the lock. After more it cannot know the time. */
+  /**
+   * The machine's total suspended time when it took the lock. A later suspension makes its clock unreliable.
+   */
   sleptMs: number;
-  /** The program ended, and did not say so. */
+  /** Whether the holder has crashed without releasing the lock. */
   isDead: boolean;
 }
 
 export class Lockers extends Callers {
   readonly #protected: readonly Protected[];
-  /** What a program measures time with. */
+  /** The clock by which lock holders measure their leases. */
   readonly #clock: (now: Now) => number;
   readonly #leaseMsMax: number;
   readonly #leaseMsMin: number;
@@ -76,7 +78,7 @@ export class Lockers extends Callers {
     for (const client of this.clients) this.#trouble(client);
   }
 
-  /** Whoever has a lock leaves it to its lease. */
+  /** Stops the callers. Held locks are not released, and expire with their leases. */
   override stop(): void {
     super.stop();
     this.#isOver = true;
@@ -100,7 +102,7 @@ export class Lockers extends Callers {
     this.#step(locker, (nowMs) => machine.start(nowMs));
   }
 
-  /** As soon as the process goes on. */
+  /** Steps the lock's state machine now or, if the client is paused, when it resumes. */
   #step(locker: Locker, take: (nowMs: number) => LockRequest | undefined): void {
     const { client, machine } = locker;
     client.loop.accept(() => {
@@ -109,7 +111,7 @@ export class Lockers extends Callers {
       const request = take(this.#clock(client.loop.now));
       if (request !== undefined) this.#carryOut(locker, request);
       const waitMs = machine.deadline() - this.#clock(client.loop.now);
-      // An alarm that is out of date finds nothing to do.
+      // Timers are never cancelled: an outdated one only causes a harmless tick.
       if (waitMs < Number.POSITIVE_INFINITY)
         this.world.queue.after(Math.max(0.01, waitMs), () =>
           this.#step(locker, (nowMs) => machine.tick(nowMs)),
@@ -147,7 +149,7 @@ export class Lockers extends Callers {
     what.token = Math.max(what.token, token);
     what.holders.add(locker);
     this.#work(locker);
-    // Some hold it for a few leases, and some die with it.
+    // Some callers hold the lock for several lease periods, and some crash while holding it.
     const holdMs = this.chance.float() ** 3 * 3 * locker.leaseMs;
     const isDying = this.chance.chance(0.1);
     this.world.queue.after(holdMs, () => {
@@ -175,7 +177,7 @@ export class Lockers extends Callers {
     this.later(PAUSE_MS_MAX, () => this.#want(locker.client));
   }
 
-  /** Whether the holder would say at this moment that it has the lock, and can know. */
+  /** Whether the caller believes that it holds the lock, and is neither paused nor misled by a suspension. */
   #isSure({ client, machine, sleptMs }: Locker): boolean {
     return client.isResponsive && client.sleptMs === sleptMs && machine.isHeld(this.#clock(client.loop.now));
   }
@@ -198,7 +200,7 @@ export class Lockers extends Callers {
     this.later(STORAGE_MS_MAX, () => this.#work(locker));
   }
 
-  /** The process stands still for a while, or somebody sets its clock. */
+  /** Repeatedly pauses the client or makes its wall clock jump, at random intervals. */
   #trouble(client: ClientProcess): void {
     this.later(TROUBLE_MS_MAX, () => {
       if (this.chance.chance(0.5)) {

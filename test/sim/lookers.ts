@@ -11,28 +11,28 @@ import { ACCOUNTS } from "./transfers.ts";
 import { Violation } from "./violation.ts";
 import type { World } from "./world.ts";
 
-/** Half of the seeds have lookers. */
+/** Whether this seed has callers that scan keys and change TTLs. Half of the seeds do. */
 export function drawsLookers(seed: number): boolean {
   return prngFor(seed, "lookers").chance(0.5);
 }
 
 const NAME = "look";
 const TIMEOUT_MS = 2_000;
-/** Times to live are long against what clocks may be off, so that a missing value means something. */
+/** TTLs are much longer than the tolerated clock error, so that early expiry can be detected. */
 const TTL_MS_MIN = 1_500;
 const TTL_MS_MORE = 4_000;
-/** Longest that a looker waits between two calls. */
+/** The usual upper limit of a caller's pause between two calls. */
 const PAUSE_MS_MAX = 400;
 
-/** How often the last questions are asked at most. */
+/** The maximum number of attempts for each of the final calls. */
 const ASKED_MAX = 3;
 
-/** Starts a looker of all keys and one of its own key; they end when the world's workloads are drained. */
+/** Runs one caller that scans and counts keys, and one that changes its own key's TTL. */
 export class Lookers {
   readonly #world: World;
   readonly #client: ClientProcess;
   readonly #chance: Prng;
-  /** The key whose times are changed; a new one after each outcome that is unknown. */
+  /** Numbers the key whose TTL is changed. A new key is used after each unknown outcome. */
   #lives = 0;
   #values = 0;
   #isStopped = false;
@@ -50,7 +50,7 @@ export class Lookers {
     this.#isStopped = true;
   }
 
-  /** Calls under way. */
+  /** The number of calls in flight. */
   get active(): number {
     return this.#active;
   }
@@ -80,7 +80,7 @@ export class Lookers {
 
   #call(caller: string, operation: Operation, next: (recorded: Recorded) => void): void {
     const { queue, history } = this.#world;
-    // Now and then long enough for a time to live to end.
+    // Occasionally pause for long enough that a TTL runs out.
     const pauseMs = this.#chance.below(this.#chance.chance(0.1) ? 8_000 : PAUSE_MS_MAX);
     queue.after(pauseMs, () => {
       if (this.#isStopped) return;
@@ -100,7 +100,7 @@ export class Lookers {
   }
 }
 
-/** What lookers saw during a run. @throws {Violation} */
+/** Checks the scans, key counts and TTL changes of a run. @throws {Violation} */
 export function judgeLookers(world: World): void {
   const { operations } = world.history;
   const touched = new Map<string, Recorded[]>();
@@ -121,13 +121,14 @@ export function judgeLookers(world: World): void {
 }
 
 /**
- * At rest a walk finds exactly what is there, and the count says how much that is, but for what expires.
+ * Checks that, on an idle cluster, a scan returns exactly the existing keys and the key count matches. Keys
+ * with a TTL are exempt.
  *
  * @throws {Violation}
  */
 export function checkLookersAtRest(world: World): void {
   const client = world.startClient(`${NAME}-last`);
-  // The network may hold a link up for long enough to be given up even then: who asks again is answered.
+  // Retry, because even without faults a network delay can make a connection time out.
   const ask = (operation: Operation): Extract<Settled, { ok: true }> => {
     let why = "";
     for (let asked = 0; asked < ASKED_MAX; asked++) {
@@ -137,7 +138,7 @@ export function checkLookersAtRest(world: World): void {
     }
     throw new Violation("liveness", `the last ${operation.f} failed: ${why}`, world.queue.count);
   };
-  // Until it has an answer a client does not know the ring.
+  // A client learns the ring only with its first reply, so make one call before the scan.
   ask({ f: "get", key: `${NAME}-x0`, read: "quorum" });
   const found = new Set(ask({ f: "scan", key: "" }).keys);
   const count = Number(ask({ f: "count", key: "" }).outcome);
@@ -147,7 +148,7 @@ export function checkLookersAtRest(world: World): void {
       expiring++;
       continue;
     }
-    // The last read of each key came when all was quiet.
+    // The last read of each key was made after the faults had stopped, so it shows the final state.
     const last = list.findLast(({ operation, type }) => operation.f === "get" && type === "ok");
     if (last === undefined) continue;
     const isThere = last.value !== undefined;

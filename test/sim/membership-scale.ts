@@ -10,22 +10,22 @@ import { type SimNode, SwimSim } from "../core/membership/swim-sim.ts";
 const QUIET_MS = 10_000;
 const NEWS_MS_MAX = 60_000;
 const TROUBLE_MS = 60_000;
-/** Between two pieces of news: the last one is old by then. */
+/** The pause between two measured membership changes, so that their gossip does not overlap. */
 const PAUSE_MS = 500;
 
-/** Times in ms until all who live know, one for each run. */
+/** For each kind of membership change, the ms until all running nodes knew of it, once per run. */
 export type NewsTimes = Readonly<Record<NewsKind, readonly number[]>>;
 
-/** What one size showed. */
+/** The measurements for one cluster size. */
 export interface MembershipFigures {
   readonly nodes: number;
   readonly messagesPerNodeSecond: number;
   readonly news: NewsTimes;
-  /** Verdicts of death on healthy members, in a minute of each of {@link TROUBLES}. */
+  /** How often a healthy member was declared dead, during one minute of each of the {@link TROUBLES}. */
   readonly falseDeaths: readonly number[];
 }
 
-/** What can happen to a member. Returns whether all who live know. */
+/** The membership changes to measure. Each returns a check of whether all running nodes know of it. */
 const NEWS = {
   "a join": (sim) => {
     const node = sim.addNode();
@@ -42,7 +42,7 @@ const NEWS = {
     sim.crash(node);
     return () => sim.isDeadEverywhere(node);
   },
-  // Nobody is told: each of the others pings it in its turn, and gives it up when no answer comes.
+  // No connection is closed. Each other node notices only when its own heartbeats go unanswered.
   "a loss of power": (sim, chance) => {
     const node = anyOf(sim, chance);
     const { roundMs } = roundOf(sim.up.length, MEMBERSHIP_DEFAULTS.leaseMs);
@@ -54,7 +54,7 @@ const NEWS = {
 type NewsKind = keyof typeof NEWS;
 const NEWS_KINDS = Object.keys(NEWS) as readonly NewsKind[];
 
-/** What healthy members go through without being declared dead. */
+/** Faults that must not cause a healthy member to be declared dead. */
 const TROUBLES: readonly { readonly title: string; begin(sim: SwimSim, chance: Prng): void }[] = [
   {
     title: "1 % loss and stalls of a second",
@@ -79,7 +79,7 @@ const TROUBLES: readonly { readonly title: string; begin(sim: SwimSim, chance: P
   },
 ];
 
-/** Measures one seed, each piece of news so many times, with 1 % loss. */
+/** Runs the measurements for one seed. Each membership change is repeated `runs` times, with 1 % loss. */
 export function measureMembership(nodes: number, seed: number, runs: number): MembershipFigures {
   const sim = new SwimSim({ seed, nodes, tellsLinks: true, isQuick: true });
   sim.runUntilTrue(() => sim.nodes.every(({ membership }) => membership.records().length === nodes), 120_000);
@@ -120,18 +120,18 @@ function measureNews(sim: SwimSim, chance: Prng, runs: number): NewsTimes {
   return times;
 }
 
-/** One that runs and is no seed. */
+/** Picks a random running node that is not a seed node. */
 function anyOf(sim: SwimSim, chance: Prng): SimNode {
   return chance.pick(sim.up.slice(2))!;
 }
 
-/** Who has left ends as well. */
+/** Stops the process of a node that has left the cluster. */
 function end(sim: SwimSim, node: SimNode): true {
   sim.crash(node);
   return true;
 }
 
-/** Each tenth member, every ten seconds or so. */
+/** Stalls a tenth of the members, each about every ten seconds. */
 function stallSome(sim: SwimSim, chance: Prng, stallMs: number): void {
   for (const node of sim.nodes) {
     if (!chance.chance(0.1)) continue;
@@ -141,7 +141,7 @@ function stallSome(sim: SwimSim, chance: Prng, stallMs: number): void {
   }
 }
 
-/** The figures of some seeds as a table. */
+/** Formats the measurements of several seeds as a table. */
 export function membershipTable(rows: readonly MembershipFigures[]): string {
   const lines: string[] = [];
   for (const nodes of new Set(rows.map((row) => row.nodes))) {

@@ -3,12 +3,12 @@
 
 import type { SwarmPlan } from "./swarm-plan.ts";
 
-/** Says whether the plan still breaks the promise. */
+/** Runs the plan, and returns whether it still violates the same invariant. */
 export type StillFails = (plan: SwarmPlan) => boolean;
 
 const RUNS_MAX = 400;
 
-/** The smallest plan found that still fails. `onProgress` hears each success. */
+/** Returns the smallest failing plan found. `onProgress` is called after each successful reduction. */
 export function minimise(plan: SwarmPlan, fails: StillFails, onProgress: (text: string) => void): SwarmPlan {
   let runs = 0;
   let best = plan;
@@ -36,7 +36,7 @@ export function describePlan({ nodes, durationMs, faults, workload }: SwarmPlan)
   return `${nodes} nodes, ${Math.round(durationMs)} ms, ${callers} callers, ${faults.length} faults: ${faults.map(({ kind }) => kind).join(" ")}`;
 }
 
-/** Ends earlier, by halves of what is left. */
+/** Tries to shorten the run: first by half of its duration, then by a quarter, and so on. */
 function cutEnd(best: () => SwarmPlan, accept: StillFails): void {
   for (let cut = best().durationMs / 2; cut >= 100; cut /= 2) {
     const durationMs = best().durationMs - cut;
@@ -44,7 +44,7 @@ function cutEnd(best: () => SwarmPlan, accept: StillFails): void {
   }
 }
 
-/** Chunks of half the list, then of a quarter, and so on. */
+/** Tries to remove faults in chunks: first half of the list, then a quarter, and so on. */
 function dropFaults(best: () => SwarmPlan, accept: StillFails): void {
   for (let size = Math.ceil(best().faults.length / 2); size >= 1; size = Math.floor(size / 2)) {
     for (let start = 0; start < best().faults.length; ) {

@@ -21,18 +21,20 @@ import type { World } from "./world.ts";
 
 const KEYS = 3;
 const READERS = 4;
-/** How old an answer may be. */
+/** The maximum staleness of a near cache hit. */
 export const STALE_MS = 400;
 const MEMORY_BYTES = 1e6;
 
-/** A quarter of the seeds have near readers; the others have the luck that they had without. */
+/**
+ * Whether this seed has near cache readers. A quarter do, and the other seeds' random choices are unaffected.
+ */
 export function drawsNearReaders(seed: number): boolean {
   return prngFor(seed, "near readers").chance(0.25);
 }
 
 const decoder = new TextDecoder();
 
-/** A client whose gets are answered from near where they can be; then their outcome is `true`. */
+/** A client with a near (in-process) cache. A get that hits this cache has the outcome `true`. */
 class NearClient implements ClientMachine {
   readonly #core: ClientCore;
   readonly #near: NearCache;
@@ -127,9 +129,9 @@ class NearClient implements ClientMachine {
 
 interface Written {
   readonly key: string;
-  /** The last number that was sent. */
+  /** The last number that the writer sent for this key. */
   number: number;
-  /** The write of each, as the history has it. */
+  /** The recorded write of each number. */
   readonly writes: Map<number, Recorded>;
 }
 
@@ -152,7 +154,7 @@ export class NearReaders extends Callers {
     this.#pause();
   }
 
-  /** Now and then one of the readers stands still. */
+  /** Pauses a random reader at random intervals. */
   #pause(): void {
     this.later(8_000, () => {
       const client = this.chance.pick(this.#readers)!;
@@ -171,7 +173,7 @@ export class NearReaders extends Callers {
       if (!result.ok || result.value === undefined) return;
       const number = Number(result.value);
       const seen = this.#seen.get(id) ?? 0;
-      // Where the cluster itself answers with something older, near values follow it.
+      // If the cluster itself returns an older value, the near cache may return that value too.
       if (result.outcome !== true || number > seen) this.#seen.set(id, number);
       // A write of unknown outcome may take effect at any time.
       if (result.outcome !== true || written.writes.get(number)?.type !== "ok") return;
@@ -221,7 +223,7 @@ export class NearReaders extends Callers {
     return this.#late?.ms ?? 0;
   }
 
-  /** @throws {Violation} when anything was answered that had been replaced longer ago than allowed */
+  /** @throws {Violation} when a near cache returned a value that was staler than allowed */
   check(): void {
     if (this.#late !== undefined)
       throw new Violation("near values are as young as promised", this.#late.text);
@@ -231,7 +233,7 @@ export class NearReaders extends Callers {
 function startNear(world: World, hashes: Hashes, name: string, staleMs: number): ClientProcess {
   const { queue, connections } = world;
   const seeds = [...world.nodes.values()].map(({ address }) => address);
-  // Not one of the world's clients: other callers would use it for what it does not know.
+  // Not registered with the World, because other callers would send it operations that it does not support.
   return new ClientProcess(name, { queue, connections, trace: world.trace.bind(world) }, ({ now }) => {
     const prng = prngFor(world.seed, `client ${name}`);
     const clientId = 1 + prng.uint32();

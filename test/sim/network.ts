@@ -9,16 +9,16 @@ import type { Prng } from "../../src/base/prng.ts";
 import type { Path } from "../../src/core/messages/message.ts";
 import { prngFor } from "./randomness.ts";
 
-/** How the network behaves while nothing in particular is wrong with it. */
+/** How the network behaves when no fault is injected. */
 export interface NetworkProfile {
   readonly mode: "stream" | "datagram";
-  /** Usual one-way delay in ms; each frame takes between half and one and a half of it. */
+  /** The mean one-way delay in ms. Each frame takes from 0.5 to 1.5 times as long. */
   readonly delayMs: number;
-  /** Share of frames that are held up, and by at most how many ms (most of them by far less). */
+  /** The share of frames that get an extra delay, and its maximum in ms. Most are far shorter. */
   readonly tailChance: number;
   readonly tailMsMax: number;
   readonly lossChance: number;
-  /** Only in `datagram` mode. */
+  /** The probability that a frame is delivered twice. Applies only in `datagram` mode. */
   readonly duplicateChance: number;
 }
 
@@ -31,23 +31,23 @@ export const CALM: NetworkProfile = {
   duplicateChance: 0,
 };
 
-/** Frames above this size do not pass where large ones are lost. */
+/** Frames above this size are dropped on a link with the fault `loseLarge`. */
 const LARGE_BYTES = 600;
 
 /** Undoes one fault; doing so twice does nothing. */
 export type Heal = () => void;
 
-/** Decides the fate of frames. Hosts are named by text: a node by its id, a client by its name. */
+/** Decides each frame's delay, loss and duplication. A host is named by its node ID or client name. */
 export class Network {
   profile: NetworkProfile;
   readonly #seed: number;
-  /** By sender and receiver: to make one name of them for each frame is slow. */
+  /** Random generators by sender and receiver. Nested maps avoid building a string key for each frame. */
   readonly #streams = new Map<string, Map<string, Partial<Record<Path, Prng>>>>();
-  /** Directed pair "from>to" -> how many faults cut it. */
+  /** For each direction "from>to": the number of active faults that cut it. */
   readonly #cuts = new Map<string, number>();
   readonly #loss = new Map<string, number>();
   readonly #slow = new Map<string, number>();
-  /** Directed pair -> how many faults lose its large frames. */
+  /** For each direction "from>to": the number of active faults that drop its large frames. */
   readonly #thin = new Map<string, number>();
 
   constructor(seed: number, profile: NetworkProfile) {
@@ -77,14 +77,14 @@ export class Network {
     return counted(this.#cuts, pairs, 1);
   }
 
-  /** Whether any fault cuts, slows or thins out what the host sends or receives. */
+  /** Whether any fault blocks, delays or drops the host's traffic. */
   isDisturbed(host: string): boolean {
     if (this.profile.lossChance > 0 || this.#slow.has(host)) return true;
     const touches = (pair: string) => pair.startsWith(`${host}>`) || pair.endsWith(`>${host}`);
     return [...this.#cuts.keys(), ...this.#loss.keys(), ...this.#thin.keys()].some(touches);
   }
 
-  /** Splits hosts into groups that do not hear each other; hosts in no group hear everybody. */
+  /** Splits hosts into groups that cannot reach each other. A host in no group still reaches all hosts. */
   partition(groups: readonly (readonly string[])[]): Heal {
     const heals: Heal[] = [];
     for (const [index, group] of groups.entries()) {
@@ -100,10 +100,7 @@ export class Network {
     return counted(this.#loss, [`${from}>${to}`], chance);
   }
 
-  /**
-   * Loses every frame of more than {@link LARGE_BYTES} in one direction: a path that is thinner than its ends
-   * believe.
-   */
+  /** Drops every frame of more than {@link LARGE_BYTES} in one direction, like a path MTU black hole. */
   loseLarge(from: string, to: string): Heal {
     return counted(this.#thin, [`${from}>${to}`], 1);
   }
@@ -131,7 +128,7 @@ export class Network {
   }
 
   isDuplicated(from: string, to: string, path: Path): boolean {
-    // A client asks over one connection, and no connection repeats a request by itself.
+    // Client frames are never duplicated: a client uses one connection, which never repeats a request.
     const isPossible = this.profile.mode === "datagram" && path !== "client";
     const chance = isPossible ? this.profile.duplicateChance : 0;
     return chance > 0 && this.#stream(from, to, path).chance(chance);
@@ -147,7 +144,7 @@ export class Network {
   }
 }
 
-/** Adds `amount` under each key, and takes it away again when called. */
+/** Adds `amount` to the table under each key. Returns a function that subtracts it again. */
 function counted(table: Map<string, number>, keys: readonly string[], amount: number): Heal {
   const add = (by: number) => {
     for (const key of keys) {

@@ -40,7 +40,7 @@ import { Violation } from "./violation.ts";
 /** A NodeCore, or something that stands in for it. */
 export interface NodeMachine extends Machine<Input, Effect> {
   readonly genesisId: string;
-  /** `undefined` of a stand-in that has none. */
+  /** Returns the node's status; `undefined` for a test double that has none. */
   status(now: Now): NodeStatus | undefined;
   /** See {@link NodeCore.lineage}. */
   readonly lineage?: NodeCore["lineage"];
@@ -60,10 +60,10 @@ export interface NodePorts {
 
 export type NodeFactory = (options: NodeCoreOptions, ports: NodePorts, now: Now) => NodeMachine;
 
-/** What the process tells the world. */
+/** The callbacks by which the simulation observes a node process. */
 export interface NodeObserver {
   event(node: NodeProcess, event: NodeEvent): void;
-  /** Just before a client's request goes in. */
+  /** Called just before the node handles a client's request. */
   request(node: NodeProcess, client: ClientHandle, request: ClientRequest): void;
   /** Just before a reply leaves the node. */
   reply(node: NodeProcess, client: ClientHandle, message: ClientReply): void;
@@ -82,21 +82,21 @@ export interface NodeEnvironment {
   readonly observer: NodeObserver;
   /** How often nodes write snapshots; 0 for never. */
   readonly snapshotEveryMs: number;
-  /** The addresses that a name has now; an address is its own. */
+  /** Simulated DNS: returns the current addresses of a name. A plain address resolves to itself. */
   resolve(address: string): readonly string[];
 }
 
 /** Wall clocks that are kept by a time daemon differ by up to this from the true time. */
 const USUAL_CLOCK_ERROR_MS = 20;
-/** No connection has this handle. */
+/** A client handle that no connection has. Replies to it are discarded. */
 const NOBODY = 0;
-/** A driver takes a delay of at least this for a stall. */
+/** The node is told of a stall if its event loop was blocked for at least this long. */
 const STALL_MS = 100;
 
 export class NodeProcess implements Endpoint {
   readonly host: string;
   readonly id: MemberId;
-  /** As it stands in the versions that it gives. */
+  /** The hash of the node's ID, which marks the entry versions that this node assigns. */
   readonly origin: number;
   readonly role = "node" as const;
   readonly loop: ProcessLoop;
@@ -107,20 +107,20 @@ export class NodeProcess implements Endpoint {
   store: Store | undefined;
   /** When the running process started (virtual ms). */
   startedAtMs = 0;
-  /** When it last crashed, was held or left (virtual ms); -Infinity for never. */
+  /** When the node last crashed, was paused or left (virtual ms); -Infinity for never. */
   lastFaultMs = Number.NEGATIVE_INFINITY;
   hasLeft = false;
-  /** Whether the last process ended in order, and said so. */
+  /** Whether the last process shut down gracefully and notified the other nodes. */
   hasStopped = false;
-  /** Whether it is of a build that founds clusters with others; earlier ones wait for one. */
+  /** Whether the node takes part in founding a cluster. Earlier builds only wait to join one. */
   founds = true;
   /** The earlier release that it runs; `undefined` for the current build. Set only while it is stopped. */
   release: Release | undefined;
-  /** Its files, the oldest first: they outlive its processes. */
+  /** The node's snapshot files, oldest first. They survive a crash. */
   readonly disk: Snapshot[] = [];
-  /** Whether the running process has loaded copies. */
+  /** Whether the running process started from a snapshot. */
   isWarm = false;
-  /** The ring it has now. */
+  /** The ID of the node's current ring; "" if it has none. */
   ringId: RingId | "" = "";
   readonly #env: NodeEnvironment;
   readonly #prng: Prng;
@@ -131,7 +131,7 @@ export class NodeProcess implements Endpoint {
   #handles = new Map<number, ClientHandle>();
   #nextHandle = 1;
 
-  /** @param id The member id; another one's for a process that was started by mistake. */
+  /** @param id The member ID. It differs from `host` for a second process that claims another node's ID. */
   constructor(host: string, env: NodeEnvironment, id = host) {
     this.host = host;
     this.id = id as MemberId;
@@ -197,7 +197,7 @@ export class NodeProcess implements Endpoint {
     this.#scheduleSnapshot();
   }
 
-  /** What a process with snapshots starts with. */
+  /** Loads the latest snapshot into the store. Returns `undefined` if snapshots are disabled. */
   #load(store: Store): WarmStart | undefined {
     const file = this.disk.at(-1);
     this.isWarm = file !== undefined;
@@ -218,7 +218,7 @@ export class NodeProcess implements Endpoint {
     });
   }
 
-  /** A slow disk: the file is of many moments. */
+  /** Writes a snapshot in steps, like a slow disk, so that the store changes while it is being written. */
   #writeOn(writing: SnapshotWriting, epoch: number): void {
     if (this.epoch !== epoch || !this.isRunning) return;
     const file = writing.step();
@@ -240,7 +240,7 @@ export class NodeProcess implements Endpoint {
     if (this.disk.length > 2) this.disk.shift();
   }
 
-  /** The process is gone with everything it knew. `isSilent`: like a loss of power, nobody is told. */
+  /** Kills the process. With `isSilent`, its peers are not notified, as in a power failure. */
   crash(isSilent: boolean): void {
     if (!this.isRunning) return;
     this.isRunning = false;
@@ -253,7 +253,7 @@ export class NodeProcess implements Endpoint {
     this.#forgetConnections();
   }
 
-  /** Ends in order, as `stop` does it: the others are told. */
+  /** Shuts the node down gracefully: it notifies the other nodes, and writes a final snapshot if enabled. */
   stop(): void {
     this.loop.accept(() => {
       const writing = this.#env.snapshotEveryMs === 0 ? undefined : this.#beginSnapshot();
@@ -290,7 +290,7 @@ export class NodeProcess implements Endpoint {
     this.loop.release(this.#onStall);
   }
 
-  /** The machine falls asleep. Returns what wakes it up. */
+  /** Suspends the node's machine. Returns a function that resumes it. */
   sleep(sleep: Sleep): () => void {
     const { epoch } = this;
     this.lastFaultMs = this.#env.queue.nowMs;
@@ -311,14 +311,14 @@ export class NodeProcess implements Endpoint {
     this.loop.accept(() => this.#step({ kind: "leave" }));
   }
 
-  /** Asks /safez. Returns what tells the answer; `undefined` until there is one. */
+  /** Queries /safez. Returns a function that gives the answer, or `undefined` while it is pending. */
   askSafety(): () => boolean | undefined {
     const askedMs = this.loop.now.monoMs;
     this.loop.accept(() => this.#step({ kind: "checkSafety" }));
     return () => this.#core?.safety?.(askedMs, this.loop.now)?.isSafe;
   }
 
-  /** An operator asks it for another place in the ring. Who asked has gone before the answer. */
+  /** Simulates an operator's request for a new zone and weight. The reply is discarded. */
   wish(zone: string, weight: number): void {
     const request = { kind: "place", id: 1, zone, weight } as const;
     this.loop.accept(() => this.#step({ kind: "client", client: NOBODY, request }));
@@ -377,7 +377,9 @@ export class NodeProcess implements Endpoint {
     }
   }
 
-  /** As in server/links/peer-links.ts: without a cluster, a node takes nothing but a member's table. */
+  /**
+   * As in server/links/peer-links.ts: a node without a cluster accepts only a member table, and joins by it.
+   */
   #isTable({ id, genesisId }: Peer, message: Message): boolean {
     const isTable = message.kind === "sync" && message.records.some((record) => record.id === id);
     if (isTable && genesisId !== "") {
@@ -524,7 +526,7 @@ export class NodeProcess implements Endpoint {
     });
   }
 
-  /** Calls everybody for whom the addresses stand, as server/links/seed-discovery.ts does it. */
+  /** Resolves the addresses and contacts each node, as server/links/seed-discovery.ts does. */
   #look(at: readonly string[]): void {
     const { connections, queue, resolve } = this.#env;
     const sights = at.map((each) => {
@@ -589,7 +591,7 @@ export class NodeProcess implements Endpoint {
   }
 }
 
-/** One line for traces. */
+/** Formats a value as one line for the trace. */
 export function describe(value: unknown): string {
   return JSON.stringify(value, (key, field: unknown) => {
     if (field instanceof Uint8Array) return new TextDecoder().decode(field);

@@ -1,5 +1,5 @@
-// A store that reports the values it evicts for lack of memory. Removals on another replica's purge notice
-// are not reported, so an eviction on some other node must explain them.
+// A store that reports the values it evicts for lack of memory. It does not report values that it removes
+// because another replica evicted them: that replica reports the eviction.
 
 import type { Hashes } from "../../src/base/hash.ts";
 import type { Slot } from "../../src/base/ids.ts";
@@ -18,7 +18,7 @@ export interface StoreObserver {
   readonly watch: StoreWatch;
 
   evicted(key: string, value: string): void;
-  /** Anti-entropy dropped the value, because another replica lacks it below its floor. */
+  /** Reports that anti-entropy dropped a value, because another replica lacks it and may have evicted it. */
   discarded(key: string, value: string): void;
 }
 
@@ -42,7 +42,7 @@ export class ObservedStore extends SegmentStore {
           });
       },
       gone: (_slot, key) => {
-        // Values that expire are gone too, and are not counted.
+        // This callback also runs for expired values, which must not count as evictions.
         const isEvicted = this.stats().evictionsTotal > evictions;
         evictions += Number(isEvicted);
         const value = held.get(key);

@@ -8,7 +8,7 @@ import type { World } from "./world.ts";
 const NAME = "cache.test:7400";
 /** The default `stopTimeout`. */
 const STOP_MS_MAX = 20_000;
-/** Includes the grace period of a dead member that is not replaced. */
+/** The longest wait for service to resume. It includes the grace period before a dead member is evicted. */
 const SERVICE_MS_MAX = 100_000;
 const POLL_MS = 20;
 /** Many keys and few writes, so that an old value survives until it is read. */
@@ -66,7 +66,7 @@ export class Platform {
     }
   }
 
-  /** Cuts these instances off from the others. An application stays with its node. */
+  /** Cuts these instances off from the others. Each application can still reach its own node. */
   partition(ids: readonly string[]): void {
     const hostsOf = (id: string) => [id, `app-${id}`];
     const others = this.instances.filter((id) => !ids.includes(id));

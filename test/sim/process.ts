@@ -1,18 +1,18 @@
-// The event loop of node and client processes: one armed timer, an inbox that fills while the process is
-// paused or stalled, and the order in which a driver catches up afterwards.
+// The simulated event loop of a node or client process. It has one timer, and an inbox that fills while the
+// process is paused or stalled. Afterwards it catches up in the same order as the real server.
 
 import type { Now } from "../../src/core/state-machine.ts";
 import { HostClock, type Sleep } from "./clock.ts";
 import type { EventQueue } from "./event-queue.ts";
 import { Violation } from "./violation.ts";
 
-/** Inputs kept for a process that does not read. Past it, senders see their connection break. */
+/** The maximum number of inputs queued for a paused process. Beyond it, senders' connections break. */
 const INBOX_MAX = 20_000;
 const TIMER_GRAIN_MS = 0.001;
-/** Ticks at one instant after which the machine is taken to spin. */
+/** More ticks than this without time advancing are treated as an endless loop. */
 const TICKS_AT_ONE_INSTANT_MAX = 1000;
 
-/** Drives the deadline and the inbox of one process. The owner supplies what a tick does. */
+/** Runs the timer and the inbox of one process. The owner supplies the tick handler. */
 export class ProcessLoop {
   readonly clock: HostClock;
   readonly #name: string;
@@ -24,7 +24,7 @@ export class ProcessLoop {
   #armed = 0;
   #holds = 0;
   #heldSinceMs = 0;
-  /** Time that the process stood still and cannot know of. */
+  /** The time for which the process was suspended without being able to detect it. */
   #lostMs = 0;
   #lastTickMs = -1;
   #ticksAtOnce = 0;
@@ -50,7 +50,7 @@ export class ProcessLoop {
     return this.clock.now(this.#queue.nowMs);
   }
 
-  /** A new process starts: nothing is left of the old one. */
+  /** Discards the inbox, the pauses and the timer, for a newly started process. */
   reset(): void {
     this.#inbox.length = 0;
     this.#holds = 0;
@@ -58,7 +58,7 @@ export class ProcessLoop {
     this.disarm();
   }
 
-  /** Does `work` now, or when the process reads again. Says whether there was room for it. */
+  /** Runs `work` now, or queues it while the process is paused. Returns false if the queue is full. */
   accept(work: () => void): boolean {
     if (this.#holds === 0) {
       work();
@@ -69,14 +69,15 @@ export class ProcessLoop {
     return true;
   }
 
-  /** The process stops reading; holds add up. */
+  /** Pauses the process. Pauses nest: each one needs its own `release`. */
   hold(): void {
     if (this.#holds++ === 0) this.#heldSinceMs = this.#queue.nowMs;
   }
 
   /**
-   * Ends one hold. When it was the last, `onStall` hears how long it lasted, then the waiting input goes in,
-   * and overdue ticks come last: the order of server/state-machine-driver.ts.
+   * Ends one pause. After the last one, the process catches up in the order of
+   * server/state-machine-driver.ts: `onStall` receives the duration, then queued inputs are handled, and then
+   * overdue timers fire.
    */
   release(onStall: (ms: number) => void): void {
     if (this.#holds === 0) return;
@@ -88,7 +89,7 @@ export class ProcessLoop {
     this.arm();
   }
 
-  /** The machine under the process stands still: nothing goes on, and clocks may not either. */
+  /** Suspends the machine: the process is paused, and `sleep` determines which clocks stop. */
   fallAsleep(sleep: Sleep): void {
     this.clock.fallAsleep(this.#queue.nowMs, sleep);
     this.hold();
@@ -104,12 +105,12 @@ export class ProcessLoop {
     this.#armedAtMs = Number.POSITIVE_INFINITY;
   }
 
-  /** Makes sure that a tick comes when the machine wants one. Call after every step. */
+  /** Sets the timer to the state machine's next deadline. Call it after every step. */
   arm(): void {
     const deadlineMs = this.#deadline();
     const { nowMs } = this.#queue;
     let atMs = this.clock.worldMsAt(deadlineMs);
-    // Rounding may put a deadline that is not reached into the present.
+    // Rounding can make a future deadline appear to be due. Schedule it slightly later to avoid a busy loop.
     if (atMs <= nowMs && this.now.monoMs < deadlineMs) atMs = nowMs + TIMER_GRAIN_MS;
     if (atMs >= this.#armedAtMs || atMs === Number.POSITIVE_INFINITY) return;
     const armed = ++this.#armed;
@@ -117,7 +118,7 @@ export class ProcessLoop {
     this.#queue.at(atMs, () => {
       if (armed !== this.#armed) return;
       this.#armedAtMs = Number.POSITIVE_INFINITY;
-      // While held, `release` arms again.
+      // The process is paused. `release` will set the timer again.
       if (this.#holds > 0) return;
       if (this.#deadline() <= this.now.monoMs) this.#countedTick();
       this.arm();

@@ -32,21 +32,21 @@ function dropping(kind: Message["kind"]): NodeFactory {
   return changingMessages((message) => (message.kind === kind ? undefined : message));
 }
 
-/** Nodes that give one answer for every version below their floor. */
+/** Returns broken nodes that always give `cause` as the reason for lacking a possibly evicted version. */
 function answering(cause: AbsenceCause): NodeFactory {
   return changingMessages((message) =>
     message.kind === "absenceReply" && message.cause !== "aboveFloor" ? { ...message, cause } : message,
   );
 }
 
-/** Refuses every copy below the slot's floor. */
+/** A broken store that rejects every copied entry that is older than the versions evicted from its slot. */
 class RefusingStore extends ObservedStore {
   override merge(slot: Slot, entry: Entry, wallMs: number, options?: MergeOptions): MergeResult {
     return super.merge(slot, entry, wallMs, { ...options, belowFloor: false });
   }
 }
 
-/** Answers a delete that finds a load's placeholder without removing it. */
+/** A broken node that acknowledges a delete without removing the placeholder of a load in progress. */
 class PlaceholderKeeper extends WrappedNode {
   readonly #store: Store;
 
@@ -65,7 +65,7 @@ class PlaceholderKeeper extends WrappedNode {
   }
 }
 
-/** Answers /safez from its own view. */
+/** A broken node that answers /safez from its own state, without asking the other nodes. */
 class SelfAssured extends WrappedNode {
   override safety(_askedMs: number, now: Now) {
     return this.status(now);

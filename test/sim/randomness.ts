@@ -3,7 +3,7 @@
 
 import { Prng } from "../../src/base/prng.ts";
 
-/** The generator of one concern of one run. */
+/** Returns the random generator for one purpose (`concern`) in the run with this seed. */
 export function prngFor(seed: number, concern: string): Prng {
   let mixed = (0x811c9dc5 ^ seed) >>> 0;
   for (let index = 0; index < concern.length; index++) {

@@ -16,14 +16,16 @@ class UnforgettingStore extends ObservedStore {
   }
 }
 
-/** Forgets like an ordinary clear, after which locks are granted at once. */
+/**
+ * A broken store that treats the wipe after a lost majority as a plain clear, so locks are granted too soon.
+ */
 class UnmarkedStore extends ObservedStore {
   override clear(slot: Slot, version: number): number {
     return super.clear(slot, isForgetting(version) ? version + 1 : version);
   }
 }
 
-/** Confirms a rival's request to forget, and keeps everything. */
+/** A broken node that confirms a request to discard its data when two clusters merge, but keeps the data. */
 class UnmergingNode extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
     if (input.kind !== "peer" || input.message.kind !== "forget") return super.step(input, now);

@@ -7,7 +7,7 @@ import { scenarioNamed } from "./scenarios/index.ts";
 let options: RunOptions;
 
 beforeAll(async () => {
-  // The codec takes a quarter of a run and changes no event. The scenario tests encode every frame.
+  // Encode few frames: encoding takes a quarter of the time and changes no event. Other tests encode all.
   options = { hashes: await loadHashes(), overrides: { codecEvery: 64 } };
 });
 

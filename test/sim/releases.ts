@@ -59,7 +59,7 @@ export function sharedCapabilities(
   return a.capabilities.filter((name) => b.capabilities.includes(name));
 }
 
-/** Whether a node's link with these capabilities carries the message, by the server's own rule. */
+/** Whether the server would send this message over a link with these capabilities. */
 export function isCarried(capabilities: readonly string[], message: Message): boolean {
   return mayReceive(linkWith(capabilities), message as NodeMessage);
 }

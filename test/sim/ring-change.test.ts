@@ -13,9 +13,7 @@ beforeAll(async () => {
   hashes = await loadHashes();
 });
 
-/**
- * Nodes of which one never asks for a copy while it is stuck: its gossip works, and its rehearsal never ends.
- */
+/** Returns nodes of which `id` is stuck: it gossips normally, but never copies the data for a ring change. */
 function withStuckNode(id: string): { factory: NodeFactory; state: { isStuck: boolean } } {
   const state = { isStuck: true };
   const factory: NodeFactory = (options, ports, now) => {
@@ -94,7 +92,7 @@ describe("A change of the ring", () => {
       if (event.type === "filledFromFew") few.push(node.id);
     };
     world.bootCluster(5);
-    // A young cluster has nothing that could be lost.
+    // A newly formed cluster has no data to lose, so no node warns of missing copies.
     expect(few).toEqual([]);
     world.crash("n4");
     world.crash("n5");
@@ -104,8 +102,7 @@ describe("A change of the ring", () => {
 
     world.await("n4 to be gone", () => membersSeenBy(world, "n1").join() === "n1,n2,n3,n5", 30_000);
     world.awaitSettled("every slot to have its copies", 30_000);
-    // Two copies of some slots are gone, and it is said so by those who gained them: n5 waits for what they
-    // have.
+    // Some slots have lost two of their copies, and their new replicas must report that.
     expect(few).not.toEqual([]);
   });
 
@@ -117,12 +114,12 @@ describe("A change of the ring", () => {
     };
     for (let number = 1; number <= 50; number++) world.startNode(`n${number}`);
 
-    // Looking at fifty nodes costs more than running them: seldom.
+    // Check only once a second: inspecting fifty nodes costs more than simulating them.
     for (let second = 0; second < 60 && sizes.at(-1) !== 50; second++) world.run(1_000);
 
     expect(sizes.at(-1)).toBe(50);
-    // A ring with fewer members than copies takes in all who are there, a larger one as many as it has: 1, 50
-    // at best.
+    // A ring with fewer members than the replica count admits all waiting nodes at once. A larger ring at
+    // most doubles. So the best case is one step, from 1 to 50.
     expect(sizes.length).toBeLessThanOrEqual(8);
     for (let index = 1; index < sizes.length; index++) {
       const before = sizes[index - 1]!;

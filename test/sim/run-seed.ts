@@ -4,14 +4,14 @@ import type { Hashes } from "../../src/base/hash.ts";
 import { Violation } from "./violation.ts";
 import { World, type WorldOptions } from "./world.ts";
 
-/** Makes the run's world; the scenario says what is special about it. */
+/** Creates the simulated cluster of a run, with the options that the scenario needs. */
 export type WorldMaker = (options?: Partial<WorldOptions>) => World;
 
 export interface Scenario {
   readonly name: string;
   /** One sentence: what happens and what must hold. */
   readonly title: string;
-  /** @throws {Violation} when a promise is broken */
+  /** Runs the scenario. @throws {Violation} when an invariant is violated */
   run(make: WorldMaker, seed: number): void;
 }
 
@@ -28,12 +28,12 @@ export interface RunResult {
 
 export interface RunOptions {
   readonly hashes: Hashes;
-  /** Laid over what the scenario asks for: broken variants of the subjects, tracing. */
+  /** Options that override the scenario's own, such as a deliberately broken node or tracing. */
   readonly overrides?: Partial<WorldOptions>;
 }
 
 /**
- * Runs a scenario once. Broken promises are in the result; anything else that is thrown is a bug of the
+ * Runs a scenario once. An invariant violation is returned in the result. Any other exception is a bug in the
  * simulator or the core.
  */
 export function runOnce(seed: number, scenario: Scenario, options: RunOptions): RunResult {
@@ -76,7 +76,7 @@ export function runSeed(seed: number, scenario: Scenario, options: RunOptions): 
   return { ...first, violation };
 }
 
-/** What to tell about a broken promise: seed, invariant, event and the one command that repeats it. */
+/** Describes a failed run: its seed, the violated invariant, the event number and a command to repeat it. */
 export function describeFailure({ seed, scenario, violation }: RunResult): string {
   if (violation === undefined) return "";
   return `seed ${seed} of ${scenario} breaks "${violation.invariant}" at event ${violation.event}

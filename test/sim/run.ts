@@ -117,7 +117,7 @@ async function campaign(): Promise<number> {
   const tally = new Tally();
   const startedMs = performance.now();
   let lastMs = startedMs;
-  // Whoever ends a campaign early gets the summary of what was run.
+  // A campaign that is interrupted by a signal still prints the summary of its finished runs.
   let isStopped = false;
   for (const signal of ["SIGINT", "SIGTERM"] as const) {
     process.on(signal, () => {
@@ -141,7 +141,7 @@ async function campaign(): Promise<number> {
     const options = await runOptions();
     for (const job of jobs) {
       if (!take(runJob(job, options))) break;
-      // Lets signals in.
+      // Yield to the event loop, so that signal handlers can run.
       await setImmediate();
     }
   }
@@ -149,7 +149,7 @@ async function campaign(): Promise<number> {
   return tally.failures === 0 ? 0 : 1;
 }
 
-/** The scenario of one plan. */
+/** Wraps a fault plan as a scenario. */
 function scenarioOf(plan: SwarmPlan): Scenario {
   return { name: "plan", title: describePlan(plan), run: (make) => runPlan(make, plan) };
 }

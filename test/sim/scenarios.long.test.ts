@@ -51,7 +51,7 @@ describe("a simulated cluster", () => {
     const result = runOnce(seed, swarm, options);
 
     expectHolds(result);
-    // A swarm in which nothing succeeds shows nothing.
+    // A run in which almost no operation succeeds would pass the checkers without testing anything.
     expect(result.operations.ok).toBeGreaterThan(100);
   });
 });

@@ -5,7 +5,7 @@ import { SCENARIOS, scenarioNamed } from "./scenarios/index.ts";
 
 /** `npm run test:long` runs more, and `npm run sim` as many as you like. */
 const SEED = 1;
-/** They take longest, and are left to `npm run test:long`. */
+/** The slowest scenarios, which only `npm run test:long` runs. */
 const LONG: readonly string[] = [
   ...["long-cut", "surge", "gray", "behind", "evicted-pair", "one-way", "rolling-crash", "async-crash"],
   ...[

@@ -10,18 +10,18 @@ export interface Logged {
   readonly now: Now;
 }
 
-/** Sends pings numbered 1, 2... to another node at a steady pace, and logs every input but ticks. */
+/** A fake node that sends numbered pings to another node at a steady rate, and logs its inputs. */
 export class ScriptedNode implements NodeMachine {
   readonly genesisId = "scripted";
   readonly log: Logged[] = [];
-  /** Effects for the next step. */
+  /** Effects that the next step will return. */
   readonly toDo: Effect[] = [];
   #target: { id: MemberId; address: string } | undefined;
   #everyMs = Number.POSITIVE_INFINITY;
   #nextMs = Number.POSITIVE_INFINITY;
   #sent = 0;
 
-  /** From the next tick on. */
+  /** Starts sending a ping to node `id` every `everyMs`, from the next tick on. */
   sendTo(id: string, everyMs: number, nowMs: number): void {
     this.#target = { id: id as MemberId, address: `${id}:7400` };
     this.#everyMs = everyMs;
@@ -61,7 +61,7 @@ export class ScriptedNode implements NodeMachine {
     );
   }
 
-  /** Link news received: `up` or `down`, in order. */
+  /** The link changes received, in order: `up` or `down`. */
   get news(): string[] {
     return this.log.flatMap(({ input }) => (input.kind === "link" ? [input.isUp ? "up" : "down"] : []));
   }

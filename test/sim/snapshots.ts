@@ -14,21 +14,21 @@ import {
 import { SlotLoader } from "../../src/disk/snapshot-slot-loader.ts";
 import { StoreEncoder } from "../../src/disk/store-encoder.ts";
 
-/** Slots between two events of the node: some 16 steps for all. */
+/** The number of slots written per step. With the real slot count, a snapshot takes about 17 steps. */
 const SLOTS_PER_STEP = 1_000;
 
 /** A file on a simulated disk. */
 export interface Snapshot {
-  /** What the file says of the cluster, and the rules at its end. */
+  /** The snapshot's cluster metadata and invalidation rules. */
   readonly warm: WarmStart;
-  /** Frames of slots. */
+  /** The encoded entries of all slots. */
   readonly bytes: Buffer;
-  /** When writing began: by the clock of the world, and by the node's. */
+  /** When writing began: in virtual time, and by the node's wall clock. */
   readonly beganMs: number;
   readonly wallMs: number;
 }
 
-/** What is known when writing begins. */
+/** The snapshot metadata that is known when writing begins. */
 type About = Omit<Snapshot, "warm" | "bytes"> & Pick<WarmStart, "genesisId" | "members">;
 
 /** A snapshot that is being written. */
@@ -44,7 +44,7 @@ export class SnapshotWriting {
     this.#walk = new StoreEncoder(store, this.#frames);
   }
 
-  /** Writes on; returns the file when it is whole. */
+  /** Writes the next batch of slots. Returns the snapshot once it is complete. */
   step(): Snapshot | undefined {
     for (let count = 0; count < SLOTS_PER_STEP && !this.#walk.isDone; count++) this.#walk.step();
     return this.#walk.isDone ? this.#file() : undefined;

@@ -29,15 +29,15 @@ import { prngFor } from "./randomness.ts";
 import { Violation } from "./violation.ts";
 import type { ClientFactory, ClientSpec } from "./world.ts";
 
-/** Numbers of the calls that a walk over all slots consists of: above those of callers. */
+/** The first call ID for the sub-requests of a scan or count. It is above all IDs that callers use. */
 const PART_CALLS_FROM = 1e9;
-/** As in `client/bulk/scatter-gather.ts`. */
+/** The pause before a scan retries. It matches `client/bulk/scatter-gather.ts`. */
 const ROUND_PAUSE_MS = 20;
 const PAGE_KEYS = 5;
-/** One get in so many enters the core as those do that can be aborted: by itself. */
+/** Every n-th get enters the client core individually, as abortable gets do. The others are batched. */
 const CALLS_PER_LONE_GET = 4;
 
-/** A scan or count under way: one question after the other. */
+/** A scan or key count in progress. It sends one request at a time. */
 interface Walking {
   readonly call: number;
   readonly walk: ScanCursor;
@@ -45,7 +45,7 @@ interface Walking {
   readonly deadlineMs: number;
   readonly keys: Set<string>;
   count: number;
-  /** The next question waits until then. */
+  /** The earliest time of the next request. */
   askAtMs: number;
 }
 
@@ -56,7 +56,7 @@ export const createClientWith =
   ({ seed, name, seeds, hashes, now, pins }) => {
     const prng = prngFor(seed, `client ${name}`);
     const clientId = 1 + prng.uint32();
-    // Each client has its own order of nearness.
+    // Each client ranks the nodes by a different pseudo-random distance.
     const distanceOf: DistanceOf = ({ id }) => hashes.hash32(id, clientId >>> 0) % 4;
     return new CoreClient(
       new Core({ seeds, clientId, timing }, { hashes, prng, distanceOf }, now),
@@ -65,10 +65,10 @@ export const createClientWith =
     );
   };
 
-/** One that sends its sets to all replicas itself (`client/requests/fast-path-writes.ts`). */
+/** Creates a client that sends its sets directly to all replicas (`client/requests/fast-path-writes.ts`). */
 export const createDirectClient = createClientWith({});
 const createFormerClient = createClientWith({ directBytesMax: 0 });
-/** One in four leaves all sets to coordinators, as clients of the release before do. */
+/** Creates the default client. One in four sends all sets through a coordinator, as older clients do. */
 export const createCoreClient: ClientFactory = (spec) =>
   (prngFor(spec.seed, `way of ${spec.name}`).below(4) === 0 ? createFormerClient : createDirectClient)(spec);
 
@@ -82,16 +82,16 @@ export const WIRE_CODEC: Codec = {
   },
 };
 
-/** Words of the simulator to words of ClientCore and back. */
+/** Translates between the simulator's operations and the inputs and effects of ClientCore. */
 export class CoreClient implements ClientMachine {
   readonly #core: ClientCore;
   readonly #encoder = new TextEncoder();
   readonly #decoder = new TextDecoder();
 
-  /** By the number of the question under way; and those that rest before the next one. */
+  /** Scans and counts that await a reply, by call ID. `#resting` holds those that pause between requests. */
   readonly #asked = new Map<number, Walking>();
   readonly #resting = new Set<Walking>();
-  /** Calls of machines that want a lock. */
+  /** The IDs of the calls that are lock requests. */
   readonly #ofLocks = new Set<number>();
   #lastPart = PART_CALLS_FROM;
 
@@ -198,7 +198,7 @@ export class CoreClient implements ClientMachine {
   #walkOn(walking: Walking, result: CallReply | CacheError, now: Now, effects: ClientEffect[]): void {
     const { walk } = walking;
     if (result instanceof CacheError) {
-      // A count asks each slot of one replica, and has no second choice here.
+      // Only a scan retries. A count asks one replica per slot, and has no fallback in the simulator.
       const isCurable = result.code === "ERR_UNREACHABLE" || result.details.elsewhere === true;
       if (!walking.isScan || !isCurable || now.monoMs + ROUND_PAUSE_MS >= walking.deadlineMs) {
         effects.push({ kind: "settle", call: walking.call, settled: this.#settled(result) });
@@ -334,7 +334,7 @@ export class CoreClient implements ClientMachine {
   }
 }
 
-/** Whether a get enters the core as most do: with others. */
+/** Whether the get takes the usual batched path into the client core. */
 function isSimple({ wantsVersion }: Extract<Operation, { f: "get" }>, call: number): boolean {
   return wantsVersion !== true && call % CALLS_PER_LONE_GET !== 0;
 }

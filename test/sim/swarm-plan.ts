@@ -24,37 +24,37 @@ export interface SwarmPlan {
   /** How long faults go on. */
   readonly durationMs: number;
   readonly faults: readonly Fault[];
-  /** Whether callers walk over all keys and change times to live. */
+  /** Whether some callers scan all keys and change TTLs. */
   readonly hasLookers?: boolean;
-  /** Whether others change a few keys in every way there is. */
+  /** Whether some callers apply every kind of write to a few shared keys. */
   readonly hasChangers?: boolean;
-  /** Whether callers load through the cache. */
+  /** Whether some callers use read-through loading. */
   readonly hasLoaders?: boolean;
-  /** Whether callers use several keys at once. */
+  /** Whether some callers run multi-key transactions. */
   readonly hasTransfers?: boolean;
   /** Whether callers use locks. */
   readonly hasLockers?: boolean;
 }
 
-/** Rare branches are made common: few hints, few operations remembered, short queues. */
+/** Very low limits on hinted handoff, so that the overflow paths run often. */
 const TIGHT: Partial<ReplicationOptions> = {
   hintsPerTargetMax: 3,
   hintsInFlightMax: 2,
 };
 
-/** In half of the runs some gets are of several keys. */
+/** Returns the share of gets that read several keys. It is 0 in half of the runs. */
 export function drawBulkReads(seed: number): number {
   return prngFor(seed, "bulk reads").chance(0.5) ? 0.3 : 0;
 }
 
-/** In half of the runs clients die now and then. */
+/** Returns the share of operations during which the client crashes. It is 0 in half of the runs. */
 export function drawDeaths(seed: number): number {
   return prngFor(seed, "deaths of clients").chance(0.5) ? 0.01 : 0;
 }
 
 /**
- * In half of the runs a few callers change the same keys, at times all at once. They have generators of their
- * own.
+ * Whether this seed has callers that compete to change the same keys. Half of the seeds do. These callers
+ * have their own random generators.
  */
 export function drawsChangers(seed: number): boolean {
   return prngFor(seed, "changers").chance(0.5);
@@ -102,9 +102,7 @@ export function drawPlan(seed: number): SwarmPlan {
   };
 }
 
-/**
- * Draws a plan with a dense load for a short time: many operations of one key are under way at any instant.
- */
+/** Draws a short run under heavy load, in which many operations on one key are in flight at once. */
 export function drawDensePlan(seed: number): SwarmPlan {
   const chance = prngFor(seed, "scenario");
   const isTight = chance.chance(0.3);
@@ -132,10 +130,7 @@ export function drawDensePlan(seed: number): SwarmPlan {
   };
 }
 
-/**
- * Draws a swarm whose stores are far too small for its keys: every node evicts all the time, and each
- * something else.
- */
+/** Draws a run whose stores are far too small for its keys, so each node constantly evicts different ones. */
 export function drawPressurePlan(seed: number): SwarmPlan {
   const plan = drawPlan(seed);
   const chance = prngFor(seed, "pressure");
@@ -146,18 +141,18 @@ export function drawPressurePlan(seed: number): SwarmPlan {
     durationMs: plan.durationMs / 2,
     faults: plan.faults.filter(({ atMs }) => atMs < plan.durationMs / 2),
     workload: { ...plan.workload, keys, weights, restMs: 100 * plan.workload.callers },
-    // What is evicted is missed: there is no telling it from what was never there.
+    // The checkers of these callers cannot tell an evicted key from a lost write.
     hasChangers: false,
     hasTransfers: false,
-    // An entry takes some 100 bytes, a store that holds nothing ten segments, and of five nodes each keeps
-    // three keys in five.
+    // Room for only part of the keys. An entry takes some 100 bytes, an empty store takes ten segments, and
+    // each of five nodes holds three keys in five.
     storeBytesMax: 5_000 + Math.round(70 * keys * (0.3 + 0.5 * chance.float())),
   };
 }
 
 /**
- * Draws a dense swarm whose keys share one slot and whose tombstones are dropped at once: its floor says all
- * that is left of them.
+ * Draws a run under heavy load whose keys share one slot and whose tombstones are dropped at once. Only the
+ * slot's floor, the highest version dropped, then records the deletes.
  */
 export function drawForgetfulPlan(seed: number): SwarmPlan {
   const plan = drawDensePlan(seed);
@@ -165,13 +160,13 @@ export function drawForgetfulPlan(seed: number): SwarmPlan {
   return { ...plan, tombstoneShare: 0, workload: { ...plan.workload, name: "{w}", keys: 6, weights } };
 }
 
-/** Draws a dense swarm in which everything is removed now and then. */
+/** Draws a run under heavy load in which the whole cache is cleared now and then. */
 export function drawClearingPlan(seed: number): SwarmPlan {
   const plan = drawDensePlan(seed);
   return { ...plan, workload: { ...plan.workload, weights: { get: 6, set: 5, delete: 1, clear: 0.5 } } };
 }
 
-/** Draws a swarm in which most callers load through the cache. */
+/** Draws a run in which most callers use read-through loading. */
 export function drawLoadingPlan(seed: number): SwarmPlan {
   const plan = drawPlan(seed);
   return {
@@ -183,27 +178,27 @@ export function drawLoadingPlan(seed: number): SwarmPlan {
   };
 }
 
-/** Draws a swarm in which most callers use several keys at once. */
+/** Draws a run in which most callers use multi-key transactions. */
 export function drawTransfersPlan(seed: number): SwarmPlan {
   const plan = drawPlan(seed);
   return { ...plan, workload: { ...plan.workload, callers: 2 }, hasLookers: false, hasTransfers: true };
 }
 
-/** Draws a swarm in which most callers use locks. */
+/** Draws a run in which most callers use locks. */
 export function drawLocksPlan(seed: number): SwarmPlan {
   const plan = drawPlan(seed);
   const workload = { ...plan.workload, callers: 2 };
   return { ...plan, workload, hasLookers: false, hasChangers: false, hasTransfers: false, hasLockers: true };
 }
 
-/** Draws a swarm in which machines fall asleep, nodes and clients alike. */
+/** Draws a run in which the machines of nodes and clients are suspended. */
 export function drawSleepPlan(seed: number): SwarmPlan {
   const plan = drawPlan(seed);
   const durationMs = plan.durationMs / 2;
   return { ...plan, durationMs, faults: drawFaults(seed, durationMs, "sleep") };
 }
 
-/** Draws a dense swarm of callers who all change the same few keys, in every way there is. */
+/** Draws a run under heavy load in which all callers apply every kind of write to the same few keys. */
 export function drawChangesPlan(seed: number): SwarmPlan {
   const plan = drawDensePlan(seed);
   const chance = prngFor(seed, "changes");
@@ -212,7 +207,7 @@ export function drawChangesPlan(seed: number): SwarmPlan {
 }
 
 /**
- * A safety phase with the plan's faults, then a liveness phase: they stop, and the cluster must come to rest.
+ * Runs a plan: first with its faults, to test safety, and then without, to test that the cluster recovers.
  */
 export function runPlan(make: WorldMaker, plan: SwarmPlan): void {
   const { network, membership, replication, durationMs } = plan;
@@ -236,10 +231,10 @@ export function runPlan(make: WorldMaker, plan: SwarmPlan): void {
   world.run(durationMs);
   end();
   world.drainWorkloads();
-  // Long enough for every fault under way to end by itself: the dead come back.
+  // Long enough for every active fault to end, and for crashed nodes to restart.
   world.run(9000);
-  // An evicted node returns as a new one, which can allow a recovery, and a recovery may forget entries. The
-  // scenario `platform` checks what must still hold then. Any other recovery here is a fault.
+  // An evicted node rejoins as a new member. That can trigger a recovery from a lost majority, which may
+  // discard entries. The scenario `platform` covers that case. Any other recovery here is a bug.
   const mayForget = world.eventCounts.has("evicting") && world.eventCounts.has("majorityRecovered");
   if (mayForget) restoreService(world);
   else finish(world);

@@ -11,13 +11,13 @@ import { prngFor } from "./randomness.ts";
 import { Violation } from "./violation.ts";
 import type { World } from "./world.ts";
 
-/** They are in no history of writes. */
+/** The number of account keys. Their writes are recorded here, not in the run's shared history. */
 export const ACCOUNTS = 3;
 const CALLERS = 5;
 const PAUSE_MS_MAX = 250;
 const ABSENT = "";
 
-/** What one account held, or holds from now on. */
+/** The values that an operation read or wrote, by account number. */
 type Values = ReadonlyMap<number, string>;
 
 interface Found {
@@ -25,16 +25,16 @@ interface Found {
   readonly version: number;
 }
 
-/** One operation that was or may have been done. */
+/** An operation that was applied, or may have been. */
 interface Done {
   readonly callMs: number;
-  /** Infinity when nobody knows whether it was done. */
+  /** When the call returned; Infinity if its outcome is unknown. */
   readonly returnMs: number;
   readonly read: Values;
   readonly written: Values;
 }
 
-/** In a third of the runs there are such callers. They have generators of their own. */
+/** Whether this seed has callers that run transactions. A third do, with their own random generators. */
 export function drawsTransfers(seed: number): boolean {
   return prngFor(seed, "tellers").chance(0.33);
 }
@@ -59,7 +59,7 @@ export class Transfers extends Callers {
     else this.#write(client, accounts[0]!, goOn);
   }
 
-  /** Reads the accounts, and writes all of them, or makes sure that they were like that at one moment. */
+  /** Reads the accounts, then commits new values for all of them, or only validates the reads. */
   #transact(client: ClientProcess, accounts: readonly number[], isWriting: boolean, goOn: () => void): void {
     const callMs = this.world.nowMs;
     this.#readAll(client, accounts, (found) => {
@@ -119,12 +119,12 @@ export class Transfers extends Callers {
     this.#done.push({ ...what, returnMs: result.ok ? this.world.nowMs : Number.POSITIVE_INFINITY });
   }
 
-  /** No value is written twice. */
+  /** Returns a value that has not been written before. */
   #fresh(): string {
     return `v${++this.#written}`;
   }
 
-  /** @throws {Violation} when there is no such order */
+  /** @throws {Violation} when the operations are not strictly serializable */
   check(): void {
     const done = [...this.#done, ...this.#plainReads()];
     const verdict = checkKey(toKeyOperations(withoutUnread(done)), START);
@@ -134,7 +134,7 @@ export class Transfers extends Callers {
     throw new Violation("transactions are strictly serializable", story);
   }
 
-  /** Those of the history, the last ones of all keys among them. */
+  /** Returns the account reads from the run's shared history, including the final reads of all keys. */
   #plainReads(): readonly Done[] {
     const accounts = new Map(Array.from({ length: ACCOUNTS }, (_, account) => [keyOf(account), account]));
     return this.world.history.operations.flatMap(({ operation, type, callMs, returnMs, value = ABSENT }) => {
@@ -157,10 +157,10 @@ export function isAccount(key: string): boolean {
   return key.startsWith(PREFIX);
 }
 
-/** All accounts before anything is written. */
+/** The initial model state, in which no account exists. */
 const START = Array.from({ length: ACCOUNTS }, () => ABSENT).join(",");
 
-/** All accounts together are one state. */
+/** Converts the operations for the linearizability checker, which treats all accounts as one state. */
 function toKeyOperations(done: readonly Done[]): KeyOperation<string>[] {
   return done.map(({ callMs, returnMs, read, written }) => ({
     callMs,
@@ -174,7 +174,7 @@ function toKeyOperations(done: readonly Done[]): KeyOperation<string>[] {
   }));
 }
 
-/** Without what nobody knows to be done, and nobody has seen: an order with it is one without it. */
+/** Drops writes with an unknown outcome whose values were never read. They cannot affect the result. */
 function withoutUnread(done: readonly Done[]): readonly Done[] {
   const seen = new Set(done.flatMap(({ read }) => [...read.values()]));
   return done.filter(
@@ -183,7 +183,7 @@ function withoutUnread(done: readonly Done[]): readonly Done[] {
   );
 }
 
-/** The shortest beginning that is violated already, in the order of returns. */
+/** Returns the shortest prefix of the operations, by return time, that is not serializable. */
 function shortestViolation(done: readonly Done[]): readonly Done[] {
   const ends = done.map(({ returnMs }) => returnMs).filter((endMs) => endMs !== Number.POSITIVE_INFINITY);
   ends.sort((a, b) => a - b);

@@ -1,12 +1,12 @@
 // The error that a checker throws: the name of the violated invariant, and the details needed to find it
 // again.
 
-/** A broken promise found by a checker. */
+/** An invariant violation that a checker has found. */
 export class Violation extends Error {
   override readonly name = "Violation";
-  /** The promise, as a short stable name: `linearizable`, `convergence`... */
+  /** The invariant's short, stable name, such as `linearizable` or `convergence`. */
   readonly invariant: string;
-  /** Number of the event during which it was found; 0 when found by judging the finished history. */
+  /** The number of the event during which it was found; 0 if it was found in the finished history. */
   readonly event: number;
 
   constructor(invariant: string, detail: string, event = 0) {

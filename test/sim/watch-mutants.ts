@@ -1,4 +1,4 @@
-// Mutants of key events. `controls.ts` lists them.
+// Mutants (deliberately broken nodes) of key change notifications. `controls.ts` lists them.
 
 import type { FeedItem } from "../../src/core/messages/subscriptions.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";

@@ -37,7 +37,7 @@ export const NO_NEEDLESS_GAP = "a healthy cluster reports no gap";
 
 const decoder = new TextDecoder();
 
-/** The versions that any replica was offered, by which an event is traced to its call. */
+/** Records each version sent to any replica, so that a change event can be traced to the call behind it. */
 export class VersionLog {
   readonly #byKey = new Map<string, Map<number, { readonly text?: string; readonly atMs: number }>>();
 
@@ -58,11 +58,11 @@ export class VersionLog {
   }
 }
 
-/** What one watcher has been told. */
+/** The events and gaps that one watcher has received. */
 class Observations {
   readonly topic: Topic;
   readonly events: FeedItem[] = [];
-  /** Each key's last event since the last gap. */
+  /** Each key's last event since the watcher was last told that it may have missed events. */
   readonly last = new Map<string, FeedItem>();
   isOpen = false;
   /** The first event that came out of order. */
@@ -174,7 +174,7 @@ export class Watchers extends Callers {
   #isWriting = false;
   #written = 0;
 
-  /** Returns once the watchers' feeds are open. */
+  /** Starts the watchers, and runs the simulation until their subscriptions are open. */
   constructor(world: World, versions: VersionLog) {
     super(world, "changer", "watched writes");
     this.#versions = versions;
@@ -200,7 +200,7 @@ export class Watchers extends Callers {
     this.world.await("the watched writes to settle", () => this.active === 0, 10_000);
   }
 
-  /** @throws {Violation} if invariant 2 was broken, or unless invariants 1 and 3 come true within the time */
+  /** @throws {Violation} if events came out of order, or if a change is still unreported after `boundMs` */
   check(boundMs: number): void {
     const { world } = this;
     world.runUntil(() => this.#missed() === undefined && this.#unmirrored() === undefined, boundMs);

@@ -47,7 +47,7 @@ async function runWorker(jobs: Iterator<Job>, onResult: (result: JobResult) => b
   });
 }
 
-/** The worker's side: answers each job that the parent sends, until it hangs up. */
+/** The worker's main loop: runs each job that the parent process sends, until the parent disconnects. */
 export function serveJobs(run: (job: Job) => JobResult): void {
   process.on("message", (job) => {
     process.send?.(run(job as Job));

@@ -11,31 +11,31 @@ import { prngFor } from "./randomness.ts";
 import { Violation } from "./violation.ts";
 
 /**
- * What a group of callers does. Kinds of keys are told apart by their prefix: `r` registers, `n` counters,
- * `t` with ttl, `m` all kinds of changes.
+ * The options of a group of callers. A letter in each key's name gives its kind: `r` for plain values, `n`
+ * for counters, `t` for values with a TTL, and `m` for keys that get every kind of write.
  */
 export interface WorkloadOptions {
-  /** Names the callers, their keys' prefix and their generators. */
+  /** The prefix of the callers' names, of their keys, and of their random generators' names. */
   readonly name: string;
   readonly callers: number;
   /** The number of the first caller, where several workloads share a name and its keys. @default 0 */
   readonly firstCaller?: number;
-  /** Keys shared by the callers, of each kind that has a weight. */
+  /** The number of shared keys of each kind. */
   readonly keys: number;
   /** Mean pause between two operations of one caller. */
   readonly pauseMs: number;
   /**
-   * After a burst of operations, 1 to twice this many of them, a caller rests for `restMs` on average. 0:
-   * never.
+   * The mean number of operations in a burst. Between bursts a caller rests for `restMs` on average. With 0,
+   * callers never rest.
    */
   readonly burst: number;
   readonly restMs: number;
-  /** Which of the callers there are; for the minimiser. @default all */
+  /** The indexes of the callers to run. Used to shrink a failing run. @default all */
   readonly only?: readonly number[];
-  /** Share of the gets that are of several keys at one moment. @default 0 */
+  /** The share of gets that read several keys at once. @default 0 */
   readonly bulkReads?: number;
   /**
-   * Share of the operations with which their client dies, having told some nodes of them and others not.
+   * The share of operations during which the client crashes, after sending to only some nodes.
    * @default 0
    */
   readonly deaths?: number;
@@ -54,14 +54,11 @@ export interface WorkloadOptions {
     readonly ownIncrement?: number;
     /** Sets with a ttl. */
     readonly ttl?: number;
-    /** Sets that only create. */
+    /** Sets that succeed only if the key is absent. */
     readonly ifAbsent?: number;
-    /** Everything is removed. */
+    /** Clears of the whole cache. */
     readonly clear?: number;
-    /**
-     * All kinds of changes of keys of their own: increments, conditions, deletes, touches, plain sets and
-     * reads.
-     */
+    /** A mix of increments, conditional sets, deletes, touches, plain sets and reads, on separate keys. */
     readonly change?: number;
   };
 }
@@ -81,9 +78,9 @@ export const WORKLOAD: WorkloadOptions = {
 
 type Kind = keyof WorkloadOptions["weights"];
 
-/** A settled call later than its timeout by this much counts as a hang. */
+/** A call that returns more than this long after its timeout counts as hung. */
 const SETTLE_ALLOWANCE_MS = 60;
-/** Keys of a read of several, from two. */
+/** The maximum number of keys in a multi-key read. The minimum is two. */
 const BULK_KEYS_MAX = 8;
 
 /** Runs callers until stopped. */
@@ -125,19 +122,19 @@ export class Workload {
     }
   }
 
-  /** Operations under way. */
+  /** The number of operations in flight. */
   get active(): number {
     return this.#active;
   }
 
-  /** No caller begins anything new. */
+  /** Stops the callers from starting new operations. */
   stop(): void {
     this.#isStopped = true;
   }
 
   #next(caller: Caller): void {
     if (this.#isStopped) return;
-    // It sleeps with its machine.
+    // A caller makes no calls while its client is paused or suspended.
     if (!caller.client.isResponsive) {
       this.#goOn(caller);
       return;
@@ -160,7 +157,7 @@ export class Workload {
     });
   }
 
-  /** Each read is one of a caller of its own. */
+  /** Reads several keys at once. The history records each key's read under a separate caller name. */
   #readMany(caller: Caller, first: Operation & { readonly f: "get" }): void {
     const { keys, timeoutMs } = this.#options;
     const { bulk } = caller;
@@ -195,7 +192,7 @@ export class Workload {
     }
   }
 
-  /** In its own turn: a caller's next call never runs inside the client's step. */
+  /** Schedules the caller's next call as a separate event, so that it never runs inside the client's step. */
   #goOn(caller: Caller): void {
     this.#queue.after(this.#drawPauseMs(caller), () => this.#next(caller));
   }
@@ -238,7 +235,9 @@ export class Workload {
     }
   }
 
-  /** Values are numbers that nobody else sets, far enough apart for increments between them. */
+  /**
+   * Draws a random operation. Set values are unique numbers, far enough apart that increments cannot collide.
+   */
   #drawChange(caller: Caller, key: string): Operation {
     const { read, write } = this.#options;
     const { prng, seen } = caller;
@@ -254,7 +253,7 @@ export class Workload {
     return { f: "touch", key, ttlMs: 0, write };
   }
 
-  /** A key of any kind that is written, registers most often. */
+  /** Picks a key of one of the kinds that this workload writes, in proportion to their weights. */
   #anyKey(caller: Caller, number: number, prng = caller.prng): string {
     const { name, weights } = this.#options;
     const { set = 0, ifAbsent = 0, increment = 0, ownIncrement = 0, ttl = 0 } = weights;
@@ -270,14 +269,14 @@ interface Caller {
   readonly index: number;
   readonly client: ClientProcess;
   readonly prng: Prng;
-  /** For reads of several keys. */
+  /** The random generator for multi-key reads. */
   readonly bulk: Prng;
   operations: number;
-  /** Raised after an unknown outcome: from then on it is somebody else. */
+  /** Incremented after an unknown outcome, so that the history treats later calls as a new caller's. */
   lives: number;
   /** Operations left of the present burst. */
   left: number;
-  /** What was read last with its version. */
+  /** The caller's latest read that returned a version, for use in a compare-and-set. */
   seen: { readonly key: string; readonly version: number; readonly value: string } | undefined;
 }
 

@@ -41,14 +41,14 @@ import { Transfers } from "./transfers.ts";
 import { Violation } from "./violation.ts";
 import { WORKLOAD, Workload, type WorkloadOptions } from "./workload.ts";
 
-/** What a client core is made with. */
+/** The parameters for creating a simulated client. */
 export interface ClientSpec {
   readonly seed: number;
   readonly name: string;
   readonly seeds: readonly string[];
   readonly hashes: Hashes;
   readonly now: { readonly monoMs: number; readonly wallMs: number };
-  /** Whether what is written under the key is pinned. */
+  /** Whether the client pins this key's values, which exempts them from eviction. */
   pins(key: string): boolean;
 }
 
@@ -62,7 +62,7 @@ export interface WorldOptions {
   readonly node?: Partial<Omit<NodeCoreInput, "id" | "generation" | "address" | "seeds">>;
   /** Store budget per node. */
   readonly storeBytesMax?: number;
-  /** Share of it for tombstones; next to nothing makes floors rise with every delete. */
+  /** The share of the store budget for tombstones. Near 0, each tombstone is dropped at once. */
   readonly tombstoneShare?: number;
   /** Whether stores are full and keys keep expiring (full-load.ts). @default in half of the seeds */
   readonly isFull?: boolean;
@@ -72,28 +72,28 @@ export interface WorldOptions {
   readonly Store?: typeof ObservedStore;
   /** How often nodes write snapshots. @default never: they have none */
   readonly snapshotEveryMs?: number;
-  /** Whether callers read near. @default as the seed draws */
+  /** Whether some callers read through a near cache. @default chosen by the seed */
   readonly hasNearReaders?: boolean;
-  /** For how long they keep what they have read; a control keeps it for longer. */
+  /** How long near caches keep a value. A mutant sets this above the bound that is checked. */
   readonly nearStaleMs?: number;
-  /** For how long what was loaded is kept. */
+  /** The maximum TTL of values stored by read-through loading. */
   readonly loadedMsMax?: number;
   readonly createNode?: NodeFactory;
   readonly createClient?: ClientFactory;
   readonly codec?: Codec;
-  /** Only every such frame crosses the codec. @default 1 */
+  /** Only every n-th frame is encoded and decoded, to save time. @default 1 */
   readonly codecEvery?: number;
-  /** What programs measure the lease of a lock with. @default the monotonic clock */
+  /** The clock by which lock holders measure their leases. @default the monotonic clock */
   readonly lockClock?: (now: Now) => number;
-  /** Told every step, for people. */
+  /** Receives a human-readable line for every step. */
   readonly trace?: ((line: string) => void) | undefined;
 }
 
-/** Events within one virtual second after which something must be spinning. */
+/** More events than this in one virtual second are treated as an endless loop. */
 const EVENTS_PER_SECOND_MAX = 400_000;
-/** How often conditions are looked at. */
+/** How often `runUntil` checks its condition. */
 const POLL_MS = 50;
-/** After a clock was set, until all nodes have compared theirs with it. */
+/** The time that all nodes need to compare their clocks with one that has just been set. */
 const CLOCK_COMPARED_MS = 1_000;
 
 const ROUTINE_EVENTS: ReadonlySet<NodeEvent["type"]> = new Set([
@@ -114,23 +114,23 @@ export class World implements NodeObserver {
   readonly clients = new Map<string, ClientProcess>();
   /** How often each kind of node event happened: tells whether a scenario exercised what it claims to. */
   readonly eventCounts = new Map<string, number>();
-  /** Called for every node event, after the standing checks. */
+  /** Called for every node event, after the built-in invariant checks. */
   onEvent: (node: NodeProcess, event: NodeEvent) => void = () => {};
   /** Called for every message that a core addresses to another node. */
   onSent: (message: Message) => void = () => {};
   /** The release that new nodes start on; `undefined` for the current build. */
   release: Release | undefined;
-  /** What names stand for now, by `name:port`. */
+  /** Simulated DNS: for each `name:port`, a function that returns its current addresses. */
   readonly names = new Map<string, () => readonly string[]>();
-  /** When each host last was at the edge of a cut (virtual ms). */
+  /** When a network cut that involves each host last began or ended (virtual ms). */
   readonly lastCutMs = new Map<string, number>();
-  /** What stores have evicted for want of room. */
+  /** The values that stores have evicted for lack of memory. */
   readonly evicted = new EvictedValues();
-  /** See {@link WorldOptions.isFull}. Never where a scenario has stores of its own. */
+  /** Whether stores are kept full. Always false if the scenario sets its own store size. */
   readonly isFull: boolean;
-  /** When a node last told of anything that a healthy cluster does not do (virtual ms). */
+  /** When a node last emitted an event that does not occur in a healthy cluster (virtual ms). */
   lastTroubleMs = 0;
-  /** Keys that are in no history (full-load.ts). */
+  /** The number of keys written only to fill the stores (full-load.ts). They are not in the history. */
   fillersWritten = 0;
 
   readonly #options: WorldOptions;
@@ -144,7 +144,7 @@ export class World implements NodeObserver {
   #nearReaders: NearReaders | undefined;
   #fullLoad: FullLoad | undefined;
   readonly #standingHeals = new Set<Heal>();
-  /** When a machine that stood still went on with clocks that nobody had set. */
+  /** The periods in which a restored virtual machine ran with a wall clock that was not yet corrected. */
   readonly #lateClocks: { readonly fromMs: number; readonly untilMs: number }[] = [];
   #setBackUntilMs = 0;
 
@@ -184,11 +184,9 @@ export class World implements NodeObserver {
     return this.#options.node?.replicas ?? 3;
   }
 
-  // ---- building
+  // Methods that start nodes, clients and callers.
 
-  /**
-   * Starts a node, the first one as the founder, the others with the addresses of those that run as seeds.
-   */
+  /** Starts a node. The first node founds the cluster, and later ones join through the running nodes. */
   startNode(
     id: string,
     input: Partial<Omit<NodeCoreInput, "id" | "generation">> & { isFounder?: boolean } = {},
@@ -217,8 +215,8 @@ export class World implements NodeObserver {
   }
 
   /**
-   * Starts a second process under the node's id on a host of its own, as an orchestrator does that takes a
-   * slow node for gone. From now on it is the node; the process before it goes by `<id>-old`.
+   * Starts a second process with the node's ID on another host, like an orchestrator that mistakes a slow
+   * node for dead. From then on `id` refers to the new process, and `<id>-old` to the old one.
    */
   startTwin(id: string): NodeProcess {
     const old = this.node(id);
@@ -238,7 +236,7 @@ export class World implements NodeObserver {
     this.awaitSettled("the cluster to form", boundMs);
   }
 
-  /** Starts callers that walk over all keys; they stop with the workloads. */
+  /** Starts callers that use read-through loading. They stop with the workloads. */
   startLoaders(): void {
     this.#loaders = new Loaders(this, this.#options.loadedMsMax);
   }
@@ -260,7 +258,7 @@ export class World implements NodeObserver {
     this.#lookers = new Lookers(this);
   }
 
-  /** Callers that use several keys at once, if there are any. */
+  /** The callers that run transactions, if they were started. */
   get transfers(): Transfers | undefined {
     return this.#transfers;
   }
@@ -269,7 +267,7 @@ export class World implements NodeObserver {
     return this.#nearReaders;
   }
 
-  /** Whether there are such callers. */
+  /** Whether the callers that scan keys and change TTLs were started. */
   get hasLookers(): boolean {
     return this.#lookers !== undefined;
   }
@@ -284,7 +282,7 @@ export class World implements NodeObserver {
       loop.clock.monoOffsetMs = prng.below(1_000_000);
       return create({
         seed: this.seed,
-        // Another process is another client.
+        // A restarted client gets a new name, and so a new client ID.
         name: epoch === 1 ? name : `${name} ${epoch}`,
         seeds: addresses,
         hashes: this.#options.hashes,
@@ -312,7 +310,7 @@ export class World implements NodeObserver {
     return workload;
   }
 
-  // ---- time
+  // Methods that advance virtual time.
 
   run(ms: number): void {
     const untilMs = this.queue.nowMs + ms;
@@ -333,7 +331,7 @@ export class World implements NodeObserver {
     }
   }
 
-  /** Runs until `isTrue`, looked at every {@link POLL_MS}. Says whether it came true in time. */
+  /** Runs until `isTrue` holds, checking every {@link POLL_MS}. Returns false if `boundMs` passes first. */
   runUntil(isTrue: () => boolean, boundMs: number): boolean {
     const untilMs = this.nowMs + boundMs;
     while (!isTrue()) {
@@ -343,20 +341,20 @@ export class World implements NodeObserver {
     return true;
   }
 
-  /** @throws {Violation} of the invariant `liveness` when it does not come true in time. */
+  /** Runs until `isTrue` holds. @throws {Violation} of `liveness` if `boundMs` passes first */
   await(what: string, isTrue: () => boolean, boundMs: number): void {
     if (this.runUntil(isTrue, boundMs)) return;
     throw this.#numbered(new Violation("liveness", `waited ${boundMs} ms for ${what}\n${this.describe()}`));
   }
 
-  // ---- faults
+  // Methods that inject faults.
 
   crash(id: string, isSilent = false): void {
     this.trace("world", () => `crash ${id}${isSilent ? " silently" : ""}`);
     this.node(id).crash(isSilent);
   }
 
-  /** Ends the node's process in order; it is expected back. */
+  /** Stops the node gracefully. It stays in the ring, because it is expected to restart. */
   stop(id: string): void {
     this.trace("world", () => `stop ${id}`);
     this.node(id).stop();
@@ -368,8 +366,8 @@ export class World implements NodeObserver {
   }
 
   /**
-   * All nodes died at once, and come back with what their snapshots have: what was acknowledged after
-   * `sinceMs` may be lost. So it may have happened or not, and what was read since then binds nobody.
+   * Adjusts the history after all nodes have crashed and restarted from snapshots. Writes acknowledged after
+   * `sinceMs` may be lost, so their outcome becomes unknown. Reads since then are no longer checked.
    */
   forgetSince(sinceMs: number): void {
     for (const recorded of this.history.operations) {
@@ -379,7 +377,7 @@ export class World implements NodeObserver {
     }
   }
 
-  /** Stops the process without a word for `ms`, as SIGSTOP and SIGCONT, or an event loop that is busy. */
+  /** Pauses the process for `ms`, like SIGSTOP and SIGCONT or a blocked event loop. */
   pause(id: string, ms: number): void {
     const node = this.node(id);
     const { epoch } = node;
@@ -393,8 +391,8 @@ export class World implements NodeObserver {
   }
 
   /**
-   * The machine under these nodes and clients stands still. Returns what lets it go on; clocks that nobody
-   * has set by then are set `clockLateMs` later.
+   * Suspends the machine that runs these nodes and clients. Returns a function that resumes it. Wall clocks
+   * that are still wrong at that point are corrected `clockLateMs` later.
    */
   sleep(hosts: readonly string[], sleep: Sleep, clockLateMs = 0): () => void {
     const processes = hosts.map((host) => this.nodes.get(host) ?? this.clients.get(host)!);
@@ -406,7 +404,7 @@ export class World implements NodeObserver {
       for (const wake of wakes) wake();
       if (sleep !== "saved") return;
       const { nowMs } = this;
-      // A clock that was set back meanwhile finds itself confirmed.
+      // If another node's clock is also set back, the two agree, and the error stays undetected for longer.
       const untilMs = Math.max(nowMs + clockLateMs, this.#setBackUntilMs) + CLOCK_COMPARED_MS;
       this.#lateClocks.push({ fromMs: nowMs, untilMs });
       this.queue.after(clockLateMs, () => {
@@ -415,7 +413,7 @@ export class World implements NodeObserver {
     };
   }
 
-  /** Moves a node's wall clock. Returns what sets it right, which is to be called `forMs` later. */
+  /** Shifts a node's wall clock. Returns a function that corrects it, to be called after `forMs`. */
   jumpClock(id: string, byMs: number, forMs: number): () => void {
     const node = this.node(id);
     this.trace("world", () => `clock of ${id} jumps for ${forMs} ms`);
@@ -425,14 +423,14 @@ export class World implements NodeObserver {
   }
 
   /**
-   * Whether a machine may have gone by a clock that had stood still and that nobody had set: nothing there
-   * tells that time has passed, so it may serve what has expired, and give times to live that are over.
+   * Whether the call overlapped a period in which a restored machine's wall clock was behind. Such a machine
+   * cannot tell that time has passed. It may serve expired values, and assign expiry times that are past.
    */
   isClockLate({ callMs, returnMs }: Pick<Recorded, "callMs" | "returnMs">): boolean {
     return this.#lateClocks.some(({ fromMs, untilMs }) => callMs <= untilMs && returnMs >= fromMs);
   }
 
-  /** Cuts between two groups of hosts; see {@link Network.cut}. */
+  /** Cuts the network between two groups of hosts; see {@link Network.cut}. */
   cut(sources: readonly string[], targets: readonly string[], isOneWay = false): Heal {
     this.trace("world", () => `cut ${sources.join()} ${isOneWay ? ">" : "|"} ${targets.join()}`);
     return this.#disturb([...sources, ...targets], this.network.cut(sources, targets, isOneWay));
@@ -443,7 +441,7 @@ export class World implements NodeObserver {
     return this.#disturb(groups.flat(), this.network.partition(groups));
   }
 
-  /** Undoes every cut that is still there and sets every clock right. */
+  /** Ends every remaining network cut, and corrects every node's clock. */
   healAll(): void {
     for (const heal of [...this.#standingHeals]) heal();
     for (const node of this.nodes.values()) node.loop.clock.correct();
@@ -464,7 +462,7 @@ export class World implements NodeObserver {
     return marked;
   }
 
-  // ---- looking
+  // Methods that inspect the cluster.
 
   node(id: string): NodeProcess {
     const node = this.nodes.get(id);
@@ -486,7 +484,7 @@ export class World implements NodeObserver {
     return this.running.map((node) => node.status!);
   }
 
-  /** Running nodes agree that they, and nobody else, are the ring, alive, with every copy in place. */
+  /** Whether all running nodes agree that they alone form the ring, and all replicas are in sync. */
   get isSettled(): boolean {
     const ids = this.running.map(({ id }) => id).sort();
     const [first] = this.statuses;
@@ -501,7 +499,7 @@ export class World implements NodeObserver {
     this.await(what, () => this.isSettled, boundMs);
   }
 
-  /** Stops the callers and waits for what they have under way: every call must settle by its deadline. */
+  /** Stops the callers and waits for their calls in flight. Every call must finish by its deadline. */
   drainWorkloads(boundMs = 10_000): void {
     const special = [
       this.#lookers,
@@ -517,7 +515,7 @@ export class World implements NodeObserver {
     this.await("every call to settle", () => callers.every(({ active }) => active === 0), boundMs);
   }
 
-  /** The cluster as its nodes see it, for messages. */
+  /** Describes each node's view of the cluster, for failure messages. */
   describe(): string {
     return [...this.nodes.values()]
       .map((node) => {
@@ -536,7 +534,7 @@ export class World implements NodeObserver {
     this.#options.trace?.(`${this.nowMs.toFixed(3)} ${source} ${text()}`);
   }
 
-  // ---- observer of nodes
+  // The NodeObserver callbacks.
 
   event(node: NodeProcess, event: NodeEvent): void {
     this.count(event.type);
@@ -549,7 +547,8 @@ export class World implements NodeObserver {
   }
 
   request(node: NodeProcess, client: ClientHandle, request: ClientRequest): void {
-    // Where stores evict or have floors, that a replica holds nothing says nothing.
+    // Skip the durability check if stores may evict values or drop tombstones: a missing entry proves
+    // nothing.
     const { storeBytesMax, tombstoneShare } = this.#options;
     if (storeBytesMax === undefined && tombstoneShare === undefined && !this.isFull)
       this.#auditor.request(node, client, request);
@@ -576,8 +575,8 @@ export class World implements NodeObserver {
       : { bytesMax: 64 * 1024 * 1024, tombstoneShare: 0.05 };
     const { storeBytesMax: bytesMax = usual.bytesMax, tombstoneShare = usual.tombstoneShare } = this.#options;
     const { hashes, Store = ObservedStore } = this.#options;
-    // Small segments, so that records cross their ends and are moved all the time; the smallest where a store
-    // of a few kilobytes is to hold any.
+    // Small segments make records span segments and move often. A store of a few kilobytes needs the smallest
+    // size to hold anything.
     const segmentBytes = bytesMax < 64 * 1024 ? 512 : this.isFull ? 2048 : 4096;
     const evicted = (key: string, value: string) => {
       this.trace(node.host, () => `evicts ${key}`);
@@ -585,7 +584,7 @@ export class World implements NodeObserver {
       this.count("sim: checked keys evicted");
       this.#fullLoad?.evicted(node, key);
     };
-    // Without purge logs on every node, replicas cannot tell a missed write from an evicted value.
+    // During an upgrade, old nodes log no evictions, so replicas cannot tell a missed write from an eviction.
     const discarded = (key: string, value: string) => {
       if (!this.isFull || !this.isMixed) return;
       this.evicted.add(key, { value, atMs: this.nowMs, isIndependent: true });

@@ -23,11 +23,11 @@ const REQUESTS_MAX = 100_000;
 interface Watched {
   readonly request: WriteRequest;
   readonly ringId: RingId | "";
-  /** When the first of its attempts reached a node: a later one may be answered by what that has begun. */
+  /** When the first attempt reached a node. A retry may be answered with the result of that attempt. */
   readonly sinceMs: number;
 }
 
-/** What the auditor needs of the world. */
+/** The parts of the simulation that this checker reads. */
 export interface AuditedWorld {
   readonly nodes: ReadonlyMap<string, NodeProcess>;
   readonly rings: RingRegistry;
@@ -39,11 +39,11 @@ export class AcknowledgementAuditor {
   readonly #watched = new Map<string, Watched>();
   readonly #sinceMs = new Map<string, number>();
   /**
-   * By operation: a version of it that the replicas' entries may not show. It was decided together with
-   * others there, or it was stored once more under a new one.
+   * For each operation, a version that the replicas' entries may not reveal: the write was part of a batch,
+   * or was later stored again under a new version.
    */
   readonly #unseen = new Map<string, EntryVersion>();
-  /** Acknowledgements that were judged. */
+  /** The number of acknowledgements that were checked. */
   judgedTotal = 0;
 
   constructor(world: AuditedWorld) {
@@ -66,7 +66,7 @@ export class AcknowledgementAuditor {
     if (basis === "again") this.#note(operationOf(entry), { version: baseVersion, origin: baseOrigin });
   }
 
-  /** Keeps the first. */
+  /** Records the operation's version, unless one is already recorded. */
   #note(operation: string, version: EntryVersion): void {
     if (this.#unseen.size >= REQUESTS_MAX) this.#unseen.clear();
     if (!this.#unseen.has(operation)) this.#unseen.set(operation, version);
@@ -78,7 +78,7 @@ export class AcknowledgementAuditor {
     const watched = this.#watched.get(key);
     this.#watched.delete(key);
     if (watched === undefined || message.kind === "failed") return;
-    // A condition that did not hold, or a delete of nothing, need not have written anything.
+    // A failed condition, or a delete of a missing key, need not have written anything.
     if (message.outcome !== false) this.#judge(node, watched);
   }
 
@@ -90,12 +90,12 @@ export class AcknowledgementAuditor {
       (replica) => replica?.store === undefined || replica.startedAtMs >= sinceMs,
     );
     if (isDisturbed) return;
-    // By a clock that is far off, a value is gone before it is there.
+    // On a replica with a wrong clock, a value with a TTL may expire as soon as it is stored.
     const wasClockOff = replicas.some((replica) => replica!.loop.clock.wasOff);
     if ("ttlMs" in request.change && request.change.ttlMs > 0 && wasClockOff) return;
     const held = replicas.map((replica) => this.#heldBy(replica!, request.key));
-    // Of several versions of one write the oldest is the one that was acknowledged; the others are dead, or
-    // newer.
+    // If one write has several versions, the oldest is the acknowledged one. The others are abandoned or
+    // later copies of it.
     const versions = held.filter((entry) => entry !== undefined && isWrittenBy(entry, request));
     const [own, ...others] = versions.filter((entry) => entry !== undefined);
     if (own === undefined || this.#hasOtherRing(own.origin, ringId)) return;
@@ -120,7 +120,7 @@ export class AcknowledgementAuditor {
     }
   }
 
-  /** Until the others have heard of a second process under a node's id, the first one may be the replica. */
+  /** Returns the node's entry for the key. If two processes share the node's ID, returns the newer entry. */
   #heldBy(node: NodeProcess, key: string): Entry | undefined {
     const slot = slotOfKey(key);
     const entry = node.store?.peek(slot, key);
@@ -128,7 +128,9 @@ export class AcknowledgementAuditor {
     return older !== undefined && (entry === undefined || isAtLeast(older, entry)) ? older : entry;
   }
 
-  /** The node that was asked may have handed the write on, to one that has heard of another ring. */
+  /**
+   * Whether the node that assigned the version has a different ring. The write may have been forwarded to it.
+   */
   #hasOtherRing(origin: number, ringId: RingId | ""): boolean {
     const giver = [...this.#world.nodes.values()].find((node) => node.origin === origin);
     return giver !== undefined && this.#ringOf(giver) !== ringId;

@@ -4,7 +4,7 @@ import { SLOT_COUNT } from "../../../src/base/ids.ts";
 import { Violation } from "../violation.ts";
 import type { World } from "../world.ts";
 
-/** @throws {Violation} when a running node is over a bound */
+/** @throws {Violation} when a running node exceeds one of its limits */
 export function checkBounds(world: World): void {
   for (const node of world.running) {
     const { status, options } = node;
@@ -17,7 +17,7 @@ export function checkBounds(world: World): void {
     };
     over("store bytes", store.bytes, store.bytesMax);
     over("hint bytes", hints.bytes, 4 * hintBytesPerTargetMax);
-    // A slot that was cleared is a hint as well, one for each target.
+    // Besides the hints for keys, each cleared slot adds one handoff hint per unreachable replica.
     over("hints", hints.count, (hintsPerTargetMax + SLOT_COUNT) * world.nodes.size);
     over("requests", pending, pendingMax);
   }

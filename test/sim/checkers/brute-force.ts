@@ -15,7 +15,7 @@ function canFinish(
 ): boolean {
   const waiting = operations.map((_, index) => index).filter((index) => !done.has(index));
   if (waiting.every((index) => operations[index]!.returnMs === Number.POSITIVE_INFINITY)) return true;
-  // What takes effect next must have been called before every waiting operation returned.
+  // The next operation in the order must have started before any of the remaining ones returned.
   const firstReturnMs = Math.min(...waiting.map((index) => operations[index]!.returnMs));
   return waiting.some((index) => {
     const { f, state: value, callMs } = operations[index]!;

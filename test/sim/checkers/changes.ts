@@ -5,10 +5,15 @@ import type { Operation } from "../client-adapter.ts";
 import { describeRecorded, type Recorded } from "../history.ts";
 import { Violation } from "../violation.ts";
 
-/** Nothing is there. */
+/** The model state of a key that does not exist. */
 const ABSENT = "";
 
-/** @returns whether the search was given up. @throws {Violation} with the history of the key */
+/**
+ * Checks that the operations on one key are linearizable.
+ *
+ * @returns whether the search gave up without a result
+ * @throws {Violation} with the history of the key
+ */
 export function checkChanges(key: string, operations: readonly Recorded[]): boolean {
   const verdict = checkKey(toKeyOperations(operations), ABSENT);
   if (verdict !== "violated") return verdict === "unknown";
@@ -16,7 +21,7 @@ export function checkChanges(key: string, operations: readonly Recorded[]): bool
   throw new Violation("changes are linearizable", `key ${key}\n${shortest.map(describeRecorded).join("\n")}`);
 }
 
-/** What failed, and what was read without an answer, says nothing. */
+/** Converts a history for the checker. Omits failed operations and unanswered reads, which prove nothing. */
 function toKeyOperations(operations: readonly Recorded[]): KeyOperation<string>[] {
   return operations
     .filter(({ operation, type }) => type === "ok" || (type !== "fail" && operation.f !== "get"))
@@ -33,8 +38,8 @@ function toKeyOperations(operations: readonly Recorded[]): KeyOperation<string>[
 }
 
 /**
- * A version may be given anew to what is there: then a condition on the old one fails although the value is
- * the same.
+ * Whether this is a failed compare-and-set. Such a failure is always allowed, because a node may store an
+ * unchanged value again under a new version.
  */
 function isSpurious(operation: Operation, outcome: Recorded["outcome"]): boolean {
   return operation.f === "set" && operation.condition === "version" && outcome === false;
@@ -65,7 +70,7 @@ function applied(operation: Operation, state: string): { state: string; outcome:
   }
 }
 
-/** The shortest beginning of the history that is violated already, by order of return. */
+/** Returns the shortest prefix of the history, by return time, that is not linearizable. */
 function shortestViolation(operations: readonly Recorded[]): readonly Recorded[] {
   const ends = operations.filter(({ type }) => type === "ok").map(({ returnMs }) => returnMs);
   ends.sort((a, b) => a - b);
@@ -78,7 +83,7 @@ function shortestViolation(operations: readonly Recorded[]): readonly Recorded[]
   return until(operations, ends[low] ?? Number.POSITIVE_INFINITY).slice(-40);
 }
 
-/** The history as it was at an instant: what had not returned may still happen. */
+/** Returns the history as of `endMs`. Writes that had not returned by then get an unknown outcome. */
 function until(operations: readonly Recorded[], endMs: number): readonly Recorded[] {
   return operations
     .filter(({ callMs }) => callMs <= endMs)

@@ -6,9 +6,9 @@ import type { NodeProcess } from "../node-process.ts";
 import { Violation } from "../violation.ts";
 import type { World } from "../world.ts";
 
-/** `node` has founded a cluster: nobody may be in another one. */
+/** Called when `node` has founded a cluster. Checks that no running node is in a different one. */
 export function checkFounding(world: World, node: NodeProcess): void {
-  // A recovery founds a rival of the old cluster on purpose. The two merge when they meet.
+  // Recovery from a lost majority founds a second cluster on purpose. The two merge when they meet.
   const mayMerge = (id: string) => node.options?.recover !== "never" && areRivals(id, node.genesisId);
   const other = world.running.find(
     ({ genesisId }) =>

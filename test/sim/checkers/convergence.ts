@@ -5,9 +5,7 @@ import type { Entry } from "../../../src/core/messages/values.ts";
 import { EPOCH_MS } from "../clock.ts";
 import type { World } from "../world.ts";
 
-/**
- * Keys whose natural replicas differ, with what each holds. Meant for a settled cluster.
- */
+/** Describes each key whose replicas hold different entries. Call it only once the cluster is stable. */
 export function findDivergence(world: World, keys: Iterable<string>): string[] {
   const ringId = world.running[0]?.ringId ?? "";
   const divergent: string[] = [];
@@ -37,8 +35,8 @@ function wasEvictedIndependently(world: World, entry: Entry | undefined): boolea
 }
 
 /**
- * Version and origin name a write. What is deleted or expired is as good as absent: nobody is given it any
- * more.
+ * Identifies an entry by its version and origin. Deleted and expired entries count as absent, because no read
+ * returns them.
  */
 function describeEntry(entry: Entry | undefined, wallMs: number): string {
   if (entry?.value === undefined || (entry.expiresAt > 0 && entry.expiresAt <= wallMs)) return NOTHING;

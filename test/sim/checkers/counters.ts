@@ -11,7 +11,7 @@ import { Violation } from "../violation.ts";
 export function checkCounter(key: string, operations: readonly Recorded[], isExact: boolean): void {
   const increments = operations.filter(({ operation }) => operation.f === "increment");
   for (const seen of numbersSeen(operations)) {
-    // All increments that could have taken effect by then, this one included.
+    // Count the increments that could have taken effect before this call returned, including the call itself.
     const possible = increments.filter(
       ({ type, callMs }) => type !== "fail" && callMs <= seen.recorded.returnMs,
     ).length;

@@ -7,14 +7,14 @@ import { Violation } from "../violation.ts";
 import type { World } from "../world.ts";
 
 /**
- * After a cut begins or ends, what members believe may be old for so long: suspicion, refutation and
- * redialling take seconds.
+ * How long members may have an outdated view after a network cut begins or ends. Suspicion, refutation and
+ * reconnecting each take seconds.
  */
 const SLACK_MS = 12_000;
-/** Long enough to notice that a majority does not answer. */
+/** The time that a node needs to notice that it cannot reach a majority. */
 const NOTICE_MS = 2_000;
 
-/** `node` says that it evicts `member`. */
+/** Called when `node` evicts `member` from the ring. Checks that the eviction is justified. */
 export function checkEviction(world: World, node: NodeProcess, member: MemberId): void {
   const victim = world.nodes.get(member);
   const graceMs = node.options?.membership.deadGraceMs ?? 0;
@@ -22,7 +22,7 @@ export function checkEviction(world: World, node: NodeProcess, member: MemberId)
     throw new Violation("no healthy node evicted", `${node.id} evicts ${member}`, world.queue.count);
   }
   const members = world.rings.get(node.ringId)?.members ?? [];
-  // Who is known to have ended cannot be on the other side of anything.
+  // Leave out nodes that are known to have exited: they cannot be on the other side of a partition.
   const ring = members.map(({ id }) => world.nodes.get(id)).filter((each) => !hasEnded(world, each));
   const inTouch = ring.filter(
     (each) =>
@@ -36,7 +36,7 @@ export function checkEviction(world: World, node: NodeProcess, member: MemberId)
   }
 }
 
-/** Whether the node's process has ended, and said so or left its address to another one. */
+/** Whether the node is known to have exited: it shut down gracefully, or a later process has its address. */
 function hasEnded(world: World, node: NodeProcess | undefined): boolean {
   if (node === undefined || node.isRunning) return false;
   const isLater = (other: NodeProcess) =>
@@ -44,7 +44,7 @@ function hasEnded(world: World, node: NodeProcess | undefined): boolean {
   return node.hasStopped || [...world.nodes.values()].some(isLater);
 }
 
-/** Up and undisturbed for as long as that. */
+/** Whether the node has been running without any fault for the last `forMs`. */
 function isWell(world: World, node: NodeProcess, forMs: number): boolean {
   const sinceMs = world.nowMs - forMs;
   const { startedAtMs, lastFaultMs, isRunning, isResponsive } = node;

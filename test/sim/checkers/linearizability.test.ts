@@ -65,7 +65,7 @@ describe("checkRegister", () => {
       verdicts[expected]++;
       expect(checkRegister(operations), JSON.stringify(operations)).toBe(expected);
     }
-    // Both verdicts must be common, or the comparison says little.
+    // Both results must be common, or the comparison of the two checkers proves little.
     expect(verdicts.linearizable).toBeGreaterThan(2000);
     expect(verdicts.violated).toBeGreaterThan(2000);
   });

@@ -11,14 +11,19 @@ import { isAccount } from "../transfers.ts";
 import { Violation } from "../violation.ts";
 
 /**
- * How long before a walk a write was acknowledged that it must see: longer than a node takes a link for whole
- * that is cut.
+ * A scan must return the writes that were acknowledged at least this long before it began. This is longer
+ * than a node needs to detect a cut link.
  */
 const NOTICED_MS = 2_000;
-/** How far clocks of the cluster may be off when something expires. */
+/** The clock error that is tolerated when checking expiry times. */
 const EXPIRY_ALLOWANCE_MS = 1_000;
 
-/** @param wasEvicted Whether a store has evicted the key. @throws {Violation} */
+/**
+ * Checks the keys that a scan returned against the history.
+ *
+ * @param wasEvicted Whether a store has evicted the key
+ * @throws {Violation}
+ */
 export function checkScan(
   scan: Recorded,
   operations: readonly Recorded[],
@@ -27,7 +32,7 @@ export function checkScan(
   if (scan.type !== "ok" || scan.keys === undefined) return;
   const found = new Set(scan.keys);
   const written = new Set<string>();
-  /** Keys that are certainly there, by the write that says so; in the order of calls. */
+  /** The keys that must exist, each with the write that created it. Updated in call order. */
   const present = new Map<string, Recorded>();
   for (const recorded of operations) {
     const { operation, callMs } = recorded;
@@ -49,7 +54,7 @@ export function checkScan(
     }
   }
   for (const [key, write] of present) {
-    // What removes may take effect as long as nobody knows how it ended.
+    // A key may be missing if it was evicted, or if a delete could have taken effect before the scan ended.
     if (found.has(key) || wasEvicted(key) || operations.some((other) => endsAfter(other, write, scan)))
       continue;
     throw new Violation(
@@ -71,7 +76,12 @@ function endsAfter(other: Recorded, write: Recorded, scan: Recorded): boolean {
   return other.type !== "ok" || other.returnMs > write.callMs;
 }
 
-/** @param others Keys that no history has. @throws {Violation} */
+/**
+ * Checks that a key count does not exceed the number of keys written.
+ *
+ * @param others The number of written keys that are not in the history
+ * @throws {Violation}
+ */
 export function checkCount(count: Recorded, operations: readonly Recorded[], others = 0): void {
   if (count.type !== "ok") return;
   const written = new Set<string>();
@@ -86,40 +96,45 @@ export function checkCount(count: Recorded, operations: readonly Recorded[], oth
   );
 }
 
-/** Not one whose condition was not met, unless that says that the key is there. */
+/** Whether this is a write. A set with a failed condition counts only if it proves that the key exists. */
 function isWrite({ operation, outcome }: Recorded): boolean {
   if (operation.f === "set" && outcome === false) return operation.condition === "absent";
   return !["get", "scan", "count"].includes(operation.f);
 }
 
-/** Whether the operation may make a key. */
+/** Whether the operation may create a key. */
 function brings({ operation, outcome, type }: Recorded): boolean {
   if (operation.f === "increment") return true;
   return operation.f === "set" && !(type === "ok" && outcome === false);
 }
 
-/** Whether the key is there after the operation for good. */
+/** Whether the operation leaves the key in existence, without an expiry time. */
 function keeps({ operation }: Recorded): boolean {
   if (operation.f === "increment") return true;
   return operation.f === "set" && operation.ttlMs === 0 && operation.condition !== "present";
 }
 
-/** All that is known of a key between two calls of its only writer. */
+/** The known state of a key between two calls of its only writer. */
 interface Known {
   readonly value: string;
-  /** From when to when it may expire. */
+  /** The earliest and latest time at which the value may expire. */
   readonly fromMs: number;
   readonly untilMs: number;
 }
 
-/** What there is to excuse. */
+/** Conditions under which an unexpected read result is not a violation. */
 interface Excuses {
   readonly isEvicting: boolean;
-  /** Whether a node may have gone by a clock that was late without its knowing. */
+  /** Whether, during the operation, a node's clock may have been behind without the node knowing it. */
   isClockLate(recorded: Recorded): boolean;
 }
 
-/** @param operations Of one caller, one after the other, the unknown ones last. @throws {Violation} */
+/**
+ * Checks that a key with a single writer exists exactly until its latest TTL ends.
+ *
+ * @param operations The writer's calls in order, with any unknown outcomes last
+ * @throws {Violation}
+ */
 export function checkTouched(operations: readonly Recorded[], { isEvicting, isClockLate }: Excuses): void {
   let known: Known | undefined;
   for (const recorded of operations) {
@@ -132,7 +147,8 @@ export function checkTouched(operations: readonly Recorded[], { isEvicting, isCl
     const mustBeThere: boolean =
       known !== undefined && returnMs < known.fromMs - EXPIRY_ALLOWANCE_MS && !isEvicting;
     const seen = operation.f === "get" ? recorded.value !== undefined : recorded.outcome === true;
-    // A delete that was repeated says that it found what its first attempt may have marked only.
+    // Deletes are not checked: a retry can mistake its first attempt's tombstone for proof that the key
+    // existed.
     if (operation.f === "get" || operation.f === "touch") {
       if (seen && !mayBeThere) throw new Violation("nothing expired comes back", tail(operations, recorded));
       if (!seen && mustBeThere) throw new Violation("a touched value stays", tail(operations, recorded));

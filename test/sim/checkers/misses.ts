@@ -11,11 +11,11 @@ const EXPIRY_ALLOWANCE_MS = 1_000;
 interface Eviction {
   readonly value: string;
   readonly atMs: number;
-  /** Whether a member was of an earlier release, so that the other replicas were not told. */
+  /** Whether some member ran an earlier release, in which case the other replicas were not notified. */
   readonly isIndependent: boolean;
 }
 
-/** By key: the values that stores have evicted for want of room. */
+/** The values that stores have evicted for lack of memory, by key. */
 export class EvictedValues {
   readonly #byKey = new Map<string, Eviction[]>();
 
@@ -31,10 +31,10 @@ export class EvictedValues {
 }
 
 /**
- * The operations of one key without the misses that an eviction explains: the checkers of registers know only
- * deletes.
+ * Returns the operations of one key, without the misses that an eviction explains. The register checkers need
+ * this, because they accept only a delete as the cause of a miss.
  *
- * @param isEvictionExempt Whether a read must see every acknowledged write
+ * @param isBound Whether a read must see every acknowledged write
  * @throws {Violation} at the first such read that misses without a cause
  */
 export function withoutEvictedMisses(

@@ -4,9 +4,7 @@ import { checkRegister, type RegisterOperation, type Verdict } from "../../../cl
 import { describeRecorded, type Recorded } from "../history.ts";
 import { Violation } from "../violation.ts";
 
-/**
- * Turns recorded operations into register operations: failed ones and reads without an answer say nothing.
- */
+/** Converts a history for the register checker. Omits failed operations and unanswered reads. */
 export function toRegisterOperations(operations: readonly Recorded[]): RegisterOperation[] {
   const states = new Map<string, number>();
   const stateOf = (value: string | undefined): number => {
@@ -32,9 +30,9 @@ export function toRegisterOperations(operations: readonly Recorded[]): RegisterO
 }
 
 /**
- * Every key's history must be linearizable. Meant for quorum writes with quorum reads.
+ * Checks that every key's history is linearizable. Meant for quorum writes with quorum reads.
  *
- * @returns keys whose search was given up
+ * @returns the keys for which the search gave up without a result
  * @throws {Violation} with the history of the offending key
  */
 export function checkLinearizable(byKey: ReadonlyMap<string, readonly Recorded[]>): string[] {
@@ -50,7 +48,7 @@ export function checkLinearizable(byKey: ReadonlyMap<string, readonly Recorded[]
   return unknown;
 }
 
-/** The shortest beginning of the history that is violated already, by order of return. */
+/** Returns the shortest prefix of the history, by return time, that is not linearizable. */
 function shortestViolation(operations: readonly Recorded[]): readonly Recorded[] {
   const ends = operations.filter(({ type }) => type === "ok").map(({ returnMs }) => returnMs);
   ends.sort((a, b) => a - b);
@@ -67,9 +65,10 @@ function shortestViolation(operations: readonly Recorded[]): readonly Recorded[]
 }
 
 /**
- * No read may return something older than a write that was acknowledged before the read began: no lost
- * acknowledged write, no deleted value that comes back, read-your-writes. Weaker than linearizability (two
- * reads may disagree about a write under way), so it also judges reads of one replica.
+ * Finds reads that returned something older than a write that was acknowledged before they began. This
+ * detects lost writes, deleted values that return, and violations of read-your-writes. It is weaker than
+ * linearizability, because two reads may disagree about a write in flight. So it also applies to reads from a
+ * single replica.
  *
  * @param isWriteBinding says which acknowledged writes a later read must see
  * @param isReadBound says which reads must see them
@@ -85,7 +84,7 @@ export function findStaleReads(
   const stale: { read: Recorded; missed: Recorded }[] = [];
   for (const read of operations) {
     if (read.operation.f !== "get" || read.type !== "ok" || !isReadBound(read)) continue;
-    // The binding write that began last among those acknowledged before the read.
+    // Among the acknowledged writes that this read must see, find the one that began last.
     let last: Recorded | undefined;
     for (const write of writes) {
       if (write.type !== "ok" || write.returnMs >= read.callMs || !isWriteBinding(write)) continue;
@@ -96,7 +95,7 @@ export function findStaleReads(
   return stale;
 }
 
-/** Whether some write with the read's value was not over before `last` began. */
+/** Whether the read's value may be current: some write of that value had not finished when `last` began. */
 function canExplain(read: Recorded, writes: readonly Recorded[], last: Recorded): boolean {
   return writes.some((write) => {
     const written = write.operation.f === "set" ? write.operation.value : undefined;
@@ -133,8 +132,8 @@ export function checkNoStaleReads(
 }
 
 /**
- * No read that begins after a value's expiry, plus what clocks may be off, returns it. Keys must not be
- * touched.
+ * Checks that no read returns a value later than `allowanceMs` after its expiry. The history must not contain
+ * `touch` calls.
  */
 export function checkNoExpiredReads(
   byKey: ReadonlyMap<string, readonly Recorded[]>,
@@ -160,10 +159,10 @@ export function checkNoExpiredReads(
 }
 
 /**
- * No read returns what nobody wrote: a value that was never called for, that certainly failed, that was
- * refused by its condition or that was called for only after the read.
+ * Checks that every value read was written. A set does not count if it definitely failed, if its condition
+ * was not met, or if it began after the read.
  *
- * @throws {Violation} at the first such read
+ * @throws {Violation} at the first read of any other value
  */
 export function checkNoPhantoms(byKey: ReadonlyMap<string, readonly Recorded[]>): void {
   for (const [key, operations] of byKey) {

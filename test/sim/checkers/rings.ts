@@ -18,7 +18,7 @@ export class RingRegistry {
     this.#hashes = hashes;
   }
 
-  /** A node has changed its ring. */
+  /** Checks and records the new ring of a node whose ring has changed. */
   seen(node: NodeProcess): void {
     const { status } = node;
     if (status === undefined || status.ringId === "") return;
@@ -47,15 +47,15 @@ export class RingRegistry {
     return this.#rings.get(ringId);
   }
 
-  /** The natural replicas of a key in a ring that some node has had. */
+  /** Returns the replicas of a key in the ring with this ID, which some node must have used. */
   replicasOf(ringId: RingId | "", key: string): readonly MemberId[] {
     return this.get(ringId)?.preferenceList(slotOfKey(key)) ?? [];
   }
 }
 
 /**
- * Every slot has min(replicas, members) distinct members, and nobody owns more than its cap (106 % of its
- * share, and one).
+ * Checks that every slot has min(replicas, members) distinct replicas, and that no member owns more slots
+ * than its cap: 106 % of its fair share, plus one.
  */
 function checkTable(ring: Ring): void {
   const copies = Math.min(ring.replicas, ring.members.length);

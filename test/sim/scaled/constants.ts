@@ -4,30 +4,30 @@
 //
 // A constant that is not found is an error, so a rename cannot silently disable its scaling.
 
-/** By file below the root: constants and the values that they have in the simulator. */
+/** The simulator's replacement values for constants, by source file path. */
 export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> = {
-  // The fewest for which the stratified scores have two blocks. Each node then holds some 150 slots.
+  // The smallest slot count for which ring scoring has two blocks of slots. Each node holds some 150.
   "src/base/ids.ts": { SLOT_COUNT: 256 },
-  // More than a seed makes. The real table is most of the memory that a seed takes, and has to give back.
+  // More operations than any seed makes. At its real size this table would dominate a run's memory.
   "src/core/options.ts": { OPERATIONS_MAX: 16_384 },
-  // Copies take many questions, answers stop in the middle of a slot, and drops take many rounds.
+  // Small batches: copying and dropping slots take many rounds, and replies end in the middle of a slot.
   "src/core/repair/pull-queue.ts": { SLOTS_START: 8, SLOTS_MAX: 24 },
   "src/core/repair/pull-handler.ts": { ANSWER_ENTRIES_MAX: 5 },
   "src/core/node/moved-slot-cleanup.ts": { DROPS_PER_ROUND: 32 },
-  // As in a cluster of forty: it takes some seconds until everybody was asked.
+  // Heartbeats rotate as in a cluster of forty nodes: it takes seconds until every peer has been pinged.
   "src/core/node/heartbeats.ts": { TURNS_MIN: 1 },
-  // Bounds that a test of seconds never meets otherwise.
+  // Limits that a short run would never reach at their real values.
   "src/core/coordinator/write-router.ts": { UNCERTAIN_KEYS_MAX: 4 },
   "src/core/read/reads.ts": { REPAIRS_MAX: 4 },
   "src/core/repair/hinted-handoff.ts": { CLEAR_SLOTS_MAX: 16 },
   "src/core/write/fast-path-handler.ts": { UNCONFIRMED_MAX: 16 },
-  // A node that is away for some seconds loses purge notices, and a batch of them is soon full.
+  // Small eviction logs: a node that is away for seconds misses eviction notices, and batches fill quickly.
   "src/core/purge/evicted-keys-log.ts": { PURGES_MAX: 256 },
   "src/core/purge/packed-keys.ts": { PACKED_ITEMS_MAX: 32 },
   "src/core/purge/read-repair-queue.ts": { SUSPECTS_MAX: 8, SUSPECT_REPAIRS_MAX: 2 },
   "src/core/purge/stale-value-check.ts": { QUERIES_IN_FLIGHT_MAX: 2 },
 
-  // Calls wait for room.
+  // Small client limits, so that calls often have to queue.
   "src/client/flow-control/congestion-window.ts": { START: 2, SIZE_MIN: 1 },
   "src/client/requests/read-batch.ts": { GROUP_READS_MAX: 3 },
   "src/client/requests/fast-path-writes.ts": {
@@ -38,7 +38,7 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   },
 };
 
-/** Whether a module is replaced. `url`: its address or path. */
+/** Whether the module at this URL or path has constants to replace. */
 export function isScaled(url: string): boolean {
   return constantsOf(url) !== undefined;
 }
@@ -59,7 +59,7 @@ export function scaleSource(url: string, source: string): string {
 }
 
 function constantsOf(url: string): Readonly<Record<string, number>> | undefined {
-  // Compiled or not.
+  // Match both the compiled .js file and its .ts source.
   const path = url.split("?")[0]!.replace(/\.js$/, ".ts");
   const name = Object.keys(SCALED).find((each) => path.endsWith(`/${each}`));
   return name === undefined ? undefined : SCALED[name];

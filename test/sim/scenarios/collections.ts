@@ -1,4 +1,4 @@
-// Hashes, sets and sorted sets on full stores, under the faults of a dense swarm.
+// Tests hashes, sets and sorted sets on full stores, under heavy load and random faults.
 
 import { CollectionCallers } from "../collection-callers.ts";
 import { scheduleFaults } from "../faults.ts";

@@ -102,7 +102,7 @@ export const rollingCrash: Scenario = {
       world.crash(id, chance.chance(0.3));
       world.run(chance.pick([10, 100, 1000])!);
       world.restart(id);
-      // No more than an operator can see: what any one node says of the cluster.
+      // Like an operator, wait only until one arbitrary node reports that the cluster is safe.
       awaitSafez(world, chance.pick(NODES)!);
     }
     finish(world);
@@ -110,7 +110,7 @@ export const rollingCrash: Scenario = {
   },
 };
 
-/** Asks one node's /safez again and again, until it says yes. */
+/** Polls one node's /safez endpoint until it reports that the cluster is safe. */
 function awaitSafez(world: World, witness: string): void {
   let answer = world.node(witness).askSafety();
   const isSafe = () => {
@@ -139,7 +139,7 @@ export const fullRestart: Scenario = {
       ({ type, value }) => type !== "ok" || value !== undefined,
     );
     if (found[0] !== undefined) throw new Violation("empty after a full restart", describeRecorded(found[0]));
-    // From here on a history of its own: what was before is gone, as promised.
+    // Start a new history, because a full restart is expected to lose all earlier writes.
     world.history.operations.length = 0;
     world.startWorkload({ name: "w" });
     world.run(3000);
@@ -197,7 +197,7 @@ export const asyncCrash: Scenario = {
   },
 };
 
-/** Acknowledged writes that the last reads show to be gone although nothing can have replaced them. */
+/** Returns the acknowledged writes that the final reads miss, although no later write replaced them. */
 function lostWrites(world: World): Recorded[] {
   const lost: Recorded[] = [];
   for (const operations of world.history.byKey().values()) {
@@ -222,7 +222,7 @@ function lostWrites(world: World): Recorded[] {
   return lost;
 }
 
-/** @throws {Violation} when a key that was written once before everything is not there */
+/** @throws {Violation} when a key that was written once at the start of the run is missing */
 function checkLoaded(world: World, read: "one" | "quorum"): void {
   const reader = world.startClient("last");
   const missing = readLoadedKeys(world, reader, { count: KEYS, read });

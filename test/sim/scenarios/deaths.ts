@@ -13,7 +13,7 @@ export const deaths: Scenario = {
     world.bootCluster(4);
     world.startClient("c1");
     world.startClient("c2");
-    // Nobody reads, for that would mend what differs.
+    // The workload has no reads, because read repair would hide differences between replicas.
     world.startWorkload({ name: "w", callers: 4, keys: 300, weights: { set: 1 }, deaths: 0.05 });
     world.run(5_000);
     finish(world);

@@ -1,4 +1,4 @@
-// A full cache without faults, for long enough that the eviction queues turn many times.
+// A full cache without faults, which runs until the stores' contents have been evicted many times over.
 
 import { finish } from "../judge.ts";
 import type { Scenario } from "../run-seed.ts";

@@ -21,7 +21,7 @@ export const formation: Scenario = {
     const ids = ["a", "b", "c", "d", "e"].slice(0, 2 + chance.below(4));
     const plan = { ids, seeds: seedsOf(world, ids, chance), renames: chance.chance(0.3) };
     for (let round = 0; round < 3; round++) {
-      // In the first round all are new; later the last one may have been spared, and still have the old ring.
+      // In the first round no node runs yet. In later rounds one may have survived, with the old ring.
       const missing = ids.filter((id) => !isUp(world, id));
       for (const id of chance.shuffled(missing)) {
         world.queue.after(chance.below(chance.pick([50, 2_000, 20_000])!), () =>
@@ -46,11 +46,11 @@ export const formation: Scenario = {
   },
 };
 
-/** Who takes part, and how. */
+/** The nodes of a run, and how they find each other. */
 interface Plan {
   readonly ids: readonly string[];
   readonly seeds: readonly string[];
-  /** Whether processes have another name each time, as those have that make one up. */
+  /** Whether a node gets a new name at each start, as with generated names. */
   readonly renames: boolean;
 }
 
@@ -65,11 +65,11 @@ function start(world: World, { seeds, renames }: Plan, id: string, chance: Prng)
   if (isUp(world, id)) return;
   const name = renames ? `${chance.pick(["k", "m", "x"])}${world.nodes.size}${id}` : id;
   const node = world.startNode(name, { isFounder: false, address: addressOf(id), seeds });
-  // The first one is of this build, or nobody would found anything.
+  // Node a always runs the current build, because earlier builds cannot found a cluster together.
   node.founds = id === "a" || chance.chance(0.8);
 }
 
-/** All addresses, this node's own included; or one name for all, which shows them with some delay. */
+/** Returns the seed list: either all nodes' addresses, or one DNS name that lists them with some delay. */
 function seedsOf(world: World, ids: readonly string[], chance: Prng): readonly string[] {
   if (chance.chance(0.6)) return ids.map(addressOf);
   const sinceMs = new Map<string, number>();
@@ -81,7 +81,7 @@ function seedsOf(world: World, ids: readonly string[], chance: Prng): readonly s
   return [NAME];
 }
 
-/** Something goes wrong at a random moment of the round; returns what ends it. */
+/** Schedules one fault at a random moment of the round. Returns a function that ends it. */
 function disturb(world: World, plan: Plan, chance: Prng): () => void {
   let isOver = false;
   let heal = () => {};

@@ -10,7 +10,7 @@ import type { World } from "../world.ts";
 import { checkNobodyEvicted } from "./partitions.ts";
 
 const OTHERS = ["n2", "n3", "n4", "n5", "c1", "c2"];
-/** For so long. */
+/** How long the fault lasts. */
 const GRAY_MS = 20_000;
 /** The p99 that callers may see while one node is slow. */
 const P99_MS_MAX = 150;
@@ -36,8 +36,7 @@ export const gray: Scenario = {
     world.bootCluster(5);
     world.startClient("c1");
     world.startClient("c2");
-    // Reads of mode `one` may be stale here, when the first replica has not heard yet what was written around
-    // it.
+    // Single-replica reads may be stale here, because writes can bypass a slow first replica.
     const common = { callers: 10, keys: 40, pauseMs: 20 };
     world.startWorkload({ ...common, name: "one", read: "one", weights: { get: 14, set: 5, delete: 1 } });
     const weights = { get: 14, set: 5, delete: 1, ownIncrement: 1 };
@@ -61,7 +60,7 @@ function checkCallers(world: World, fromMs: number): void {
   const p99Ms = times[Math.floor(times.length * 0.99)] ?? 0;
   const failed = operations.filter(({ type }) => type !== "ok").length;
   world.trace("scenario", () => `${operations.length} calls, ${failed} failed, p99 ${Math.round(p99Ms)} ms`);
-  // The scaled-down build sends two calls at a time on a link, which 50 ms more make a queue of.
+  // The scaled-down build allows two calls in flight per connection, so an extra 50 ms makes calls queue.
   const isQueueing = world.seed % FAULTS.length === 0 && new CongestionWindow().size <= 2;
   if (p99Ms > P99_MS_MAX && !isQueueing)
     throw new Violation("availability", `p99 of ${Math.round(p99Ms)} ms`);

@@ -37,8 +37,8 @@ export const hotKeys: Scenario = {
 };
 
 /**
- * A single write may time out, when only a replica that has died knew its outcome. Then other writes of its
- * key must succeed meanwhile.
+ * Checks that no key's writes stall. One write may time out if only a crashed replica knew its outcome, but
+ * other writes to that key must succeed meanwhile.
  */
 function checkNoStall(world: World): void {
   for (const operations of world.history.byKey().values()) {

@@ -76,7 +76,7 @@ export const SCENARIOS: readonly Scenario[] = [
   locks,
 ];
 
-/** @throws {Error} naming the scenarios there are */
+/** Returns the scenario with this name. @throws {Error} listing the valid names, if there is none */
 export function scenarioNamed(name: string): Scenario {
   const scenario = SCENARIOS.find((each) => each.name === name);
   if (scenario === undefined) {

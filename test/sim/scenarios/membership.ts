@@ -71,7 +71,7 @@ export const twin: Scenario = {
       world.run(500 + chance.below(1500));
       const id = chance.pick(world.running.map((node) => node.id as string))!;
       const old = world.node(id);
-      // Slow enough to be taken for gone, or not at all.
+      // In half of the cases, pause the old process, as if it had been replaced for being unresponsive.
       if (chance.chance(0.5)) world.pause(id, chance.below(3000));
       world.startTwin(id);
       world.run(chance.pick([10, 200, 2000, 6000])!);

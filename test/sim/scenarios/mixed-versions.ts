@@ -40,7 +40,7 @@ const FAULTS_MS = 2_000;
 /** More restarts than any run has, so that each gets its own part of one fault schedule. */
 const RESTARTS_MAX = 40;
 const SETTLE_MS = 90_000;
-/** A probe is repeated if the network fails it. */
+/** The maximum number of attempts at a feature check, which network faults can make fail. */
 const PROBES_MAX = 5;
 const PINNED_PREFIX = "pinned";
 
@@ -76,7 +76,8 @@ export const mixedVersions: Scenario = {
     rollout.roll(previous, 1 + chance.below(world.running.length));
     rollout.roll(undefined);
     if (previous === RELEASE_0_1) world.startLockers();
-    // Evictions would look like lost updates, and only now can keys be pinned for good.
+    // On full stores these keys must be pinned, or evictions would look like lost updates. Pinning is
+    // reliable only after the upgrade.
     if (world.isFull) rollout.startChangers(PINNED_PREFIX);
     world.run(FAULTS_MS);
 
@@ -130,7 +131,7 @@ class Rollout {
     this.hold();
   }
 
-  /** Keeps the present mix of releases for a while, and checks its features. */
+  /** Runs the current mix of releases for a while, and checks which features are available. */
   hold(): void {
     const world = this.#world;
     this.#awaitSafez();

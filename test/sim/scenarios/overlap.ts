@@ -17,7 +17,7 @@ export const overlap: Scenario = {
     world.bootCluster(NODES.length);
     world.startClient("c1");
     world.startClient("c2");
-    // One slot for all. Its keys are seldom written, so a lost write stays lost.
+    // The hash tag puts all keys in one slot. Each key is rarely written, so a lost write is not overwritten.
     world.startWorkload({
       name: "{lock:x0}w",
       callers: 4,

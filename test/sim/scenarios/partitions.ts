@@ -59,7 +59,7 @@ export const longCut: Scenario = {
 
 const PAIR_KEYS = 8;
 
-/** Two nodes that are evicted, and a client that reaches nobody else. */
+/** Two nodes that get evicted, and a client that can reach only those two. */
 export interface EvictedPair {
   readonly world: World;
   readonly hosts: readonly string[];
@@ -69,20 +69,20 @@ export interface EvictedPair {
 }
 
 /**
- * Cuts two replicas of one key off until the others have evicted them, and longer. `begin` is called with the
- * cut, and what it returns just before the network is mended.
+ * Isolates two replicas of one key until after the other nodes have evicted them. `begin` is called when the
+ * partition starts. The function that it returns is called just before the partition heals.
  */
 export function evictPair(make: WorldMaker, seed: number, begin: (pair: EvictedPair) => () => void): void {
   const chance = prngFor(seed, "scenario");
   const membership = { deadGraceMs: 10_000, evictionSpacingMs: 1_000 };
-  // Near readers have a writer that would write to both sides.
+  // Disable the near cache readers, because their writer would write to both sides of the partition.
   const world = make({ node: { membership }, hasNearReaders: false });
   world.bootCluster(6 + chance.below(2));
   const few = world.startClient("few");
   const many = world.startClient("many");
   const workload = { name: "w", keys: PAIR_KEYS, callers: 6, weights: { get: 3, set: 4, delete: 1 } };
-  // Nothing is under way when the cut comes: a write that only the two have heard of goes when they are
-  // evicted.
+  // Let all writes finish before the partition. A write that only the two isolated nodes hold would be lost
+  // when they are evicted.
   const before = world.startWorkload({ ...workload, only: [0, 1, 2] }, [many]);
   world.run(1500);
   before.stop();
@@ -129,7 +129,7 @@ export const oneWay: Scenario = {
   title: "One-way cuts between random pairs come and go: nobody is evicted, nothing acknowledged is lost.",
   run(make, seed) {
     const chance = prngFor(seed, "scenario");
-    // A short grace makes a wrong accusation expensive soon.
+    // With a short grace period, a node that is wrongly declared dead is soon evicted, which fails the test.
     const world = make({ node: { membership: { deadGraceMs: 5000 } } });
     world.bootCluster(5);
     world.startClient("c1");
@@ -172,7 +172,7 @@ function keepReading(world: World, client: ClientProcess): () => void {
 }
 
 /**
- * @throws {Violation} when a client that reached only `minority` was told of a write that needs the others
+ * @throws {Violation} when a client that reached only `minority` got a write acknowledged without a quorum
  */
 function checkMinority(
   world: World,

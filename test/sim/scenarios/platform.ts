@@ -1,10 +1,10 @@
 // A platform runs an application with embedded nodes on full stores: it scales between one and eight
 // instances, deploys, kills and partitions them, in each mode of `recover`. Every instance has a new name.
 //
-// 1. Orderly changes fail no call and lose no key.
+// 1. Graceful changes fail no call and lose no key.
 // 2. No quorum read returns a value that was overwritten or deleted, except while both sides of a partition
-//    have gone on. Once they have merged, this also holds for the writes of either side.
-// 3. A lock has one holder and rising tokens, in the seeds in which no partition lets both sides go on.
+//    serve requests. Once they have merged, this also holds for the writes of either side.
+// 3. A lock has one holder and rising tokens, in the seeds in which at most one side of a partition serves.
 // 4. After each change the cluster returns to service without an operator.
 //
 // Kills take one instance, or at least half of them. A loss in between can lose acknowledged writes of the
@@ -26,10 +26,10 @@ const CHANGES = 4;
 const KEYS = 12;
 /** A third of the default, because most of a seed would otherwise be spent waiting for an eviction. */
 const DEAD_GRACE_MS = 20_000;
-/** Longer than a recovery takes, so that a holder outlives the loss of its entry. */
+/** The lock lease outlasts a cluster recovery, so a holder still has it after the lock entry is lost. */
 const LEASE_MS = 20_000;
 
-/** One kind of change, repeated on a small ring. */
+/** Restricts the scenario to one kind of change, repeated on a small cluster. */
 interface Focus {
   readonly change: string;
   readonly maySplit: boolean;
@@ -76,7 +76,7 @@ class PlatformRun {
   readonly #focus: Focus | undefined;
 
   readonly #platform: Platform;
-  /** Whether partitions may let both sides go on. */
+  /** Whether both sides of a partition may keep serving requests. */
   readonly #maySplit: boolean;
   readonly #splits: { readonly fromMs: number; readonly untilMs: number }[] = [];
 
@@ -143,7 +143,7 @@ class PlatformRun {
     else this.#platform.stop(instances.slice(size), this.#chance.pick([0, 50, 1_000])!);
   }
 
-  /** Readiness is the only gate. */
+  /** Replaces the instances one by one, waiting only until each new instance reports that it is ready. */
   #deploy(): void {
     const isSurge = this.#platform.instances.length === 1 || this.#chance.chance(0.5);
     for (const old of this.#platform.instances) {
@@ -167,7 +167,7 @@ class PlatformRun {
     else this.#platform.start(count);
   }
 
-  /** The survivors are cut off first, so that they hold values that were overwritten and deleted since. */
+  /** Kills at least half of the instances, after a partition has left the survivors with outdated values. */
   #killMost(): void {
     const instances = this.#chance.shuffled(this.#platform.instances);
     const half = Math.ceil(instances.length / 2);
@@ -177,7 +177,7 @@ class PlatformRun {
     this.#kill(victims.length, victims);
   }
 
-  /** A minority is cut off. Where both sides may go on, the platform starts replacements on its side. */
+  /** Cuts off a minority. If both sides may keep serving, new instances are started on the minority side. */
   #partition(): void {
     const world = this.#world;
     const instances = this.#chance.shuffled(this.#platform.instances);

@@ -12,14 +12,14 @@ import { Violation } from "../violation.ts";
 import type { World } from "../world.ts";
 
 const KEYS = 24;
-/** Light, so that thousands of seeds are cheap. */
+/** A light workload, so that thousands of seeds run quickly. */
 const LOAD = {
   ...{ name: "w", callers: 5, keys: 5, pauseMs: 25 },
   weights: { get: 5, set: 4, delete: 1, ownIncrement: 1 },
 };
 /**
- * From the start of the new instance until `/safez` is green. Half of the time after which a dead member is
- * evicted by itself.
+ * The time allowed from the start of a new instance until `/safez` reports safe. This is half of the grace
+ * period after which a dead member is evicted anyway.
  */
 const REPLACED_MS_MAX = 30_000;
 
@@ -39,7 +39,7 @@ export const replacement: Scenario = {
       const { address } = world.node(old);
       end(world, old, chance);
       world.run(chance.pick([0, 10, 1_000, 6_000])!);
-      // At the address of the one before, or at one of its own.
+      // The replacement has a new name, and sometimes reuses the old node's address.
       const next = `next${++count}`;
       world.startNode(next, chance.chance(0.3) ? { address } : {});
       if (chance.chance(0.2)) disturb(world, chance);
@@ -68,28 +68,28 @@ export const surge: Scenario = {
       world.run(chance.pick([0, 100, 1_000])!);
       end(world, old, chance);
     }
-    // The last one's place is taken by nobody.
+    // No new node replaces the last one, so it is evicted only after the grace period.
     world.awaitSettled("the last one to be evicted", 90_000);
     finish(world);
     checkLoaded(world);
   },
 };
 
-/** Everybody who runs is in the ring, with all copies: only then may another one go. */
+/** Whether every running node is in the ring and has copied its slots, so that another node may stop. */
 function isFilled(world: World): boolean {
   const { statuses } = world;
   const isWhole = statuses.every(({ isReady, slotsWarming }) => isReady && slotsWarming === 0);
   return isWhole && statuses[0]!.members.every(({ liveness, isSettled }) => liveness === "dead" || isSettled);
 }
 
-/** The instance ends in order, is killed, or loses power. */
+/** Stops the instance in a random way: gracefully, by a kill, or by a power failure. */
 function end(world: World, id: string, chance: Prng): void {
   const kind = chance.pick(["stop", "stop", "kill", "powerOff"]);
   if (kind === "stop") world.stop(id);
   else world.crash(id, kind === "powerOff");
 }
 
-/** Somebody is out of touch for a moment while the newcomer copies. */
+/** Briefly isolates a random node while the new node copies its slots. */
 function disturb(world: World, chance: Prng): void {
   const [one, ...others] = chance.shuffled(world.running.map(({ id }) => id as string));
   world.queue.after(chance.below(3_000), () => {
@@ -98,7 +98,7 @@ function disturb(world: World, chance: Prng): void {
   });
 }
 
-/** @throws {Violation} when a key that was written once before everything is not there */
+/** @throws {Violation} when a key that was written once at the start of the run is missing */
 function checkLoaded(world: World): void {
   const missing = readLoadedKeys(world, world.startClient("last"), { count: KEYS, read: "quorum" });
   if (missing[0] === undefined) return;

@@ -16,9 +16,7 @@ import { Violation } from "../violation.ts";
 import type { World } from "../world.ts";
 
 const KEYS = 24;
-/**
- * Members that every ring keeps: with fewer, the loss of one more would be the loss of a majority of copies.
- */
+/** The minimum cluster size. With fewer members, one more failure could lose a majority of a key's copies. */
 const NODES_MIN = 4;
 const CHANGE_MS_MAX = 1_500;
 
@@ -28,12 +26,12 @@ export const ringChanges: Scenario = {
     "Nodes join, leave, move to other weights and zones or die for good, and at a random moment of that one is killed, cut off or paused: no stale quorum read, no present key missed, nothing deleted comes back.",
   run(make, seed) {
     const chance = prngFor(seed, "scenario");
-    // A generator of their own, and in some runs none at all: those run as they did before there were any.
+    // Weight and zone changes have their own generator, so they do not alter a seed's other random choices.
     const places = prngFor(seed, "new places");
     const hasMoves = places.chance(0.4);
     const world = make({
       node: { membership: { deadGraceMs: 7_000, evictionSpacingMs: 300 } },
-      // Where messages take their time, copies do: that is when a newcomer must not be believed.
+      // Long network delays slow down copying, which tests that a new replica does not serve too early.
       network: { mode: chance.pick(["stream", "datagram"])!, delayMs: chance.pick([0.3, 3, 15])! },
     });
     world.bootCluster(NODES_MIN + chance.below(2));
@@ -53,7 +51,7 @@ export const ringChanges: Scenario = {
     if (drawsTransfers(seed)) world.startTransfers();
     let reads = 0;
     world.onEvent = (node, event) => {
-      // In its own turn; the first to change its ring is enough.
+      // When the first node changes its ring, read all keys. The reads are scheduled outside this callback.
       if (event.type !== "ringChanged" || node.id !== world.running[0]?.id) return;
       for (const afterMs of [1, 10, 50]) {
         world.queue.after(afterMs, () => beginReadingLoadedKeys(world, reader, KEYS, `changed${++reads}`));
@@ -68,7 +66,7 @@ export const ringChanges: Scenario = {
       if (hasMoves) world.queue.after(places.below(2_500), () => move(world, places));
       world.run(CHANGE_MS_MAX * chance.float() ** 2);
       const heal = disturb(world, chance, isLoss);
-      // Some calls may find no majority while this lasts; none may be answered wrongly.
+      // During the fault a read may fail for lack of a quorum, but it must not return a wrong answer.
       checkPresent(world, reader, false);
       world.run(chance.below(1_500));
       heal();
@@ -83,7 +81,7 @@ export const ringChanges: Scenario = {
   },
 };
 
-/** Asks for a change of the ring. Says whether a member was lost with all it knew. */
+/** Makes nodes join, leave or crash for good. Returns whether a member crashed and lost its data. */
 function change(world: World, chance: Prng): boolean {
   const ids = world.running.map(({ id }) => id as string);
   const kind = ids.length > NODES_MIN ? chance.pick(["join", "leave", "die"]) : "join";
@@ -96,15 +94,15 @@ function change(world: World, chance: Prng): boolean {
   return kind === "die";
 }
 
-/** Somebody asks for another weight and zone. */
+/** Requests a new weight and zone for a random member. */
 function move(world: World, places: Prng): void {
   const member = places.pick(world.running.filter(({ hasLeft }) => !hasLeft));
   member?.wish(places.pick(["", "a", "b"])!, 1 + places.below(3));
 }
 
 /**
- * Does something else as well; returns what undoes it. A second process is killed only where no first one
- * was.
+ * Injects a further fault, and returns a function that undoes it. It kills a process only if the ring change
+ * has not already killed one (`isLoss`).
  */
 function disturb(world: World, chance: Prng, isLoss: boolean): () => void {
   const ids = world.running.filter(({ hasLeft }) => !hasLeft).map(({ id }) => id as string);
@@ -142,8 +140,9 @@ function disturb(world: World, chance: Prng, isLoss: boolean): () => void {
 }
 
 /**
- * @throws {Violation} when a key that was written and never touched again is not found. `isDue`: nor may the
- * call fail.
+ * Reads the keys that were written at the start. A failed read is tolerated unless `isDue` is set.
+ *
+ * @throws {Violation} when a key is missing
  */
 function checkPresent(world: World, reader: ClientProcess, isDue: boolean): void {
   const wrong = readLoadedKeys(world, reader, { count: KEYS, read: "quorum" });

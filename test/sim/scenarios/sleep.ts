@@ -6,7 +6,7 @@ import type { Scenario } from "../run-seed.ts";
 import { drawSleepPlan, runPlan } from "../swarm-plan.ts";
 import { evictPair } from "./partitions.ts";
 
-/** A machine that wakes up needs a while until its network is there. */
+/** The longest time that a resumed machine needs to get its network back. */
 const NETWORK_MS_MAX = 5_000;
 
 export const asleep: Scenario = {

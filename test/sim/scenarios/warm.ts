@@ -79,7 +79,7 @@ export const warmResize: Scenario = {
     }
     world.await("all nodes to end", () => NODES.every((id) => !world.node(id).isRunning), 21_000);
 
-    // Any three of five folders have a copy of every key. A sixth node starts empty.
+    // Any three of the five snapshot folders together hold every key. A sixth node starts empty.
     const folders = [...chance.shuffled(NODES), "n6"].slice(0, 3 + chance.below(4));
     const renamedShare = chance.pick([0, 0.5, 1])!;
     const ids = folders.map((id) => (chance.chance(renamedShare) ? `new-${id}` : id));
@@ -104,7 +104,7 @@ function restartOne(world: World, chance: Prng): void {
   world.restart(id);
 }
 
-/** All are told to stop, as by a deployment: nothing at all is lost. */
+/** Stops all nodes gracefully, as a deployment would, and restarts them. No write may be lost. */
 function stopAll(world: World, chance: Prng): void {
   for (const id of chance.shuffled(NODES)) {
     world.stop(id);
@@ -114,10 +114,10 @@ function stopAll(world: World, chance: Prng): void {
   startAll(world, chance);
 }
 
-/** A power cut: what came after the snapshots may be lost. */
+/** Crashes all nodes at once, and restarts them. Writes since the last snapshots may be lost. */
 function killAll(world: World, chance: Prng): void {
   for (const id of NODES) world.crash(id, chance.chance(0.5));
-  // Answers that were on their way come in, and may be lost like the others.
+  // Let replies in flight arrive. The writes that they acknowledge may be lost as well.
   world.run(100);
   const harmed = chance.pick(NODES)!;
   const others = NODES.filter((id) => id !== harmed);
@@ -126,9 +126,9 @@ function killAll(world: World, chance: Prng): void {
   startAll(world, chance);
 }
 
-/** In any order; they found their cluster together, or the first one does it alone. */
+/** Restarts all nodes in random order. They found the cluster together, or the first one founds it alone. */
 function startAll(world: World, chance: Prng): void {
-  // Who founds alone must have something to found with.
+  // A node may found the cluster alone only if it has a snapshot.
   const founders = NODES.filter((id) => world.node(id).disk.length > 0);
   const isTogether = founders.length === 0 || chance.chance(0.5);
   const seeds = isTogether ? NODES.map((id) => world.node(id).address) : undefined;
@@ -143,7 +143,7 @@ function startAll(world: World, chance: Prng): void {
   }
 }
 
-/** One file of a node may be lost, or so old that it is no use. */
+/** Randomly deletes the node's latest snapshot, all of its snapshots, or none. */
 function harmDisk(world: World, id: string, chance: Prng): void {
   const { disk } = world.node(id);
   const harm = chance.pick(["none", "old", "lost"]);

@@ -1,5 +1,5 @@
-// Clients watch keys on full stores while one fault after another strikes. The watchers are checked after
-// each fault, so that a later gap cannot excuse an earlier miss.
+// Clients watch keys on full stores during a series of faults. The watchers are checked after each fault, so
+// that a gap reported later cannot excuse an event that was missed earlier.
 
 import type { Prng } from "../../../src/base/prng.ts";
 import { type FaultKind, scheduleFaults } from "../faults.ts";
@@ -16,7 +16,7 @@ const CLUSTER_FAULTS: readonly FaultKind[] = [
   ...(["crash", "powerOff", "partition", "join", "leave"] as const),
   ...(["pause", "oneWay", "flaky", "slow", "reset"] as const),
 ];
-/** A poll whose reply was lost times out after 7 s, and the new feeds may need a probe first. */
+/** The time a watcher gets to catch up. A lost poll times out after 7 s, and then it must resubscribe. */
 const NOTICED_MS_MAX = 12_000;
 
 export const watch: Scenario = {
