@@ -1,5 +1,5 @@
-// One node's replication parts with a hand-made view of the cluster: three members, all slots counted,
-// effects collected.
+// Test fixture: the replication components of one node, with a hand-made view of the cluster. By default
+// there are three members and every hash slot is in sync. Outgoing messages are collected, not sent.
 
 import type { Hashes } from "../../src/base/hash.ts";
 import type { MemberId } from "../../src/base/ids.ts";
@@ -35,7 +35,7 @@ export function at(monoMs: number): Now {
   return { monoMs, wallMs: WALL_MS + monoMs };
 }
 
-/** Version `n` ms after the fixture's epoch. */
+/** Returns the entry version for the time `n` ms after the fixture's start. */
 export function version(n: number): number {
   return stampOf(WALL_MS + n);
 }
@@ -80,17 +80,17 @@ export function makeFixture(
   const change = {
     isSettled: true,
     isTimeKnown: true,
-    /** When all nodes restarted from snapshots. */
+    /** The time at which the whole cluster restarted from snapshots, if it did. */
     restartedMs: undefined as number | undefined,
     /** Whether all members support Paxos, and every other capability except purge logs. */
     hasPaxos,
-    /** Whether all members keep a purge log. */
+    /** Whether all members keep a log of the keys that they have evicted. */
     hasPurgeLogs: false,
-    /** Who has not said that it can take part. */
+    /** The members that have not announced support for a required feature. */
     lacking: [] as readonly MemberId[],
     newcomers: [] as readonly MemberId[],
     previousRing: undefined as Ring | undefined,
-    /** How far the peers' monotonic clocks are ahead; `undefined` if unknown. Paxos needs to know. */
+    /** How far the peers' monotonic clocks are ahead; `undefined` if unknown. Paxos requires this offset. */
     peersAheadMs: (hasPaxos ? 0 : undefined) as number | undefined,
   };
   const view: ClusterView = {
@@ -130,7 +130,7 @@ export function makeFixture(
   const suspects: string[] = [];
   const askedToCompare: string[] = [];
   const promises = new Promises();
-  /** What a whole node would do with its own requests. */
+  /** Runs the requests that the node sends to itself. A complete node would route them. */
   const own: { call: TransactionsParts["call"] } = { call: () => {} };
   const onStored = (stored: Entry, now: Now) => {
     if (isPrepared(stored)) transactions.prepared(stored, now);
@@ -198,7 +198,7 @@ export function makeFixture(
   };
 }
 
-/** The peer messages among effects, as [to, message]. */
+/** Returns the messages that the effects send to other nodes, as [recipient, message]. */
 export function sent(effects: readonly Effect[]): [string, PeerMessage][] {
   const messages: [string, PeerMessage][] = [];
   for (const effect of effects) {

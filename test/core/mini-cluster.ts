@@ -1,5 +1,5 @@
-// The smallest possible driver: several NodeCores, every message delivered in order after a fixed delay,
-// virtual time. For tests of a node's behaviour where the simulator's faults would only be in the way.
+// A minimal in-memory cluster of NodeCores on virtual time. Messages arrive in order after a fixed delay. Use
+// it to test a node's behaviour without the random faults of the full simulator.
 
 import type { Hashes } from "../../src/base/hash.ts";
 import { Heap } from "../../src/base/heap.ts";
@@ -36,7 +36,7 @@ export class MiniCluster {
   readonly nodes = new Map<string, Running>();
   readonly events: { readonly node: string; readonly event: NodeEvent }[] = [];
   readonly replies: ClientReply[] = [];
-  /** What each node has told its clients of changes in the topology. */
+  /** The topology updates that each node has sent to its clients. */
   readonly published: { readonly node: string; readonly news: Topology | TopologyNews }[] = [];
   readonly #hashes: Hashes;
   readonly #happenings = new Heap<Happening>((a, b) => a.atMs - b.atMs || a.order - b.order);
@@ -58,7 +58,7 @@ export class MiniCluster {
     return { monoMs: this.#nowMs, wallMs: WALL_MS + this.#nowMs };
   }
 
-  /** Nodes of these names that have settled on one ring. */
+  /** Starts nodes with these names, and waits until they agree on one ring. */
   static settled(hashes: Hashes, names: readonly string[], over: Partial<NodeCoreInput> = {}): MiniCluster {
     const cluster = new MiniCluster(hashes);
     for (const name of names) cluster.start(name, over);
@@ -114,7 +114,7 @@ export class MiniCluster {
     return core;
   }
 
-  /** Ends a node without a word; its links break. */
+  /** Kills a node without a graceful shutdown. The other nodes see its connections close. */
   kill(id: string): void {
     const node = this.nodes.get(id)!;
     node.isUp = false;
@@ -137,7 +137,7 @@ export class MiniCluster {
     this.#carryOut(id, node.core.step(input, now));
   }
 
-  /** A client's request to one node; answers come in `replies`. Returns the request's id. */
+  /** Sends a client request to one node and returns the request ID. The reply appears in `replies`. */
   request(
     id: string,
     request: ClientRequest extends infer R ? (R extends { id: number } ? Omit<R, "id"> : never) : never,
@@ -155,7 +155,7 @@ export class MiniCluster {
     return this.request(node, { kind: "write", key, change, write: "quorum", ...operation, ...over });
   }
 
-  /** The text under a key, `undefined` for none, after letting time pass until it is known. */
+  /** Reads a key, advancing time until the reply arrives. Returns its text, or `undefined` for a miss. */
   get(node: string, key: string, read: "one" | "quorum" = "one", limitMs = 5_000): string | undefined {
     const id = this.request(node, { kind: "get", key, read, want: "value", notAfter: 0 });
     const reply = this.answer(id, limitMs);
@@ -163,7 +163,7 @@ export class MiniCluster {
     return reply.found ? new TextDecoder().decode(reply.value) : undefined;
   }
 
-  /** The answer to a request, after letting time pass until it is there. */
+  /** Advances time until the request is answered, and returns the reply. */
   answer(requestId: number, limitMs = 5_000): ClientReply {
     const find = () => this.replies.find((reply) => "id" in reply && reply.id === requestId);
     this.runUntil(() => find() !== undefined, limitMs);
@@ -207,7 +207,7 @@ export class MiniCluster {
     if (node?.isUp === true) this.#tick(from, node.core);
   }
 
-  /** Every node answers a call after the usual delay; who is down does not. */
+  /** Simulates a discovery round. Each running node answers after the usual delay. */
   #look(from: string, at: readonly string[]): void {
     this.#at(this.#nowMs + DELAY_MS, () => {
       const sights = at.map((address): DiscoveryResult => {

@@ -26,12 +26,12 @@ function isReleased(cluster: MiniCluster, name: string): boolean {
   return cluster.events.some(({ node, event }) => node === name && event.type === "released");
 }
 
-/** The first of many keys whose slot is fit. */
+/** Returns a key whose hash slot satisfies `isFit`. */
 function keyOf(isFit: (slot: Slot) => boolean): string {
   return Array.from({ length: 10_000 }, (_, index) => `key ${index}`).find((key) => isFit(slotOfKey(key)))!;
 }
 
-/** A key of which all these are replicas. */
+/** Returns a key that is replicated on all of the named nodes. */
 function keyOn(cluster: MiniCluster, names: readonly string[]): string {
   const { ring } = cluster.nodes.get("n1")!.core.view;
   return keyOf((slot) =>
@@ -39,7 +39,7 @@ function keyOn(cluster: MiniCluster, names: readonly string[]): string {
   );
 }
 
-/** A cluster of which n4 and n5 are to be cut off as they leave, and a key that both keep, set to "old". */
+/** Prepares a cluster in which n4 and n5 will be cut off while leaving. Both replicate a key set to "old". */
 function aboutToLeave() {
   const cluster = started();
   const first = cluster.nodes.get("n1")!.core;
@@ -324,7 +324,7 @@ describe("NodeCore", () => {
 
   test("nodes that are found dead while they leave are not evicted while their leases may last", () => {
     const { cluster, first, key, isAway, isCut } = aboutToLeave();
-    // What the others copy before the change takes a while.
+    // Delay the ring change by dropping the data that the remaining nodes copy for it.
     cluster.isLost = (_from, _to, kind) => kind === "pulled";
     for (const name of ["n4", "n5"]) cluster.input(name, { kind: "leave" });
     cluster.run(2);
@@ -361,7 +361,7 @@ describe("NodeCore", () => {
     expect(seen("n1").ringId).not.toBe(ring.id);
     cluster.isLost = () => false;
 
-    // Who is released ends, and takes along what it has not handed over.
+    // A node exits once it may leave, so any writes that it has not handed off by then are lost.
     const hintsLeft: number[] = [];
     const isGone = (name: string) => !cluster.nodes.get(name)!.isUp;
     for (let ms = 0; ms < 20_000 && !(isGone("n4") && isGone("n5")); ms += 5) {
@@ -451,7 +451,7 @@ describe("NodeCore", () => {
           .length >= 2
       );
     });
-    // A key of which two replicas are on this side has its majority here.
+    // A key with two replicas on this side of the partition still has a quorum here.
     expect(stored).toBe(reachable.length);
   });
 
@@ -592,7 +592,7 @@ describe("NodeCore", () => {
     const first = cluster.nodes.get("n1")!.core;
     cluster.start("n5");
     while (first.view.ring!.members.length < 5) cluster.run(1);
-    // It stands still as the others go on to the ring with n5, and hears nothing of that one.
+    // n3 is paused while the others switch to the ring with n5, so it never learns of that ring.
     sleeper.isUp = false;
     cluster.run(10_000);
     const between = first.view.ring!;
@@ -644,7 +644,7 @@ describe("NodeCore", () => {
         ringParameters(3),
         hashes,
       );
-    // The eviction of `gone` takes the slot from `former` as well; the one of `other` changes nothing in it.
+    // Look for a slot that loses two replicas when `gone` is evicted, and none when `other` is evicted next.
     const cases = names
       .slice(1)
       .flatMap((gone) =>
@@ -712,7 +712,7 @@ describe("NodeCore", () => {
       const list = ring!.preferenceList(slot);
       return list[0] === self && list[1] === victim && list[2] === other.core.view.self;
     });
-    // Only the coordinator knows that the sleeper has missed this.
+    // Only the coordinator, n2, knows that the paused node n3 has missed this write.
     cluster.isLost = (from, to) => [from, to].sort().join() === "n2,n3";
     cluster.run(1_000);
     expect(cluster.answer(cluster.set("n2", key, "new"))).toMatchObject({ kind: "written" });
@@ -762,7 +762,7 @@ describe("NodeCore", () => {
     for (const key of keys)
       cluster.answer(cluster.set("n1", key, "after", { attempt: 2, begunAt: cluster.now.monoMs }));
 
-    // It wakes up, its links break, and callers that reach it ask at once.
+    // n2 resumes and loses its connections to the other nodes. Clients query it immediately.
     cluster.input("n2", { kind: "stall", ms: 1_500 });
     for (const other of ["n1", "n3", "n4", "n5"]) {
       cluster.input("n2", { kind: "link", member: other as MemberId, path: "peer", isUp: false });

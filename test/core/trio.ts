@@ -1,6 +1,6 @@
-// One node that coordinates (`a`) and the replicas of the others, all real, without the rest of a node:
-// messages between them are delivered at once unless the test holds them back or loses them, and time passes
-// only when the test says so.
+// A test harness with one real coordinator (`a`) and real replicas, but no other parts of a node. Messages
+// are delivered at once, unless the test holds them back or drops them. Time passes only when the test
+// advances it.
 
 import { assertNever } from "../../src/base/assert.ts";
 import type { Hashes } from "../../src/base/hash.ts";
@@ -19,16 +19,14 @@ import { at, type FixtureOptions, makeFixture, SELF } from "./fixture.ts";
 
 type Fixture = ReturnType<typeof makeFixture>;
 
-/** What {@link Trio.write} fills in. */
+/** The fields of a write request that a test may override in {@link Trio.write}. */
 type WriteOver = Partial<Omit<WriteRequest, "kind" | "id">>;
 
-/**
- * See the top of the file. Member `a` is the coordinator; by default every member is a replica of every key.
- */
+/** A coordinator (member `a`) and its replicas. By default every member is a replica of every key. */
 export class Trio {
   readonly nodes = new Map<string, Fixture>();
   readonly coordinator: Coordinator;
-  /** Messages to these members are lost; to those, they wait for {@link Trio.release}. */
+  /** Messages to members in `lost` are dropped. Those to members in `held` wait for {@link Trio.release}. */
   readonly lost = new Set<string>();
   readonly held = new Set<string>();
   /** Messages for which this is true are lost as well. */
@@ -38,7 +36,7 @@ export class Trio {
   readonly sent: { readonly to: MemberId; readonly message: PeerMessage }[] = [];
   readonly replies: ClientReply[] = [];
   isBehind = false;
-  /** Whether writes wait for {@link Trio.deliver}, as those that come with one frame do. */
+  /** Whether writes are batched until {@link Trio.deliver}, like writes that arrive in one network frame. */
   isGathering = false;
   hasLease = true;
   readonly #hashes: Hashes;
@@ -100,7 +98,7 @@ export class Trio {
     }
   }
 
-  /** Puts an entry into a member's store behind everybody's back. */
+  /** Puts an entry directly into a member's store, bypassing replication. */
   put(member: string, entry: Entry): void {
     this.node(member).store.merge(slotOfKey(entry.key), entry, this.now.wallMs);
   }
@@ -139,7 +137,7 @@ export class Trio {
     return this.replies.find((reply) => "id" in reply && reply.id === id);
   }
 
-  /** The member's link is lost: its messages under way are gone and nothing more reaches it. */
+  /** Disconnects the member: messages in flight to it are dropped, and it receives no further ones. */
   lose(member: string): void {
     this.a.usable.delete(member);
     for (let index = this.waiting.length - 1; index >= 0; index--) {
@@ -149,7 +147,7 @@ export class Trio {
     this.deliver();
   }
 
-  /** The member is another process now, empty, and filled up from others that hold nothing. */
+  /** Restarts the member with an empty store, and treats it as if it had finished copying its slots. */
   restart(member: string): void {
     const members = [...this.nodes.keys()];
     const { ring } = this.a;
@@ -163,7 +161,7 @@ export class Trio {
     this.deliver();
   }
 
-  /** Delivers what was held back for a member, and from now on at once. */
+  /** Delivers the messages that were held back for a member, and stops holding them back. */
   release(member: string): void {
     this.held.delete(member);
     const due = this.waiting.filter(({ to }) => to === member);
@@ -185,7 +183,7 @@ export class Trio {
     }
   }
 
-  /** Delivers everything that is neither lost nor held, and the answers. */
+  /** Delivers all messages that are neither dropped nor held back, and the replies to them. */
   deliver(): void {
     this.coordinator.flush(this.now);
     for (let effects = this.a.outbox.take(); effects.length > 0; effects = this.a.outbox.take()) {

@@ -1,4 +1,4 @@
-// The small set against the language's own.
+// Compares MemberSet with the built-in Set.
 
 import fc from "fast-check";
 import { expect, test } from "vitest";

@@ -17,7 +17,7 @@ function ringOf(...ids: string[]): Ring {
   return Ring.build(members, ringParameters(3), hashes);
 }
 
-/** A slot that `member` holds under the first ring, and whether it does under the second. */
+/** Finds a hash slot that `member` replicates in ring `from` if `before`, and in ring `to` if `after`. */
 function slotWith(from: Ring, to: Ring, member: MemberId, before: boolean, after: boolean): Slot {
   for (let index = 0; index < 16_384; index++) {
     const slot = index as Slot;

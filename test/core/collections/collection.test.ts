@@ -57,7 +57,7 @@ function apply(changes: readonly Change[], held?: Pick<Entry, "format" | "value"
 }
 
 const kinds = fc.constantFrom(...COLLECTION_KINDS);
-// Lengths of 128 bytes and more take several bytes.
+// A length of 128 bytes or more is encoded in several bytes, so long names are included.
 const names = fc.constantFrom(
   "",
   "a",
@@ -120,7 +120,7 @@ describe("Collection", () => {
     expect(decodeValue(0, Buffer.from(hex, "hex"))).toEqual({ type, entries });
   });
 
-  // FUZZ_RUNS=1000000 tries more.
+  // Set FUZZ_RUNS=1000000 to try more inputs.
   test("rejects damaged bytes or reads them exactly, in the node and in the client, and never throws", () => {
     const damage = fc.array(fc.tuple(fc.nat(), fc.constantFrom(0, 1, 2, 8, 97, 0x7f, 0x80, 0xf8, 0xff)), {
       maxLength: 3,
@@ -142,7 +142,7 @@ describe("Collection", () => {
       seen[collection === undefined ? "invalid" : "valid"]++;
       if (collection !== undefined && collection.size > 0)
         expect(before.equals(collection.encode().value!)).toBe(true);
-      // As a stored value, and as the members of an edit.
+      // Use the damaged bytes both as a stored value and as the member list of an edit.
       const own = (["put", "increment", "remove"] as const).map((operation) =>
         editOf(kind, operation, ["a"], 1),
       );

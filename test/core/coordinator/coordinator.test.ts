@@ -1,4 +1,4 @@
-// Who runs a request, and where answers come from.
+// Tests which node coordinates a request, and which replicas supply the answer.
 
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
@@ -24,7 +24,7 @@ beforeAll(async () => {
 const bytes = (text: string) => new TextEncoder().encode(text);
 const increment = { type: "increment", by: 1, ttlMs: 0 } as const;
 
-/** A key of which `a` holds no copy. */
+/** Returns a key of which node `a` is not a replica. */
 function foreignKey(trio: Trio): string {
   for (let index = 0; ; index++) {
     const key = `key${index}`;
@@ -79,7 +79,7 @@ describe("Coordinator.get", () => {
     trio.run(100);
     expect(trio.reply(written)).toMatchObject({ kind: "written" });
     expect(trio.entryIn("a", key)).toBeUndefined();
-    // It was compared with the others since, and could take nothing over.
+    // Anti-entropy has since compared the slot with the other replicas, but could not copy the value.
     trio.a.slots.compare(slotOfKey(key));
     trio.a.slots.settle(slotOfKey(key), 0);
 

@@ -69,7 +69,7 @@ describe("ClearTask", () => {
     for (const version of [0, second])
       for (const { replica } of others) expect(replica.clear({ ...again, version }, now).status).toBe("ok");
 
-    // Only then do the first attempt's messages come.
+    // The messages of the first attempt arrive only after the second attempt has finished.
     for (const { replica } of others) expect(replica.clear(late.message, now).status).toBe("fenced");
     const next = entry({ format: 1, version: others[0]!.clock.next(now.wallMs) });
     for (const { replica, replicate } of others)
@@ -80,8 +80,8 @@ describe("ClearTask", () => {
 
   describe("when it ends before it hears that anybody cleared", () => {
     /**
-     * The first attempt's coordinator is cut off and gives up; meanwhile the operation is repeated on the
-     * others, or not.
+     * Starts a clear whose coordinator is cut off and gives up. `meanwhile` runs before it gives up, and may
+     * retry the clear on the other replicas.
      */
     function abandon(trio: Trio, meanwhile: (late: ClearReplica) => void = () => {}): void {
       trio.isLost = (_to, message) => message.kind === "clearReplica" && message.version > 0;

@@ -11,7 +11,7 @@ import { value } from "../../contract/store-contract.ts";
 const T0 = 1_700_000_000_000;
 const at = (ms: number): Now => ({ monoMs: ms, wallMs: T0 + ms });
 
-/** Fresh for 100 ms, and good to be served for 900 more. */
+/** An entry that is fresh for 100 ms, and may then be served stale for another 900 ms. */
 const STALE_LATER = value("k", 5, {
   format: 0,
   value: withMetadata(new Uint8Array([1]), 2, { staleMs: 900, loadMs: 0, tags: [] }),

@@ -31,7 +31,7 @@ function wait(client: ClientHandle, tag: number): void {
   turns.wait(client, { kind: "await", id: tag, key: "k", tag, waitMs: 500, notAfter: 0 }, NOW);
 }
 
-/** Who was answered, whether it is their turn, and what they were given. */
+/** Returns the replies to lock waiters, each as [client, whether it is next, version, ...value]. */
 function told() {
   return outbox.take().map((effect) => {
     if (effect.kind !== "reply" || effect.message.kind !== "awaited") throw new Error(effect.kind);

@@ -104,7 +104,7 @@ describe("FounderElection", () => {
   });
 });
 
-/** Runs worlds until one has two clusters; returns what happened there. */
+/** Simulates cluster bootstrap with successive seeds. Describes the first run that forms two clusters. */
 function firstViolation(worlds: number, Kind: typeof FounderElection): string | undefined {
   for (let seed = 1; seed <= worlds; seed++) {
     const model = new FormationModel(new Prng(seed), (self, seeds) => new Kind(self, seeds));
@@ -114,7 +114,7 @@ function firstViolation(worlds: number, Kind: typeof FounderElection): string | 
   return undefined;
 }
 
-/** Takes whoever does not answer for not there. */
+/** A broken election that assumes that a node which does not answer does not exist. */
 class Hasty extends FounderElection {
   override looked(sights: readonly DiscoveryResult[], nowMs: number): Verdict {
     return super.looked(
@@ -124,7 +124,7 @@ class Hasty extends FounderElection {
   }
 }
 
-/** Takes one look for two. */
+/** A broken election that decides after one discovery round where two are required. */
 class Superficial extends FounderElection {
   override looked(sights: readonly DiscoveryResult[], nowMs: number): Verdict {
     const verdict = super.looked(sights, nowMs);
@@ -132,7 +132,7 @@ class Superficial extends FounderElection {
   }
 }
 
-/** Does not heed who calls while it looks. */
+/** A broken election that ignores the nodes that contact it during a discovery round. */
 class Deaf extends FounderElection {
   override called(): void {}
 }

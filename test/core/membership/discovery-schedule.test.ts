@@ -18,7 +18,7 @@ const sightOf = (at: string, ...names: string[]): DiscoveryResult => {
   return { at, met: names.map((name) => introductionOf(name)), isWhole: names.length > 0 };
 };
 
-/** When looks begin that end after 5 ms, each in vain. */
+/** Returns the start times of the discovery rounds, when each round takes 5 ms and finds no node. */
 function looksUntil(contacts: DiscoverySchedule, untilMs: number, isAlone: boolean): number[] {
   const at: number[] = [];
   for (let nowMs = 0; nowMs < untilMs; nowMs++) {

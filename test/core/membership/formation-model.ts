@@ -1,6 +1,6 @@
-// A few processes that know nothing but how to found a cluster, in a world without a clock: whatever is under
-// way happens in any order, and processes die and are replaced at any moment. Thousands of such worlds take a
-// second.
+// A model of cluster bootstrap, with a few processes that run only the founder election. There is no clock:
+// pending events happen in any order, and processes crash and are replaced at any moment. Thousands of runs
+// take one second.
 
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Prng } from "../../../src/base/prng.ts";
@@ -15,15 +15,15 @@ interface Process {
   readonly generation: number;
   readonly formation: FounderElection;
   genesisId: string;
-  /** In the ring of its cluster, which lives as long as one such process does. */
+  /** Whether the process is in its cluster's ring. A cluster exists while at least one such process runs. */
   isMember: boolean;
 }
 
-/** One world; the outcome follows from the generator. */
+/** One run of the bootstrap model. The random generator determines its outcome. */
 export class FormationModel {
   /** Every cluster, in the order in which they were founded. */
   readonly founded: string[] = [];
-  /** What should never be: a cluster that was founded beside another one. */
+  /** Describes the split brain, if a cluster was founded while another one existed. */
   violation: string | undefined;
   readonly #chance: Prng;
   readonly #create: (self: MemberId, seeds: readonly string[]) => FounderElection;
@@ -31,7 +31,7 @@ export class FormationModel {
   readonly #running = new Map<string, Process>();
   readonly #inFlight: (() => void)[] = [];
   #generation = 0;
-  /** Whether every eighth call ends without an answer. */
+  /** Whether the network is faulty: on average one call in eight then gets no answer. */
   #isCut = true;
 
   constructor(chance: Prng, create: (self: MemberId, seeds: readonly string[]) => FounderElection) {
@@ -40,13 +40,13 @@ export class FormationModel {
     this.#addresses = ["1:1", "2:1", "3:1", "4:1"].slice(0, 2 + chance.below(3));
   }
 
-  /** Whether all are in one cluster. */
+  /** Whether all processes are in the same cluster. */
   get isOne(): boolean {
     const clusters = new Set(this.#addresses.map((address) => this.#running.get(address)?.genesisId ?? ""));
     return clusters.size === 1 && !clusters.has("");
   }
 
-  /** `faults` processes die at any moment, and links fail; then all is well. */
+  /** Crashes `faults` processes at random moments while links fail, then runs on without faults. */
   run(faults: number): void {
     for (const address of this.#addresses) this.#later(() => this.#start(address));
     for (let fault = 0; fault < faults; fault++) {
@@ -69,7 +69,7 @@ export class FormationModel {
     for (const process of this.#running.values()) if (this.#isOver(process)) process.genesisId = "";
   }
 
-  /** It joined a cluster of which nobody is left. */
+  /** Whether the process was joining a cluster whose members have all crashed. */
   #isOver({ genesisId, isMember }: Process): boolean {
     const isOfIt = (other: Process) => other.isMember && other.genesisId === genesisId;
     return genesisId !== "" && !isMember && ![...this.#running.values()].some(isOfIt);
@@ -101,8 +101,8 @@ export class FormationModel {
   }
 
   /**
-   * Each says who it is when the connection opens; the callee hears the call later, and the caller the answer
-   * after that.
+   * Simulates a discovery call. Both sides state their identity when the connection opens. The callee learns
+   * of the call in a later step, and the caller receives the answer after that.
    */
   #call(caller: Process, at: string, onAnswer: (met: NodeIdentity | undefined) => void): void {
     const answer = (met: NodeIdentity | undefined) =>

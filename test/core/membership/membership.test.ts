@@ -12,7 +12,7 @@ const id = (name: string) => name as MemberId;
 
 type Send = Extract<Effect, { kind: "send" }>;
 
-/** One machine, called by hand. */
+/** One Membership state machine, which the test calls directly. */
 class Node {
   monoMs = 1_000;
   wallMs = GENERATION + 60_000;
@@ -57,7 +57,7 @@ class Node {
     return this.#call((out) => this.membership.link(id(member), isUp, this.now, out, address));
   }
 
-  /** A look ends that met this member of a cluster. */
+  /** Reports a finished discovery round that found `member`, a node that is already in a cluster. */
   looked(member: string): readonly Effect[] {
     const address = `${member}:7400`;
     const met = [{ id: id(member), generation: GENERATION, address, genesisId: "g", founds: true }];
@@ -98,7 +98,7 @@ class Node {
     return { done, effects };
   }
 
-  /** Ticks at every deadline for so long. */
+  /** Advances time by `ms`, and ticks the state machine at each of its deadlines. */
   run(ms: number): readonly Effect[] {
     const endMs = this.monoMs + ms;
     return this.#call((out) => {
@@ -111,7 +111,7 @@ class Node {
     });
   }
 
-  /** One tick after `ms` in which nothing ran. */
+  /** Simulates a stall: advances time by `ms` without ticks, then ticks once. */
   tickAfter(ms: number): readonly Effect[] {
     this.#moveTo(this.monoMs + ms);
     return this.#call((out) => this.membership.tick(this.now, out));
@@ -733,7 +733,7 @@ describe("Membership and others", () => {
 });
 
 describe("Membership after standing still", () => {
-  /** A suspicion of `a` that runs out 2 s after now. */
+  /** Returns a node that suspects member `a`. The suspicion times out in 2 s. */
   function suspicious(): Node {
     const node = nodeWith("a", "b");
     node.gossip("b", recordOf("a", { liveness: "suspect" }));

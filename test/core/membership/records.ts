@@ -1,4 +1,4 @@
-// Member records for tests: readable by default, arbitrary for properties.
+// Member records for tests: a readable default, and random ones for property tests.
 
 import fc from "fast-check";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
@@ -28,7 +28,7 @@ export function recordOf(id: string, patch: Partial<MemberRecord> = {}): MemberR
 
 const smallText = fc.constantFrom("", "a", "b");
 
-/** Records of one member, from ranges so small that all kinds of ties occur. */
+/** Generates records of one member. The value ranges are small, so that every field often ties. */
 export const anyRecord: fc.Arbitrary<MemberRecord> = fc.record({
   id: fc.constant("m" as MemberId),
   address: fc.constantFrom("a:1", "b:1"),

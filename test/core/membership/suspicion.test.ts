@@ -8,7 +8,8 @@ const timesOf = (members: number) => suspicionTimes(members, MEMBERSHIP_DEFAULTS
 
 describe("suspicionTimes", () => {
   test.each([
-    // members, shortest, longest, confirmations: mult x 500 ms, six times that, mult - 2 or 0.
+    // Columns: members, shortest timeout, longest timeout, confirmations needed.
+    // With the suspicion multiplier m, the last three are m x 500 ms, six times that, and m - 2 (or 0).
     [2, 2_000, 12_000, 0],
     [3, 2_000, 12_000, 0],
     [4, 2_000, 12_000, 2],

@@ -1,6 +1,6 @@
-// Whole clusters of Membership machines under faults. Every test prints the seed it fails with; run one seed
-// alone by putting it into SEEDS. Each property is shown over several seeds and cluster sizes, and the last
-// test shows that a seed repeats exactly.
+// Tests whole clusters of Membership state machines under faults. Each property is checked for several seeds
+// and cluster sizes. A failing test prints its seed: put it into SEEDS to run it alone. The last test shows
+// that a seed always produces the same run.
 
 import { describe, expect, test } from "vitest";
 import type { RingId } from "../../../src/base/ids.ts";
@@ -10,7 +10,7 @@ import { type SimNode, SwimSim, settledSim } from "./swim-sim.ts";
 
 const seedsTo = (count: number) => Array.from({ length: count }, (_, index) => index + 1);
 
-/** Verdicts of death, and evictions: none may happen while nobody died. */
+/** Returns the events that must not occur while all nodes live: deaths, evictions and duplicate IDs. */
 function wrongs(sim: SwimSim, sinceMs = 0): readonly unknown[] {
   return [
     ...sim.eventsOf("memberLiveness", sinceMs).filter(({ event }) => event.liveness === "dead"),
@@ -23,7 +23,7 @@ function suspicions(sim: SwimSim): number {
   return sim.eventsOf("memberLiveness").filter(({ event }) => event.liveness === "suspect").length;
 }
 
-/** Ms from the crash of a random node until all others hold it dead. */
+/** Returns the ms from the crash of a random node until all other nodes consider it dead. */
 function detectionMs(seed: number, nodes: number, tellsLinks: boolean): number {
   const sim = settledSim({ seed, nodes, tellsLinks });
   const chance = new Prng(seed);
@@ -45,7 +45,7 @@ function quantile(values: readonly number[], share: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? Number.NaN;
 }
 
-/** Stalls each node for `ms`, once in every 10 s, at instants of its own. */
+/** Stalls each node for `ms` once in every 10 s, at independent random times. */
 function stallAll(sim: SwimSim, ms: number, rounds: number): void {
   const chance = new Prng(sim.seed).fork("stalls");
   for (const node of sim.nodes) {
@@ -130,7 +130,7 @@ describe("A healthy node", () => {
       expectConverges(sim, 20_000);
       suspected += suspicions(sim);
     }
-    // The faults did bite, and were answered.
+    // Make sure that the faults were severe enough to cause suspicions.
     expect(suspected).toBeGreaterThan(0);
   });
 
@@ -162,7 +162,7 @@ describe("A healthy node", () => {
         sim.runFor(120_000);
 
         expect(wrongs(sim), `seed ${seed}`).toEqual([]);
-        // The broken direction is noticed: the link is to be dialled anew, at most once a second.
+        // The nodes must notice the one-way cut and reconnect, each at most once a second.
         const redials = sim.nodes.reduce((sum, node) => sum + node.redials, 0);
         expect(redials).toBeGreaterThan(0);
         expect(redials).toBeLessThanOrEqual(2 * 120);
@@ -353,7 +353,7 @@ describe("Leaving", () => {
   });
 });
 
-/** Faults of all kinds at random for a minute, then none. */
+/** Injects random faults of all kinds for a minute, and then stops them. */
 function storm(seed: number): SwimSim {
   const chance = new Prng(seed).fork("storm");
   const nodes = 3 + chance.below(6);
@@ -363,7 +363,7 @@ function storm(seed: number): SwimSim {
   const crash = (node: SimNode, downMs: number) => {
     if (!node.isUp || sim.up.length < nodes) return;
     sim.crash(node);
-    // The seeds stay where they are: a newcomer whose seeds have all moved could not be helped.
+    // Seed nodes keep their addresses: a node cannot join if all of its seeds have moved.
     const isMoving = chance.chance(0.5) && node !== sim.node(0) && node !== sim.node(1);
     sim.at(sim.nowMs + downMs, () =>
       sim.restart(node, isMoving ? `${node.id}.${node.boots}:7400` : node.address),
@@ -386,8 +386,8 @@ function storm(seed: number): SwimSim {
 }
 
 /**
- * Has all members settle on three rings, one after the other; returns how long each took to be known to all,
- * in ms.
+ * Makes all members announce three successive ring IDs. Returns, for each ring, the ms until every member had
+ * received every announcement.
  */
 function changesOfRing(options: Partial<MembershipOptions>): readonly number[] {
   const sim = new SwimSim({ seed: 1, nodes: 90, loss: 0.01, options });

@@ -1,7 +1,7 @@
-// A small world of Membership machines on one virtual clock: seeded delay, loss, one- and two-way cuts,
-// stalls of the event loop, crashes and restarts. Everything is decided by the seed; `digest` sums up all
-// that happened, so that two runs of one seed can be compared. Messages are cloned on the way, as a wire
-// would.
+// Simulates a cluster of Membership state machines on one virtual clock, with message delay and loss, one-way
+// and two-way network cuts, event loop stalls, crashes and restarts. The seed determines the whole run.
+// `digest` is a hash of all events, so two runs of one seed can be compared. Messages are cloned in transit,
+// as if they had been serialized.
 
 import { Heap } from "../../../src/base/heap.ts";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
@@ -14,11 +14,11 @@ import type { DiscoveryResult, Effect, Now } from "../../../src/core/state-machi
 
 const WALL_START_MS = 1_700_000_000_000;
 /**
- * A table of so many records is handed on as it is, and its length stands for it in the digest: records are
- * never changed.
+ * A member table with this many records is not cloned in transit, and only its length enters the digest. This
+ * is safe because records are immutable.
  */
 const LARGE_TABLE = 100;
-/** Steps at one instant after which the world is surely spinning. */
+/** More steps than this without time advancing are treated as an endless loop. */
 const SPIN_MAX = 100_000;
 
 export interface SwimSimConfig {
@@ -26,13 +26,13 @@ export interface SwimSimConfig {
   readonly nodes: number;
   /** Share of messages that get lost, 0 to 1. */
   readonly loss?: number;
-  /** One-way delay: the least, and how much more it may be. */
+  /** One-way delay: the minimum, and the largest random addition to it. */
   readonly delayMs?: readonly [least: number, more: number];
   readonly options?: Partial<MembershipOptions>;
-  /** Whether the others hear at once that a crashed process closed its connections. */
+  /** Whether the other nodes notice at once that a crashed process has closed its connections. */
   readonly tellsLinks?: boolean;
   /**
-   * For measurements: messages are handed on as they are, and nothing is summed up in the digest.
+   * Speeds up measurements: messages are not cloned, and no digest is computed.
    * @default false
    */
   readonly isQuick?: boolean;
@@ -40,7 +40,7 @@ export interface SwimSimConfig {
   readonly activates?: boolean;
 }
 
-/** Something a node told, and when (ms of the world). */
+/** An event that a node emitted, and its virtual time in ms. */
 export interface SimEvent {
   readonly atMs: number;
   readonly node: string;
@@ -53,7 +53,7 @@ export interface SimNode {
   membership: Membership;
   isUp: boolean;
   stalledUntilMs: number;
-  /** What arrived during a stall. */
+  /** The deliveries that are queued while the node is stalled. */
   readonly inbox: (() => void)[];
   readonly monoOffsetMs: number;
   tickSerial: number;
@@ -68,13 +68,13 @@ interface Due {
   run(): void;
 }
 
-/** Node 0 founds the cluster; the others get its address (and node 1's) as seeds. */
+/** A simulated cluster. Node 0 founds it, and the others join through nodes 0 and 1. */
 export class SwimSim {
   nowMs = 0;
   loss: number;
   readonly events: SimEvent[] = [];
   readonly nodes: SimNode[] = [];
-  /** The ring that each node has; none where it is not said. */
+  /** The ID of each node's current ring. A node without an entry has no ring. */
   readonly rings = new Map<MemberId, RingId>();
   readonly #byAddress = new Map<string, SimNode>();
   readonly seed: number;
@@ -98,7 +98,7 @@ export class SwimSim {
     for (let index = 0; index < config.nodes; index++) this.addNode();
   }
 
-  /** Sums up every step so far. */
+  /** A hash of every step so far. */
   get digest(): number {
     return this.#digest >>> 0;
   }
@@ -133,7 +133,7 @@ export class SwimSim {
     return node;
   }
 
-  /** Runs `fn` at an instant of the world. */
+  /** Schedules `fn` for the given virtual time. */
   at(atMs: number, fn: () => void): void {
     this.#queue.push({ atMs, serial: this.#serial++, run: fn });
   }
@@ -167,7 +167,7 @@ export class SwimSim {
     return this.nowMs - startMs;
   }
 
-  /** Calls a machine as its driver would. Does nothing while the node is down. */
+  /** Runs `run` on the node's state machine and carries out the effects. Does nothing if the node is down. */
   call(node: SimNode, run: (membership: Membership, now: Now, out: Effect[]) => void): void {
     if (!node.isUp) return;
     const out: Effect[] = [];
@@ -181,8 +181,8 @@ export class SwimSim {
   }
 
   /**
-   * The process is gone. `linkMs`: after how long each of the others finds that its link to it is broken.
-   * @default with the next packet where links tell, and never where they do not
+   * Crashes the node. `linkMs` returns the delay after which another node notices the broken connection. By
+   * default that is one network delay if `tellsLinks` is set, and otherwise the others never notice.
    */
   crash(node: SimNode, linkMs = this.#config.tellsLinks ? () => this.#delayMs() : undefined): void {
     node.isUp = false;
@@ -195,7 +195,7 @@ export class SwimSim {
     }
   }
 
-  /** A new process with the same id, after a crash; a new address if asked for. */
+  /** Restarts a crashed node under the same ID, optionally at a new address. */
   restart(node: SimNode, address = node.address): void {
     const index = this.nodes.indexOf(node);
     this.#byAddress.delete(node.address);
@@ -208,19 +208,19 @@ export class SwimSim {
     this.#schedule(node);
   }
 
-  /** The event loop of the node stands still. */
+  /** Blocks the node's event loop for `ms`. */
   stall(node: SimNode, ms: number): void {
     if (!node.isUp) return;
     node.stalledUntilMs = this.nowMs + ms;
     this.at(node.stalledUntilMs, () => this.#resume(node, ms));
   }
 
-  /** Loses what `from` sends to `to`, from now on. */
+  /** Drops all messages from `from` to `to`, from now on. */
   cutOneWay(from: SimNode, to: SimNode): void {
     this.#cuts.add(`${from.id}>${to.id}`);
   }
 
-  /** Loses everything between the two groups. */
+  /** Drops all messages between the two groups. */
   cut(left: readonly SimNode[], right: readonly SimNode[]): void {
     for (const a of left) {
       for (const b of right) {
@@ -230,27 +230,27 @@ export class SwimSim {
     }
   }
 
-  /** Ends all cuts. */
+  /** Restores every network link that was cut. */
   heal(): void {
     this.#cuts.clear();
   }
 
-  /** Nodes that run. */
+  /** The running nodes. */
   get up(): readonly SimNode[] {
     return this.nodes.filter(({ isUp }) => isUp);
   }
 
-  /** What `viewer` holds of `about`. */
+  /** Returns the record of `about` in the member table of `viewer`. */
   record(viewer: SimNode, about: SimNode): MemberRecord | undefined {
     return viewer.membership.get(about.id);
   }
 
-  /** Whether all running nodes hold the member dead. */
+  /** Whether all running nodes consider the member dead. */
   isDeadEverywhere(about: SimNode): boolean {
     return this.up.every((viewer) => this.record(viewer, about)?.liveness === "dead");
   }
 
-  /** Whether all running nodes hold all running nodes alive, and all views are the same. */
+  /** Whether all running nodes have the same member table, and consider each other alive. */
   isConverged(): boolean {
     const { up } = this;
     const views = new Set(up.map(({ membership }) => JSON.stringify(membership.records())));
@@ -260,12 +260,12 @@ export class SwimSim {
     );
   }
 
-  /** Whether all running nodes hold the member in this state. */
+  /** Whether all running nodes see the member in this ring state. */
   isEverywhere(about: SimNode, ringState: RingState): boolean {
     return this.up.every((viewer) => this.record(viewer, about)?.ringState === ringState);
   }
 
-  /** Events of one type, as far as asked from an instant on. */
+  /** Returns the events of one type that occurred at or after `sinceMs`. */
   eventsOf<T extends NodeEvent["type"]>(
     type: T,
     sinceMs = 0,
@@ -320,7 +320,7 @@ export class SwimSim {
     });
   }
 
-  /** After a stall: first what is waiting, then the stall itself, then what is overdue. */
+  /** Ends a stall: delivers the queued messages, reports the stall, and then runs overdue timers. */
   #resume(node: SimNode, ms: number): void {
     if (!node.isUp || this.nowMs < node.stalledUntilMs) return;
     for (const run of node.inbox.splice(0)) run();
@@ -348,7 +348,7 @@ export class SwimSim {
     }
   }
 
-  /** Calls are answered like messages, in one delay; who is cut off or down does not answer. */
+  /** Simulates a discovery round, which takes one network delay. Crashed or cut-off nodes do not answer. */
   #look(from: SimNode, at: readonly string[]): void {
     const boots = from.boots;
     this.at(this.nowMs + this.#delayMs(), () => {
@@ -375,7 +375,7 @@ export class SwimSim {
     this.#mark(`e ${node.id} ${JSON.stringify(event)}`);
     this.events.push({ atMs: this.nowMs, node: node.id, event });
     if (event.type !== "memberRingState" || this.#config.activates === false) return;
-    // A stand-in for the rest of the node: whoever knows others is active 50 ms later.
+    // In place of the real join procedure, a node that knows other members becomes active 50 ms later.
     this.at(this.nowMs + 50, () => this.#activate(node));
   }
 
@@ -427,7 +427,7 @@ export class SwimSim {
   }
 }
 
-/** A world whose nodes have all joined, are active and agree. */
+/** Returns a simulated cluster whose nodes are all active and have the same member table. */
 export function settledSim(config: SwimSimConfig): SwimSim {
   const sim = new SwimSim({ ...config, loss: 0 });
   const isSettled = () => sim.isConverged() && sim.nodes.every((node) => sim.isEverywhere(node, "active"));

@@ -9,13 +9,13 @@ import {
   THROTTLED_TARGET_MS,
 } from "../../../src/core/node/admission-control.ts";
 
-/** Frames as [at, waited]; what became of each. */
+/** Returns the admission decision for each frame, given as [time, time spent in the queue]. */
 function run(frames: readonly (readonly [atMs: number, waitedMs: number])[]): readonly number[] {
   const admission = new Admission(0);
   return frames.map(([atMs, waitedMs]) => admission.consider(waitedMs, atMs));
 }
 
-/** Every 5 ms of a time, waited the same. */
+/** Returns one frame for every 5 ms of the period, each of which was queued for `waitedMs`. */
 function steady(fromMs: number, toMs: number, waitedMs: number): [number, number][] {
   const frames: [number, number][] = [];
   for (let atMs = fromMs; atMs < toMs; atMs += 5) frames.push([atMs, waitedMs]);

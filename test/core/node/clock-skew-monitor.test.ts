@@ -9,7 +9,7 @@ import type { Now } from "../../../src/core/state-machine.ts";
 
 const at = (ms: number): Now => ({ monoMs: ms, wallMs: 1_800_000_000_000 + ms });
 
-/** A watch of a process that started at 0, in a ring of so many, and what its heartbeats measured. */
+/** Returns a clock skew monitor started at time 0, and the heartbeat measurements that it reads. */
 function makeWatch(members = 3) {
   const measured = {
     skewMs: undefined as number | undefined,
@@ -78,7 +78,7 @@ describe("ClockSkewMonitor", () => {
     const { watch, measured } = makeWatch();
     measured.skewsMs = skewsMs;
     for (let round = 1; round < rounds; round++) watch.review();
-    // However long it has stood still since it started.
+    // The wait is counted in rounds, so even a 60 s pause since the start does not end it.
     expect(watch.writeObstacle(at(60_000))).toMatch("not yet measured");
     watch.review();
     expect(watch.writeObstacle(at(60_000))).toBeUndefined();
@@ -160,7 +160,10 @@ describe("ClockSkewMonitor", () => {
     const HOUR_MS = 3_600_000;
     const leapt = (ms: number) => ({ ...at(ms), wallMs: at(ms).wallMs + HOUR_MS });
 
-    /** `silentRounds`: for which others are there and say nothing. */
+    /**
+     * Returns a monitor whose clock has just jumped. Peers are reachable but silent for `silentRounds`
+     * rounds.
+     */
     function afterLeap(members = 3, silentRounds = 0) {
       const made = makeWatch(members);
       made.measured.skewMs = 0;
@@ -230,7 +233,7 @@ describe("ClockSkewMonitor", () => {
       expect(time.at(leapt(200))).toEqual(at(200));
     });
 
-    /** In a ring that has never had a third clock; the other one has not leapt. */
+    /** Returns a monitor whose clock has just jumped, in a two-node ring. The peer's clock has not jumped. */
     function afterLeapInPair() {
       const made = makeWatch(2);
       Object.assign(made.measured, { skewsMs: [120], isAnyReachable: true });

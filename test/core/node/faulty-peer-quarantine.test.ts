@@ -111,7 +111,7 @@ function replicate(
   return { kind: "replicate", id: 1, ringId, purpose, entry, over: version - 1, notAfter: 0 };
 }
 
-/** Five settled nodes, with a value under `kept`. */
+/** Returns a stable cluster of five nodes, with a value under the key `kept`. */
 function started(): MiniCluster {
   const cluster = new MiniCluster(hashes);
   for (const name of NAMES) cluster.start(name);
@@ -135,7 +135,7 @@ function write(cluster: MiniCluster, node: string, key: string) {
   return cluster.answer(cluster.request(node, { kind: "write", key, change, write: "quorum", ...operation }));
 }
 
-/** What every honest node holds and believes, clocks of links aside. */
+/** Returns the membership view, ring, clock skew and stored value of each node except the faulty one. */
 function state(cluster: MiniCluster): unknown {
   return NAMES.filter((name) => name !== EVIL).map((name) => {
     const { core, store } = cluster.nodes.get(name)!;
@@ -146,7 +146,7 @@ function state(cluster: MiniCluster): unknown {
 }
 
 function recordOf(cluster: MiniCluster, name: string, changes: Partial<MemberRecord>): MemberRecord {
-  // The harness numbers boots from its wall time on.
+  // MiniCluster assigns generations (boot numbers) by counting up from its initial wall time.
   const generation = cluster.now.wallMs - cluster.now.monoMs + NAMES.indexOf(name) + 1;
   return {
     ...{ id: name as MemberId, address: `${name}:1`, zone: "", weight: 1, placeSeq: 0, wanted: undefined },

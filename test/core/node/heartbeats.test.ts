@@ -22,7 +22,7 @@ function makeHeartbeats(members: readonly MemberId[] = [B]) {
   return { heartbeats, kinds };
 }
 
-/** A pong of a peer whose clocks are ahead by this much, after a trip of so long. */
+/** Returns a heartbeat reply with the round-trip time `tripMs`, from a peer whose clocks are `ahead`. */
 function pong(sentMs: number, tripMs: number, ahead: { readonly monoMs?: number; readonly wallMs?: number }) {
   const half = sentMs + tripMs / 2;
   return {
@@ -139,7 +139,7 @@ describe("Heartbeats", () => {
     const { heartbeats } = makeHeartbeats();
     heartbeats.pong(B, pong(0, 0, { monoMs: 7_000 }), at(0));
 
-    // No connection was lost: the new process says what the old one cannot have said.
+    // No connection was lost, but this clock reading is impossible for the old process.
     heartbeats.pong(B, pong(10, 4, { monoMs: 100 }), at(14));
     expect(heartbeats.toPeerMono(B, 500)).toBe(598);
 
@@ -192,7 +192,9 @@ describe("Heartbeats", () => {
 describe("Heartbeats of a large cluster", () => {
   const MEMBERS = Array.from({ length: 299 }, (_, index) => `m${index}` as MemberId);
 
-  /** All are reached, and answer at once for as long as `answers` says. */
+  /**
+   * Returns heartbeats with all peers connected. A peer replies at once while `answers` returns true for it.
+   */
   function settled(answers: (member: string) => boolean = () => true) {
     const outbox = new Outbox((id) => `${id}:1`);
     const heartbeats = new Heartbeats({ missedMax: 2, leaseMs: 5_000 }, outbox);

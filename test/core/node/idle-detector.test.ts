@@ -19,7 +19,7 @@ function idleCluster(): { cluster: MiniCluster; core: NodeCore } {
   return { cluster, core: cluster.nodes.get("n1")!.core };
 }
 
-/** The longest time until the node's next tick that is seen within a second, from this instant on. */
+/** Runs the cluster for a second, and returns the longest time that the node planned to sleep in it. */
 function longestSleepMs(cluster: MiniCluster, core: NodeCore): number {
   let longestMs = 0;
   for (let ms = 0; ms < 1_000; ms++) {

@@ -9,8 +9,8 @@ function at(monoMs: number) {
 }
 
 /**
- * The lease of `a` in a ring of so many members; `answered`: when the latest heartbeats were sent that the
- * first others answered.
+ * Returns the membership lease of node `a` in a ring of `members` nodes. `answered` has one element for each
+ * of the first peers: the send time of the latest heartbeat that this peer answered.
  */
 function makeLease(members: number, answered: readonly number[]) {
   const ring = Array.from({ length: members }, (_, index) => String.fromCharCode(97 + index) as MemberId);

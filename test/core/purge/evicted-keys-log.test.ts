@@ -9,7 +9,7 @@ const CAPACITY = 65_536;
 
 const purged = (version: number, hash = 1, slot = SLOT) => ({ slot, hash, version, origin: 0 });
 
-/** Pushes everything before out of the log. */
+/** Fills the log, so that all earlier records are dropped. */
 function overflow(log: PurgeLog): void {
   for (let count = 0; count < CAPACITY; count++) log.add(purged(1, 0, 0 as Slot), []);
 }

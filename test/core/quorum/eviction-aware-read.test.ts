@@ -15,7 +15,7 @@ beforeAll(async () => {
 const KEY = "k";
 const SLOT = slotOfKey(KEY);
 
-/** Member b lacks the key, and its floor is above the version that the holders have. */
+/** Stores a key on `holders`. Member b lacks it, and has evicted newer versions from the same slot. */
 function trioWith(holders: readonly string[], { isPinned = false } = {}) {
   const trio = new Trio(hashes);
   for (const { change } of trio.nodes.values()) change.hasPurgeLogs = true;

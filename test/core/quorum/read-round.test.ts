@@ -148,7 +148,10 @@ describe("ReadRound", () => {
   });
 
   describe("of an operation, with two newcomers in the slot", () => {
-    /** b and c are new since the operation began; d and e lost the slot to them, and a stayed. */
+    /**
+     * Simulates a ring change during an operation: the key's replicas were a, d and e, and are now a, b and
+     * c.
+     */
     function changedRing(options: FixtureOptions = {}): { readonly trio: Trio; readonly key: string } {
       const trio = new Trio(hashes, ["a", "b", "c", "d", "e"], options);
       const key = trio.keyOf("a", "b", "c");
@@ -166,7 +169,7 @@ describe("ReadRound", () => {
       return { trio, key };
     }
 
-    /** All go on to a ring of these members, which count in the key's slot at once. */
+    /** Switches all nodes to a ring of these members, with the key's slot in sync immediately. */
     function goOnUnder(trio: Trio, key: string, names: readonly string[]): void {
       const members = names.map((id) => ({ id: id as MemberId, weight: 1, zone: "" }));
       const next = Ring.build(members, ringParameters(3), hashes);
@@ -233,7 +236,7 @@ describe("ReadRound", () => {
         const increment = { type: "increment", by: 1, ttlMs: 0 } as const;
         const id = trio.write(key, increment, { opSeq: 50, begunAt: 800, isDecidedHere: true });
         goOnUnder(trio, key, ["a", "d", "e"]);
-        // A second attempt was made without this one, and something came after it.
+        // A second attempt succeeded on other nodes, and another increment followed it.
         for (const member of ["b", "c"])
           trio
             .node(member)
@@ -248,7 +251,7 @@ describe("ReadRound", () => {
         for (const member of ["b", "c"]) trio.release(member);
         trio.run(2_000);
 
-        // Only Paxos takes the outcome from the former replicas. Neither engine increments again.
+        // Only Paxos learns the outcome from the key's previous replicas. Neither engine increments again.
         const expected = hasPaxos ? { kind: "written", outcome: 1 } : { kind: "failed", applied: "maybe" };
         expect(trio.reply(id)).toMatchObject(expected);
         expect(new TextDecoder().decode(trio.entryIn("d", key)?.value)).toBe("2");

@@ -1,5 +1,5 @@
-// A plain set loses its race with another write while the third replica is gone: `b` has stored it, `a` has
-// not, and nobody can ask `c`.
+// Tests retries of an unconditional set that lost a race with another write. Replica `b` has stored the set,
+// `a` has not, and `c` is unreachable.
 
 import { beforeAll, describe, expect, test } from "vitest";
 import { type Hashes, slotOfKey } from "../../../src/base/hash.ts";
@@ -25,14 +25,14 @@ const LOSER = entry({ version: version(1), ...SET });
 const WINNER = entry({ version: version(2), value: new TextEncoder().encode("won"), opClient: 8, opSeq: 1 });
 const MAYBE = { kind: "failed", code: "ERR_TIMEOUT", applied: "maybe" };
 
-/** As the plain write of a caller. */
+/** Sends the entry to one replica as an unconditional client write. */
 function write(trio: Trio, member: string, written: Entry, from = NODE): void {
   const { replica, ring } = trio.node(member);
   const terms = { purpose: "client", over: written.version - 1, notAfter: trio.now.monoMs + 500 } as const;
   replica.replicate({ kind: "replicate", id: 1, ringId: ring.id, entry: written, ...terms }, from, trio.now);
 }
 
-/** @param from Who gave the set its version */
+/** @param from The coordinator or client that assigned the set's version */
 function lostRace(from = NODE, members = ["a", "b", "c"]): Trio {
   const trio = new Trio(hashes, members, { replicas: members.length });
   write(trio, "b", LOSER, from);

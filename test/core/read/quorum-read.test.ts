@@ -72,7 +72,7 @@ describe("ReadTask", () => {
     trio.lost.add("b");
     expect(textOf(trio.reply(trio.get("k")))).toBeUndefined();
 
-    // The clear takes along what was left in its place, and hides nothing that is newer.
+    // A later clear removes the leftover entry, and does not hide newer writes.
     trio.lost.clear();
     trio.a.store.clear(slotOfKey("k"), version(2));
     expect(trio.entryIn("a", "k")).toBeUndefined();
@@ -188,7 +188,8 @@ describe("ReadTask", () => {
     const ENGINES = [{ hasPaxos: true }, { hasPaxos: false }];
 
     /**
-     * c holds a dead version of operation 4:2; b and a know that its second attempt completed as version 2.
+     * Replica c holds an abandoned version of operation 4:2. a and b know that a retry succeeded as version
+     * 2.
      */
     function withDeadVersion(options: FixtureOptions = {}): Trio {
       const trio = new Trio(hashes, undefined, options);
@@ -238,7 +239,7 @@ describe("ReadTask", () => {
           const { replica, replicate } = trio.node(member);
           const completion = { ...first, opAttempt: 3 };
           replica.replicate(replicate({ entry: completion }), SELF, trio.now);
-          // A hint of a replica that had it from the first attempt.
+          // The first attempt's entry arrives late, by hinted handoff from another replica.
           replica.replicate(replicate({ entry: first, purpose: "hint" }), SELF, trio.now);
           replica.replicate(replicate({ entry: next }), SELF, trio.now);
         }
@@ -391,7 +392,7 @@ describe("ReadTask", () => {
       trio.a.store.clear(slotOfKey("k"), version(4));
       trio.isLost = (to, message) => to === "b" && message.kind === "read";
       trio.lost.clear();
-      // a has cleared, b has not and answers too late; c holds the dead version.
+      // a has applied the clear. b has not, and answers too late. c holds the abandoned version.
       const id = trio.get("k");
       trio.run(1_000);
 

@@ -1,4 +1,4 @@
-// What a node tells of the change of the ring that is under way.
+// Tests the status that a node reports about a ring change in progress.
 
 import { describe, expect, test } from "vitest";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";

@@ -1,4 +1,4 @@
-// When the ring changes, and for whom.
+// Tests when the ring changes, and which members the change adds or removes.
 
 import { describe, expect, test } from "vitest";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
@@ -15,7 +15,7 @@ const NOW = "0000000000000001" as RingId;
 const NEXT = "0000000000000002" as RingId;
 const OTHER = "0000000000000003" as RingId;
 
-/** A settled, rehearsed member of the ring. */
+/** Returns the record of a ring member that is in sync and has finished copying for the next ring. */
 function member(id: string, over: Partial<MemberRecord> = {}): MemberRecord {
   return {
     id: id as MemberId,

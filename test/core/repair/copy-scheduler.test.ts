@@ -1,4 +1,4 @@
-// Keeping slots complete: one node (`a`) with real sources.
+// Tests how one node (`a`) schedules the copying of missing slot data from real replicas.
 
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
@@ -23,7 +23,7 @@ beforeAll(async () => {
 
 type Question = Pull | PullLoaded | PullNewer;
 
-/** @param loadedVersion of a node with snapshots */
+/** @param loadedVersion Given only for a node that restarts from a snapshot */
 function makeFill(startedMs = Number.NEGATIVE_INFINITY, loadedVersion?: number) {
   const nodes = new Map(
     [...MEMBERS, "d"].map((id) => [id, makeFixture(hashes, MEMBERS, { self: id as MemberId })]),
@@ -53,7 +53,7 @@ function makeFill(startedMs = Number.NEGATIVE_INFINITY, loadedVersion?: number) 
       }
     }
   };
-  /** Lets 100 ms pass, or so many times that, as the node would: woken while there is something to do. */
+  /** Runs rounds of 100 ms: a given number of them, or one round that holds back the selected messages. */
   const run = (rounds: number | ((to: string) => boolean) = 1) => {
     const isHeld = typeof rounds === "number" ? () => false : rounds;
     for (let round = 0; round < (typeof rounds === "number" ? rounds : 1); round++) {
@@ -78,13 +78,13 @@ function lose({ slots, ring, view }: Node): void {
   slots.adopt(ring, view.self, false);
 }
 
-/** The node got its slots with the present ring, and does not hold them yet. */
+/** Simulates a ring change that has assigned the node its slots, before it has copied their data. */
 function gain({ slots, ring, view }: Node): void {
   slots.reset();
   slots.adopt(ring, view.self, false, true);
 }
 
-/** The node holds all its slots. */
+/** Marks all of the node's slots as in sync. */
 function settle({ slots, ring, view }: Node): void {
   for (const slot of ring.replicaSlots(view.self)) slots.settle(slot, 0);
 }
@@ -286,7 +286,7 @@ describe("Fill", () => {
     const { slots, store, node, run, release, now } = makeFill();
     slots.flagForRepair(SLOT);
     run((to) => to === "c");
-    // b has been asked; only now does it store something this node does not hear of.
+    // After b has answered the comparison, it stores a write that this node misses.
     node("b").store.merge(SLOT, entry({ version: version(5) }), now().wallMs);
     slots.flagForRepair(SLOT);
 
@@ -318,7 +318,7 @@ describe("Fill", () => {
 
   test("waits, after it has lost its memory, for those who gained a slot and ask who held it before", () => {
     const { fill, slots, store, node, run, now } = makeFill();
-    // It knows of no ring before, and so not of whom c asks.
+    // Node a knows no previous ring, so it cannot tell from which nodes c is copying.
     gain(node("c"));
     lose(node("a"));
     fill.restart(undefined, now());
@@ -400,7 +400,7 @@ describe("Fill", () => {
     expect(slots.isInSync(SLOT)).toBe(true);
     expect(store.peek(SLOT, "k")).toBeDefined();
 
-    // What was acknowledged since may be with b alone.
+    // A write that was acknowledged since then may exist only on b.
     settle(node("c"));
     slots.reset();
     slots.adopt(ring, SELF, false, true);
@@ -434,7 +434,7 @@ describe("Fill", () => {
     fill.preCopy(target, now());
     run();
 
-    // Every slot of it is held and counts already: there is nothing to copy.
+    // The node is already in sync for all its slots in the target ring, so there is nothing to copy.
     expect(fill.preparedRingId).toBe(target.id);
     expect(store.peek(SLOT, "k")).toBeUndefined();
     expect(usable.size).toBe(3);

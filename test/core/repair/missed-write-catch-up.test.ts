@@ -72,7 +72,7 @@ describe("CatchUp", () => {
     catchUp.begin([B], at(0));
     const early = asked()[0]!.id;
 
-    // The answer waited in a socket while this node stood still and others went on without it.
+    // The old reply waited in a socket while this node was paused and missed further writes.
     catchUp.begin([B], at(5_000));
     catchUp.replied(B, reply(early), at(5_001));
 

@@ -1,4 +1,4 @@
-// One source of a copy: how much is asked for, and how soon after the last answer.
+// Tests the pacing of a slot copy from one replica: the size of each request, and the pause before it.
 
 import { describe, expect, test } from "vitest";
 import type { MemberId, Slot } from "../../../src/base/ids.ts";
@@ -16,7 +16,7 @@ function sourceWith(slots: readonly number[], isUrgent?: (slot: Slot) => boolean
   return source;
 }
 
-/** Asks, and answers the first `slotsDone` slots after `tookMs`. Returns how many were asked for. */
+/** Requests slots, and completes the first `slotsDone` after `tookMs`. Returns the number requested. */
 function exchange(
   source: CopySource,
   nowMs: number,

@@ -1,4 +1,4 @@
-// Copying slots: one node (`a`) that wants them, and sources that answer with the real other end.
+// Tests the copying of hash slots to one node (`a`) from replicas that run the real request handler.
 
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
@@ -44,7 +44,7 @@ function makeCopy(over: Partial<CopyJob> = {}) {
   const copy = new Copy({ ...a, isServing: () => false, lags, isDead, copied: () => {} }, job);
   const pulls: [string, Pull][] = [];
   const queries: [string, string][] = [];
-  /** Delivers what was asked, and the answers, until nothing more is asked. `deaf` members hear nothing. */
+  /** Delivers requests and replies until none are left. Members in `deaf` receive nothing. */
   const deliver = (ms: number, deaf: readonly string[] = []) => {
     for (let batch = sent(a.outbox.take()); batch.length > 0; batch = sent(a.outbox.take())) {
       for (const [to, message] of batch) {
@@ -311,8 +311,8 @@ describe("Copy", () => {
 
     expect(store.peek(SLOT, "{k}forgotten")).toBeUndefined();
     expect(store.peek(SLOT, "{k}newer")?.version).toBe(version(5));
-    // Were the tombstone dropped at once, its version would become the floor, and refuse what the next source
-    // brings.
+    // The tombstone must be kept for now. Dropping it would raise the slot's floor (the version below which
+    // copies are rejected), and block the entries from the next replica.
     expect(store.peek(SLOT, "{k}deleted")).toMatchObject({ version: version(7), value: undefined });
     expect(store.floor(SLOT)).toBe(version(3));
   });

@@ -1,4 +1,4 @@
-// The rules of a write, as a table.
+// Table-driven tests of what each kind of write does to an entry.
 
 import { describe, expect, test } from "vitest";
 import { withMetadata } from "../../../src/core/entry-metadata.ts";

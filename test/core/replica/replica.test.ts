@@ -1,4 +1,4 @@
-// The rules a replica keeps, one by one (numbers as in replica.ts).
+// Tests each rule that a replica follows. The numbers in the titles refer to the list in replica.ts.
 
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
@@ -54,7 +54,7 @@ describe("Replica.replicate", () => {
     const first = entry({ opClient: 7, opSeq: 1, opAttempt: 1, version: version(1) });
     const again = replicate({ entry: { ...first, opAttempt: 3 }, over: first.version });
     replica.replicate(replicate({ entry: first }), FROM, at(10));
-    // As a copy brings it: nothing is recorded of its operation.
+    // Store the entry directly, as a slot copy does, so that the replica has no record of its operation.
     const second = entry({ opClient: 7, opSeq: 1, opAttempt: 2, version: version(2) });
     store.merge(SLOT, second, at(10).wallMs);
 
@@ -203,7 +203,7 @@ describe("Replica.replicate", () => {
       status: "newer",
       heldVersion: version(2),
     });
-    // A hint of it says that a majority took it.
+    // The same entry is accepted by hinted handoff, which implies that a majority has stored it.
     expect(replica.replicate(replicate({ entry: again, purpose: "hint" }), FROM, at(10)).status).toBe(
       "stored",
     );
@@ -215,7 +215,7 @@ describe("Replica.replicate", () => {
     const again = { ...issue, version: version(4) };
     replica.replicate(replicate({ entry: issue, purpose: "repair" }), FROM, at(10));
 
-    // Decided on what was written elsewhere after the issue that is held here.
+    // The new version was computed from a write made elsewhere, later than the version stored here.
     expect(replica.replicate(replicate({ entry: again, over: version(2) }), FROM, at(10)).status).toBe(
       "newer",
     );
@@ -322,7 +322,7 @@ describe("Replica.read", () => {
     store.merge(SLOT, entry({ opClient: 8, opSeq: 1, version: version(3) }), at(10).wallMs);
 
     expect(replica.read({ ...read, opClient: 7, opSeq: 1 }).known).toMatchObject({ version: version(1) });
-    // It may have been one of the several.
+    // The replica cannot tell whether this operation was part of a copied batch.
     expect(replica.read({ ...read, opClient: 7, opSeq: 2 })).toMatchObject({
       known: undefined,
       counts: false,

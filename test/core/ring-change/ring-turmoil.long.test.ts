@@ -1,4 +1,4 @@
-// Changes of the ring that go wrong half-way: what must not be lost, and what must go on.
+// Tests ring changes that fail half-way: no acknowledged write may be lost, and service must continue.
 
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
@@ -51,7 +51,7 @@ describe("a change of the ring", () => {
     expect(cluster.answer(cluster.set(lost[0]!, key, "old"))).toMatchObject({ kind: "written" });
     cluster.run(500);
     cluster.start("n5");
-    // Who stays misses a write, and hears of it by no hint.
+    // The replica that keeps the slot misses a write, and does not get it by hinted handoff either.
     const missed = (_from: string, to_: string, kind: string) => to_ === stays && kind === "replicate";
     cluster.isLost = missed;
     cluster.runUntil(() => stateOf(cluster, "n1", "n5") === "joining", 5_000);
@@ -84,8 +84,8 @@ describe("a change of the ring", () => {
     const isWaitedFor = (name: string) =>
       statusOf(cluster, "n3").change.waitingFor.includes(name as MemberId);
     cluster.runUntil(() => statusOf(cluster, "n3").change.going.length === 2 && !isWaitedFor("n2"), 20_000);
-    // The message that makes the change does not reach it, and one of the two dies. Then the first that it
-    // hears is what the other says of itself.
+    // n2 misses the message that changes the ring, and one of the two leaving nodes crashes. The first update
+    // that n2 then receives is the other leaving node's own record.
     cluster.isLost = (_from, to) => to === "n2";
     const first = cluster.nodes.get("n1")!.core.view as Cluster;
     while (first.ring!.id === before.id) cluster.run(1);

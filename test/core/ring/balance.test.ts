@@ -1,5 +1,5 @@
-// How even the ring is and how little moves, for the cluster sizes and bounds that the README promises. Every
-// ring here is checked, not an average, except where an average is what is promised.
+// Tests how evenly the ring spreads slots and how few of them move, against the bounds in the README. Each
+// ring must meet a bound by itself, unless the README promises only an average.
 
 import { describe, expect, test } from "vitest";
 import { SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";
@@ -42,8 +42,8 @@ describe.each(SIZES)("A ring of %d equal members", (count) => {
     const excess = rings.map((ring, index) => movedShare(ring, joined[index]!) * (count + 1));
 
     expect(mean(excess)).toBeLessThanOrEqual(1.1);
-    // At 50 members chance alone is several percent of one member's 320 slots: the bound is kept on average
-    // there.
+    // With 50 members, each owns only some 320 slots, and random variation is several percent of that. So the
+    // bound of 1.1 applies only to the average there.
     expect(Math.max(...excess)).toBeLessThanOrEqual(count < 50 ? 1.1 : 1.15);
   });
 
@@ -71,9 +71,9 @@ describe.each(SIZES)("A ring of %d equal members", (count) => {
     expect(mean(excess)).toBeLessThanOrEqual(1.1);
   });
 
-  // A joiner that takes several slots in a row pushes more than one member out of the walks across them. So
-  // the copies for a new ring must come from the replicas in the old one: now and then the new ones have no
-  // member in common with them.
+  // A new member that takes several consecutive slots can displace more than one replica of a slot.
+  // Occasionally the old and new replicas have no member in common. So the data for a new ring must be copied
+  // from the replicas of the old ring.
   test("keeps two old replicas of nearly every slot when a member joins", () => {
     const kept = [0, 0, 0, 0];
     for (const [index, ring] of rings.entries()) {
@@ -104,7 +104,7 @@ describe("A ring of unequal members", () => {
       return ring.members.map(({ id }) => ring.slotsOwnedBy(id) / (SLOT_COUNT * ring.idealShare(id)));
     });
 
-    // Too much is what hurts, and the cap forbids it. Too little is left to chance, and rare.
+    // A cap keeps a member from owning too many slots. Owning too few is harmless and rare, so it has no cap.
     expect(Math.max(...ratios)).toBeLessThanOrEqual(1.05);
     expect(ratios.filter((ratio) => ratio >= 0.95).length / ratios.length).toBeGreaterThan(0.95);
     expect(Math.min(...ratios)).toBeGreaterThan(0.92);

@@ -1,5 +1,5 @@
-// The ring against committed tables (R6). When this fails, either the change is a mistake or it is a new
-// HASH_VERSION: nodes of the old and the new version would disagree about who keeps what.
+// Compares the ring with the committed tables in golden.json (invariant R6 in ring.ts). A failure means a
+// bug, or a change that needs a new HASH_VERSION: old and new nodes would disagree about where keys belong.
 
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";

@@ -1,6 +1,6 @@
-// Golden rings: what the ring function must go on computing for ever (or HASH_VERSION must change), in a form
-// that a client in another language can check itself against. Run with
-// `npx tsx test/core/ring/golden.ts && npm run format` to write golden.json anew.
+// Golden rings: reference results of the ring function, which may change only together with HASH_VERSION. A
+// client in another language can check itself against them. To regenerate golden.json, run
+// `npx tsx test/core/ring/golden.ts && npm run format`.
 
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -31,8 +31,8 @@ export const GOLDEN_RINGS: Readonly<Record<string, { members: readonly RingMembe
 };
 
 /**
- * What is kept of a ring. Digests are xxHash64 of all slots' entries joined by newlines, ids within a list by
- * commas.
+ * Returns the summary of a ring that golden.json stores. Each digest is the xxHash64 of one line per slot,
+ * joined by newlines. Within a line, member IDs are joined by commas.
  */
 export function goldenOf(ring: Ring, hashes: Hashes) {
   const slots = Array.from({ length: SLOT_COUNT }, (_, slot) => slot as Slot);

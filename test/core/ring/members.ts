@@ -1,5 +1,4 @@
-// Members for ring tests: named so that a failing list can be typed again, and drawn by fast-check for
-// properties.
+// Members for ring tests: lists with predictable names, and fast-check generators for property tests.
 
 import fc from "fast-check";
 import type { MemberId } from "../../../src/base/ids.ts";

@@ -1,4 +1,4 @@
-// The walk and the zone rule on hand-made owners, so that the expected list can be read off the table.
+// Tests replica selection (clockwise, in distinct zones) on small hand-made tables of slot owners.
 
 import { describe, expect, test } from "vitest";
 import { SLOT_COUNT } from "../../../src/base/ids.ts";

@@ -1,5 +1,5 @@
-// The ring's invariants R1 to R5 (ring.ts) over random clusters, and the whole ring against a slow second
-// implementation.
+// Property tests of the ring on random clusters: the invariants R1 to R5 listed in ring.ts, and agreement
+// with a slow reference implementation.
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";

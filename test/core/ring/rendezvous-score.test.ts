@@ -1,4 +1,4 @@
-// Scores against a second implementation in big integers, and the evenness that the ring's balance rests on.
+// Tests rendezvous hash scores against a BigInt reference implementation, and checks their uniformity.
 
 import { describe, expect, test } from "vitest";
 import { SLOT_COUNT } from "../../../src/base/ids.ts";
@@ -15,7 +15,7 @@ function slowMix(value: bigint): bigint {
   return mixed ^ (mixed >> 16n);
 }
 
-/** The definition, for readers who port it to another language. */
+/** The reference definition of the score, also meant for ports to other languages. */
 function slowScore(slot: number, seed: number, weight: number): number {
   const seedOf = (position: number) => slowMix(BigInt(position + 1) * 0x9e3779b1n);
   let best = 0n;
@@ -62,7 +62,7 @@ describe("score", () => {
       best.slice(index + 1).map((b) => b.filter((slot) => a.includes(slot)).length),
     );
 
-    // 128 best slots each, one per block: chance makes them meet once per pair.
+    // Each member has 128 top-scoring slots, one per block. Two members share one of them on average.
     expect(Math.max(...shared)).toBeLessThan(8);
   });
 });

@@ -1,4 +1,4 @@
-// Ring diffs and moved shares against counts by hand.
+// Compares ring diffs, and the share of slots that move, with straightforward counts.
 
 import { describe, expect, test } from "vitest";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";

@@ -1,15 +1,15 @@
-// A second ring, slow and obvious, for the real one to be compared with: one proposal at a time in an order
-// of its own, full preference orders sorted up front, and replicas picked from the complete clockwise list of
-// members.
+// A slow, simple reference implementation of the ring, against which the real one is tested. It sorts each
+// slot's full order of preference up front, assigns slots one at a time in a different order, and picks
+// replicas from the complete clockwise list of members.
 
 import { SLOT_COUNT } from "../../../src/base/ids.ts";
 import type { RingMember } from "../../../src/core/ring/ring.ts";
 import { computeZoneRule } from "../../../src/core/zone-placement-rule.ts";
 
-/** How much `slot` wants `member`, an index. */
+/** Returns the rendezvous score of a member, given by index, for a slot. The highest score is preferred. */
 export type ScoreOf = (slot: number, member: number) => number;
 
-/** Owners by slot. Slots propose one by one, the highest slot first, and the rejected ones again at once. */
+/** Returns each slot's owner, by stable matching. The highest slot proposes first; a rejected one retries. */
 export function slowOwners(memberCount: number, caps: readonly number[], scoreOf: ScoreOf): number[] {
   const owners = new Array<number>(SLOT_COUNT).fill(-1);
   const choices = new Map<number, number[]>();

@@ -1,4 +1,4 @@
-// Shares and caps by table, and what must hold for any weights.
+// Tests each member's share of slots and its cap: fixed examples, and properties for any weights.
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-// Numbered databases in the store: which rules apply to them, and their counts.
+// Tests Redis-style numbered databases in the store: their key format, invalidation rules and key counts.
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -57,7 +57,7 @@ test("SegmentStore counts exactly the values that it lists, in each database, af
     what: fc.constantFrom("set", "set", "set", "set", "delete", "flush", "clear", "sweep"),
     slot: fc.constantFrom(...SLOTS),
     database: fc.constantFrom(...DATABASES),
-    // Some only resemble the keys of a database.
+    // Some of these keys only look as if they had a database prefix.
     key: fc.constantFrom(..."abcdefgh", "\0db:", "\0db:00:a", "\0db:16:a", "\0db:0?:a", "\0db:01"),
     // Changes arrive out of order.
     delay: fc.nat({ max: 10 }),

@@ -1,5 +1,5 @@
-// The memory behind the off-heap store: numbers are handed out once, memory is kept for the next taker, and
-// what stays idle goes.
+// Tests the memory pool of the off-heap store: segment numbers are unique, freed memory is reused, and idle
+// memory is released.
 
 import { describe, expect, test } from "vitest";
 import { ARENA_SEGMENTS, SegmentPool } from "../../../src/core/store/segment-pool.ts";

@@ -1,6 +1,6 @@
-// The off-heap engine: the contract of all engines, then what only it has to get right: records of every size
-// across the ends of tiny segments, cleaning and eviction underneath what is held, slots dropped faster than
-// they are buried, harmed headers.
+// Tests the off-heap store. The contract of all stores comes first, then its own hard cases: records that
+// span tiny segments, compaction and eviction of live data, slots that are dropped faster than their memory
+// is reclaimed, and corrupted headers.
 
 import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
@@ -32,7 +32,7 @@ describeStore(
   (options, hashes) => new SegmentStore({ ...options, segmentBytes: 1024 }, hashes),
 );
 
-/** Bytes that tell where they belong: a chunk in the wrong place shows. */
+/** Returns bytes that depend on their position, so that a misplaced chunk is detected. */
 function bytesOf(seed: number, length: number): Uint8Array {
   const bytes = new Uint8Array(length);
   for (let index = 0; index < length; index++) bytes[index] = seed * 31 + index * 7 + (index >> 8);
@@ -99,7 +99,7 @@ type Command = typeof command extends fc.Arbitrary<infer T> ? T : never;
 
 const ARENA_BYTES = ARENA_SEGMENTS * 512;
 
-/** Gives a store so much memory and no more. */
+/** A fake allocator that grants a store only a limited amount of memory. */
 class Giver {
   bytes: number;
   asked = 0;
@@ -116,7 +116,7 @@ class Giver {
   };
 }
 
-/** Carries a command out on several stores alike; versions only rise. Returns their answers. */
+/** Applies each command to several stores, with rising versions, and returns their results. */
 class Player {
   version = 10;
   wallMs = T0;
@@ -163,7 +163,7 @@ class Player {
   }
 }
 
-/** Expired values count as tombstones of theirs: engines notice expiry at different times. */
+/** Normalizes an expired value to a tombstone, because stores notice expiry at different times. */
 function seen(entry: Entry | undefined, wallMs: number): unknown {
   if (entry === undefined) return undefined;
   const isOver = entry.expiresAt !== 0 && entry.expiresAt <= wallMs;
@@ -175,7 +175,7 @@ function heldBy(store: BasicStore, slot: Slot, wallMs: number): unknown[] {
   return entries.map((entry) => seen(entry, wallMs));
 }
 
-/** `toEqual` takes microseconds for each byte, so it gets only what a native, stricter comparison rejects. */
+/** Like `toEqual`, which takes microseconds per byte. A stricter native comparison runs first. */
 function expectEqual(actual: unknown, expected: unknown): void {
   if (!isDeepStrictEqual(actual, expected)) expect(actual).toEqual(expected);
 }
@@ -189,8 +189,8 @@ describe("SegmentStore against the obvious store", () => {
         const model = new ModelStore(options, TEST_HASHES);
         const player = new Player([segments, model]);
         for (const step of steps) {
-          // A clear counts the expired values that were not noticed yet, and engines notice at different
-          // times.
+          // Sweep first: a clear also counts expired values that are not yet removed, and the two stores
+          // remove those at different times.
           if (step.type === "clear" || step.type === "drop")
             for (const store of [segments, model]) store.sweep(player.wallMs, 1e6);
           const [one, other] = player.play(step);
@@ -217,7 +217,7 @@ describe("SegmentStore against the obvious store", () => {
 
     for (let before = 0; before < 512; before += 4) {
       const store = new SegmentStore({ bytesMax: 80_000, segmentBytes: 512 }, TEST_HASHES);
-      // What is left of its segment takes the first piece of the next value.
+      // Fill part of a segment, so that the next value is split at a different offset each time.
       for (let part = 0; part < before; part += 24) {
         const filler = new Uint8Array(Math.min(24, before - part));
         store.merge(slot, { ...blank, key: `filler ${part}`, value: filler, version: 1 }, 1);
@@ -235,7 +235,7 @@ describe("SegmentStore against the obvious store", () => {
       fc.property(
         fc.array(command, { minLength: 50, maxLength: 400 }),
         fc.constantFrom(24_000, 40_000, 80_000),
-        // The system may give less than the budget.
+        // The operating system may grant less memory than the store's budget.
         fc.constantFrom(ARENA_BYTES, 2 * ARENA_BYTES, Number.POSITIVE_INFINITY),
         (steps, budget, given) => {
           const bytesMax = Math.min(budget, given);
@@ -260,16 +260,16 @@ describe("SegmentStore against the obvious store", () => {
     );
   });
 
-  /** Each key is held as in the model, or not at all; counts and digests are those of what is held. */
+  /** Asserts that each stored key matches the model, and that counts and digests match the stored keys. */
   function expectSubset(store: Store, model: BasicStore, wallMs: number): void {
-    // What was invalidated becomes a tombstone as it is found, and may push out something else.
+    // Read every key first: a read turns an invalidated entry into a tombstone, which may evict another.
     for (const slot of SLOTS) for (const { key } of [...store.entries(slot)]) store.peek(slot, key);
     let entries = 0;
     for (const slot of SLOTS) {
       const held = [...store.entries(slot)];
       for (const entry of held) {
         const expected = model.peek(slot, entry.key);
-        // The model drops tombstones at their time, which the store may not have noticed.
+        // The model drops a tombstone as soon as it is due. The real store may still hold it.
         if (expected !== undefined) expectEqual(seen(entry, wallMs), seen(expected, wallMs));
         else expect(seen(entry, wallMs)).toMatchObject({ value: undefined });
         expectEqual(store.peek(slot, entry.key), entry);
@@ -443,7 +443,7 @@ describe("SegmentStore", () => {
 
     expect(fill()).toBeGreaterThan(1.7);
     expect(store.stats().bytes).toBeLessThanOrEqual(2 * ARENA_BYTES);
-    // Not with each write: to ask is not free.
+    // The store must not ask for memory on every write, because asking is expensive.
     expect(giver.asked).toBeLessThan(5);
 
     giver.bytes = Number.POSITIVE_INFINITY;
@@ -502,8 +502,7 @@ describe("SegmentStore", () => {
 });
 
 describe("RecordTable", () => {
-  /** The bits that say how often an entry was used: any value of them is right. */
-  /** The use count and the report epoch change in place. */
+  /** The header bits of the use count and the report epoch. They change in place, so any value is valid. */
   const USES = 0b11_0000 | (0b11 << 30);
 
   test.each([
@@ -545,8 +544,7 @@ describe("RecordTable", () => {
 
 describe("SegmentStore's steps", () => {
   test("stay short while it fills, cleans and evicts: a merge moves or evicts at most a segment's worth of records", () => {
-    // 1,024 segments of 4 KiB, some 30 records each: the same proportions as a gigabyte in segments of 256
-    // KiB.
+    // 1,024 segments of 4 KiB with some 30 records each: a scale model of 1 GiB in segments of 256 KiB.
     const store = new SegmentStore({ bytesMax: 4 * 1024 * 1024, segmentBytes: 4096 }, TEST_HASHES);
     let worst = 0;
     for (let index = 0; index < 60_000; index++) {

@@ -1,4 +1,5 @@
-// The lender: copies that stay as they are, and buffers that come back.
+// Tests the buffers into which the store copies values for readers: copies stay intact, and large buffers are
+// reused once they are returned.
 
 import { describe, expect, test } from "vitest";
 import { ValueBuffers } from "../../../src/core/store/value-buffers.ts";

@@ -9,7 +9,7 @@ import { setTo, Trio, textOf } from "../trio.ts";
 
 let hashes: Hashes;
 let trio: Trio;
-/** Keys and a record that `a` decides about. */
+/** The keys and the transaction record for which node `a` is the coordinator. */
 let keys: readonly string[];
 let record: string;
 let otherRecord: string;
@@ -35,7 +35,7 @@ function item(key: string, over: Partial<TransactionItem> = {}): TransactionItem
   return { key, ...plain, ...over };
 }
 
-/** What a node leaves that dies before it has decided: both keys are prepared on all replicas. */
+/** Simulates a coordinator that crashed before commit or abort: both keys stay prepared on all replicas. */
 function leavePrepared(): void {
   for (const key of keys) {
     const before = { value: encoder.encode("old"), format: 1, expiresAt: 0, version: version(1) } as const;

@@ -58,7 +58,7 @@ describe("applyBatch", () => {
 
     expect(outcomes.map((each) => each.status === "ok" && each.outcome)).toEqual([1, 2, true, false, 1]);
     expect(text(content?.value)).toBe("1");
-    // Who wrote nothing is not remembered: repeated, it may yet write.
+    // An operation that wrote nothing is not recorded for deduplication, so its retry may still write.
     expect(operations.map(({ opSeq, number }) => [opSeq, number])).toEqual([
       [1, 1],
       [2, 2],

@@ -1,5 +1,5 @@
-// What becomes of a key's value, and what callers are told of it, when it expires, is deleted or cleared
-// while calls are repeated and replicas disagree.
+// Tests expiry, deletes and clears during retries and while replicas disagree: what happens to the value, and
+// what the caller is told.
 
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
@@ -21,7 +21,7 @@ const bytes = (text: string) => new TextEncoder().encode(text);
 const valued = (text: string, ms: number) =>
   entry({ value: bytes(text), format: 1, version: version(ms), opClient: 9, opSeq: 1 });
 
-/** All hold a value that has just expired, and none has swept it. Returns the instant. */
+/** Gives every replica a value that has just expired and is not yet removed. Returns the expiry time. */
 function expire(trio: Trio, key: string): number {
   const expiresAt = trio.now.wallMs - 100;
   const expired = { ...valued("old", 1), key, expiresAt };
@@ -87,7 +87,7 @@ describe("asynchronous deletes", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     const expiresAt = expire(trio, key);
-    // By b's and c's clocks, behind by 200 ms, it lives.
+    // Only a removes the expired value. It is still valid on b and c if their clocks are 200 ms behind.
     trio.node("a").store.sweep(trio.now.wallMs, 100);
 
     const id = trio.write(key, DELETE, { write: "async" });
@@ -103,7 +103,7 @@ describe("asynchronous deletes", () => {
     const key = trio.keyOf("a");
     const held = { ...valued("v", 1), key };
     for (const member of ["b", "c"]) trio.put(member, held);
-    // What an eviction leaves.
+    // Simulate an eviction on a: only the slot's floor, the highest version evicted, remains.
     trio.a.store.raiseFloor(slotOfKey(key), held.version);
 
     const id = trio.write(key, DELETE, { write: "async" });
@@ -119,7 +119,7 @@ describe("clears", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("b");
     for (const member of ["a", "b", "c"]) trio.put(member, { ...valued("v", 1), key });
-    // Slow by a few milliseconds, and in touch.
+    // Replica b is still connected, but answers a few milliseconds late.
     trio.held.add("b");
 
     const id = trio.clear(key);
@@ -150,14 +150,14 @@ describe("hints", () => {
     const { hints, usable, options, store } = makeFixture(hashes);
     const b = "b" as MemberId;
     usable.delete("b");
-    // One more than fits: its slot has to be pulled.
+    // Exceed the limit on handoff hints by one, so that b must copy that key's whole slot instead.
     for (let index = 0; index <= options.hintsPerTargetMax; index++) {
       const key = `key${index}`;
       store.merge(slotOfKey(key), entry({ key }), at(1_000).wallMs);
       hints.add(b, { key, slot: slotOfKey(key) }, at(1_000));
     }
     expect(hints.drain(b).slots).toHaveLength(1);
-    // It comes up for a moment, and what it is told is lost with its link.
+    // b reconnects briefly, and the notification sent to it is lost when it disconnects again.
     usable.add("b");
     hints.replay(at(2_000));
     usable.delete("b");

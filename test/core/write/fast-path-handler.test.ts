@@ -1,4 +1,4 @@
-// What a replica makes of a write that a client sends it itself.
+// Tests how a replica handles a write that a client sends to it directly, without a coordinator.
 
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
@@ -20,7 +20,7 @@ beforeAll(async () => {
   hashes = await loadHashes();
 });
 
-/** As a client stamps it. */
+/** Returns a write as a client sends it directly to a replica, with a client-assigned version. */
 function directWrite(trio: Trio, over: Partial<Entry> = {}, more: Partial<Replicate> = {}): Replicate {
   const stamped = {
     ...entry({ key: trio.keyOf("a"), version: version(1_000), opClient: CLIENT, opSeq: 1 }),

@@ -1,5 +1,4 @@
-// Changes that the replicas agree on, with messages lost and held back at will. What luck makes of it is the
-// simulator's.
+// Tests Paxos writes with scripted message loss and delay. The simulator covers random interleavings.
 
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
@@ -36,13 +35,13 @@ function outcomeOf(reply: ClientReply | undefined): unknown {
   return reply?.kind === "written" ? reply.outcome : reply;
 }
 
-/** Kinds of what was sent, without repeats in a row. */
+/** Returns the kinds of the messages sent so far, without consecutive repeats. */
 function rounds(trio: Trio): string[] {
   const kinds = trio.sent.map(({ message }) => message.kind);
   return kinds.filter((kind, index) => kind !== kinds[index - 1]);
 }
 
-/** The member has promised the version to somebody else. */
+/** Makes the member give a Paxos promise for version `n` to another proposer. */
 function promised(trio: Trio, member: string, key: string, n: number): void {
   trio.node(member).promises.make(slotOfKey(key), key, { version: version(n), origin: 99 }, trio.now.monoMs);
 }
@@ -141,7 +140,7 @@ describe("a change that depends on what is there", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     for (const member of ["a", "b", "c"]) trio.put(member, number("4", 1, { key }));
-    // Another node has the promise of both others; its change is on its way.
+    // b and c have given a Paxos promise to another proposer, whose write is still in flight.
     for (const member of ["b", "c"]) promised(trio, member, key, 1_200);
 
     const id = trio.write(key, increment);
@@ -362,8 +361,9 @@ describe("a change that depends on what is there", () => {
 });
 
 /**
- * A change is promised by `a` and `b`, and the network loses it. Then `b` starts anew. As soon as it counts,
- * another node counts to five with its help: with an older version, for its clock is behind.
+ * `a` and `b` give Paxos promises for an increment, whose accept messages are lost. Then `b` restarts and
+ * forgets its promise. Once `b` is in sync, it helps another proposer to increment the value to 5. That
+ * proposer's clock is behind, so it uses an older version.
  */
 function countedAfterRestart(restartMs: number) {
   const trio = exactTrio();
@@ -382,7 +382,7 @@ function countedAfterRestart(restartMs: number) {
 }
 
 describe("what a change has stored on one replica alone is compared with the others", () => {
-  /** Member `b` stores it, and its answers are lost, as all that is sent to the others is. */
+  /** Sets up a write that only `b` accepts. The reply of `b` and the messages to other replicas are lost. */
   function losing(holders: readonly string[]): { readonly trio: Trio; readonly key: string } {
     const trio = exactTrio();
     const key = trio.keyOf("a");
@@ -422,10 +422,10 @@ describe("what a change has stored on one replica alone is compared with the oth
 });
 
 describe("a change that another node has done before the ring changed", () => {
-  /** Increments 901 and 902 are under way; the second was repeated elsewhere, and done. */
+  /** Increments 901 and 902 are in flight. A retry of 902 has already succeeded on another coordinator. */
   const operations = [901, 902].map((opSeq) => ({ opClient: 7, opSeq, begunAt: 500 }));
 
-  /** Two of three replicas lose the key to others; only those two know what was done. */
+  /** A ring change replaces two of a key's three replicas. Only the two old ones know the write's outcome. */
   function trioBefore(): { readonly trio: Trio; readonly key: string; change(): void } {
     const trio = exactTrio(["a", "b", "c", "d", "e"]);
     const key = trio.keyOf("a", "b", "c");

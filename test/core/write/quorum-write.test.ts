@@ -32,7 +32,7 @@ const again = { ...operation, attempt: 2 };
 /** A cluster during an upgrade from 0.1.0. */
 const withoutPaxos = () => new Trio(hashes, undefined, { hasPaxos: false });
 
-/** One replica knows the write, and all hold what replaced it; another one cannot tell. */
+/** Sets up a write that was overwritten on all replicas. b remembers the write, and c cannot tell. */
 function replaced(why: "cannot be asked" | "lost its memory", hasPaxos: boolean): Trio {
   const trio = new Trio(hashes, undefined, { hasPaxos });
   const known = { version: version(500), attempt: 1, number: 0, wasInSync: true };
@@ -42,7 +42,7 @@ function replaced(why: "cannot be asked" | "lost its memory", hasPaxos: boolean)
   slots.reset();
   slots.adopt(ring, "c" as MemberId, false);
   if (why === "cannot be asked") trio.lost.add("c");
-  // c's answer comes before the majority's.
+  // Hold b back, so that the reply of c arrives before a majority has answered.
   trio.held.add("b");
   return trio;
 }
@@ -215,7 +215,8 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
         const id = trio.write(key, change);
         trio.run(100);
 
-        // Either a majority shares the reason for not writing, or there is a write.
+        // The result must agree with the other replicas: either they confirm the no-op, or the write reaches
+        // them.
         expect(trio.reply(id)).toMatchObject({ kind: "written" });
         const reply = trio.reply(id) as { outcome: boolean };
         const onMajority = ["b", "c"].some((member) => trio.entryIn(member, key)?.value === undefined);
@@ -371,7 +372,7 @@ describe("A write without Paxos", () => {
 
       const id = trio.write(key, increment(2));
 
-      // What others may have acknowledged under the ring before is not built over.
+      // The increment must start from the value that the other replicas stored under the previous ring.
       expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: 42 });
       expect(trio.sent[0]?.message.kind).toBe("read");
       const stored = trio.sent.flatMap(({ message }) =>
@@ -423,7 +424,7 @@ describe("A write without Paxos", () => {
       trio.lost.add("c");
       const id = trio.write(key, setTo("w", { condition: "absent" }));
       const issued = trio.sent.find(({ message }) => message.kind === "replicate")?.message as Replicate;
-      // A reader brings it to a majority, and something newer follows.
+      // Read repair copies the write to a majority, and then a newer write replaces it.
       for (const member of ["a", "b"]) {
         trio.node(member).replica.replicate({ ...issued, purpose: "repair" }, SELF, trio.now);
         trio.put(member, entry({ key, format: 1, value: bytes("x"), version: version(2_000) }));
@@ -445,8 +446,8 @@ describe("A write without Paxos", () => {
       const issued = () => sentTo("c").flatMap((each) => (each.kind === "replicate" ? [each.entry] : []));
       const asked = () => sentTo("b").filter((each) => each.kind === "read" && each.opClient > 0).length;
       for (const member of ["a", "b"]) trio.put(member, held("v", 10));
-      // This node's clock is ahead, c is slow, and b has something newer each time: the second issue is
-      // decided below the first one.
+      // This node's clock is ahead, c is slow, and b holds a newer entry in each round. So the second
+      // replication round is based on an entry that is older than the first round's version.
       trio.held.add("c");
       trio.isLost = (to, { kind }) => {
         a.clock.observe(version(now.monoMs + 300 + 10 * issued().length), now.wallMs);
@@ -456,7 +457,8 @@ describe("A write without Paxos", () => {
       const id = trio.write(key, setTo("once", { condition: "present" }), operation);
       while (asked() < 2) trio.run(5);
       const [first, second] = issued();
-      // Nobody knew it; a reader has the first issue completed before the write is decided a third time.
+      // No replica remembered the write. Read repair now completes its first round, before a third one
+      // starts.
       for (const { replica, replicate } of [a, trio.node("b")])
         replica.replicate(replicate({ entry: first!, purpose: "repair" }), SELF, trio.now);
       trio.isLost = () => false;
@@ -490,7 +492,7 @@ describe("A write without Paxos", () => {
         trio.held.add("b").add("c");
         const id = trio.write(key, change);
         const issued = (trio.waiting[0]!.message as Replicate).entry;
-        // Acknowledged by a majority, under a lower version, before this one arrives there.
+        // A majority acknowledges another write with a lower version before this write reaches it.
         const other = entry({ key, format: 3, value: bytes("41"), version: issued.version - 1 });
         for (const member of ["a", "b"]) trio.put(member, other);
 
@@ -543,7 +545,7 @@ describe("A write without Paxos", () => {
       trio.held.add("b").add("c");
       const id = trio.write(key, increment(1));
       const issued = (trio.waiting[0]!.message as Replicate).entry;
-      // Its caller repeats it, to a majority that does not know it.
+      // Another node's write has reached only this replica. Its client may retry it on the other two.
       trio.put("a", entry({ key, format: 3, value: bytes("41"), version: issued.version - 1 }));
 
       trio.release("c");
@@ -677,7 +679,7 @@ describe("A write without Paxos", () => {
       const second = late.find((message) => message?.kind === "replicate");
       expect(second).toBeDefined();
 
-      // A reader has the first attempt's completed, and its caller writes what follows at b.
+      // Read repair completes the first attempt, and the client then sends its next write through b.
       expect(
         a.replica.replicate(a.replicate({ entry: first, purpose: "repair" }), SELF, trio.now).status,
       ).toBe("stored");

@@ -16,7 +16,7 @@ const OWN = { opClient: 7, opSeq: 1, opAttempt: 1 } as const;
 const FOUR = new TextEncoder().encode("4");
 const FIVE = new TextEncoder().encode("5");
 
-/** A repeated increment by one, as far as nothing else is said. */
+/** Returns a retry of an increment by one. `over` replaces any of its fields. */
 function request(over: Partial<WriteRequest> = {}): WriteRequest {
   return {
     kind: "write",
