@@ -21,7 +21,7 @@ import { examplesOf, readPage } from "./pages.ts";
 
 export type Variables = Readonly<Record<string, string>>;
 
-/** Evaluates each line of its input, and prints the result. Calls have time for a busy machine. */
+/** A script that evaluates each input line and prints the result. Its timeouts allow for a busy machine. */
 export const REPL = `import { createInterface } from "node:readline";
 import { createCache } from "ringhold";
 const options = { timeout: 20000, connectTimeout: 20000, ...JSON.parse(process.env.OPTIONS ?? "{}") };
@@ -41,7 +41,11 @@ export class Application {
   readonly temp: string;
   readonly #processes: ApplicationProcess[] = [];
 
-  /** Everything is ended and removed when the test has finished. @param neighbour Shares its temp folder. */
+  /**
+   * Creates an application, which is stopped and removed when the test finishes.
+   *
+   * @param neighbour Another application whose temp folder this one shares
+   */
   constructor({ onTestFinished }: Pick<TestContext, "onTestFinished">, neighbour?: Application) {
     this.temp = neighbour?.temp ?? this.folder;
     mkdirSync(join(this.folder, "node_modules"));
@@ -64,7 +68,7 @@ export class Application {
     return started;
   }
 
-  /** Starts {@link REPL}, and resolves when `createCache` has. */
+  /** Starts {@link REPL}, and resolves once its `createCache` call has resolved. */
   async repl(variables: Variables = {}): Promise<ApplicationProcess> {
     const started = this.start(["repl.js"], variables);
     await started.run("0");
@@ -127,7 +131,7 @@ export class ApplicationProcess {
     return this.ended;
   }
 
-  /** Also ends its workers. */
+  /** Kills the process and its whole process group. */
   async destroy(): Promise<void> {
     if (!this.#hasEnded) maybeKill(-this.#child.pid!);
     await this.ended;
@@ -138,6 +142,6 @@ function maybeKill(pid: number): void {
   try {
     process.kill(pid, "SIGKILL");
   } catch {
-    // It has just ended.
+    // The process has already exited.
   }
 }

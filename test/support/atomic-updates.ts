@@ -1,5 +1,5 @@
-// Changes that depend on what is there, by two clients who ask different nodes: one of them has seen the
-// first replica of the key stand still, and goes around it.
+// Checks that conditional writes stay atomic when two clients use different coordinators. The key's first
+// replica is paused briefly, so that one client fails over to another node.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
@@ -7,13 +7,13 @@ import { type LocalSession, withLocalSession } from "../../cluster/local-session
 import { type Cache, CacheError, connect } from "../../src/index.ts";
 
 const STILL_MS = 300;
-/** Calls of one client under way at a time, and its calls in a round. */
+/** The number of concurrent calls per client. `CALLS` is each client's total per round. */
 const CALLERS = 10;
 const CALLS = 300;
 
 /**
- * In each round another node stands still for a moment while the first client works, which then goes around
- * it; then both work at once.
+ * Runs `work` in rounds. Each round briefly pauses a different node, so that the first client starts to avoid
+ * it. Then both clients work concurrently.
  */
 async function inRounds(
   rounds: number,
@@ -35,7 +35,7 @@ async function inRounds(
   }
 }
 
-/** Makes so many calls, some at a time. */
+/** Runs `call` the given number of times, with up to {@link CALLERS} calls in flight. */
 async function repeat(calls: number, call: () => Promise<void>): Promise<void> {
   let left = calls;
   const caller = async () => {
@@ -44,7 +44,7 @@ async function repeat(calls: number, call: () => Promise<void>): Promise<void> {
   await Promise.all(Array.from({ length: CALLERS }, caller));
 }
 
-/** No increment is lost, and no number told twice. */
+/** Asserts that no increment is lost, and that no two increments return the same number. */
 export async function expectAtomicIncrements(rounds: number): Promise<void> {
   await withLocalSession({ nodes: 3, client: { timeout: 10_000 } }, async (session) => {
     const numbers: number[] = [];
@@ -60,8 +60,8 @@ export async function expectAtomicIncrements(rounds: number): Promise<void> {
 }
 
 /**
- * No set with a condition on the version undoes another. A set that fails with an unknown outcome may have
- * been applied, and counts as either.
+ * Asserts that no compare-and-set overwrites another. A set with an unknown outcome may count as applied or
+ * as not applied.
  */
 export async function expectAtomicConditions(rounds: number): Promise<void> {
   await withLocalSession({ nodes: 3, client: { timeout: 10_000 } }, async (session) => {

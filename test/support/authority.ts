@@ -1,23 +1,23 @@
-// A certificate authority for tests of TLS, made with the openssl command when a test begins. Certificates
-// are of elliptic curves: making one takes some 20 ms.
+// A certificate authority for TLS tests, created with the openssl command when a test begins. It issues
+// elliptic curve certificates, which take some 20 ms each.
 
 import { execFileSync, spawnSync } from "node:child_process";
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** What a certificate is to say. */
+/** The contents of a certificate to issue. */
 export interface Subject {
   /** @default ["IP:127.0.0.1", "DNS:localhost"] */
   readonly names?: readonly string[];
   /** @default ["serverAuth", "clientAuth"], for both sides of a connection */
   readonly usages?: readonly string[];
-  /** Valid from now on; negative for one that has expired. @default 30 */
+  /** The days of validity from now. A negative number gives an expired certificate. @default 30 */
   readonly days?: number;
-  /** Further lines of its extensions. */
+  /** Additional lines for the certificate's X.509 extensions. */
   readonly extensions?: readonly string[];
 }
 
-/** Files in PEM. */
+/** The paths of a certificate's PEM files. */
 export interface Certificate {
   readonly certFile: string;
   readonly keyFile: string;
@@ -26,13 +26,13 @@ export interface Certificate {
 
 const KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"];
 
-/** Its files are in a folder of the test's, under its own name. */
+/** A certificate authority. It keeps its files in the given folder, prefixed with its name. */
 export class Authority {
   readonly #folder: string;
   readonly #name: string;
   #serial = 0;
 
-  /** @param signedBy the authority that this one is under; it signs itself where none is given */
+  /** @param signedBy The parent authority. Without one, this authority is self-signed. */
   constructor(folder: string, name = "ca", signedBy?: Authority, subject: Subject = {}) {
     this.#folder = folder;
     this.#name = name;
@@ -62,7 +62,7 @@ export class Authority {
     return this.#path("pem");
   }
 
-  /** Signs a certificate with a key of its own. The same name again replaces the files. */
+  /** Issues a certificate with a new key. Reusing a name replaces that certificate's files. */
   issue(
     name: string,
     { names = ["IP:127.0.0.1", "DNS:localhost"], usages, days = 30, extensions: further = [] }: Subject = {},
@@ -92,7 +92,7 @@ export class Authority {
       "-out",
       certFile,
     );
-    // Written last, so that whoever watches meets a pair that does not fit together for a moment, as in life.
+    // Write the key last, so that a file watcher briefly sees a mismatched pair, as in a real renewal.
     writeFileSync(keyFile, readFileSync(`${keyFile}.new`));
     return { certFile, keyFile, caFile: this.caFile };
   }

@@ -1,7 +1,8 @@
-// Certificates for tests of TLS, valid from 2020 to 2119: an authority, a node that it signed for 127.0.0.1
-// and localhost, and a stranger that signed itself. The keys guard nothing; the authority's own is not kept.
+// Certificates for TLS tests, valid from 2020 to 2119: an authority, a node certificate that it signed for
+// 127.0.0.1 and localhost, and an untrusted self-signed one. The private keys protect nothing real. The
+// authority's private key was discarded.
 
-/** The authority. */
+/** The certificate of the test authority. */
 export const AUTHORITY = `-----BEGIN CERTIFICATE-----
 MIIBdzCCAR2gAwIBAgIBATAKBggqhkjOPQQDAjAiMSAwHgYDVQQDDBdSaW5naG9s
 ZCB0ZXN0IGF1dGhvcml0eTAgFw0yMDAxMDEwMDAwMDBaGA8yMTIwMDEwMTAwMDAw
@@ -14,7 +15,7 @@ u5o0Z82IfS7eAiAraL4w4eK0Njm26cnaCgTumXlFKx+6tnKbjaOeHwQeag==
 -----END CERTIFICATE-----
 `;
 
-/** Signed by the authority. */
+/** A node's certificate, signed by the test authority. */
 export const NODE_CERTIFICATE = `-----BEGIN CERTIFICATE-----
 MIIBrDCCAVOgAwIBAgIBAjAKBggqhkjOPQQDAjAiMSAwHgYDVQQDDBdSaW5naG9s
 ZCB0ZXN0IGF1dGhvcml0eTAgFw0yMDAxMDEwMDAwMDBaGA8yMTIwMDEwMTAwMDAw
@@ -35,7 +36,7 @@ MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0wawIBAQQgxXeHYrtpGVXFYtTW
 -----END PRIVATE KEY-----
 `;
 
-/** Signed by itself. */
+/** A self-signed certificate that nodes must not trust. */
 export const STRANGER_CERTIFICATE = `-----BEGIN CERTIFICATE-----
 MIIBfTCCASOgAwIBAgIBAzAKBggqhkjOPQQDAjAYMRYwFAYDVQQDDA1Tb21lYm9k
 eSBlbHNlMCAXDTIwMDEwMTAwMDAwMFoYDzIxMjAwMTAxMDAwMDAwWjAYMRYwFAYD

@@ -1,17 +1,17 @@
-// Addresses that tests may aim at and that do not answer. They belong to the test, so that nobody else's
-// program is ever spoken to by a test that wants nobody to be there.
+// Unreachable addresses for tests of connection failures. The test process reserves them, so a test never
+// connects to an unrelated program by accident.
 
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server } from "node:net";
 
-/** What nobody can be asked about: a part of it is longer than names may be, so no query is sent. */
+/** A host name that cannot resolve. Its first label exceeds the DNS limit, so no query is even sent. */
 export const NO_SUCH_HOST = `${"x".repeat(64)}.invalid`;
 
 let server: Promise<Server> | undefined;
 
 /**
- * `127.0.0.1:PORT` where every connection is refused for as long as this process runs: the port is the near
- * end of a connection, so nobody can listen on it.
+ * Returns a `127.0.0.1:PORT` that refuses connections while this process runs. The port is the local end of
+ * an open connection, so no other program can listen on it.
  */
 export async function closedAddress(): Promise<string> {
   server ??= startServer();

@@ -1,5 +1,5 @@
-// A local cluster of each test's own, for tests of `ringhold cluster`: its state in a folder that goes when
-// the test ends, and nothing of it left running.
+// Gives each test of `ringhold cluster` its own local cluster. The cluster's state is in a temporary folder.
+// When the test ends, its processes are stopped and the folder is removed.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -16,7 +16,7 @@ export interface Foreground {
   readonly output: () => string;
 }
 
-/** Where one test has its cluster. */
+/** The temporary state folder of one test's cluster. */
 export class ClusterFolder {
   readonly #root = mkdtempSync(join(tmpdir(), "ringhold-test-"));
   readonly state = join(this.#root, "state");
@@ -27,13 +27,13 @@ export class ClusterFolder {
     return ringhold(["cluster", ...args, "--state", this.state]);
   }
 
-  /** Three nodes in the foreground, unless told otherwise. Resolves when they are ready. */
+  /** Starts a cluster in the foreground, with three nodes by default. Resolves when they are ready. */
   startForeground(...args: string[]): Promise<Foreground> {
     const all = [COMMAND, "cluster", "start", "--nodes", "3", "--port", "0", "--state", this.state, ...args];
     return this.untilReady(spawn(process.execPath, all, { stdio: ["ignore", "pipe", "ignore"] }));
   }
 
-  /** Waits for the first line of a command that starts a cluster here. */
+  /** Waits until `child`, a command that starts a cluster, prints that its nodes are ready. */
   async untilReady(child: ChildProcess): Promise<Foreground> {
     this.#foreground = child;
     let output = "";
@@ -45,7 +45,7 @@ export class ClusterFolder {
     return { child, output: () => output };
   }
 
-  /** @throws when there is no cluster, or nothing of it runs */
+  /** Opens the cluster in this folder. @throws when there is none, or none of its processes runs */
   open(): LocalCluster {
     return LocalCluster.open(this.state);
   }
@@ -54,7 +54,7 @@ export class ClusterFolder {
     return this.open().nodes();
   }
 
-  /** Ends all that runs, and removes the folder. */
+  /** Stops the cluster's processes, and removes the folder. */
   async remove(): Promise<void> {
     this.#foreground?.kill("SIGKILL");
     await this.run("stop");

@@ -1,6 +1,6 @@
 // The same text as editors and shells of Windows, Unix and old Macs save it.
 
-/** Bytes of a file with that text, by how it was saved. */
+/** Returns the bytes of the text in each file encoding, keyed by a description of the encoding. */
 export function savedForms(text: string): Readonly<Record<string, Uint8Array>> {
   const marked = `\u{feff}${text}`;
   const windows = text.replaceAll("\n", "\r\n");

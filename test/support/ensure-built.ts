@@ -1,5 +1,5 @@
-// Tests of real processes run the compiled command, as users do. This builds it, before the first of them
-// starts, when it is missing or older than the sources (vitest.config.ts).
+// Vitest's global setup (vitest.config.ts). Tests of real processes run the compiled `ringhold` command. The
+// setup compiles it first if it is missing or older than the sources.
 
 import { execFile } from "node:child_process";
 import { existsSync, readdirSync, statSync } from "node:fs";
@@ -13,7 +13,7 @@ export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** The compiled `ringhold` command. */
 export const COMMAND = join(ROOT, "dist", "src", "cli", "main.js");
 
-/** Vitest calls it. @throws when the sources do not compile */
+/** Builds the project if needed. Called by Vitest. @throws when the sources do not compile */
 export async function setup(): Promise<void> {
   if (isUpToDate()) return;
   const build = promisify(execFile)("npm", ["run", "build"], { cwd: ROOT });

@@ -1,6 +1,6 @@
-// `src/io/real-timers.ts` as it would be if it used the global timers of the moment. The product does not, so
-// that nobody's fake timers stop it. Tests of one part that waits want just that: they put this in its place
-// with `vi.mock("…/src/io/real-timers.ts", () => import("…/support/global-timers.ts"))`.
+// A replacement for `src/io/real-timers.ts` that obeys fake timers. The real module ignores them, so that an
+// application's fake timers cannot stop the cache. A unit test that needs fake timers installs this one with
+// `vi.mock("…/src/io/real-timers.ts", () => import("…/support/global-timers.ts"))`.
 
 type Timers = typeof import("../../src/io/real-timers.ts");
 

@@ -1,16 +1,16 @@
-// What `keys()` lists. While a node is slow, as on a busy machine, several replicas are asked, and keys come
-// twice.
+// Test helpers for `keys()`. When a node is slow, as on a busy machine, the client asks several replicas and
+// may list a key twice.
 
 import { expect, vi } from "vitest";
 
-/** All keys of one walk, sorted. */
+/** Collects all keys of one iteration, sorted. */
 export async function listed(walk: AsyncIterable<string>): Promise<string[]> {
   const keys: string[] = [];
   for await (const key of walk) keys.push(key);
   return keys.sort();
 }
 
-/** The first walk has these keys and no others, and sooner or later one has each of them once. */
+/** Asserts that the first iteration lists exactly these keys, and that some later one has no duplicates. */
 export async function expectListed(
   walk: () => AsyncIterable<string>,
   keys: readonly string[],

@@ -8,6 +8,6 @@ const cache = await connect(url!);
 const lock = await cache.lock(name!, { lease: "1s" });
 console.log(`token ${lock.token} ${lock.signal.aborted ? "lost" : "mine"}`);
 process.kill(process.pid, "SIGSTOP");
-// No timer has run since the pause.
+// No timer has run since the pause, so reading the signal must itself detect the expired lease.
 console.log(lock.signal.aborted ? "lost" : "mine");
 await cache.close();

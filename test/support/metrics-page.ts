@@ -1,4 +1,4 @@
-// The page of metrics of a node that has everything, for tests of the manual and of its format.
+// Builds a node's metrics page with every metric present, for tests of the manual and of the page's format.
 
 import { EventRecorder } from "../../src/server/observability/events.ts";
 import { metricsPage } from "../../src/server/observability/metrics.ts";
@@ -8,7 +8,7 @@ import { aStatus, ONE_EVENT_OF_EACH_TYPE } from "../server/fakes.ts";
 
 const recordNothing = { error() {}, warn() {}, info() {}, debug() {} };
 
-/** The page with everything on it: each event has happened, and the parts that can be missing are there. */
+/** Returns the metrics page of a node that has seen every event type and has all optional parts enabled. */
 export function fullMetricsPage(options: MetricsOptions = {}): string {
   const events = new EventRecorder(recordNothing);
   for (const event of Object.values(ONE_EVENT_OF_EACH_TYPE)) events.record(event);

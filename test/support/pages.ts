@@ -6,17 +6,17 @@ import { ROOT } from "./ensure-built.ts";
 
 /** One page of the manual. */
 export interface Page {
-  /** From the project's folder, as `docs/sdk.md`. */
+  /** The path from the project's root, such as `docs/sdk.md`. */
   readonly path: string;
   readonly text: string;
 }
 
-/** An example: what stands between two lines of three backticks. */
+/** A fenced code block of a page. */
 export interface Example {
-  /** `ts`, `console`, ... */
+  /** The block's language tag, such as `ts` or `console`. */
   readonly language: string;
   readonly text: string;
-  /** Of its first line, from 1. */
+  /** The number of the example's first line in the page, counted from 1. */
   readonly line: number;
 }
 
@@ -35,7 +35,7 @@ export function allPages(): readonly Page[] {
   ].map(readPage);
 }
 
-/** The pages in folders of their own. The README need not list them, and their examples are not run. */
+/** Returns the pages in subfolders. The README need not list them, and their examples are not run. */
 export function nestedPages(): readonly Page[] {
   const reference = readdirSync(join(ROOT, "docs/api")).map((name) => `docs/api/${name}`);
   return ["cluster/deploy/README.md", "docs/examples/README.md", ...reference].map(readPage);
@@ -64,7 +64,7 @@ export function linksOf(page: Page): readonly string[] {
   return [...proseOf(page).matchAll(/\]\(([^)\s]+)\)/g)].map((match) => match[1]!);
 }
 
-/** The names by which links may lead to the page's headings, as GitHub makes them. */
+/** Returns the anchor names of the page's headings, as GitHub generates them. */
 export function anchorsOf(page: Page): ReadonlySet<string> {
   const headings = [...proseOf(page).matchAll(/^#+ (.*)$/gm)].map((match) => match[1]!);
   return new Set(
@@ -115,7 +115,7 @@ function cellsOf(line: string): readonly string[] {
     .map((cell) => cell.trim().replaceAll("\\|", "|"));
 }
 
-/** What a text has between backticks. */
+/** Returns the inline code spans of a Markdown text. */
 export function codesIn(text: string): readonly string[] {
   return [...text.matchAll(/`([^`]+)`/g)].map((match) => match[1]!);
 }

@@ -1,12 +1,12 @@
-// What tests wait for comes within a second on a quiet machine, which is what `vi.waitFor` gives it. On a
-// busy one it may take many times as long: a test that fails then says nothing of the code.
+// Raises the default timeout of `vi.waitFor`. Its one second is enough on an idle machine, but on a busy one
+// it makes correct code fail.
 
 import { vi } from "vitest";
 
 const TIMEOUT_MS = 20_000;
 
 const { waitFor } = vi;
-/** Files that share what is loaded come here one after the other. */
+/** Test files that share a module cache each run this setup, so patch `vi.waitFor` only once. */
 if (waitFor.name !== "waitPatiently") vi.waitFor = waitPatiently;
 
 function waitPatiently<T>(...[look, options]: Parameters<typeof vi.waitFor<T>>): Promise<T> {

@@ -1,5 +1,5 @@
-// A program with a node inside, as an application is that embeds one: started, killed, stopped and started
-// again by tests. Run as a program, with the options of the node as JSON, this file is that program.
+// A child process with an embedded node, which tests start, kill, stop and restart. This file is also the
+// child's program: its argument is the node's options as JSON.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -10,7 +10,7 @@ import { ROOT } from "./ensure-built.ts";
 
 const FILE = fileURLToPath(import.meta.url);
 
-/** What a program says once its node is in the ring. */
+/** What the child process prints once its node has joined the ring. */
 export interface ReadyProgram {
   readonly id: string;
   readonly url: string;
@@ -45,12 +45,12 @@ export class Program {
     this.#ready.catch(() => {});
   }
 
-  /** Resolves when `startNode` has. @throws {Error} with what the program printed when it ends before */
+  /** Resolves once the node has started. @throws {Error} with the program's output if it exits first */
   ready(): Promise<ReadyProgram> {
     return this.#ready;
   }
 
-  /** Everything that it printed; with a log level, its log. */
+  /** Everything that the program has printed, including its log if a log level is set. */
   get output(): string {
     return this.#said;
   }
@@ -63,7 +63,7 @@ export class Program {
     await ended;
   }
 
-  /** Ends all that run. */
+  /** Kills all programs that are still running. */
   static async endAll(): Promise<void> {
     await Promise.all([...Program.#running].map((program) => program.end("SIGKILL")));
   }

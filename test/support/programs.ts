@@ -1,4 +1,4 @@
-// Programs of the machine that tests talk to a node with, as their users do.
+// Runs installed command-line programs, so that tests can talk to a node with the tools that users have.
 
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";

@@ -1,12 +1,11 @@
-// A Redis client without any cleverness: commands out, replies back as they are, for tests that look at every
-// byte.
+// A minimal Redis client that returns replies unparsed, for tests that check every byte.
 
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { splitArguments } from "../../src/redis/protocol/request-parser.ts";
 import { replyEnd } from "../redis-suite/reply-end.ts";
 
-/** One connection; replies as raw text, byte for byte a character. */
+/** One Redis connection. Replies are raw strings, with one character per byte. */
 export class RawRedis {
   readonly #socket: Socket;
   #buffer = "";
@@ -38,7 +37,7 @@ export class RawRedis {
     return this.#isClosed;
   }
 
-  /** Says that no more will be sent; replies still come. */
+  /** Half-closes the connection: nothing more is sent, but replies still arrive. */
   end(): void {
     this.#socket.end();
   }
@@ -69,12 +68,12 @@ export class RawRedis {
     return this.reply();
   }
 
-  /** What has arrived and was not taken. */
+  /** The received bytes that have not yet been returned as a reply. */
   get unread(): string {
     return this.#buffer;
   }
 
-  /** Reads no more. */
+  /** Stops reading from the socket. */
   pause(): void {
     this.#socket.pause();
   }
@@ -84,7 +83,7 @@ export class RawRedis {
   }
 }
 
-/** A request as a client sends it. */
+/** Encodes a command as a RESP array of bulk strings. */
 export function encode(args: readonly Uint8Array[]): Buffer {
   const parts = args.flatMap((arg) => [Buffer.from(`$${arg.length}\r\n`), arg, Buffer.from("\r\n")]);
   return Buffer.concat([Buffer.from(`*${args.length}\r\n`), ...parts]);

@@ -1,5 +1,5 @@
-// Nodes with Redis servers in the test's own process, and plain connections to them. Whoever starts and dials
-// here ends it in hooks.
+// Starts nodes with Redis servers in the test's own process, and opens raw connections to them. A test file
+// that uses these must call `closeDialled` and `stopNodes` in its hooks.
 
 import { connect } from "node:net";
 import { type EmbeddedNode, startNode } from "../../src/index.ts";
@@ -27,7 +27,7 @@ export async function start(options: NodeOptions = {}): Promise<EmbeddedNode> {
   return node;
 }
 
-/** A cluster of three that has settled. */
+/** Starts a cluster of three nodes, and waits until all replicas are in sync. */
 export async function startThree(options: NodeOptions = {}): Promise<readonly EmbeddedNode[]> {
   const first = await start({ ...options, name: "n1" });
   const join = new URL(first.url).host;
@@ -46,15 +46,15 @@ export async function dial(node: EmbeddedNode): Promise<RawRedis> {
   return closedLater(await RawRedis.open(node.redisAddress!));
 }
 
-/** The connection, which {@link closeDialled} ends. */
+/** Registers the connection to be closed by {@link closeDialled}, and returns it. */
 export function closedLater(raw: RawRedis): RawRedis {
   open.push(raw);
   return raw;
 }
 
 /**
- * Sends the bytes; resolves to how much comes back until the connection ends, and its last words. Keeps
- * nothing else.
+ * Sends the bytes and reads until the connection closes. Resolves to the number of bytes received and the end
+ * of the reply. The rest is discarded.
  */
 export async function replyTo(
   node: EmbeddedNode,
@@ -71,7 +71,7 @@ export async function replyTo(
   return seen;
 }
 
-/** For `afterEach`. */
+/** Closes all registered connections. Call it in `afterEach`. */
 export function closeDialled(): void {
   for (const raw of open.splice(0)) raw.close();
 }

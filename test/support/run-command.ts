@@ -1,6 +1,6 @@
-// Runs `ringhold` commands and collects what they printed and how they ended: in this process, which takes
-// milliseconds, or as a process of their own where that is what matters. RINGHOLD_* of the tests' own
-// environment is not handed on.
+// Runs `ringhold` commands and collects their output and exit code. A command runs in this process, which
+// takes milliseconds, or as a child process if the test needs one. Commands do not inherit the test's
+// RINGHOLD_* environment variables.
 
 import { spawn } from "node:child_process";
 import { Readable } from "node:stream";
@@ -15,20 +15,20 @@ export interface CommandEnd {
 }
 
 interface HereEnd extends CommandEnd {
-  /** `stdout` as it was written. */
+  /** The raw bytes written to stdout. */
   readonly bytes: Uint8Array;
 }
 
-/** What a command finds around it. */
+/** The environment in which a command runs. */
 export interface Surroundings {
   readonly env?: NodeJS.ProcessEnv;
   readonly cwd?: string;
   readonly stdin?: string | Uint8Array;
-  /** Whether stdout and stderr claim to be a terminal; only in this process. */
+  /** Whether stdout and stderr claim to be a terminal. Applies only to commands run in this process. */
   readonly isTerminal?: boolean;
 }
 
-/** The last command in this process: there is one environment and one stdout, so they follow each other. */
+/** The latest in-process command. Commands share the environment and stdout, so they run one at a time. */
 let last: Promise<unknown> = Promise.resolve();
 
 /** Runs `ringhold ...args` in this process. */
@@ -67,7 +67,7 @@ async function runHere(args: readonly string[], around: Surroundings): Promise<H
   }
 }
 
-/** Takes what is written to a stream, until it is told to stop. */
+/** Captures everything written to the stream until `stop` is called. */
 function collect(stream: NodeJS.WriteStream, isTerminal: boolean): { bytes(): Buffer; stop(): void } {
   const parts: Buffer[] = [];
   const { write, isTTY } = stream;
@@ -85,7 +85,7 @@ function collect(stream: NodeJS.WriteStream, isTerminal: boolean): { bytes(): Bu
   };
 }
 
-/** Runs `ringhold ...args` as a process, to its end. */
+/** Runs `ringhold ...args` as a child process, and resolves when it exits. */
 export function ringholdProcess(args: readonly string[], around: Surroundings = {}): Promise<CommandEnd> {
   const child = spawn(process.execPath, [COMMAND, ...args], {
     env: { ...ownEnvironment(), ...around.env },

@@ -1,5 +1,5 @@
-// Properties try the same examples in every run: a failure says something of the change under test, and is
-// there again the next time. `SEED=7 npx vitest run test/wire` tries others.
+// Fixes the seed of property tests, so that every run tries the same examples and failures are reproducible.
+// To try other examples, run for instance `SEED=7 npx vitest run test/wire`.
 
 import fc from "fast-check";
 

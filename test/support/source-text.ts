@@ -8,7 +8,7 @@
 /** A source file in three forms of equal length; offsets mean the same place in all. */
 export interface SourceText {
   readonly text: string;
-  /** Comments blanked. */
+  /** The text with comments replaced by spaces. */
   readonly withoutComments: string;
   /** Comments and the contents of strings, templates and regular expressions blanked; their quotes stay. */
   readonly code: string;
@@ -16,7 +16,7 @@ export interface SourceText {
 
 /** One `import`, `export ... from` or `import()` of a file. */
 export interface ImportReference {
-  /** As written; `undefined` when it is no plain string. */
+  /** The module path as written; `undefined` if it is not a string literal. */
   readonly specifier: string | undefined;
   readonly offset: number;
 }
@@ -61,7 +61,7 @@ function classify(text: string): Kind[] {
   const mark = (start: number, end: number, kind: Kind): void => {
     kinds.fill(kind, start, Math.min(end, text.length));
   };
-  // One entry per template we are inside of: how many braces are open in its present `${}`.
+  // A stack with one entry per enclosing template literal: the number of open braces in its current `${}`.
   const templates: number[] = [];
   let index = 0;
   const templateEnd = (start: number): number => {

@@ -1,6 +1,5 @@
-// The rules of the house that a program can check, as functions from source texts to violations.
-// `tidy.test.ts` applies them to the project, and plants violations to show that each rule finds what it is
-// for.
+// The project's style and layering rules, as functions from source texts to violations. `tidy.test.ts`
+// applies them to the project, and also to deliberate violations to show that each rule works.
 
 import { posix } from "node:path";
 import { findImports, lineOf, type SourceText, scanSource } from "./source-text.ts";
@@ -14,7 +13,7 @@ interface File extends SourceText {
 
 type Rule = (file: File, files: readonly File[]) => readonly string[];
 
-/** What each layer may import: one way, and server and client nothing of each other. */
+/** What each layer may import. Imports go one way, and server and client never import each other. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
   base: [],
   core: ["base"],
@@ -22,7 +21,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   io: ["base", "core", "wire"],
   // Snapshots: formats and files.
   disk: ["base", "core", "io"],
-  // The page in the browser, and what nodes say for it.
+  // The browser dashboard, and the data that nodes serve to it.
   dashboard: ["base", "core"],
   // The Redis (RESP) server. It declares interfaces for what it needs from `server`.
   redis: ["base", "core", "wire", "io"],
@@ -31,7 +30,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   // Finds or starts the node behind `createCache`.
   hosting: ["base", "io", "server", "client"],
   index: ["base", "core", "wire", "io", "server", "client", "hosting"],
-  // What an application could write as well.
+  // Adapters for other libraries use only the public API, as an application would.
   adapters: ["index"],
   local: ["base", "core", "wire", "io", "disk", "server", "index"],
   // The benchmarks that the command ships.
@@ -54,8 +53,8 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /**
- * The parts of core, from the bottom up. A part imports only from the rows above its own, so imports run one
- * way. `contract`: the files that state what the parts agree on.
+ * The parts of core, lowest layer first. A part may import only from earlier rows. `contract` stands for the
+ * files that define the types shared by all parts.
  */
 const CORE_ROWS: readonly (readonly string[])[] = [
   ["contract"],
@@ -86,13 +85,16 @@ const CORE_CONTRACT = [
 
 const rowOf = (part: string): number => CORE_ROWS.findIndex((row) => row.includes(part));
 
-/** Only `node` joins membership with the rest. The machine's contract names the store that it is given. */
+/**
+ * Whether one part of core may import another. Only `node` and later rows may import `membership`. As an
+ * exception, `contract` may import `store`.
+ */
 function mayImport(from: string, to: string): boolean {
   if (to === "membership") return rowOf(from) >= rowOf("node");
   return rowOf(to) < rowOf(from) || (from === "contract" && to === "store");
 }
 
-/** Packages that pure layers may import. */
+/** The npm packages that each of the deterministic, I/O-free layers may import. */
 const PURE_PACKAGES: Readonly<Record<string, readonly string[]>> = {
   base: [],
   core: [],
@@ -102,7 +104,7 @@ const PURE_PACKAGES: Readonly<Record<string, readonly string[]>> = {
 
 const name = (names: string): RegExp => new RegExp(`(?<![.\\w$#])(?:${names})\\b(?!\\s*\\??:)`, "g");
 
-/** What pure code may not mention, and what it says instead. */
+/** Patterns that deterministic code must not contain, each with the message to report. */
 const IMPURE: readonly (readonly [pattern: RegExp, why: string])[] = [
   [/(?<![.\w$#])async\s+(?:function|\*|\(|[\w$#]+\s*(?:=>|[(<]))|(?<![.\w$#])async\s*\(/g, "is asynchronous"],
   [/(?<![.\w$#])await\b(?!\s*\??:)/g, "is asynchronous"],
@@ -116,7 +118,7 @@ const IMPURE: readonly (readonly [pattern: RegExp, why: string])[] = [
   [/\.\s*(?:localeCompare|toLocale\w+)\b|(?<![.\w$#])Intl\b/g, "depends on the locale"],
 ];
 
-/** Engines may round these differently, and members must agree on every slot. */
+/** Math operations that JavaScript engines may round differently. All nodes must compute the same ring. */
 const RING_MATH = /(?<![.\w$#])Math\s*\.\s*(?!(?:floor|ceil|imul|min|max|abs|trunc|sign|clz32)\b)\w+|\*\*/g;
 
 /** All violations in the given files, one line each: `path:line: what`. */
@@ -157,7 +159,7 @@ export function checkPackages(manifest: PackageManifest, lockText: string): stri
   const lock = JSON.parse(lockText) as { packages: Record<string, { version?: string }> };
   const wanted = { ...manifest.dependencies, ...manifest.devDependencies, ...manifest.overrides };
   for (const [packageName, range] of Object.entries(wanted)) {
-    // An alias (two versions of one package side by side) is as exact as what it stands for.
+    // An npm alias, which installs a second version of a package, is checked by the version that it names.
     const named = range.replace(/^npm:(?:@[^@/]+\/)?[^@/]+@/, "");
     // A runtime dependency may be a caret range from the locked version, so that applications get its fixes.
     const version = range === manifest.dependencies?.[packageName] ? named.replace(/^\^/, "") : named;
@@ -186,7 +188,7 @@ export interface PackageManifest {
   readonly overrides?: Readonly<Record<string, string>>;
 }
 
-/** Older ones have known holes for hostile input. */
+/** The oldest allowed versions. Earlier ones have known vulnerabilities to malicious input. */
 const SAFE_VERSIONS = { ws: "8.21.0", msgpackr: "2.1.3" } as const;
 
 function isAtLeast(version: string, oldest: string): boolean {
@@ -243,8 +245,8 @@ const purity: Rule = (file, files) => {
 };
 
 /**
- * The two files that take timers and clocks before a test can replace them, and the names that others have
- * from the first.
+ * The only files that may use the global timers and clocks. They capture them before a test can install
+ * fakes, and all other files import them from there.
  */
 const TIME_SOURCES = ["src/io/real-timers.ts", "src/io/clock.ts"];
 const TIMERS = /(?<![.\w$#])(?:(?:set|clear)(?:Timeout|Interval|Immediate)|queueMicrotask)\b(?!\s*\??:)/g;
@@ -254,7 +256,7 @@ const CLOCKS =
 const realTime: Rule = (file, files) => {
   if (!file.path.startsWith("src/") || TIME_SOURCES.includes(file.path) || isPure(file.path, files))
     return [];
-  // The one runs in a browser, the other only in processes of the command.
+  // Exempt: the dashboard page runs in a browser, and benchmarks run only in the CLI's own processes.
   if (/^src\/(?:dashboard\/page|benchmarks)\//.test(file.path)) return [];
   const lists = file.withoutComments.matchAll(/import\s*\{([^}]*)\}\s*from\s*"[^"]*\/real-timers\.ts"/g);
   const imported = new Set([...lists].flatMap(([, names]) => names!.split(",").map((one) => one.trim())));
@@ -262,7 +264,7 @@ const realTime: Rule = (file, files) => {
     ...[...file.code.matchAll(TIMERS)]
       .filter(([timer]) => !imported.has(timer))
       .map(({ 0: timer, index }) => at(file, index, `does not take ${timer} from src/io/real-timers.ts`)),
-    // An adapter compares its instants with those of the application, and so by the application's clock.
+    // An adapter may read the global clock, because it compares its timestamps with the application's.
     ...(isAdapter(file)
       ? []
       : findAll(file, file.code, CLOCKS, "reads a clock that a test may have replaced")),
@@ -276,7 +278,7 @@ const ringMath: Rule = (file) =>
     ? findAll(file, file.code, RING_MATH, "a ring counts in integers")
     : [];
 
-/** The libraries that load an adapter say what it exports. */
+/** Forbids default exports, except in adapters: the libraries that load those dictate their exports. */
 const namedExports: Rule = (file) =>
   file.path.startsWith("src/") && !isAdapter(file)
     ? findAll(file, file.code, /\bexport\s+default\b|\bexport\s*=/g, "exports without a name")
@@ -287,7 +289,7 @@ const oneBarrel: Rule = (file) =>
     ? findAll(file, file.code, /\bexport\s+(?:type\s+)?[{*]/g, "re-exports; only src/index.ts may")
     : [];
 
-/** Node 20 leaves compiled code for each use of one; a private method is inlined. */
+/** Forbids private getters: Node 20 leaves optimized code to call one, but inlines a private method. */
 const noPrivateGetters: Rule = (file) =>
   file.path.startsWith("src/")
     ? findAll(file, file.code, /\bget #/g, "has a private getter, which is slow")
@@ -299,8 +301,8 @@ const opensWithComment: Rule = (file) =>
 const noAny: Rule = (file) => findAll(file, file.code, /(?<![.\w$#])any\b(?!\s*\??[:(])/g, "says any");
 
 const noIgnores: Rule = (file) => {
-  // Tests may expect an error: to pass what the types forbid. Names are put together here, for this file's
-  // own sake.
+  // Tests may use the expect-error directive, to pass values that the types forbid. The directive names are
+  // assembled from parts, so that this file does not violate its own rule.
   const names = ["ignore", "nocheck", ...(file.path.startsWith("test/") ? [] : ["expect-error"])];
   const ignore = new RegExp(`@ts-(?:${names.join("|")})\\b`, "g");
   const silent = new RegExp(`${"biome"}-ignore[^:\\n]*(?::\\s*)?$`, "gm");
@@ -310,10 +312,10 @@ const noIgnores: Rule = (file) => {
   ];
 };
 
-/** Of a line with a comment; the formatter keeps code as narrow. */
+/** The maximum width of a line with a comment. The formatter applies the same limit to code. */
 const COMMENT_WIDTH_MAX = 110;
 
-/** Comments wrap. What the linter is told stays in one line, and so does a word that is longer by itself. */
+/** Limits the width of comments. Linter directives and lines with a single long word are exempt. */
 const narrowComments: Rule = (file) => {
   const without = file.withoutComments.split("\n");
   return file.text.split("\n").flatMap((line, index) => {
@@ -324,7 +326,7 @@ const narrowComments: Rule = (file) => {
   });
 };
 
-/** For tests as well. */
+/** The rules that apply to test files as well as to sources. */
 const COMMON_RULES: readonly Rule[] = [noAny, noIgnores, narrowComments];
 const RULES: readonly Rule[] = [
   layering,
@@ -341,7 +343,7 @@ const RULES: readonly Rule[] = [
 ];
 
 function layerOf(path: string): string | undefined {
-  // Beside the index, the files that put server and client together for it.
+  // Files directly in src/ belong to the index layer, which combines server and client.
   if (/^src\/[^/]+\.ts$/.test(path)) return "index";
   const match = /^(?:src\/([^/]+)|(bench|cluster))\//.exec(path);
   const layer = match?.[1] ?? match?.[2];
@@ -357,7 +359,7 @@ function corePartOf(path: string): string | undefined {
   return rowOf(part) >= 0 ? part : "helpers";
 }
 
-/** base, core, wire, and of the client its core with all that it imports from the client's folder. */
+/** Whether the file must be deterministic: base, core, wire, and the client core with its client imports. */
 function isPure(path: string, files: readonly File[]): boolean {
   if (/^src\/(?:base|core|wire)\//.test(path)) return true;
   if (!path.startsWith("src/client/")) return false;
