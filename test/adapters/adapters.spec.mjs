@@ -9,7 +9,7 @@ import { createStorage } from "unstorage";
 import redisDriver from "unstorage/drivers/redis";
 import { afterAll, describe, expect, test } from "vitest";
 
-/** Of all nodes: each looks like one Redis server that holds everything. */
+/** The Redis addresses of all nodes. Each node looks like a standalone Redis server that holds every key. */
 const addresses = process.env.REDIS_ADDRESSES.split(",");
 const address = addresses.at(-1);
 const url = `redis://${address}`;
@@ -28,7 +28,7 @@ describe("connect-redis", async () => {
 
   test("keeps, finds, touches, lists and destroys a session", async () => {
     expect(store).toBeInstanceOf(session.Store);
-    // Now, and not when this file was read: other suites come first.
+    // The expiry is computed here, not when the file loads, because other suites run in between.
     const cookie = { originalMaxAge: 60_000, maxAge: 60_000, expires: new Date(Date.now() + 60_000) };
     const body = { cookie, user: "Ada" };
     await call("set", sid, body);

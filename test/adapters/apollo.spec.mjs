@@ -1,4 +1,4 @@
-// Apollo Server with whole answers kept, as its manual has it: two servers, a client each.
+// Apollo Server with response caching, set up as its manual describes: two servers, each with its own client.
 
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -32,7 +32,7 @@ test("Servers share the answers that they keep", async () => {
   for (const server of servers) {
     const { body } = await server.executeOperation({ query: "{ count }" });
     answers.push(body.singleResult.data.count);
-    // Apollo answers before it has kept the answer.
+    // Apollo responds before it has stored the response in the cache.
     await vi.waitFor(async () => expect(await caches[0].view("apollo:").size()).toBe(1), 10_000);
   }
 

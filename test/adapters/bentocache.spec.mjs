@@ -1,4 +1,4 @@
-// bentocache's own suite for drivers, which is written for another runner, and bentocache itself.
+// Runs bentocache's driver test suite, which is written for another test runner, and tests bentocache itself.
 
 import { BentoCache, bentostore } from "bentocache";
 import { memoryDriver } from "bentocache/drivers/memory";
@@ -92,7 +92,7 @@ describe("bentocache", () => {
     });
     const [one, two] = bentos;
 
-    // An instance subscribes in its own time: before that a change passes it unheard.
+    // An instance subscribes in the background, and misses the changes that are published before that.
     for (const [from, to] of [
       [one, two],
       [two, one],

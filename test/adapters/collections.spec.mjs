@@ -1,5 +1,5 @@
-// Libraries that keep their state in hashes, sets and sorted sets, unmodified, with a client at each of two
-// nodes. Each must keep its promise on a healthy cluster, and again while the third node is killed.
+// Tests unmodified libraries that keep their state in hashes, sets and sorted sets, with a client at each of
+// two nodes. Each library must work on a healthy cluster, and again while the third node is killed.
 
 import { execFile } from "node:child_process";
 import { once } from "node:events";
@@ -36,7 +36,7 @@ async function countPassed(subjects, call) {
   return results.filter(Boolean).length;
 }
 
-/** Each check gets a name that no earlier run has used. */
+/** One check for each library. Each check receives a key name that no earlier run has used. */
 const LIBRARIES = {
   async "redis-semaphore"(name) {
     const options = { acquireAttemptsLimit: 1, lockTimeout: 600_000, refreshInterval: 0, retryInterval: 1 };
@@ -52,7 +52,7 @@ const LIBRARIES = {
   async "async-ratelimiter"(id) {
     const limiters = clients.map((db) => new RateLimiter({ db, max: 5, duration: 600_000 }));
     const results = [];
-    // Its members are timestamps, so the calls are sequential.
+    // The library identifies calls by timestamp, so these calls must not be concurrent.
     for (let call = 0; call < 8; call++) results.push((await limiters[call % 2].get({ id })).remaining);
     expect(results).toEqual([5, 4, 3, 2, 1, 0, 0, 0]);
   },
@@ -135,7 +135,7 @@ const LIBRARIES = {
   },
 };
 
-/** A command that takes over two seconds fails, and may have been applied. The check then starts afresh. */
+/** Runs a check, and restarts it if a command times out (after two seconds) with an unknown outcome. */
 async function run(check, name) {
   for (let attempt = 1; ; attempt++) {
     try {

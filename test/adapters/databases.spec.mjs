@@ -1,5 +1,5 @@
-// TypeORM's query cache, whose key is the SQL text, and clients on redis://host/1, all unmodified, also while
-// a node of the cluster is killed.
+// Tests TypeORM's query cache, whose keys are SQL texts, and Redis clients that use database 1
+// (redis://host/1). The libraries are unmodified, and must also work while a node is killed.
 
 import { execFile } from "node:child_process";
 import { join } from "node:path";
@@ -25,7 +25,7 @@ const Product = new EntitySchema({
   columns: { id: { type: Number, primary: true }, name: { type: String }, ...Object.fromEntries(details) },
 });
 
-/** An application with a database of its own, in which every product has this name. */
+/** Starts an application with its own SQL database, in which every product has the given name. */
 async function application(url, name) {
   const cache = { type: "redis", options: { url }, duration: 600_000 };
   const source = new DataSource({ type: "sqljs", entities: [Product], synchronize: true, cache });
@@ -95,7 +95,7 @@ test("Cached queries and counters in database 2 stay right while a node dies", a
       expect(await reader.nameOf(id)).toBe("cached");
       const increment = () => clients[id % 2].incr(`counter:${id}`);
       const value = await untilAnswered(increment, () => counter.timeouts++);
-      // Each increment that timed out may be applied, once.
+      // An increment that timed out may still have been applied, but at most once.
       const extra = value - counter.value - 1;
       expect(extra).toBeGreaterThanOrEqual(0);
       expect(extra).toBeLessThanOrEqual(counter.timeouts);

@@ -1,4 +1,4 @@
-// Runs before each spec file: the files share one cluster, and some run twice.
+// Empties the cluster before each spec file, because the files share one cluster and some run twice.
 
 import { connect } from "ringhold";
 

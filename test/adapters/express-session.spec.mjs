@@ -1,4 +1,4 @@
-// Sessions as the manuals of Express and Fastify have them, on two servers with a client each.
+// Express and Fastify sessions, set up as their manuals describe, on two servers with one client each.
 
 import { once } from "node:events";
 import { promisify } from "node:util";
@@ -65,7 +65,7 @@ async function startFastify(options) {
   return `http://127.0.0.1:${app.server.address().port}`;
 }
 
-/** A browser with one cookie. */
+/** Simulates a browser that remembers one cookie. */
 function newBrowser() {
   let cookie = "";
   return async (url) => {

@@ -1,5 +1,5 @@
-// An application with sessions and a limit, on two servers, while a node of the cluster is killed: its visitors notice
-// nothing, and the limit lets nobody more through.
+// An application with sessions and a rate limit runs on two servers while a cache node is killed. Its
+// visitors must see no errors, and the rate limit must not allow extra requests.
 
 import { execFile } from "node:child_process";
 import { once } from "node:events";
@@ -15,7 +15,7 @@ import { afterAll, expect, test, vi } from "vitest";
 
 const LIMIT = 2000;
 const undo = [];
-/** What the application would have to tell its visitors. */
+/** The errors that the application would have shown to its visitors. */
 const errors = [];
 afterAll(async () => {
   for (const step of undo.reverse()) await step();
@@ -26,7 +26,7 @@ const cluster = (...args) =>
   promisify(execFile)(process.execPath, [command, "cluster", ...args, "--state", process.env.RINGHOLD_STATE]);
 
 async function start() {
-  // All processes share a few cores here: a node may take a second to get its turn.
+  // A long timeout: all processes share a few cores, so a node may wait a second for CPU time.
   const cache = await connect(process.env.RINGHOLD_URL, { timeout: 10_000 });
   undo.push(() => cache.close());
   const app = express();
@@ -78,7 +78,7 @@ test("Sessions and limits stay right while a node dies", async () => {
   const passed = () => statuses.filter((status) => status === 200).length;
 
   const callers = [visit(), visit(), visit(), call(0), call(1), call(2), call(3)];
-  // The one that counts the calls.
+  // Kill the node that owns the rate limit's counter.
   const [owner] = cache.locate("fault-limit:one").replicas;
   await cluster("kill", owner);
   expect(passed()).toBeLessThan(LIMIT);

@@ -1,4 +1,5 @@
-// The current @keyv/redis, unmodified, at a node's Redis port. keyv-suite.spec.mjs has the previous one.
+// Tests the current @keyv/redis, unmodified, against a node's Redis port. keyv-suite.spec.mjs tests the
+// previous major version.
 
 import KeyvRedis from "@keyv/redis";
 import Keyv from "keyv";

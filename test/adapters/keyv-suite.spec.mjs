@@ -1,4 +1,4 @@
-// Keyv's own suite, for KeyvRinghold and for @keyv/redis at a node's Redis port.
+// Runs Keyv's own test suite against KeyvRinghold, and against @keyv/redis on a node's Redis port.
 
 import KeyvRedis from "@keyv/redis";
 import keyvTestSuite, { keyvIteratorTests } from "@keyv/test-suite";

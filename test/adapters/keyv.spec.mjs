@@ -1,4 +1,4 @@
-// KeyvRinghold under Keyv 6 and Keyv 5: times, namespaces of every kind, and the libraries above it.
+// Tests the KeyvRinghold adapter with Keyv 6 and Keyv 5: TTLs, namespaces, and libraries built on Keyv.
 
 import { createRequire } from "node:module";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ const cache = await connect(process.env.RINGHOLD_URL);
 afterAll(() => cache.close());
 const store = () => new KeyvRinghold(cache);
 
-/** Fails the test with the errors that Keyv would only emit. */
+/** Creates a Keyv whose `error` events fail the test. By default, Keyv only emits them. */
 function newKeyv(options) {
   const keyv = new Keyv({ store: store(), ...options });
   const errors = [];
@@ -117,7 +117,7 @@ describe("KeyvRinghold", () => {
     expect(await cache.get("stored:2")).toBe('{"value":"Bob"}');
   });
 
-  // Keyv 5 makes one key of the two before it calls the store.
+  // Skipped for Keyv 5, which joins the namespace and the key before it calls the store.
   test.skipIf(isPrevious)("keeps a key apart from the same key after the namespace", async () => {
     const keyv = newKeyv({ namespace: "users" });
 
@@ -175,13 +175,13 @@ describe("KeyvRinghold", () => {
       { key: "c", value: "new", ttl: 2 ** 50 },
     ]);
 
-    // Keyv 6 takes a negative ttl for none.
+    // Keyv 6 treats a negative TTL as no TTL.
     const negative = isPrevious ? undefined : "new";
     expect(await keyv.getMany(["a", "b", "c"])).toEqual([negative, negative, "new"]);
   });
 
   test("is a store of cache-manager", async () => {
-    // Both versions are built on Keyv 5: with Keyv 6, `wrap` never finds a value, whatever the store.
+    // Both tested versions of cache-manager need Keyv 5. With Keyv 6, `wrap` misses with every store.
     const own = createRequire(join(libraries, "node_modules/cache-manager/package.json"))("keyv");
     const manager = createCache({
       stores: [new own.Keyv({ store: store(), namespace: "manager" })],

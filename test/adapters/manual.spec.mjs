@@ -1,5 +1,5 @@
-// The examples of docs/adapters.md, each with the first one before it, compiled against the types of the
-// libraries and run against this cluster.
+// Compiles the examples of docs/adapters.md against the libraries' types, and runs them against the test
+// cluster. The page's first example is prepended to each of the others.
 
 import { execFile } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
@@ -32,7 +32,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-/** What went wrong, in the words of the program. */
+/** Runs a program and returns its error output if it fails. */
 async function failureOf(program, ...args) {
   const command = join(root, "node_modules/.bin", program);
   return run(command, args, { cwd: folder }).then(

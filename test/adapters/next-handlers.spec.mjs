@@ -1,4 +1,4 @@
-// The handlers of Next.js by themselves: what an application seldom does.
+// Calls the Next.js cache handlers directly, to cover cases that an application rarely triggers.
 
 import { connect } from "ringhold";
 import { componentCacheHandler, pageCacheHandler } from "ringhold/next";

@@ -1,5 +1,6 @@
-// An application of Next.js, built once and served twice: what one server keeps the other finds, and a tag that is
-// revalidated at one is so at both. Its configuration is that of the manual, and its cluster has a secret.
+// Builds a Next.js application and runs it on two servers. Each server must find what the other cached, and a
+// tag revalidated on one must be revalidated on both. The configuration comes from the manual, and the
+// cluster requires a secret.
 
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -36,7 +37,7 @@ async function freePort() {
   return port;
 }
 
-/** Returns the URL of three nodes that ask for the secret. */
+/** Starts a cluster of three nodes that require a secret, and returns its URL. */
 async function startCluster() {
   const state = mkdtempSync(join(tmpdir(), "ringhold-next-"));
   const main = join(import.meta.dirname, "../../dist/src/cli/main.js");
@@ -48,7 +49,7 @@ async function startCluster() {
   return /ringhold:\/\/[\d.:,]+/.exec(stdout)[0];
 }
 
-/** Puts the application beside this run's libraries, with the files that the manual shows. */
+/** Copies the application next to the libraries under test, and adds the files that the manual shows. */
 function writeApp() {
   rmSync(app, { recursive: true, force: true });
   cpSync(join(import.meta.dirname, "next-app"), app, { recursive: true });
@@ -96,7 +97,7 @@ describe("Next.js", () => {
     writeApp();
     await run(process.execPath, [next, "build"], { cwd: app, env });
     [one, two] = [await serve(env), await serve(env)];
-    // A server that has not found the cluster yet builds by itself.
+    // Wait until both servers use the cluster. Until it has connected, a server renders its own copy.
     await vi.waitFor(async () => {
       const [first, second] = [await stampAt(`${one}/live`), await stampAt(`${two}/live`)];
       expect(first).toBe(second);

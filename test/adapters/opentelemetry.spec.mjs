@@ -1,4 +1,4 @@
-// What OpenTelemetry's own SDK is told of a cache that is instrumented.
+// Checks what the OpenTelemetry SDK receives from an instrumented cache.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { context, metrics, ROOT_CONTEXT, trace } from "@opentelemetry/api";
@@ -14,7 +14,7 @@ import { instrument } from "ringhold/opentelemetry";
 import { afterAll, beforeEach, expect, test } from "vitest";
 
 const storage = new AsyncLocalStorage();
-/** What Node's SDK sets up: the present span follows what it begins. */
+/** A context manager like that of OpenTelemetry's Node SDK: the active span propagates to async calls. */
 const manager = {
   active: () => storage.getStore() ?? ROOT_CONTEXT,
   with: (present, run, self, ...args) => storage.run(present, () => run.call(self, ...args)),

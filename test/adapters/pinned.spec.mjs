@@ -1,4 +1,4 @@
-// Pinning through the adapters: what each writes to a pinned view, and pinned sessions in a full node.
+// Tests pinned (never evicted) entries through the adapters, including pinned sessions on a full node.
 
 import { promisify } from "node:util";
 import * as flexible from "rate-limiter-flexible";
@@ -52,7 +52,7 @@ test("Pinned sessions outlive unpinned ones in a full node, and fail with ERR_FU
     for (let id = 0; id < 20; id++) await call(store, "set", `${id}`, session);
   }
 
-  // Four times the memory, each entry read so that it is worth more than an idle session.
+  // Write four times the node's memory. Each entry is also read, so eviction prefers the idle sessions.
   for (let index = 0; index < 1024; index++) {
     await cache.set(`filler:${index}`, session.data);
     await cache.has(`filler:${index}`);

@@ -28,7 +28,7 @@ const readme = readFileSync(join(import.meta.dirname, "../../README.md"), "utf8"
 const OBSERVER = `require("node:diagnostics_channel")
   .subscribe("http.server.request.start", () => console.log("served by " + process.pid));`;
 
-/** The PIDs of the background processes of the application in this folder. */
+/** Returns the PIDs of the background cache processes of the application in this folder. */
 function hostsOf(folder) {
   return readdirSync("/proc").filter((pid) => {
     try {
@@ -49,7 +49,7 @@ test.concurrent.for(["a local cache", "embedded nodes"])(
     const folder = realpathSync(mkdtempSync(join(tmpdir(), "rh-")));
     const [port, seedPort] = await findFreePorts(2);
     const home = join(folder, "pm2");
-    // PM2 would otherwise ask its maker's server for the latest version.
+    // Without these settings, PM2 would contact its vendor's server to check for updates.
     const offline = { PM2_DISCRETE_MODE: "true", PM2_DISABLE_VERSION_CHECK: "true" };
     const env = {
       PATH: process.env.PATH,
@@ -76,7 +76,7 @@ test.concurrent.for(["a local cache", "embedded nodes"])(
       [...readFileSync(log, "utf8").matchAll(/process (\d+) runs/g)].map(([, pid]) => pid);
     const workers = async () => (await pm2("pid", "app")).stdout.trim().split("\n");
     const counts = [];
-    /** Counts visits until each worker has served one. Each has its own connection, so PM2 spreads them. */
+    /** Sends visits until every worker has served one. Each visit opens a connection, so PM2 spreads them. */
     const visitAll = (pids) =>
       vi.waitFor(async () => {
         const [reply] = await once(get({ host: "127.0.0.1", port, agent: false }), "response");

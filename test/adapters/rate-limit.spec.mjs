@@ -1,4 +1,4 @@
-// Rate limits as the manuals of their libraries have them, shared by two servers with a client each.
+// Rate limiters, set up as their libraries' manuals describe, shared by two servers with one client each.
 
 import { once } from "node:events";
 import fastifyRateLimit from "@fastify/rate-limit";
@@ -54,7 +54,7 @@ test.each([
   expect(statuses.filter((status) => status === 429)).toHaveLength(25);
   for (const { headers } of responses) {
     const seconds = Number(headers.get("x-ratelimit-reset"));
-    // Express tells the moment, Fastify how long it is till then.
+    // Express reports the reset as a Unix time, and Fastify as the seconds that remain.
     const left = seconds > 1e6 ? seconds - Date.now() / 1000 : seconds;
     expect(Math.abs(left - 57)).toBeLessThan(5);
   }
@@ -67,7 +67,7 @@ test("Fastify's routes have limits of their own", async () => {
   expect(statuses).toEqual([200, 200, 429]);
 });
 
-/** An application with a limit of one call, and a function that makes a call. */
+/** Creates a Fastify application that allows one request, and a function that sends it a request. */
 async function newFastify(prefix, options) {
   const app = Fastify();
   undo.push(() => app.close());
@@ -195,7 +195,7 @@ describe.each([
     expect([await count("ever", 2 ** 50), await count("ever", 2 ** 50)]).toEqual([1, 2]);
   });
 
-  // To rate-limiter-flexible, a duration of 0 is a window without end.
+  // Skipped for rate-limiter-flexible, where a duration of 0 means a window that never ends.
   test.skipIf(library === "rate-limiter-flexible")("do not add up in a window of 0 ms", async () => {
     await count("none", 0);
 

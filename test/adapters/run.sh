@@ -16,7 +16,7 @@ done
 [ -f "$root/dist/src/adapters/express-session.js" ] || (cd "$root" && npm run build)
 for folder in "$here" "$here/previous"; do
   installed="$folder/node_modules/ringhold"
-  # A copy, because a link would look for these libraries where it leads.
+  # Copy the package: through a symlink, Node would look for these libraries in the project's own folder.
   mkdir "$installed"
   cp -r "$root/package.json" "$root/dist" "$installed"
   ln -s "$root/node_modules" "$installed/node_modules"

@@ -1,4 +1,5 @@
-// Rate limits and locks that are Lua scripts, as their manuals use them, unmodified: several clients at several nodes share them.
+// Tests unmodified rate limiter and lock libraries that use Lua scripts. Clients on different nodes share
+// each limit and lock.
 
 import fastifyRateLimit from "@fastify/rate-limit";
 import { Redlock } from "@sesamecare-oss/redlock";
@@ -18,7 +19,7 @@ afterAll(() => {
   for (const client of clients) client.disconnect();
 });
 
-/** How many of so many requests were let through, sent to these servers in turn, ten at a time. */
+/** Sends requests to the servers in turn, ten at a time, and returns how many the rate limit allowed. */
 async function countOfPassed(urls, requests) {
   const statuses = [];
   for (let sent = 0; sent < requests; sent += 10) {
@@ -92,14 +93,14 @@ describe("Rate limits", () => {
 });
 
 describe("Locks that compare and delete", () => {
-  /** Runs `hold` at all nodes at once, several times each; nobody may be in it beside another. */
+  /** Runs `hold` repeatedly on all nodes at once, and expects at most one lock holder at a time. */
   async function expectAlone(hold) {
     let inside = 0;
     let most = 0;
     let times = 0;
     const work = async () => {
       most = Math.max(most, ++inside);
-      // Long enough for others to come in, if they could.
+      // Stay in the critical section long enough for another client to enter if the lock were broken.
       await Promise.all(clients.map((client) => client.ping()));
       inside--;
       times++;

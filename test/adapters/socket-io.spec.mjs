@@ -1,4 +1,4 @@
-// socket.io with its Redis adapter: three servers, each at another node, know of each other's sockets.
+// Tests socket.io with its Redis adapter: three servers, each on a different node, see each other's sockets.
 
 import { execFile } from "node:child_process";
 import { createServer } from "node:http";
@@ -42,7 +42,7 @@ async function startServers(adapterOf) {
   return sites;
 }
 
-/** Waits until each server finds the sockets of all. An adapter subscribes in its own time. */
+/** Waits until each server sees the sockets of all servers. Adapters subscribe in the background. */
 async function expectAllSockets(sites) {
   for (const { server } of sites)
     await vi.waitFor(async () => expect(await server.fetchSockets()).toHaveLength(sites.length), PATIENCE);

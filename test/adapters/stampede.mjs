@@ -1,4 +1,5 @@
-// The application of `bench/compare/stampede.ts` on bentocache, with a layer in memory before Redis.
+// The stampede benchmark's application (`bench/compare/stampede.ts`), built on bentocache with an in-memory
+// layer in front of Redis.
 
 import { BentoCache, bentostore } from "bentocache";
 import { memoryDriver } from "bentocache/drivers/memory";

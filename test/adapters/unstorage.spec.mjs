@@ -1,5 +1,5 @@
-// What unstorage asks of its own drivers (their suite is not published), and what is ours: times, parts,
-// URLs.
+// Tests the unstorage driver. The cases follow unstorage's own driver suite, which is not published, and add
+// Ringhold's options, such as TTLs and URLs.
 
 import { connect, startNode } from "ringhold";
 import ringholdDriver from "ringhold/unstorage";
@@ -10,7 +10,7 @@ import { AWKWARD_KEYS, isPrevious } from "./support.mjs";
 const { createStorage, restoreSnapshot, snapshot } = await (isPrevious
   ? import("unstorage0")
   : import("unstorage"));
-/** For raw values, batches, TTLs per item and strict serialization, which version 0 does not have. */
+/** For tests of features that unstorage 0 lacks: raw values, batches, per-item TTLs, strict serialization. */
 const testSinceVersion1 = test.skipIf(isPrevious);
 
 const url = process.env.RINGHOLD_URL;

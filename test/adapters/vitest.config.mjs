@@ -1,5 +1,5 @@
-// Two projects over the same files: "current" has the libraries of ./package.json, and "previous" those of
-// previous/package.json, their preceding major versions.
+// Runs the same specs as two Vitest projects. "current" uses the libraries in ./package.json, and "previous"
+// uses their preceding major versions, from previous/package.json.
 
 import { join } from "node:path";
 
@@ -11,7 +11,7 @@ const WITH_PREVIOUS = [
   ...["manual", "next", "opentelemetry", "rate-limit", "unstorage"],
 ].map((name) => `${name}.spec.mjs`);
 
-/** Resolves packages as a file in previous/ would: there first, and then in this folder. */
+/** Resolves packages in previous/ first, and then in this folder. */
 const previousFirst = {
   name: "previous-first",
   enforce: "pre",

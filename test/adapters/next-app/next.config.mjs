@@ -1,4 +1,4 @@
-// The manual's configuration, which next.spec.mjs puts beside this file with its two handlers.
+// Extends the configuration from the manual. next.spec.mjs copies that and its two cache handlers here.
 import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
 import manual from "./manual.config.mjs";

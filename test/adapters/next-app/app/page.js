@@ -1,4 +1,4 @@
-// Built once: the whole page is kept.
+// This page is rendered once, and cached as a whole.
 import { stamp } from "./stamp.js";
 
 export default async function Page() {

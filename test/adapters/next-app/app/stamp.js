@@ -1,6 +1,6 @@
 import { cacheLife, cacheTag } from "next/cache";
 
-/** Another one each time that it is made. */
+/** Returns a random ID, which changes whenever Next.js recomputes this cached function. */
 export async function stamp() {
   "use cache";
   cacheTag("stamp");

@@ -1,4 +1,4 @@
-// Built for each request, of what was fetched.
+// This page is rendered for each request, from the cached result of a `fetch`.
 import { connection } from "next/server";
 import { Suspense } from "react";
 

@@ -1,4 +1,4 @@
-// Built for each request, of what is kept.
+// This page is rendered for each request, from the cached result of a function.
 import { connection } from "next/server";
 import { Suspense } from "react";
 import { stamp } from "../stamp.js";

@@ -1,4 +1,4 @@
-// Built for each request, of what the handler `remote` keeps.
+// This page is rendered for each request, from data in the `remote` cache handler.
 import { connection } from "next/server";
 import { Suspense } from "react";
 import { remoteStamp } from "../stamp.js";

@@ -12,7 +12,10 @@ export async function POST(request) {
   return Response.json(null);
 }
 
-/** Next.js responds before its handlers have stored a revalidation: this says whether they still work. */
+/**
+ * Reports the cache handlers' calls in flight. The test polls this, because Next.js responds before the
+ * handlers have stored a revalidation.
+ */
 export async function GET() {
   await connection();
   return Response.json(callsInFlight);
