@@ -1,5 +1,5 @@
-// Who waits for whom: a refusal, a bulk call or a slow node must not stand in the way of calls that others
-// could answer.
+// Tests fairness in the client: a rejected call, a bulk call or a slow node must not delay calls that other
+// nodes could answer.
 
 import { expect, test } from "vitest";
 import { failure, Harness } from "./core-harness.ts";
@@ -33,7 +33,7 @@ test("ClientCore lets a bulk call that is refused take no tokens from calls that
   const bulkKeys = keysOf(overloaded).slice(0, 256);
   const singleKeys = keysOf(slow).slice(0, 100);
   for (const node of harness.nodes) {
-    // The whole of the bulk call's keys is more than the cluster can take on now.
+    // Every node rejects the bulk call's keys as overloaded.
     node.answer = (request) =>
       "key" in request && bulkKeys.includes(request.key)
         ? { kind: "overloaded", ids: [request.id], retryAfterMs: 50 }

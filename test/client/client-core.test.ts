@@ -665,7 +665,7 @@ describe("ClientCore telling whether a write was applied", () => {
   });
 
   test("ClientCore never says no of a write that a node executed, and settles every call by its deadline", () => {
-    // What a node does with a write: executes it and answers, executes it and says nothing, and so on.
+    // The ways in which a node can treat a write, such as applying it with or without a reply.
     const deeds = [
       "ok",
       "ok",
@@ -806,7 +806,7 @@ describe("ClientCore under load", () => {
       harness.advance(2);
     }
     const before = harness.nodes.reduce((sum, node) => sum + node.requests.length, 0);
-    // Alive and hopelessly slow: every try times out, heartbeats are answered.
+    // The nodes answer heartbeats but no requests, so every attempt times out.
     for (const node of harness.nodes) node.answer = () => undefined;
     const calls = 5_000;
     for (let index = 0; index < calls; index++) {
@@ -816,7 +816,7 @@ describe("ClientCore under load", () => {
     harness.advance(1_000);
 
     const tries = harness.nodes.reduce((sum, node) => sum + node.requests.length, 0) - before;
-    // Some are tried; the windows close before most of the others are, and none is tried twice for nothing.
+    // The congestion windows shrink before most calls are sent, so there are fewer attempts than calls.
     expect(tries).toBeGreaterThan(1_000);
     expect(tries).toBeLessThan(calls);
   });
@@ -890,7 +890,7 @@ describe("ClientCore under load", () => {
 
       const errors = calls.map((call) => harness.error(call).code);
       expect(new Set(errors)).toEqual(new Set(["ERR_OVERLOADED"]));
-      // A fifth of the calls, 20 a second, and 600 to begin with.
+      // The retry budget allows a fifth of the calls, plus 20 per second, plus an initial 600.
       expect(node!.requests.length - calls.length).toBeLessThan(1_050);
     });
 
@@ -965,7 +965,7 @@ describe("ClientCore under load", () => {
       const burst = Array.from({ length: 40_000 }, (_, index) => harness.get(`key ${index}`, 5_000));
       expect(refusal()).toBeUndefined();
       expect(burst.some((call) => harness.result(call) !== undefined)).toBe(false);
-      // Until a heartbeat is answered.
+      // Advance until the node has answered a heartbeat.
       harness.advance(300);
 
       expect(refusal()).toMatchObject({ code: "ERR_OVERLOADED", details: { retryAfterMs: 100 } });

@@ -1,5 +1,5 @@
-// A client's core under virtual time, with nodes that do as the test says. One message takes 1 ms each way
-// unless said otherwise.
+// Runs the client's state machine on virtual time against scripted nodes. By default, a message takes 1 ms in
+// each direction.
 
 import type { CacheError } from "../../src/base/errors.ts";
 import { slotOfKey } from "../../src/base/hash.ts";
@@ -23,34 +23,36 @@ import { loadHashes } from "../../src/io/hashes.ts";
 export const hashes = await loadHashes();
 
 type Request = Exclude<ClientRequest, { kind: "ping" }>;
-/** An answer that takes its time. */
+/** A reply that the node sends after a delay. */
 interface LateReply {
   readonly afterMs: number;
   readonly reply: ClientReply;
 }
 /**
- * What a node answers to a request; `undefined` for nothing, a number for the usual answer after that many
- * milliseconds.
+ * Scripts a node's reply to a request. `undefined` sends no reply, and a number sends the normal reply after
+ * that many milliseconds.
  */
 export type Answer = (request: Request, node: ScriptedNode) => ClientReply | LateReply | number | undefined;
 
-/** One node as the client sees it. */
+/** A fake node whose behaviour the test controls. */
 export class ScriptedNode {
   readonly id: MemberId;
   readonly address: string;
   liveness: Liveness = "alive";
   ringState: RingState = "active";
-  /** Whether a dial succeeds. `silent`: neither answers nor refuses, and existing connections say nothing. */
+  /**
+   * How the node treats connections. A `silent` node ignores new ones, and sends nothing on existing ones.
+   */
   mode: "up" | "refusing" | "silent" = "up";
   delayMs = 1;
-  /** Its clock less the client's. */
+  /** The node's clock minus the client's clock. */
   clockOffsetMs = 0;
   answer: Answer = () => 0;
   readonly requests: { readonly atMs: number; readonly request: Request }[] = [];
-  /** Heartbeats that reached it. */
+  /** The number of heartbeats that the node has received. */
   pings = 0;
   isConnected = false;
-  /** Counts connections: what was sent on an earlier one does not arrive on a later. */
+  /** The number of the current connection. Messages sent on an earlier connection are dropped. */
   epoch = 0;
 
   constructor(name: string, address: string) {
@@ -98,7 +100,7 @@ export class Harness {
       {
         seeds: options.seeds ?? ["h0:7400"],
         clientId: 77,
-        // Most tests are about one node at a time.
+        // Disable writes that go directly to all replicas, because most tests observe one node at a time.
         timing: { directBytesMax: 0, ...options.timing },
       },
       { hashes, prng: new Prng(options.seed ?? 1) },
@@ -140,7 +142,7 @@ export class Harness {
     return this.gets([key], timeoutMs)[0]!;
   }
 
-  /** Reads of one moment. */
+  /** Starts reads of all keys as one batch, and returns their call IDs. */
   gets(keys: readonly string[], timeoutMs = 1_000, more: Partial<GetOptions> = {}): number[] {
     const callId = this.#callId + 1;
     this.#callId += keys.length;
@@ -176,7 +178,7 @@ export class Harness {
       .sort((a, b) => a.atMs - b.atMs);
   }
 
-  /** Lets the time pass, ticking exactly when the core asks for it. */
+  /** Advances virtual time, and sends the client a tick at each deadline that it asks for. */
   advance(ms: number): void {
     const untilMs = this.nowMs + ms;
     for (;;) {
@@ -195,8 +197,8 @@ export class Harness {
   }
 
   /**
-   * The client's process stands still: time passes and nothing is processed; what arrived is read first, then
-   * comes the tick.
+   * Simulates a pause of the client's process. Afterwards, the client reads the messages that arrived
+   * meanwhile, and then gets a tick.
    */
   stall(ms: number): void {
     this.nowMs += ms;
@@ -211,7 +213,7 @@ export class Harness {
     for (const effect of this.core.step(input, this.#now())) this.#carryOut(effect);
   }
 
-  /** Cuts the connection to a node, as the operating system reports it. */
+  /** Breaks the connection to a node, and notifies the client as the operating system would. */
   disconnect(node: ScriptedNode, reason = "connection lost"): void {
     if (!node.isConnected) return;
     node.isConnected = false;
@@ -219,7 +221,7 @@ export class Harness {
     this.feed({ kind: "link", address: node.address, isUp: false, reason });
   }
 
-  /** SIGKILL: connections break at once, dials are refused. */
+  /** Simulates SIGKILL of a node: its connections break at once, and it refuses new ones. */
   kill(node: ScriptedNode): void {
     node.mode = "refusing";
     this.disconnect(node, "connection reset");
@@ -339,7 +341,7 @@ const NOTHING_THERE = {
   expiresAt: 0,
 } as const;
 
-/** What a healthy node says. */
+/** Returns the reply that a healthy node gives to the request. */
 export function usualAnswer(request: Request): ClientReply {
   const { id } = request;
   switch (request.kind) {
@@ -381,7 +383,7 @@ export function usualAnswer(request: Request): ClientReply {
   }
 }
 
-/** A node's refusal. */
+/** Builds the reply with which a node rejects a request. */
 export function failure(
   request: Request,
   code: Failure["code"],

@@ -1,5 +1,5 @@
-// Nodes with a real socket and nothing behind it but a Map: what the client's shell is tested against. A
-// cluster of them shares one Map, so that it does not matter which of them is asked.
+// Fake nodes for testing the client's I/O layer. They listen on real sockets, and keep their data in a Map.
+// All nodes of a fake cluster share that Map, so any node can answer any request.
 
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -33,9 +33,9 @@ export interface FakeClusterOptions {
 export class FakeNode {
   readonly id: string;
   readonly requests: Request[] = [];
-  /** Decides the answer; `undefined` for none, `"usual"` for what the Map says. */
+  /** Chooses the reply to a request: `undefined` sends none, and `"usual"` answers from the shared Map. */
   answer: (request: Request) => ClientReply | "usual" | undefined = () => "usual";
-  /** A paused node reads nothing into its ears and says nothing. */
+  /** While paused, the node ignores all requests. */
   isPaused = false;
   address = "";
   readonly #cluster: FakeCluster;
@@ -52,7 +52,7 @@ export class FakeNode {
     return this.#links.size;
   }
 
-  /** Listens; on the same port again after {@link FakeNode.kill}. */
+  /** Starts listening. After {@link FakeNode.kill}, the node reuses its previous port. */
   async start(): Promise<void> {
     const port = this.address === "" ? 0 : Number(this.address.split(":")[1]);
     this.#http = createServer();
@@ -77,7 +77,7 @@ export class FakeNode {
     this.#acceptor.attach(this.#http);
   }
 
-  /** Cuts everything at once. */
+  /** Closes the listener and all connections at once. */
   async kill(): Promise<void> {
     for (const link of [...this.#links]) link.terminate();
     this.#acceptor?.close();
@@ -149,7 +149,7 @@ export class FakeCluster {
     await this.stop();
   }
 
-  /** Puts bytes under a key as another client might. */
+  /** Stores raw bytes under a key, as if another client had written them. */
   plant(key: string, format: ValueFormat, value: Uint8Array, expiresAt = 0): void {
     this.#store.set(key, { value, format, version: ++this.#version, expiresAt });
   }
@@ -275,7 +275,7 @@ export class FakeCluster {
       (change.condition === "absent" && held === undefined) ||
       (change.condition === "present" && held !== undefined) ||
       (change.condition === "version" && held?.version === change.ifVersion);
-    // The bytes are a view of the frame.
+    // The value is a view into the received frame, so it is copied before it is stored.
     const { value } = change;
     if (holds && value === undefined) this.#store.delete(key);
     else if (holds && value !== undefined)

@@ -1,9 +1,9 @@
-// Reads that any replica may answer, asked of a second one when the first takes longer than usual.
+// Tests hedged reads: a read that any replica may answer is also sent to a second one if the first is slow.
 
 import { describe, expect, test } from "vitest";
 import { type Answer, Harness, type ScriptedNode, usualAnswer } from "./core-harness.ts";
 
-/** A cluster of three whose latencies its client knows. */
+/** Returns a three-node cluster whose latencies the client has already measured. */
 function knownCluster(): Harness {
   const harness = Harness.connected({ nodes: 3 });
   for (let index = 0; index < 400; index++) {
@@ -26,7 +26,7 @@ function tookMs(harness: Harness, callId: number, beganMs: number): number {
   return (harness.settled.get(callId)?.atMs ?? Number.POSITIVE_INFINITY) - beganMs;
 }
 
-/** Tries beyond the first of each of the calls. */
+/** Returns how many requests the nodes received beyond one per call. */
 function extraTries(nodes: readonly ScriptedNode[], calls: number): number {
   return nodes.reduce((sum, { requests }) => sum + requests.length, 0) - calls;
 }
@@ -45,7 +45,7 @@ describe("a read from any replica", () => {
       expect(harness.requestsOf(`key ${index}`).length).toBeLessThanOrEqual(2);
     }
 
-    // Some did go to the slow node first; nobody waited for it.
+    // Some reads went to the slow node first, but none of them waited for its answer.
     expect(slow!.requests.length).toBeGreaterThan(0);
     expect(Math.max(...times)).toBeLessThan(60);
     expect(harness.core.pending).toBe(0);
@@ -61,7 +61,7 @@ describe("a read from any replica", () => {
     }
 
     expect(extraTries(harness.nodes, calls)).toBeGreaterThan(calls / 40);
-    // Ten to begin with.
+    // The hedging budget starts with ten extra requests.
     expect(extraTries(harness.nodes, calls)).toBeLessThanOrEqual(10 + calls / 20);
     expect(harness.settled.size).toBe(400 + calls);
   });
@@ -80,7 +80,7 @@ describe("a read from any replica", () => {
     };
     expect(readSome(30)).toBeGreaterThan(0);
 
-    // A third of them, without anything learnt.
+    // Had the client not learned which node is slow, a third of the reads (20) would go there.
     expect(readSome(60)).toBeLessThan(10);
     harness.advance(2_000);
     expect(harness.core.pending).toBe(0);

@@ -20,7 +20,7 @@ const NONE = {
 const YOURS = { ...NONE, status: "yours", version: 7 } as const;
 const held = (value: number) => ({ found: true, value: new Uint8Array([value]) });
 
-/** A promise and what settles it. */
+/** Creates a promise together with the functions that settle it. */
 function deferred<T>() {
   let resolve!: (value: T) => void;
   let reject!: (error: unknown) => void;
@@ -32,20 +32,20 @@ function deferred<T>() {
 
 describe("Loader", () => {
   let calls: CallRequest[];
-  /** How long the claims may take. */
+  /** The timeout of each request for a load lease (a claim). */
   let timeouts: (number | undefined)[];
   let claims: (Claimed | CacheError)[];
   let stats: LoadStats;
   let loader: Loader;
   let nowMs: number;
   let isKept: boolean;
-  /** A deletion is answered when this is settled. */
+  /** The fake cluster answers a delete when this promise settles. */
   let deletion: ReturnType<typeof deferred<void>>;
   let loads: LoadContext<unknown>[];
-  /** Whether the node that gives rights keeps the key. */
+  /** Whether the node that grants load leases is a replica of the key. */
   let isReplica: boolean;
   let timers: Set<{ readonly ms: number; readonly run: () => void }>;
-  /** How long a claim takes; as long as it waits unless set. */
+  /** How long a request for a load lease takes. By default, it takes its full `waitMs`. */
   let claimMs: number | undefined;
   let errors: unknown[];
 
@@ -70,7 +70,7 @@ describe("Loader", () => {
     ...over,
   });
   const kinds = () => calls.map(({ kind }) => kind);
-  /** Lets so much time pass for the timers that were set for just that long. */
+  /** Advances the clock by `ms`, and fires the timers that were set for exactly that duration. */
   const fire = async (ms: number) => {
     await vi.waitFor(() => expect([...timers].map((timer) => timer.ms)).toContain(ms));
     nowMs += ms;
@@ -157,9 +157,9 @@ describe("Loader", () => {
 
     expect(await loader.fetch(plan(async () => 1))).toBe(9);
     expect([kinds(), loads]).toEqual([["claim", "claim", "claim"], []]);
-    // A slow cluster is asked less and less.
+    // The wait doubles with each request, so a slow cluster is polled less and less often.
     expect(calls.map((call) => call.kind === "claim" && call.waitMs)).toEqual([50, 100, 200]);
-    // The caller's time is for the cache, and not for the other client.
+    // Each timeout is the caller's 30 ms plus the wait for the other client's load.
     expect(timeouts).toEqual([80, 130, 230]);
   });
 

@@ -9,7 +9,7 @@ import type { LockState } from "../../src/client/locks/lock-state.ts";
 
 const LEASE_MS = 1_000;
 
-/** The entry of one lock, and callers that poll it: the node keeps no queue. */
+/** A fake cluster with one lock entry. It has no queue of waiters, so callers poll the entry. */
 class Cluster {
   nowMs = 0;
   state: LockState | undefined;
@@ -60,7 +60,7 @@ class Cluster {
     this.machines.length = 0;
   }
 
-  /** All but the sleeping go on for so long. */
+  /** Advances time by `ms` for all lock clients except `sleeping`. */
   pass(ms: number, sleeping?: LockMachine): void {
     for (const endMs = this.nowMs + ms; this.nowMs < endMs; this.nowMs += 5)
       for (const machine of this.machines)

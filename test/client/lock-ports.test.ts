@@ -15,7 +15,7 @@ beforeAll(async () => {
   hashes = await loadHashes();
 });
 
-/** A cluster that answers so, or throws; with what it was asked. */
+/** A fake cluster that replies, or throws, through `answer`. It records the requests in `asked`. */
 function cluster(answer: (request: CallRequest) => CallReply) {
   const asked: CallRequest[] = [];
   const ask = lockRequestSender("lock:x", hashes, async (request) => {

@@ -1,4 +1,4 @@
-// Calls on many keys while nodes come and go.
+// Tests bulk calls while nodes join and leave.
 
 import { afterEach, expect, test, vi } from "vitest";
 import { type Cache, connect } from "../../src/client/api/cache.ts";

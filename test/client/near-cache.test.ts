@@ -1,5 +1,5 @@
-// The promises of the near cache, on a register that others change as well. Everything happens on virtual
-// time, so that the bound is exact.
+// Tests the staleness guarantees of the near cache (the in-process cache) on one key that other clients also
+// write. The tests use virtual time, so they can check the staleness bound exactly.
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -16,7 +16,7 @@ import { TEST_HASHES } from "../contract/store-contract.ts";
 const STALE_MS = 50;
 const IGNORED: Waiter = { settle: () => {} };
 
-/** The version is all that matters of a value; 0 for none. */
+/** Builds a read reply. The tests identify a value by its version, and version 0 means a miss. */
 const got = (version: number, bytes = 1): GetReply => ({
   ...{
     kind: "got",
@@ -30,11 +30,11 @@ const got = (version: number, bytes = 1): GetReply => ({
 });
 const write = (key: string): CallRequest => ({ kind: "write", key, change: { type: "delete" } });
 
-/** Something that this client or others do, `gapMs` after what came before. */
+/** An action by this client or another one, `gapMs` after the previous step. */
 interface Step {
   readonly type: "read" | "own write" | "write of others" | "question" | "new term";
   readonly gapMs: number;
-  /** Until it takes effect in the cluster, and from there to its end. */
+  /** The delay until the step takes effect in the cluster. `backMs` is the delay of the reply. */
   readonly thereMs: number;
   readonly backMs: number;
 }
@@ -54,7 +54,7 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
   { minLength: 3, maxLength: 40 },
 );
 
-/** A value that is read before it changes, and comes after the node has told of that. */
+/** A race: a read's reply arrives after the node has reported that the value changed. */
 const LATE_READ: readonly Step[] = (
   [
     ["read", 0, 1],
@@ -67,19 +67,19 @@ const LATE_READ: readonly Step[] = (
   ] as const
 ).map(([type, gapMs, backMs]) => ({ type, gapMs, thereMs: 1, backMs }));
 
-/** How the client uses its near cache; the controls leave something out. */
+/** How the test drives the near cache. Some options inject a bug, which the test must then detect. */
 interface Use {
   readonly staleMs?: number;
   readonly tellsWrites?: boolean;
-  /** Takes a read for as young as its end. */
+  /** Injected bug: measure a value's age from the end of its read instead of the start. */
   readonly countsFromEnd?: boolean;
-  /** The node forgets to tell of every second change. */
+  /** Injected bug: the node fails to report every second change. */
   readonly missesChanges?: boolean;
-  /** Takes what was read before the node was first asked for what can be followed. */
+  /** Injected bug: assume that the node reports changes even for values read before it was first polled. */
   readonly followsAll?: boolean;
 }
 
-/** Changes whatever can be changed within the value. */
+/** Mutates everything mutable inside the value. */
 function spoil(value: unknown): void {
   if (typeof value !== "object" || value === null) return;
   for (const inner of Object.values(value)) spoil(inner);
@@ -89,7 +89,7 @@ function spoil(value: unknown): void {
   else for (const name of Object.keys(value)) Reflect.deleteProperty(value, name);
 }
 
-/** Runs the steps, and returns the first broken promise. */
+/** Runs the steps, and returns the first violated guarantee, if any. */
 function run(
   list: readonly Step[],
   { staleMs = STALE_MS, tellsWrites = true, countsFromEnd = false, ...use }: Use = {},
@@ -103,13 +103,13 @@ function run(
     ...{ changes, firstOf: () => "n1:1", untilMs: (ms) => ms },
   });
   const slot = 0 as Slot;
-  /** Something is written in the cluster. */
+  /** Simulates a write of the key in the cluster. */
   const change = () => {
     sinceMs.push(nowMs);
     const isTold = !use.missesChanges || sinceMs.length % 2 === 0;
     if (log.watches(slot) && isTold) log.changed(slot, { key: "k" });
   };
-  /** When each version came; the last is current. */
+  /** The time at which each version was written. The last version is the current one. */
   const sinceMs = [0, 0];
   const ended: { readonly ms: number; readonly version: number }[] = [];
   const broken: string[] = [];
@@ -260,7 +260,7 @@ describe("NearCache", () => {
         try {
           encoded = encodeValue(value, 1e6);
         } catch {
-          return; // no value that can be stored
+          return; // The generated value cannot be stored.
         }
         const { format, bytes } = encoded;
         const fresh = () => decodeValue(format, bytes);

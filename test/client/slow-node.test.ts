@@ -1,12 +1,12 @@
-// One node answers heartbeats and is slow with calls: a client has to leave it alone soon, and to come back
-// to it by itself.
+// One node answers heartbeats, but is slow to answer calls. The client's circuit breaker must soon avoid that
+// node, and later return to it automatically.
 
 import { describe, expect, test } from "vitest";
 import type { CallRequest } from "../../src/client/state-machine-types.ts";
 import type { WriteRequest } from "../../src/core/messages/requests.ts";
 import { Harness, type ScriptedNode } from "./core-harness.ts";
 
-/** Calls of other keys than this one's test, so that every link's latency is known. */
+/** Reads unrelated keys, so that the client measures the latency of every node. */
 function warmUp(harness: Harness): void {
   for (let index = 0; index < 500; index++) {
     harness.get(`warm ${index}`);
@@ -14,7 +14,7 @@ function warmUp(harness: Harness): void {
   }
 }
 
-/** One call each millisecond; returns how long each took, shortest first. */
+/** Makes one call per millisecond, and returns the calls' durations in ascending order. */
 function durationsOf(harness: Harness, calls: number): number[] {
   const started = new Map<number, number>();
   for (let index = 0; index < calls; index++) {
@@ -33,7 +33,7 @@ function keysOwnedBy(harness: Harness, node: ScriptedNode, count: number): strin
   return keys.filter((key) => harness.replicasOf(key)[0] === node).slice(0, count);
 }
 
-/** A node that has just been found to be slow. */
+/** Sets up a client whose circuit breaker has just ejected a slow node. */
 function spared(): { harness: Harness; slow: ScriptedNode; keys: string[] } {
   const harness = Harness.connected();
   warmUp(harness);
@@ -166,7 +166,7 @@ describe("ClientCore with nodes that are not slow", () => {
     slow.answer = () => 60;
     harness.get(keys[0]!, 5_000);
     harness.advance(10);
-    // The answer is read after the tick.
+    // Simulate a 500 ms pause, after which the client's timer fires before it reads the waiting reply.
     harness.nowMs += 500;
     harness.feed({ kind: "tick" });
     harness.advance(100);

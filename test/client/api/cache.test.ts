@@ -11,7 +11,7 @@ import type { ClientRequest } from "../../../src/core/messages/requests.ts";
 import { closedAddress, NO_SUCH_HOST } from "../../support/closed-address.ts";
 import { FakeCluster, type FakeClusterOptions } from "../fake-node.ts";
 
-/** Generous: a busy machine stops this process for a second at a time, and no test waits for it to pass. */
+/** Long timeouts, because a busy machine can stall this process. No test waits for them to expire. */
 const PATIENT = { timeout: 20_000, connectTimeout: 20_000 } as const;
 
 const openClusters: FakeCluster[] = [];
@@ -48,13 +48,13 @@ async function failureOf(promise: Promise<unknown>): Promise<CacheError> {
   return result;
 }
 
-/** The operation of a write, whichever way it took. */
+/** Returns the key and sequence number of a write, whether it was sent to a coordinator or to a replica. */
 function writtenBy(request: ClientRequest): { readonly key: string; readonly opSeq: number } | undefined {
   if (request.kind === "replicate") return request.entry;
   return request.kind === "write" ? request : undefined;
 }
 
-/** The time to live that a write gives, 0 for none. */
+/** Returns the TTL that a write request sets, or 0 if it sets none. */
 function ttlOf(request: ClientRequest): number | undefined {
   if (request.kind === "replicate") {
     const { expiresAt, version } = request.entry;
@@ -308,7 +308,7 @@ describe("Cache calls", () => {
 
     for (const node of cluster.nodes) node.answer = () => "usual";
     expect(await cache.getMany(keys.slice(0, 10))).toEqual(new Array(10).fill(undefined));
-    // It would wait for what is under way.
+    // close() would hang here if parts of the aborted read were still in flight.
     await cache.close();
   });
 
@@ -444,7 +444,7 @@ describe("Cache calls", () => {
     await cache.setMany(keys.map((key) => [key, 1] as const));
     const firstReplicas = new Map(keys.map((key) => [slotOfKey(key), cache.locate(key).replicas[0]]));
     for (const node of cluster.nodes) {
-      // As nodes do: only the first replica of a slot answers for it alone.
+      // Like a real node, reject a single-replica scan of a hash slot unless this is its first replica.
       node.answer = (request) =>
         request.kind === "scan" &&
         request.isAlone &&
@@ -689,7 +689,7 @@ describe("Cache refusing bad input", () => {
   });
 
   let sharedPair: Promise<{ cluster: FakeCluster; cache: Cache }> | undefined;
-  /** One cluster for the table above: nothing in it changes anything. */
+  /** Returns one cluster that all cases of the table above share. They do not change its state. */
   function shared(): Promise<{ cluster: FakeCluster; cache: Cache }> {
     sharedPair ??= (async () => {
       const cluster = await FakeCluster.start();
@@ -742,7 +742,7 @@ describe("Cache failing over", () => {
       expect(failure).toMatchObject({ code: "ERR_UNREACHABLE", details: { failures: { length: 3 } } });
       for (const { address } of cluster.nodes) expect(failure.message).toContain(address);
     }
-    // If each took its time, this would take minutes.
+    // These calls must fail fast. If each waited for its timeout, the loop would take minutes.
     for (let index = 0; index < 30; index++) {
       const timeout = 2_000;
       const calls = [
@@ -799,7 +799,7 @@ describe("Cache failing over", () => {
   test("Cache takes signals that are not Node's own", async () => {
     const { cache, cluster } = await start();
     const own = new AbortController();
-    // As a browser's in a test environment: the same calls, but no EventTarget of Node.
+    // Like the AbortSignal of a simulated browser: it has the same methods, but is not a Node EventTarget.
     const foreign = {
       get aborted() {
         return own.signal.aborted;
@@ -831,7 +831,7 @@ describe("Cache failing over", () => {
     try {
       const { signal } = new AbortController();
       await Promise.all(Array.from({ length: 50 }, (_, index) => cache.get(`k${index}`, { signal })));
-      // Warnings are told in a turn of their own.
+      // Node emits process warnings asynchronously.
       await new Promise((resolve) => setImmediate(resolve));
     } finally {
       process.off("warning", onWarning);
@@ -890,7 +890,7 @@ describe("Cache closing", () => {
 
   test("Cache lets bulk calls under way end with all of their parts", async () => {
     const { cache, cluster } = await start();
-    // Far more than are sent at a time.
+    // Far more keys than a bulk call sends at a time.
     const keys = Array.from({ length: 2_000 }, (_, index) => `key:${index}`);
     let isAsked = false;
     for (const node of cluster.nodes) {
@@ -912,7 +912,7 @@ describe("Cache closing", () => {
     expect(await size).toBeLessThanOrEqual(keys.length);
     expect(isAsked).toBe(true);
     expect(await deleted).toBeLessThanOrEqual(1);
-    // On a busy machine some are sent twice.
+    // Count distinct writes, because the client retries some on a busy machine.
     const written = cluster.requests.flatMap((request) => writtenBy(request)?.opSeq ?? []);
     expect(new Set(written).size).toBe(keys.length + 2);
     expect(await failureOf(cache.getMany(keys))).toMatchObject({ code: "ERR_CLOSED" });

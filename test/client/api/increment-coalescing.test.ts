@@ -4,10 +4,10 @@ import { CacheError } from "../../../src/base/errors.ts";
 import { type IncrementRequest, Increments } from "../../../src/client/api/increment-coalescing.ts";
 import type { CallResult, Waiter } from "../../../src/client/waiters.ts";
 
-/** A counter that adds as a node does. */
+/** A fake counter that applies increments as a node does. */
 class Counter {
   number: number;
-  /** What was added, one write after the other. */
+  /** The amount that each write added, in order. */
   readonly writes: number[] = [];
 
   constructor(number = 0) {
@@ -38,7 +38,7 @@ function numberIn(result: CallResult): unknown {
   return result instanceof Error ? result.code : result.kind === "written" && result.outcome;
 }
 
-/** Asks for all of them at one moment; returns what each was told. */
+/** Submits all increments at once, and returns the result that each caller received. */
 function addAll(counter: Counter, requests: readonly IncrementRequest[]): readonly unknown[] {
   const told: unknown[] = [];
   const increments = new Increments(counter.start as ConstructorParameters<typeof Increments>[0]);

@@ -1,5 +1,5 @@
-// How long calls on many keys may take, against a driver under virtual time whose nodes answer so many calls
-// a second.
+// Tests the timeouts of bulk calls. A fake client runs on virtual time, and answers a fixed number of calls
+// per second.
 
 import { expect, test } from "vitest";
 import { CacheError } from "../../../src/base/errors.ts";
@@ -20,7 +20,7 @@ class SlowDriver
   readonly #perMs: number;
   #timeMs = 0;
   #callId = 0;
-  /** When the nodes fall silent. */
+  /** The time at which the nodes stop answering. */
   silentMs = Number.POSITIVE_INFINITY;
 
   constructor(perSecond: number) {
@@ -57,7 +57,7 @@ class SlowDriver
     for (const callId of callIds) this.#open.delete(callId);
   }
 
-  /** Lets time pass until the promise is settled; returns how it ended, and when. */
+  /** Advances virtual time until the promise settles. Returns its result or error, and the time. */
   async run(promise: Promise<unknown>): Promise<{ readonly end: unknown; readonly ms: number }> {
     let end: unknown;
     let isOver = false;
@@ -151,7 +151,7 @@ test("calls on many keys that hardly get on end all the same", async () => {
     writeMany(driver as unknown as ClientDriver, few, limits(1_000, false)),
   );
 
-  // A second, and a tenth for each.
+  // The limit is the 1 s timeout plus 100 ms for each of the 20 keys.
   expect(end).toMatchObject({ code: "ERR_TIMEOUT" });
   expect(ms).toBeLessThanOrEqual(3_050);
 });

@@ -4,7 +4,7 @@ import { ScanCursor, type SlotRouting } from "../../../src/client/bulk/scan-curs
 
 const LIST = ["a", "b", "c"] as MemberId[];
 
-/** Every slot is kept by a, b and c, in this order. */
+/** Builds a routing table in which every hash slot has the replicas a, b and c, in this order. */
 function routing(connected: readonly string[] = LIST): SlotRouting {
   const view = {
     preferenceList: () => LIST,
@@ -13,7 +13,7 @@ function routing(connected: readonly string[] = LIST): SlotRouting {
   return { view, connected, isConnected: (address: string) => connected.includes(address) } as never;
 }
 
-/** Walks to the end; returns who was asked about each slot. `fails`: who cannot answer. */
+/** Runs a full scan, and returns the nodes asked for each hash slot. `fails` selects requests that fail. */
 function walk(all: SlotRouting, fails: (address: string, isAlone: boolean) => boolean) {
   const askedOf = new Map<Slot, string[]>();
   const walk = new ScanCursor(all);

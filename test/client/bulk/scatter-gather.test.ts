@@ -11,10 +11,7 @@ afterEach(async () => {
   for (const each of opened.splice(0).reverse()) await each[Symbol.asyncDispose]();
 });
 
-/**
- * Eighty nodes, each of which knows only of the keys that it is a replica of, and a client that has set
- * them.
- */
+/** Starts 80 fake nodes and a client that has written keys to them. Each node holds only its own keys. */
 async function crowd(): Promise<{ readonly cluster: FakeCluster; readonly cache: Cache }> {
   const cluster = await FakeCluster.start({ nodes: 80 });
   opened.push(cluster);

@@ -8,7 +8,7 @@ const SOME = KEYS.slice(0, 100);
 const crowd = (): Harness => Harness.connected({ nodes: 300 });
 const pingsOf = (harness: Harness): number => harness.nodes.reduce((sum, { pings }) => sum + pings, 0);
 
-/** Reads keys one after the other; returns how many were answered by the first replica at once. */
+/** Reads the keys one at a time, and returns how many the key's first replica answered directly. */
 function readAll(harness: Harness, keys = KEYS): number {
   let direct = 0;
   for (const key of keys) {
@@ -25,7 +25,7 @@ function readAll(harness: Harness, keys = KEYS): number {
 describe("ConnectionPool in a cluster of three hundred nodes", () => {
   test("connects to some, and to others when calls would like to go there", () => {
     const harness = crowd();
-    // With the seed that it began with.
+    // The limit includes the connection to the seed node.
     expect(harness.core.connected.length).toBeLessThanOrEqual(17);
 
     const first = readAll(harness);
@@ -116,7 +116,7 @@ describe("ConnectionPool while it connects", () => {
     const harness = new Harness({ nodes: 1, replicas: 1 });
     const [node] = harness.nodes;
     harness.start();
-    // The node has answered, and the answer is on its way.
+    // After 3 ms, the node has sent its heartbeat reply, but the client has not received it.
     harness.advance(3);
     harness.stall(300);
     harness.advance(10);

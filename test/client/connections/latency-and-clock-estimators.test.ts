@@ -1,4 +1,4 @@
-// What a client takes a node's clock for.
+// Tests how a client estimates a node's clock from the node's replies.
 
 import { expect, test } from "vitest";
 import { ClockOffset } from "../../../src/client/connections/latency-and-clock-estimators.ts";

@@ -8,7 +8,7 @@ import { loadHashes } from "../../../src/io/hashes.ts";
 
 const hashes = await loadHashes();
 
-/** The topology of these members; `+` behind a name: it is suspected. */
+/** Builds a topology with the given members. A `+` after a name marks the member as suspected. */
 function topologyOf(...names: readonly string[]): Topology {
   const members = names.map(
     (name): TopologyMember => ({
@@ -67,7 +67,7 @@ describe("TopologyView", () => {
   test("keeps its ring when news do not lead to the one they name, and goes on when the rest has come", () => {
     const view = viewOf(WITH_E);
 
-    // From a node that has heard of f, and not of e.
+    // This update comes from a node that knows of member f, but not of member e.
     expect(view.applyUpdate(news(ABCD, WITH_F))).toBe("mismatch");
     expect(view.ringId).toBe(WITH_E.ringId);
 

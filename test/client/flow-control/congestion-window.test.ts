@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { CongestionWindow, WINDOW_MAX } from "../../../src/client/flow-control/congestion-window.ts";
 
-/** Answers to a full window, each after so many milliseconds, one round trip after the other. */
+/** Simulates `count` round trips. In each, a full window of calls is answered after `answerMs`. */
 function rounds(window: CongestionWindow, count: number, answerMs: number, fromMs = 0): number {
   let nowMs = fromMs;
   for (let round = 0; round < count; round++) {
@@ -12,7 +12,7 @@ function rounds(window: CongestionWindow, count: number, answerMs: number, fromM
   return nowMs;
 }
 
-/** One whose node has answered many calls soon, one at a time. */
+/** Returns the window of a lightly loaded node, which has quickly answered many sequential calls. */
 function quiet(): CongestionWindow {
   const window = new CongestionWindow();
   for (let call = 0; call < 2_000; call++) window.answered(0, 1, 3);

@@ -1,4 +1,4 @@
-// Sets that the client sends to all replicas of their key itself.
+// Tests the fast path, on which the client sends a `set` directly to all replicas of the key.
 
 import { describe, expect, test } from "vitest";
 import type { RingId } from "../../../src/base/ids.ts";
@@ -10,13 +10,13 @@ import { failure, Harness, type ScriptedNode } from "../core-harness.ts";
 const connected = (options: ConstructorParameters<typeof Harness>[0] = {}): Harness =>
   Harness.connected({ ...options, timing: { directBytesMax: 1_000, ...options.timing } });
 
-/** What the node was sent of one kind. */
+/** Returns the requests of one kind that the node received. */
 function requestsTo<K extends "replicate" | "write" | "confirm">(node: ScriptedNode, kind: K) {
   const requests = node.requests.map(({ request }) => request).filter((request) => request.kind === kind);
   return requests as Extract<(typeof requests)[number], { kind: K }>[];
 }
 
-/** The writes that coordinators were sent. */
+/** Returns the writes that the client sent to a coordinator instead of directly to the replicas. */
 function writesIn(harness: Harness): readonly WriteRequest[] {
   return harness.nodes.flatMap((node) => requestsTo(node, "write"));
 }
@@ -25,7 +25,7 @@ const refuse = (status: "newer" | "ring" | "late") => (request: { readonly id: n
   ({ kind: "replicated", id: request.id, status, counts: true, heldVersion: 0 }) as const;
 const late = refuse("late");
 
-/** A key that the node answers for. */
+/** Returns a key whose first replica is the given node. */
 function keyWithFirst(harness: Harness, node: ScriptedNode): string {
   for (let index = 0; ; index++) if (harness.replicasOf(`key${index}`)[0] === node) return `key${index}`;
 }
@@ -247,7 +247,7 @@ describe("ClientCore with sets of its own", () => {
     node.answer = () => 0;
     const before = writesIn(harness).length;
 
-    // One whose first replica is another: that one has not kept anybody waiting.
+    // Use a key with a different first replica, one that has not been slow.
     const other = keyWithFirst(harness, harness.replicasOf("k")[1]!);
     const next = harness.set(other);
     harness.advance(50);

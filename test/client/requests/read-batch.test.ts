@@ -1,4 +1,4 @@
-// Reads of one moment: alone, each is a call that has had one try; together, they must be exactly that.
+// Tests reads that start together as a batch. Each must behave exactly like a read that was made alone.
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -22,7 +22,7 @@ function found(id: number, key: string): GetReply {
   };
 }
 
-/** A node that knows a value for every key. */
+/** Makes a node return a value for every key. */
 const answerAll: Answer = (request) => (request.kind === "get" ? found(request.id, request.key) : 0);
 
 function clusterOf(answer: Answer = answerAll, options: ConstructorParameters<typeof Harness>[0] = {}) {
@@ -160,7 +160,7 @@ describe("reads of one moment", () => {
   test("take the answer of a later try as well as that of the first, and each only once", () => {
     const harness = clusterOf();
     const [owner] = harness.replicasOf("a");
-    // Long after its try's time, but before the deadline.
+    // The reply comes long after the attempt has timed out, but before the call's deadline.
     owner!.answer = (request) =>
       request.kind === "get" ? { afterMs: 400, reply: found(request.id, request.key) } : 0;
     const [callId] = harness.gets(["a"], 2_000);
@@ -239,7 +239,7 @@ describe("reads of one moment", () => {
 type Trouble = "answer" | "late" | "silent" | "elsewhere" | "overloaded" | "wrong kind";
 const TROUBLES: readonly Trouble[] = ["answer", "late", "silent", "elsewhere", "overloaded", "wrong kind"];
 
-/** What each node does with each key, whenever it is asked. */
+/** Assigns a fault to each pair of node and key. The node shows that fault on every read of the key. */
 function troubled(troubles: readonly Trouble[]): Answer {
   return (request, node) => {
     if (request.kind !== "get") return 0;
@@ -261,12 +261,12 @@ function troubled(troubles: readonly Trouble[]): Answer {
   };
 }
 
-/** One of four nodes says nothing, and there may be three. */
+/** Makes one of the nodes n0 to n3 silent. If that node does not exist, all nodes answer. */
 function silentNode({ length }: readonly Trouble[]): Answer {
   return (request, node) => (node.id === `n${length % 4}` ? undefined : answerAll(request, node));
 }
 
-/** What became of each call, and when; which node was asked for which key, and when. */
+/** Returns the result and end time of each call, and which nodes were asked for each key, and when. */
 function outcomeOf(harness: Harness, keys: readonly string[]) {
   const settled = [...harness.settled].map(([callId, { atMs, result }]) => ({
     callId,
@@ -283,8 +283,8 @@ describe("A read of a group, whatever nodes do", () => {
   test.each([
     { reads: "one at a time", countMax: 1, answerOf: troubled },
     { reads: "one at a time, of any replica", countMax: 1, answerOf: troubled, readFrom: "any" as const },
-    // What happens to several at one instant happens in another order, so one node is silent and nothing
-    // else.
+    // A batch handles simultaneous failures in a different order, so this case has only one fault: a silent
+    // node.
     { reads: "many at a moment", countMax: 300, answerOf: silentNode },
   ])(
     "has the same tries at the same times as one that was a call from the start: $reads",
@@ -303,7 +303,8 @@ describe("A read of a group, whatever nodes do", () => {
           (drawn, plan, timeoutMs, seed) => {
             const [grouped, single] = [true, false].map((isGrouped) => {
               const harness = clusterOf(undefined, { seed });
-              // Until it is known how large answers are, only a few are asked for at a time.
+              // Warm up first: the client sends only a few reads at a time until it knows the size of
+              // replies.
               for (const key of keysOf(60)) {
                 harness.get(key);
                 harness.advance(2);

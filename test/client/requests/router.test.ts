@@ -9,7 +9,7 @@ import { Router } from "../../../src/client/requests/router.ts";
 const SLOT = 0 as Slot;
 const WELL = { phase: "up", isResponsive: true, isEjected: false, isHealthy: true };
 
-/** A router for one slot with three replicas, the first of which is as told. */
+/** Builds a router for one hash slot with three replicas. `first` overrides the first replica's state. */
 function routerWith(first: Partial<typeof WELL>): { readonly router: Router; readonly links: object[] } {
   const states = [{ ...WELL, ...first }, WELL, WELL];
   const links = states.map(({ phase, isResponsive }) => ({
@@ -32,7 +32,7 @@ function routerWith(first: Partial<typeof WELL>): { readonly router: Router; rea
   return { router, links };
 }
 
-/** Which replicas 200 reads go to that any may answer. */
+/** Routes 200 reads that any replica may answer, and returns the indexes of the chosen replicas. */
 function askedBy({ router, links }: ReturnType<typeof routerWith>): number[] {
   const asked = Array.from({ length: 200 }, () => links.indexOf(router.first(SLOT, "any", 0)!));
   return [...new Set(asked)].sort();

@@ -19,7 +19,7 @@ const text = fc.oneof(
     .map(([unit, count]) => unit.repeat(count)),
 );
 
-/** Few names, so that objects share structures. */
+/** Property names come from a small set, so that many objects have the same shape. */
 const name = fc.oneof(
   { weight: 6, arbitrary: fc.constantFrom("id", "name", "é", "", "7", "constructor", "toString") },
   { weight: 1, arbitrary: text.filter((one) => one !== "__proto__" && one !== "toJSON") },
@@ -41,7 +41,7 @@ class Row {
 const cycle: unknown[] = [];
 cycle.push({ cycle });
 
-/** Each is stored in a special way, or rejected. */
+/** Values that the codec stores in a special way, or rejects. */
 export const UNUSUAL: readonly unknown[] = [
   ...[-0, "\ufeffx", "\ud800", `${"x".repeat(70)}\udc00`, 2n ** 64n, -(2n ** 63n) - 1n, () => 1, Symbol("x")],
   ...[new Date(Number.NaN), new (class extends Date {})(5), Object.create(Date.prototype), /a/g, cycle],
@@ -70,7 +70,7 @@ function treesOf(leaf: fc.Arbitrary<unknown>): fc.Arbitrary<unknown> {
 /** Arrays and objects that the one-pass codec must handle itself. */
 export const plainValue = treesOf(plainLeaf);
 
-/** Arrays and objects of which many contain something of {@link UNUSUAL}. */
+/** Generates arrays and objects, many of which contain a value from {@link UNUSUAL}. */
 export const mixedValue = treesOf(
   fc.oneof({ weight: 8, arbitrary: plainLeaf }, { weight: 1, arbitrary: fc.constantFrom(...UNUSUAL) }),
 );
@@ -81,7 +81,7 @@ export function nested(depth: number, wrap: (inner: unknown) => unknown): unknow
   return value;
 }
 
-/** An object with so many properties. */
+/** Returns an object with `count` properties. */
 export function wide(count: number): Record<string, number> {
   return Object.fromEntries(Array.from({ length: count }, (_, index) => [`p${index}`, index]));
 }

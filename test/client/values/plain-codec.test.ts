@@ -1,5 +1,5 @@
-// The one-pass writer and reader against the general path (validation, then msgpackr), which is how 0.2.0
-// encodes and decodes every value: the same bytes, the same values and the same errors.
+// Compares the fast one-pass codec with the general path (validation, then msgpackr), which release 0.2.0
+// uses for every value. Both must produce the same bytes, values and errors.
 
 import { inspect } from "node:util";
 import fc from "fast-check";
@@ -20,7 +20,7 @@ const reader = new PlainReader();
 const hexOf = (bytes: Uint8Array | undefined) => bytes && Buffer.from(bytes).toString("hex");
 const encoded = (value: unknown) => encodeValue(value, Number.POSITIVE_INFINITY).bytes;
 
-/** Shows prototypes, the order of properties, -0 and invalid dates. */
+/** Formats a value for comparison, including prototypes, property order, -0 and invalid dates. */
 const shown = (value: unknown) =>
   inspect(value, { depth: null, maxArrayLength: null, maxStringLength: null, compact: true });
 
@@ -50,7 +50,7 @@ describe("PlainWriter and PlainReader", () => {
   });
 
   test.each([15, 16, 0xffff, 0x1_0000])("agree with the general path at a length of %i", (length) => {
-    // Large objects are slow to build, and their header is chosen as that of an array.
+    // Skip one large object, which is slow to build. The array covers the same choice of header.
     const object = wide(length === 0xffff ? 0 : length);
     const value = ["x".repeat(length), "ü".repeat(length / 2), new Array(length).fill(1), object];
     const bytes = packGeneral(value);

@@ -20,7 +20,7 @@ const withoutRecords = (value: unknown) => encodeValue(value, LIMIT).bytes;
 const bytesOf = (hex: string) => Buffer.from(hex.replaceAll(" ", ""), "hex");
 const hexOf = (bytes: Uint8Array | string) => Buffer.from(bytes).toString("hex");
 
-/** What a reader gets, encoded without records, or the writer's error. */
+/** Round-trips a value, and returns the result re-encoded without `records`, or the encoder's error. */
 function outcomeOf(encode: (value: unknown) => Uint8Array, value: unknown): string {
   let bytes: Uint8Array;
   try {

@@ -9,7 +9,7 @@ const LIMIT = 8 * 1024 * 1024;
 
 function roundTrip(value: unknown): unknown {
   const { format, bytes } = encodeValue(value, LIMIT);
-  // As a view into a frame, the way it arrives.
+  // Decode from a view into a larger buffer, because that is how values arrive from the network.
   const frame = new Uint8Array(bytes.length + 7);
   frame.set(bytes, 3);
   return decodeValue(format, Buffer.from(frame.buffer, 3, bytes.length));
@@ -230,7 +230,8 @@ describe("encodeValue and decodeValue", () => {
     const plain = encodeValue([new Error("a")], LIMIT).bytes;
     const more = encodeValue([Object.assign(new Error("a"), { code: "X" })], LIMIT).bytes;
 
-    // An array of one; the extension "e" and its filler; an array; then "Error", "a" and undefined.
+    // The bytes are a one-element array, the msgpack extension "e" with its filler byte, and an inner array.
+    // `parts` is the start of the inner array: "Error", "a" and undefined.
     const parts = "a54572726f72a161d40000";
     expect(Buffer.from(plain).toString("hex")).toBe(`91d4650093${parts}`);
     expect(Buffer.from(more).toString("hex")).toMatch(new RegExp(`^91d4650096${parts}`));
