@@ -6,7 +6,7 @@ import { waitFor } from "../../src/local/wait.ts";
 import { ROOT } from "../support/ensure-built.ts";
 
 const TTL_MS = 2_000;
-/** The nodes may have to be found again. */
+/** A long timeout, because the client may have to reconnect after the simulated sleep. */
 const PATIENT = { timeout: 10_000 };
 
 const ends: (() => unknown)[] = [];

@@ -1,5 +1,5 @@
-// Two clients change one counter and one stock all the time, while each of their three replicas in turn is
-// killed, or cut off from the others with the clients still reaching it.
+// Two clients continuously update a counter and a stock level. Meanwhile, each of the three replicas in turn
+// is killed, or partitioned from the other nodes while the clients can still reach it.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,20 +14,20 @@ import { waitFor } from "../../src/local/wait.ts";
 const HOSTS = [1, 2, 3];
 const CLIENT = { timeout: 10_000 };
 const SECRET = "the secret of the test of atomic updates";
-/** Callers of each client that increment. */
+/** The number of concurrent incrementing callers per client. */
 const CALLERS = 10;
-/** Increments before each fault and after the last. */
+/** The number of increments before each fault, and after the last one. */
 const BETWEEN = 4_000;
-/** How long a fault lasts is what is tried here: long enough for the node to be taken for dead. */
+/** The duration of each fault: long enough for the other nodes to declare the node dead. */
 const FAULT_MS = 3_000;
 
-/** The changes of one key that were acknowledged, and how many more may have been made. */
+/** Counts the acknowledged updates of one key, and the updates whose outcome is unknown. */
 class Tally {
-  /** What each has made of the key. */
+  /** The key's value after each acknowledged update. */
   readonly numbers: number[] = [];
   unknown = 0;
 
-  /** @param change Resolves to `undefined` where it did nothing. */
+  /** Records the outcome of an update. `change` resolves to `undefined` if the update was not applied. */
   async count(change: Promise<number | undefined>): Promise<void> {
     try {
       const number = await change;
@@ -51,7 +51,7 @@ async function restock(cache: Cache): Promise<number | undefined> {
   return (await cache.set("stock", value + 1, { ifVersion: version })) ? value + 1 : undefined;
 }
 
-/** @param fault Strikes the node of a host, and is over when it resolves. */
+/** @param fault Injects a fault into the node on a host, and resolves when the fault has ended. */
 async function expectAtomicThrough(
   { cluster, cache }: LocalSession,
   fault: (host: number) => Promise<void>,

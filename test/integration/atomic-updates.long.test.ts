@@ -3,7 +3,7 @@
 import { test } from "vitest";
 import { expectAtomicConditions, expectAtomicIncrements } from "../support/atomic-updates.ts";
 
-/** With 610 calls in each: 15,250. */
+/** Each round makes 610 calls, so a test makes 15,250. */
 const ROUNDS = 25;
 
 test("no increment is lost, and no number told twice, while one client goes around a node", async () => {

@@ -1,5 +1,5 @@
-// Small runs of the benchmarks that need real processes, so that they cannot rot: that they run and report,
-// not what.
+// Smoke tests of the benchmarks that need real processes. They check that a short run prints a report, and
+// ignore its figures.
 //
 // @module-tag soak
 
@@ -27,7 +27,7 @@ test("bench/compare/versus.ts compares the contenders it is asked for, prints th
   expect(stdout).toMatch(/^ringhold +[\d,]+ .*1\.00$/m);
   expect(stdout).toMatch(/^null +[\d,]+ /m);
   expect(stdout).not.toContain("WRONG");
-  // Nobody would run the client that does nothing.
+  // The chart omits the no-op baseline client, so it has only one bar.
   const drawn = readFileSync(chart, "utf8");
   expect(drawn.match(/<rect /g)).toHaveLength(1);
   expect(drawn).toContain("get, 100 bytes, 64 outstanding");

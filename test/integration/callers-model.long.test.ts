@@ -1,6 +1,6 @@
-// Random callers of `getOrSet`, locks and `close` against a small model, on whole nodes of which some stop.
-// The seed draws the calls and their pauses. The model is a source with a number for each key, which a writer
-// raises before it deletes the key, and one holder for each lock.
+// Checks random calls of `getOrSet`, locks and `close` against a small model, on real nodes of which some
+// stop. The seed determines the calls and their delays. The model has a data source with one number per key,
+// which a writer increments before it deletes the cached key. It allows one holder per lock.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, onTestFinished, test } from "vitest";
@@ -36,7 +36,7 @@ class Model {
       return kind === "nothing" ? undefined : { number };
     };
     const signal = kind === "hangs" || prng.chance(0.2) ? AbortSignal.timeout(prng.below(80)) : undefined;
-    // A caller that shares a hung load waits as long as its own load may take.
+    // A caller that joins another caller's hung load waits at most its own `loadTimeout`.
     const options = { signal, ttl: 20 + prng.below(200), loadTimeout: 300 };
     const { deletedUpTo } = row;
 
@@ -45,7 +45,7 @@ class Model {
     this.counts.values++;
     if (this.#returned.has(value)) this.faults.push("two callers share an object");
     this.#returned.add(value);
-    // A load without the cache is shared with every caller that comes while it runs.
+    // A load that bypasses the cache is shared with all later callers, so it may return an older value.
     const wasCacheUsed = cache.stats().loadsAlone === 0;
     if (value.number < deletedUpTo && wasCacheUsed) this.faults.push(`${key} is from before its delete`);
   }
@@ -97,7 +97,7 @@ test.each([
     onTestFinished(() => void process.off("unhandledRejection", onUnhandled));
     const nodes = await startThree();
     const clients = await Promise.all([1, 2, 3].map(() => connect(nodes[0]!.url, { read: "quorum" })));
-    // By the number of the call that they come before.
+    // The faults to inject, keyed by the number of the call that each one precedes.
     const troubles = new Map(
       [() => clients[2]!.close(), ...nodes.slice(3 - lost).map((node) => () => node.stop())].map(
         (trouble, index) => [200 + 40 * index + prng.below(40), trouble],

@@ -9,7 +9,7 @@ function broken(rows: readonly ChaosRow[]): unknown {
 }
 
 describe("a chaos run", () => {
-  // One fault of each family. Those that this machine cannot inject are left out.
+  // Injects one fault of each type, except those that this machine cannot inject.
   test("loses nothing in a crash, a power loss, a pause, partitions, resets, a clock jump and out of memory", async () => {
     const only = ["kill", "power-off", "pause", "isolate", "split", "reset", "clock-ahead", "memory"];
 

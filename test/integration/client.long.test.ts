@@ -1,4 +1,4 @@
-// The client against real nodes, and the process that it lives in.
+// Tests the client against real nodes, and its effect on the process that uses it.
 
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
@@ -15,7 +15,7 @@ afterEach(async () => {
   await Promise.all(nodes.splice(0).map((node) => node.stop()));
 });
 
-/** A busy machine stops this process for a second at a time. */
+/** Long timeouts, because a busy machine can stall this process for a second at a time. */
 const PATIENT = { timeout: 20_000, connectTimeout: 20_000 } as const;
 const PATIENT_CALL = { timeout: 20_000 } as const;
 
@@ -26,7 +26,7 @@ async function startCluster(count: number, options: NodeOptions = {}): Promise<E
   for (let index = 2; index <= count; index++) {
     nodes.push(await startNode({ listen: "127.0.0.1:0", name: `n${index}`, join, ...options }));
   }
-  // One node alone is never safe.
+  // A single node never reports `isSafe`, because it has no redundancy.
   if (count > 1) {
     await waitFor(() =>
       nodes.every((node) => node.status().isSafe && node.status().members.length === count),
@@ -65,7 +65,7 @@ describe("Cache on real nodes", () => {
     const entry = await cache.getEntry("a");
     expect(entry?.expiresAt).toBeGreaterThan(Date.now());
     expect(await cache.set("a", 1, { ifVersion: entry!.version + 1 })).toBe(false);
-    // A call that had to be repeated, here or before, may have given the entry another version.
+    // Read the version again on failure, because a retried call may have changed it.
     await vi.waitFor(async () => {
       const { version } = (await cache.getEntry("a"))!;
       expect(await cache.set("a", 1, { ifVersion: version })).toBe(true);
@@ -90,7 +90,7 @@ describe("Cache on real nodes", () => {
     expect(await cache.get("a")).toBeUndefined();
   });
 
-  // All of them in turn, and as processes: resilience.long.test.ts.
+  // resilience.long.test.ts restarts all nodes in turn, as real processes.
   test("Cache goes on while a node stops and comes back", async () => {
     const cluster = await startCluster(3);
     const cache = await connectTo(cluster);
@@ -132,7 +132,7 @@ describe("Cache on real nodes", () => {
   });
 
   test("EmbeddedNode counts all keys of the cluster with a cache that it has just opened anew", async () => {
-    // With few copies, most keys are elsewhere.
+    // With two replicas on five nodes, most keys are not stored on this node.
     const [node] = await startCluster(5, { replicas: 2 });
     const keys = Array.from({ length: 60 }, (_, index) => `key:${index}`);
     await node!.cache().setMany(
@@ -161,8 +161,9 @@ describe("Cache on real nodes", () => {
   });
 
   test("startNode says for whom a node waits that may not join", async () => {
-    // One newcomer may take the place of one dead member at once. Here two are dead. They stop without a
-    // handover, a long lease keeps them from being evicted, and five replicas keep every key available.
+    // Two nodes must stay dead, because a new node could replace a single dead member at once. They stop
+    // without handing over their data, a long lease prevents their eviction, and five replicas keep every key
+    // available.
     const staysDown = { replicas: 5, stopTimeout: 0, membership: { leaseMs: 60_000 } };
     const [first, , , fourth, fifth] = await startCluster(5, staysDown);
     await Promise.all([fourth!.stop(), fifth!.stop()]);
@@ -200,10 +201,7 @@ describe("Cache on real nodes", () => {
 describe("a process with a Cache", () => {
   const INDEX = fileURLToPath(new URL("../../src/index.ts", import.meta.url));
 
-  /**
-   * Runs a script with `connect` in scope; resolves to its exit code and output, rejects when it does not
-   * end.
-   */
+  /** Runs a script with `connect` in scope. Resolves to its exit code and output, or rejects if it hangs. */
   function run(script: string): Promise<{ readonly code: number | null; readonly output: string }> {
     const source = `import { connect } from ${JSON.stringify(INDEX)};\n${script}`;
     const child = spawn(process.execPath, ["--import", "tsx", "--input-type=module", "--eval", source], {

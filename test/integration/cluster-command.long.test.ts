@@ -1,5 +1,5 @@
-// `ringhold cluster` where it takes long: `npm start` with its five nodes, a node that was evicted, and one
-// that is given another weight while keys are read.
+// The slow tests of `ringhold cluster`: `npm start` with five nodes, restarting an evicted node, and changing
+// a node's weight while keys are read.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -61,7 +61,7 @@ describe("ringhold cluster restart", { tags: "soak" }, () => {
     expect(await restarted).toMatchObject({
       code: 0,
       stdout: "restarted node-4\n",
-      // The one that wakes may suspect another for a moment: a reason of its own, and a further line.
+      // The resumed node may briefly suspect another node, which adds a further "not ready" line.
       stderr: expect.stringMatching(
         /^node-4 not ready: WAITING to join: .*\(node-3\)\n(node-4 not ready: .*\n)*$/,
       ),

@@ -1,4 +1,4 @@
-// `ringhold cluster` as people use it: one terminal with the cluster, another that hurts and mends it.
+// Tests `ringhold cluster` as people use it: one terminal runs the cluster, and another injects faults.
 
 import { once } from "node:events";
 import { createServer } from "node:net";
@@ -103,7 +103,7 @@ describe("ringhold cluster start", () => {
 describe("A cluster that was stopped from another terminal", () => {
   test("takes nothing with it of the one that was started in its place", async () => {
     const { child } = await folder.startForeground("--nodes", "1", "--memory", "16mb");
-    // Ctrl-Z: it does not look at its nodes for a while.
+    // Suspend the foreground command, as Ctrl-Z does, so that it does not notice that its nodes stop.
     child.kill("SIGSTOP");
     await cluster("stop");
     await cluster("start", "--nodes", "1", "--port", "0", "--detach");
@@ -134,7 +134,7 @@ describe("ringhold cluster pause, resume, remove, status", () => {
     expect((await cluster("status")).stdout).toMatch(/\nnode-3 +paused /);
     await cluster("resume", "node-3");
     await folder.open().untilSafe();
-    // The node that is asked now may have heard of it a moment later.
+    // Retry, because the node that answers `status` may learn of the resumed node a little later.
     await vi.waitFor(
       async () => {
         const table = (await cluster("status")).stdout;
@@ -164,7 +164,7 @@ function isOpen(): boolean {
   }
 }
 
-/** So many free ports in a row. */
+/** Finds `count` consecutive free ports. */
 async function freeRun(count: number): Promise<number[]> {
   for (;;) {
     const [first] = await findFreePorts(1);

@@ -164,7 +164,7 @@ describe("An export", () => {
 
 describe("The dashboard", () => {
   async function previewOf(key: string): Promise<[format: unknown, text: string]> {
-    // A lookup fails after two seconds.
+    // Retry, because a key lookup times out after two seconds on a busy machine.
     const report = await vi.waitFor(async () => {
       const response = await fetch(`http://${new URL(nodes[2]!.url).host}/page/key?key=${key}`);
       const answer = (await response.json()) as KeyReport;
@@ -206,7 +206,7 @@ describe("The dashboard", () => {
 });
 
 describe("A busy key", () => {
-  /** Repeats a script that wrote nothing because a stall made it, or the one before it, time out. */
+  /** Runs a script, and retries if a stall made it or its predecessor time out without writing anything. */
   async function evaluate(redis: RawRedis, words: string): Promise<string> {
     for (;;) {
       const reply = await redis.ask(`eval ${words}`);
@@ -220,7 +220,7 @@ describe("A busy key", () => {
     const connections = await Promise.all(range(18).map((index) => dial(nodes[index % 3]!)));
     const popped: string[] = [];
     let isOver = false;
-    // Edits in every replication round would starve a compare-and-set that did not reserve the key.
+    // Constant concurrent edits would starve a compare-and-set, unless it reserves the key.
     const editors = range(4).map(async (editor) => {
       let count = 0;
       while (!isOver) count = await cache.sortedSet("busy").increment(`editor ${editor}`, 1);

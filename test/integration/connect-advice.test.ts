@@ -1,5 +1,4 @@
-// A secret in the URL, and the advice of the errors that a program and the command get when they cannot
-// connect.
+// Tests a secret in the URL, and the advice in the connection errors of the SDK and the CLI.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type CacheError, connect, type EmbeddedNode, startNode } from "../../src/index.ts";

@@ -1,4 +1,4 @@
-// What meets those who come to a node's port at an awkward moment or in an unusual way.
+// Tests connections that reach a node's port at an awkward moment or in an unusual way.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -19,10 +19,7 @@ function dial(port: number, localAddress?: string): Socket {
   return socket.on("error", () => {});
 }
 
-/**
- * The first line of the answer to a request for /healthz; "" when the connection is cut, "nothing" when there
- * is none in time.
- */
+/** Requests /healthz and returns the status line: "" if the connection closes, and "nothing" on a timeout. */
 function health(socket: Socket, ms = 2_000): Promise<string> {
   socket.write("GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n");
   return Promise.race([
@@ -71,7 +68,7 @@ test.each([170, 352])(
     const [line] = await once(child.stdout, "data");
     const port = Number(String(line).trim().split(":")[1]);
 
-    // What the limit affords: 400 less the 48 that are kept back.
+    // The node accepts at most 352 connections: 400 file descriptors, minus 48 that it reserves.
     const crowd = Array.from({ length: count }, () => dial(port, "127.0.0.1"));
     await Promise.all(crowd.map((socket) => new Promise((resolve) => socket.once("connect", resolve))));
     const other = dial(port, "127.0.0.2");

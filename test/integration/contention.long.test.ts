@@ -1,4 +1,5 @@
-// Many callers on one lock or one key, foreign values and closing: on whole nodes within this process.
+// Tests many callers that contend for one lock or key, values from other writers, and closing the client. The
+// nodes are real and run in this process.
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { type Cache, connect, type EmbeddedNode } from "../../src/index.ts";
@@ -36,7 +37,7 @@ describe("cache.lock", () => {
         await using _lock = await clients[index % count]!.lock(name, { wait: "2m" });
         served.push(index);
       });
-      // Behind each client's request for the lock, on the same connection.
+      // This read follows each client's lock request on the same connection, so the waiters are now queued.
       await Promise.all(clients.map((cache) => cache.has(`lock:${name}`)));
       await first.release();
       await Promise.all(waiters);
@@ -101,7 +102,7 @@ describe("cache.transaction", () => {
     );
 
     expect(await cache.get("contended")).toBe(250);
-    // A few more, for commits that a stalled node makes the client repeat.
+    // Allow a few extra runs, because the client repeats a commit when a node stalls.
     expect(runs).toBeLessThan(2.1 * 250);
   }, 60_000);
 

@@ -1,5 +1,5 @@
-// `createCache` as applications are run: the README's first example under `node`, `node --watch` and
-// `node:cluster`, and embedded nodes through reloads and signals. test/adapters runs the example under PM2.
+// Tests `createCache` in real applications: the README's first example under `node`, `node --watch` and
+// `node:cluster`, and embedded nodes during reloads and signals. test/adapters runs the example under PM2.
 
 import { spawnSync } from "node:child_process";
 import { get } from "node:http";
@@ -18,7 +18,9 @@ describe.concurrent("The README's first example", () => {
     app.write("workers.js", WORKERS);
     const [port] = await findFreePorts(1);
     const start = () => app.start(args, { PORT: String(port) });
-    /** Each request has its own connection, so that `node:cluster` spreads them. Retries until it counts. */
+    /**
+     * Returns the visit count, retrying on errors. Each request opens a connection, so all workers get some.
+     */
     const visit = () =>
       vi.waitFor(async () => {
         const body = await new Promise<string>((resolve, reject) => {
@@ -126,7 +128,7 @@ describe.concurrent("With RINGHOLD_JOIN, createCache", () => {
       OPTIONS: JSON.stringify({ connectTimeout: 500, node: { readyTimeout: 500 } }),
     };
 
-    // One replacement for two missing nodes does not end the outage before `deadGrace`.
+    // Two nodes are missing, so one replacement cannot restore a majority before `deadGrace` has passed.
     const first = await app.repl(impatient);
 
     expect(await first.run('cache.set("key", 1, { timeout: 500 })')).toMatch(/^ERR_/);

@@ -216,6 +216,6 @@ test("startNode in cluster workers fails on a shared port, and warns of a separa
       expect.stringContaining("use createCache()"),
       expect.stringContaining("ringhold://"),
     ]);
-  // Three of the four nodes on port 0 have started.
+  // Four nodes asked for port 0, and three of them started. Each of those prints the warning.
   await vi.waitFor(() => expect(primary.output.match(/RingholdWarning: This worker/g)).toHaveLength(3));
 });

@@ -1,4 +1,4 @@
-// The page at `/` in a real browser, as people see it: Debian's `chromium`, where there is one.
+// Tests the dashboard at `/` in a real browser. It uses Debian's `chromium`, if that is installed.
 
 import { writeFileSync } from "node:fs";
 import { type Browser, chromium, type Page } from "playwright-core";
@@ -13,7 +13,7 @@ const hasBrowser = await hasProgram("chromium", ["--version"]);
 if (!hasBrowser)
   console.warn("No chromium here: the page is not tested in a browser (apt-get install chromium)");
 
-/** It talks to nobody but the page's node. */
+/** Flags that keep the browser from contacting any host but the node under test. */
 const QUIET = ["--disable-quic", "--no-first-run", "--disable-background-networking"];
 const ALONE = ["--disable-component-update", "--disable-sync"];
 const MARKUP = "<img src=x onerror=document.title='taken'><script>document.title='taken'</script>";
@@ -34,11 +34,11 @@ afterEach(() => folder.remove());
 
 interface Opening {
   readonly login?: { readonly username: string; readonly password: string };
-  /** What the page is told in place of what the node says. */
+  /** Modifies the node's cluster report before the page receives it. */
   readonly report?: (report: ClusterReport) => ClusterReport;
 }
 
-/** The cluster as if it had a thousand members, of which the last is dead. */
+/** Expands a cluster report to a thousand members, of which the last is dead. */
 function asThousand(report: ClusterReport): ClusterReport {
   const [member] = report.members;
   const members = Array.from({ length: 1000 }, (_, index) => {
@@ -48,7 +48,7 @@ function asThousand(report: ClusterReport): ClusterReport {
   return { ...report, members };
 }
 
-/** What went wrong in the page, and whom it asked besides its node. */
+/** Opens the dashboard, and collects the page's errors and its requests to other hosts in `problems`. */
 async function open(address: string, { login, report }: Opening = {}) {
   const problems: string[] = [];
   const context = await browser.newContext({ ...(login && { httpCredentials: login }) });
@@ -114,7 +114,7 @@ describe.runIf(hasBrowser)("The page", () => {
   test("tells the truth when three of five nodes are killed, and follows the recovery", async () => {
     await folder.run("start", "--nodes", "5", "--port", "0", "--memory", "16mb", "--detach");
     const cluster = folder.open();
-    // The second survivor does not found the new cluster: it discards its own and joins.
+    // Use the second survivor, which discards its own state and joins the new cluster instead of founding it.
     const { address } = cluster.nodes()[1]!;
     const { page, problems } = await open(address);
     const shows = (selector: string, hasText: string | RegExp) =>
@@ -136,7 +136,7 @@ describe.runIf(hasBrowser)("The page", () => {
     await shows("#ring-note", /^0 of 16,384 slots/);
     await shows("#journal li", "node-2 sees an outage");
     expect(await metrics()).toContain("\nringhold_slots_unavailable 16384\n");
-    // A key with two surviving replicas can be written until the survivors' view lease has ended.
+    // Writes to a key with two surviving replicas succeed until the survivors' membership lease expires.
     const refused = () => expect(cache.set("refused", 1, { timeout: 2_000 })).rejects.toThrow();
     await vi.waitFor(refused, { timeout: 30_000 });
     await shows("figure[data-fault]", "Failed calls");
@@ -168,7 +168,7 @@ describe.runIf(hasBrowser)("The page", () => {
 
     await page.locator("#advice a", { hasText: "node-2" }).click();
     await page.waitForURL(`http://${second!.address}/`);
-    // The survivor of two goes on alone after a few seconds.
+    // In a two-node cluster, the surviving node continues alone after a few seconds.
     await degree(page, "unsafe");
   });
 

@@ -1,4 +1,4 @@
-// Whole nodes within this process: real cores, real sockets, real time.
+// Tests complete nodes that run in this process, with real sockets and real time.
 
 import { afterEach, describe, expect, test } from "vitest";
 import type { CacheError } from "../../src/base/errors.ts";
@@ -36,7 +36,7 @@ async function start(options: NodeOptions): Promise<RunningServer> {
   return server;
 }
 
-/** `count` nodes in one ring that all see it as safe. */
+/** Starts a cluster of `count` nodes, and waits until all of them report that the replicas are in sync. */
 async function startCluster(count: number, options: NodeOptions = {}): Promise<RunningServer[]> {
   const founder = await start({ name: "n1", ...options });
   const names = Array.from({ length: count - 1 }, (_, index) => `n${index + 2}`);
@@ -54,7 +54,7 @@ function isSafeWith(server: RunningServer, count: number): boolean {
   return isSafe && alive.length === count;
 }
 
-/** Waits for something that the nodes' own timers bring about; the test's time limit bounds it. */
+/** Polls until the condition holds. Only the test's timeout limits the wait. */
 async function until(condition: () => boolean): Promise<void> {
   await new Promise<void>((resolve) => {
     const timer = setInterval(() => {
@@ -70,7 +70,7 @@ interface Asked {
   readonly resolve: (reply: ClientReply) => void;
 }
 
-/** One connection to one node, without any of the client's cleverness: it asks again when a node is busy. */
+/** A minimal client with one connection to one node. Its only logic is to retry when the node is busy. */
 class Caller {
   readonly link: Link;
   readonly #waiting: Map<number, Asked>;
@@ -131,7 +131,7 @@ class Caller {
     }));
   }
 
-  /** The text under the key; `undefined` for a miss. */
+  /** Returns the key's value as text, or `undefined` for a miss. */
   async get(key: string, read: "one" | "quorum" = "one"): Promise<string | undefined> {
     const reply = await this.ask((id) => ({ kind: "get", id, key, read, want: "value", notAfter: 0 }));
     if (reply.kind !== "got") throw new Error(`Unexpected ${JSON.stringify(reply)}`);
@@ -265,7 +265,7 @@ describe("embedded nodes", () => {
 
     expect(plain.code).toMatch(/ERR_PROTOCOL|ERR_UNREACHABLE/);
     expect([unsigned.code, distrusting.code]).toEqual(["ERR_UNAUTHORIZED", "ERR_UNAUTHORIZED"]);
-    // Clients need no certificate of their own, only the authority to trust.
+    // A client needs no certificate of its own. It only has to trust the certificate authority.
     const caller = await Caller.open(address, undefined, { ca: AUTHORITY });
     expect(await caller.set("a", "1")).toMatchObject({ kind: "written" });
     expect((await rejection(Caller.open(address))).code).toMatch(/ERR_PROTOCOL|ERR_UNREACHABLE/);

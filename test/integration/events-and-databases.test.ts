@@ -1,6 +1,6 @@
-// Key events together with databases, long keys, collections, eviction and users. One node reports all keys
-// through one feed, so the order is fixed. A stalled process may cause a gap at any time, so a test repeats
-// its calls on a new node until they were observed without one.
+// Tests key events together with databases, long keys, collections, eviction and users. A single node reports
+// all events, so their order is fixed. A process stall can cause a gap (lost events) at any time, so each
+// test repeats on a new node until it runs without one.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -26,7 +26,7 @@ async function run(redis: RawRedis, ...lines: readonly string[]): Promise<void> 
   for (const line of lines) expect(await redis.ask(line)).not.toMatch(/^-/);
 }
 
-/** Repeats the observation until it contains no gap. */
+/** Repeats `observe` until it reports no gap (lost events). */
 async function withoutGap(observe: (seen: string[]) => Promise<void>): Promise<readonly string[]> {
   for (let attempt = 1; ; attempt++) {
     const seen: string[] = [];
@@ -38,7 +38,7 @@ async function withoutGap(observe: (seen: string[]) => Promise<void>): Promise<r
 interface Actors {
   readonly cache: Cache;
   readonly redis: RawRedis;
-  /** Waits until the event or a gap was reported. */
+  /** Waits until the event arrives, or until a gap shows that events were lost. */
   until(event: string): Promise<void>;
 }
 
@@ -46,7 +46,9 @@ function waiterOn(seen: readonly string[]): Actors["until"] {
   return (event) => vi.waitFor(() => expect(seen.includes(event) || seen.includes("gap"), event).toBe(true));
 }
 
-/** The events that an SDK watcher of all keys gets during the calls, without immediate repeats. */
+/**
+ * Returns the events that an SDK watcher of all keys receives during the calls, minus adjacent duplicates.
+ */
 function watched(
   calls: (actors: Actors) => Promise<void>,
   options?: NodeOptions,
@@ -66,7 +68,7 @@ function watched(
   });
 }
 
-/** The notifications during the calls, each as its channel and message, with "LONG" for the long key. */
+/** Returns the channel and message of each notification during the calls. The long key appears as "LONG". */
 function notified(
   patterns: string,
   calls: (actors: Omit<Actors, "cache">) => Promise<void>,
@@ -90,7 +92,7 @@ function notified(
 test("watch reports neither long keys nor the writes and flushes of other databases", async () => {
   const events = await watched(async ({ cache, redis, until }) => {
     await run(redis, "set a 0", `set ${LONG} 0`, `del ${LONG}`, "select 1", "set a 1", "set b 1", "flushdb");
-    // The write makes the node remove the flushed value, if the sweep has not yet.
+    // This write removes the flushed value, unless the background cleanup has already done so.
     await run(redis, "set a 2");
     await cache.set("end", 1);
     await until("set end");

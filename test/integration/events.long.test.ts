@@ -1,4 +1,4 @@
-// A subscription while its node's process is killed, so that the node cannot close anything in order.
+// Tests a subscription whose node is killed, so that the node cannot close the connection cleanly.
 
 import { afterEach, expect, test, vi } from "vitest";
 import { withLocalSession } from "../../cluster/local-session.ts";
@@ -8,12 +8,12 @@ import { closeDialled, closedLater } from "../support/redis-nodes.ts";
 
 afterEach(closeDialled);
 
-/** The node that has the subscription. It need not be the channel's first replica, if that was slow. */
+/** Finds the node that holds the subscription. It is the channel's first replica, unless that was slow. */
 async function subscribedNode(cluster: LocalCluster, channel: string): Promise<string> {
   const names: string[] = [];
   for (const { name, redisAddress } of cluster.nodes()) {
     const redis = closedLater(await RawRedis.open(redisAddress!));
-    // PUBLISH counts the receivers on its own node.
+    // PUBLISH counts only the subscribers on the node that receives the command.
     if ((await redis.ask(`publish ${channel} probe`)) === ":1\r\n") names.push(name);
   }
   expect(names).toHaveLength(1);
@@ -31,7 +31,7 @@ test("a subscription reports a gap and continues after its node is killed", asyn
     })();
     await subscription.ready;
 
-    // A node keeps an abandoned subscription for up to 30 s.
+    // Wait until only one node has the subscription. An abandoned one can remain for up to 30 s.
     await cluster.kill(await vi.waitFor(() => subscribedNode(cluster, "news"), { timeout: 60_000 }));
 
     await vi.waitFor(async () => {

@@ -1,5 +1,5 @@
-// Key events and pub/sub on three real nodes, through the SDK and the Redis port. A stalled process may cause
-// a gap at any time, so a test repeats its calls until they were observed without one.
+// Tests key events and pub/sub on three real nodes, through the SDK and the Redis port. A process stall can
+// cause a gap (lost events) at any time, so each test repeats its calls until it sees no gap.
 
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { type Cache, connect, type EmbeddedNode, type EventStream } from "../../src/index.ts";
@@ -20,7 +20,7 @@ afterAll(async () => {
   await stopNodes();
 });
 
-/** Runs the calls in a new view, and returns the events up to the key `end`, without a key's repeats. */
+/** Runs the calls under a new key prefix. Returns the events up to the key `end`, without duplicates. */
 async function eventsOf(calls: (view: Cache) => Promise<unknown>, last = "set end"): Promise<string[]> {
   for (;;) {
     const view = cache.view(`{v${++viewCount}}`);

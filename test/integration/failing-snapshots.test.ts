@@ -1,4 +1,4 @@
-// A node whose snapshots fail says so everywhere that an operator looks.
+// A node whose snapshots fail must report that in every place that operators check.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

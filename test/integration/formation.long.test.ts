@@ -1,5 +1,5 @@
-// Programs that are all configured alike, as instances of one deployment are: they found their cluster
-// together, and again after all of them were killed.
+// Tests programs with identical configuration, like the instances of one deployment. They must form a single
+// cluster, and do so again after all of them were killed.
 //
 // @module-tag soak
 
@@ -19,7 +19,7 @@ interface Status {
 
 const addressOf = (port: number) => `127.0.0.1:${port}`;
 
-/** Each is told all addresses, its own included. */
+/** Starts a program on each port in `which`. Each gets all addresses as seeds, including its own. */
 function startAlike(ports: readonly number[], which = ports): Program[] {
   const join = ports.map(addressOf);
   return which.map((port) => new Program({ listen: addressOf(port), join, logLevel: "info" }));
@@ -30,12 +30,12 @@ async function statusOf(port: number): Promise<Status> {
   return (await answer.json()) as Status;
 }
 
-/** The one cluster that all are in. @throws {Error} when they are in several */
+/** Returns the ID of the cluster that all nodes belong to. @throws {Error} if they are in several clusters */
 async function clusterOf(ports: readonly number[]): Promise<string> {
   const statuses = () => Promise.all(ports.map(statusOf));
   const ids = new Set((await statuses()).map(({ genesisId }) => genesisId));
   if (ids.size !== 1) throw new Error(`They are in ${ids.size} clusters`);
-  // The others hear a moment later that the last one is active.
+  // The other nodes learn a little later that the last node has become active.
   await vi.waitFor(async () => {
     for (const { members } of await statuses())
       expect(members.filter(({ ringState }) => ringState === "active")).toHaveLength(ports.length);
@@ -50,7 +50,7 @@ test("programs that are told to join each other found one cluster, and one more 
   const first = await clusterOf(ports);
 
   await Promise.all(programs.map((program) => program.end("SIGKILL")));
-  // A minority comes first, and waits: the others may be merely cut off.
+  // One node of three starts first. It must wait, because the others might only be unreachable.
   const [early] = startAlike(ports, ports.slice(0, 1));
   await waitFor(() => early!.output.includes("waiting for these nodes"), {
     what: "the first to say that it waits",
@@ -71,7 +71,7 @@ test("a program that is killed comes back into the cluster of the others, which 
   await Promise.all(programs.map((program) => program.ready()));
   const first = await clusterOf(ports);
 
-  // The founder has the lowest address: the one that would found a cluster again.
+  // Kill two nodes, including the one with the lowest address, which would be the one to found a new cluster.
   for (const index of [0, 1]) await programs[index]!.end("SIGKILL");
   const again = startAlike(ports, ports.slice(0, 2));
   await Promise.all(again.map((program) => program.ready()));

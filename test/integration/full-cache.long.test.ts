@@ -1,4 +1,4 @@
-// A full cache on whole nodes within this process: what is in use or pinned stays, on every replica.
+// Tests eviction on real nodes in this process: entries that are in use or pinned stay on every replica.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -38,7 +38,7 @@ afterAll(async () => {
 const keysOf = (prefix: string, count = 20) =>
   Array.from({ length: count }, (_, index) => `${prefix}:${index}`);
 
-/** Writes so many times the memory, in values that are read once: both queues of the stores turn. */
+/** Writes `times` the memory limit. Each value is read once, so that both eviction queues are cycled. */
 async function fill(times: number, between: () => Promise<unknown> = async () => {}): Promise<void> {
   for (let bytes = 0; bytes < times * MEMORY_BYTES; bytes += 20 * FILLER.length) {
     const keys = keysOf(`filler${fillers++}`);
@@ -48,7 +48,7 @@ async function fill(times: number, between: () => Promise<unknown> = async () =>
   }
 }
 
-/** At most 2 MB a second, so that the memory lasts for longer than a near cache takes to report a use. */
+/** Limits writes to 2 MB/s, so that a near cache can report its reads before their entries are evicted. */
 const pace = () => new Promise((resolve) => setTimeout(resolve, 40));
 
 describe("A full cache", () => {
@@ -98,7 +98,7 @@ describe("A full cache", () => {
     await pinned.increment("balance", 10);
     const keys = keysOf("value", 1_500);
 
-    // Load shedding may reject part of such a burst before the quota is asked.
+    // Retry on overload: load shedding may reject part of this burst before the pinned quota is checked.
     const set = (key: string): Promise<unknown> =>
       pinned.set(key, FILLER).catch(async (error) => {
         if (error.code !== "ERR_OVERLOADED") return error;

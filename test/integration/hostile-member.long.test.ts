@@ -1,6 +1,6 @@
-// A member of a real cluster that holds the secret and forges: a whole node whose core says, besides what it
-// should, what no member in order can say. The others refuse it, stop hearing it, and serve as before; their
-// state and their clocks do not move.
+// Tests a cluster member that knows the secret and sends forged messages, which no correct member could send.
+// The other nodes must reject the messages, quarantine the sender and keep serving. Their state and clocks
+// must not change.
 
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { slotOfKey } from "../../src/base/hash.ts";
@@ -28,7 +28,7 @@ afterEach(async () => {
 const common = { listen: "127.0.0.1:0", memory: "32mb", secret: SECRET } as const;
 type Forged = { path: "peer"; message: PeerMessage } | { path: "gossip"; message: GossipMessage };
 
-/** A node that is in order until it is told what to say to everybody. */
+/** A node that behaves correctly until the test gives it forged messages to send to all members. */
 class HostileNode {
   #core: NodeCore | undefined;
   #said: readonly Forged[] = [];
@@ -46,7 +46,7 @@ class HostileNode {
     nodes.push(server);
   }
 
-  /** With its next step. */
+  /** Sends the forged messages the next time that the node's state machine runs. */
   say(forged: readonly Forged[]): void {
     this.#said = forged;
   }
@@ -118,7 +118,7 @@ async function startCluster(): Promise<{
   return { honest, hostile, told };
 }
 
-/** What an honest node believes of the honest ones. */
+/** Returns an honest node's view of the ring and of the other honest members. */
 function beliefs(node: EmbeddedNode): unknown {
   const { members, ringId } = node.status();
   return { ringId, members: members.filter(({ id }) => id !== EVIL) };
@@ -135,7 +135,7 @@ describe("A member of a real cluster that holds the secret and forges", () => {
     const victim = members.find(({ id }) => id === "n2")!;
     const nextYear = Date.now() + 31_536_000_000;
 
-    // What is asked of the hostile one itself is in its hands. Keys that an honest one is first for are not.
+    // Use only keys whose first replica is honest, because the hostile node controls its own replies.
     const keys: string[] = [];
     for (let index = 0; keys.length < 100; index++) {
       const { replicas } = cache.locate(`key:${index}`);

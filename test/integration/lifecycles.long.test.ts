@@ -17,7 +17,7 @@ describe.skipIf(process.platform !== "linux")("An application with embedded node
     expect(safetyViolations(await LIFECYCLES[name]({ overrides }))).toEqual([]);
   };
 
-  // These mostly wait for timers, so they can run side by side.
+  // These tests run concurrently, because they mostly wait for timers.
   test.concurrent.for(SHORT)("keeps the safety goals of %s", keepsSafetyGoals);
 
   test.for(names.filter((name) => !SHORT.includes(name)))(

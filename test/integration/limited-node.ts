@@ -1,4 +1,4 @@
-// A node in a process of its own, for tests of what the system's limits do to it. Prints its address.
+// Runs a node as a separate process, for tests of operating system limits. It prints the node's address.
 
 import { openServer } from "../../src/server/node.ts";
 

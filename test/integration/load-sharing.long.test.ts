@@ -1,4 +1,4 @@
-// What callers of `getOrSet` share, and what ends a load: on whole nodes within this process.
+// Tests how concurrent `getOrSet` callers share a load, and how a load ends, on real nodes in this process.
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type Cache, type CacheOptions, connect, type EmbeddedNode, loaded } from "../../src/index.ts";
@@ -29,7 +29,7 @@ async function client(options: CacheOptions = {}, url = nodes[0]!.url): Promise<
   return cache;
 }
 
-/** A load that ends when the test says so, at the latest with the test. */
+/** Creates a loader that blocks until the test releases it, or until the test ends. */
 function heldLoad<T>(value: T) {
   let finish!: () => void;
   const finished = new Promise<void>((resolve) => {
@@ -225,7 +225,7 @@ test.each(["throws", "finds nothing"])(
     const calls = [one.getOrSet(key, failing).catch(() => {})];
     await first.begun();
     calls.push(...clients.map((cache) => cache.getOrSet(key, others.load)));
-    // Behind each client's claim, on the same connection.
+    // This read follows each client's lease request on the same connection, so all clients are now waiting.
     await Promise.all(clients.map((cache) => cache.has(key)));
 
     first.finish();
@@ -251,7 +251,7 @@ test("counters that a tagged view creates end with the tag", async () => {
 });
 
 test("getOrSet loads by itself after a few requests when no majority can be written", async () => {
-  // The nodes stop without a handover, and a long lease keeps them from being evicted.
+  // The nodes stop without handing over their data, and a long lease prevents their eviction from the ring.
   const three = await startThree({ stopTimeout: 0, membership: { leaseMs: 60_000 } });
   const cache = await client({}, three[0]!.url);
   await Promise.all([three[1]!.stop(), three[2]!.stop()]);

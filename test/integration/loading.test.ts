@@ -1,5 +1,4 @@
-// Loading through the cache and forgetting by tag, on whole nodes within this process: real sockets, real
-// time.
+// Tests read-through loading and invalidation by tag, on real nodes in this process.
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Cache } from "../../src/client/api/cache.ts";
@@ -28,7 +27,7 @@ afterAll(async () => {
   await stopNodes();
 });
 
-/** A source that counts its loads and answers when it is told. */
+/** A fake data source that counts its loads, and answers when the test tells it to. */
 function source() {
   let open!: () => void;
   const opened = new Promise<void>((resolve) => {
@@ -185,7 +184,7 @@ describe("A view", () => {
     await one.set("users", 7);
 
     const before = [await one.get("user:1"), (await one.getEntry("user:2"))?.tags];
-    // A key may be counted twice while a node is leaving, and one has just left.
+    // Retry: a node has just left, and a key can be counted twice while a node is leaving.
     await waitFor(async () => (await view.size()) === 2, { what: "each key to be counted once" });
     await view.clear();
 

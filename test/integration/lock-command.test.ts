@@ -15,7 +15,7 @@ import {
 } from "../../src/io/os-process.ts";
 import { COMMAND } from "../support/ensure-built.ts";
 
-/** Notes SIGTERM and SIGWINCH in files, and works until there is a file `finish`. */
+/** A script that records SIGTERM and SIGWINCH in files, and runs until a file named `finish` exists. */
 const WORKER = `trap 'touch signalled' TERM; trap 'touch resized' WINCH
 echo $$ > pid.part; mv pid.part pid
 until [ -e finish ]; do sleep 0.02; done`;
@@ -112,7 +112,7 @@ test("the children end when ringhold itself is killed", async () => {
   const { child } = lock("sh worker.sh & wait", "--kill-after", "1ms");
   const worker = await runningWorker();
 
-  // A relayed signal shows that ringhold has finished starting the command.
+  // Once ringhold forwards this signal to the command, it has finished starting the command.
   child.kill("SIGWINCH");
   await fileAppears("resized");
 

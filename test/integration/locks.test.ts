@@ -1,4 +1,4 @@
-// Locks and elections on whole nodes within this process, and with holders in processes of their own.
+// Tests locks and leader election on real nodes in this process. Some lock holders are separate processes.
 
 import { spawn } from "node:child_process";
 import { join } from "node:path";
@@ -181,7 +181,7 @@ describe("cache.election", () => {
   });
 });
 
-/** Stores what a program leaves that has just died with the lock. */
+/** Stores the lock entry that a program leaves behind when it dies while holding the lock. */
 async function abandon(name: string): Promise<void> {
   const state = {
     holder: "dead",
@@ -195,7 +195,7 @@ async function abandon(name: string): Promise<void> {
   await one.set(`lock:${name}`, state satisfies LockState);
 }
 
-/** A read of the lock's key follows the client's request for it, on the same connection. */
+/** Waits until the client's lock request is queued, by sending a read after it on the same connection. */
 async function untilQueued(cache: Cache, name: string): Promise<void> {
   await setImmediate();
   await cache.has(`lock:${name}`);

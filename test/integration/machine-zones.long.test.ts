@@ -1,4 +1,4 @@
-// The commands that `ringhold doctor` prints for copies on one machine, run against a real cluster.
+// Runs the commands that `ringhold doctor` suggests when replicas share a machine, against a real cluster.
 
 import { expect, onTestFinished, test } from "vitest";
 import { type EmbeddedNode, startNode } from "../../src/index.ts";
@@ -14,7 +14,7 @@ test.runIf(process.platform === "linux")(
     onTestFinished(async () => void (await Promise.all(nodes.map((node) => node.stop()))));
     for (const [index, host] of [2, 2, 3, 4].entries()) {
       const join = nodes.map((node) => node.status().address);
-      // A zone for each node places copies as a cluster without zones does.
+      // With one zone per node, replicas are placed as in a cluster without zones.
       nodes.push(await startNode({ listen: `127.0.0.${host}:0`, join, zone: `zone-${index}` }));
     }
     const first = nodes[0]!;

@@ -1,9 +1,8 @@
-// The examples of the manual, run as they stand there against a small real cluster. `ts` and `console`
-// examples are run; what needs hosts or files of the reader's own is marked `sh`.
+// Runs the manual's `ts` and `console` examples, as printed, against a small real cluster. Examples that need
+// the reader's own hosts or files are marked `sh`, and are not run.
 //
-// The `ts` examples of a page are one program, until one of them declares or imports a name for the second
-// time: that one begins another. Of a console example the lines after `$` are run, and what stands below them
-// has to be printed.
+// The `ts` examples of a page are joined into one program. An example that declares or imports a name again
+// starts a new program. In a console example, each line after `$` is run, and must print the lines below it.
 
 import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -16,12 +15,12 @@ import { COMMAND, ROOT } from "../support/ensure-built.ts";
 import { allPages, examplesOf, type Page } from "../support/pages.ts";
 import { hasProgram } from "../support/programs.ts";
 
-// The page on security sets up nodes of its own: test/cli/security.long.test.ts runs it. Adapters need the
-// libraries that they serve: test/adapters has them.
+// Pages that are tested elsewhere. test/cli/security.long.test.ts runs the security page, which starts its
+// own nodes. test/adapters runs the adapter examples, which need third-party libraries.
 const ELSEWHERE = ["docs/security.md", "docs/adapters.md"];
 const pages = allPages().filter(({ path }) => !ELSEWHERE.includes(path));
 
-/** Each command is a process; a busy machine takes a second to start one. */
+/** A long timeout: each command starts a process, which can take a second on a busy machine. */
 const PATIENCE_MS = 180_000;
 
 const hasRedisCli = await hasProgram("redis-cli", ["--version"]);
@@ -52,7 +51,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** Runs a program in the folder of the examples, with what tells `ringhold` where this cluster is. */
+/** Runs a program in the examples' folder, with an environment that points `ringhold` at the test cluster. */
 async function run(command: string, ...args: string[]): Promise<{ stdout: string; failure: string }> {
   // With RINGHOLD_URL, `createCache` starts no background process. An example's web server takes a free port.
   const env = {
@@ -67,10 +66,7 @@ async function run(command: string, ...args: string[]): Promise<{ stdout: string
   );
 }
 
-/**
- * An example's text with the addresses of this cluster's nodes; nodes that the example starts take free
- * ports.
- */
+/** Rewrites an example to use the test cluster's addresses, and free ports for the nodes that it starts. */
 function here(text: string): string {
   const nodes = cluster.nodes();
   return text
@@ -81,14 +77,14 @@ function here(text: string): string {
     .replaceAll("redis-cli", `redis-cli -p ${nodes[0]!.redisAddress!.split(":")[1]}`);
 }
 
-/** The names that a program imports and declares for all that follows. */
+/** Returns the names that a program imports or declares at its top level. */
 function namesIn(text: string): readonly string[] {
   const imported = [...text.matchAll(/^import \{([^}]*)\}/gm)].flatMap(([, names]) => names!.split(","));
   const declared = [...text.matchAll(/^(?:async )?(?:const|let|function|class) (\w+)/gm)];
   return [...imported, ...declared.map(([, name]) => name!)].map((name) => name.trim());
 }
 
-/** The page's programs: file names with their texts. */
+/** Returns the page's programs as pairs of file name and source text. */
 function programsOf(page: Page): readonly (readonly [name: string, text: string])[] {
   const programs: string[] = [];
   for (const { language, text, line } of examplesOf(page)) {
@@ -104,7 +100,7 @@ function programsOf(page: Page): readonly (readonly [name: string, text: string]
 }
 
 describe("The manual's commands", () => {
-  /** What works anywhere: `npm run` and the like are only looked up (test/docs/links.test.ts). */
+  /** Commands such as `npm run` are not run here. test/docs/links.test.ts checks that they exist. */
   const LOOKED_UP = /^(npm|npx (tsx|vitest)) /;
   const RUN = /^(npx ringhold|ringhold|redis-cli|curl) /;
 
@@ -147,7 +143,7 @@ describe("The manual's commands", () => {
   );
 });
 
-// After the commands: some start nodes, which are missed for a while when the programs have ended.
+// These run after the console commands: some programs add nodes, whose exit degrades the cluster for a while.
 describe("The manual's programs", () => {
   test(
     "compile and run",
@@ -168,7 +164,7 @@ describe("The manual's programs", () => {
       const [compiler, runner] = ["tsc", "tsx"].map((name) => join(ROOT, "node_modules", ".bin", name));
       expect(programs.length).toBeGreaterThan(4);
       expect((await run(compiler!, "-p", ".", "--noEmit")).failure).toBe("");
-      // A call of an example has a second, which is not always enough on a busy machine.
+      // Retry, because the examples' one-second call timeout is sometimes too short on a busy machine.
       const runs = async () => expect((await run(runner!, "all.mts")).failure).toBe("");
       await vi.waitFor(runs, { timeout: PATIENCE_MS / 2 });
     },

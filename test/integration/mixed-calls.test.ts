@@ -1,5 +1,5 @@
-// Every way to write a key after every other one, on three nodes that are well, against a Map. Conditions,
-// tags, loads, transactions and clears have tests of their own; this one is about what they do to each other.
+// Runs every kind of write after every other kind on three healthy nodes, and compares the results with a
+// Map. This tests how conditional writes, tags, loads, transactions and clears interact.
 
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -12,7 +12,7 @@ interface Kept {
   readonly tags: string[];
 }
 
-/** One call: its key, what the Map holds there, and what is to be written. */
+/** The input of one call: the key, the key's current value in the model, and the value to write. */
 interface Step {
   readonly key: string;
   readonly held: Kept | undefined;

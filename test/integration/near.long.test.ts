@@ -1,5 +1,5 @@
-// The promise of near values on real processes: none is older than allowed by the test's own clock, whatever
-// happens to the nodes.
+// Tests the near cache's staleness bound on real processes. No value may be older than allowed, measured by
+// the test's own clock, whatever happens to the nodes.
 
 import { expect, test } from "vitest";
 import { callAtRate } from "../../bench/lib/call-at-rate.ts";
@@ -13,14 +13,14 @@ const WRITES_A_SECOND = 250;
 const READS_A_SECOND = 500;
 const RUN_MS = 9_000;
 
-/** For each key, when each of its numbers was acknowledged; the numbers count from 0. */
+/** Each key is written with the numbers 0, 1, 2 and so on. This records when each write was acknowledged. */
 class Written {
   readonly #sinceMs = Array.from({ length: KEYS }, () => [0]);
   readonly #open = new Set<number>();
   readonly failures: string[] = [];
   acknowledged = 0;
 
-  /** Writes the next number of a key, unless a write of it is under way. */
+  /** Writes the key's next number, unless a write to that key is in flight. */
   async write(cache: Cache, key: number): Promise<void> {
     if (this.#open.has(key)) return;
     this.#open.add(key);
@@ -38,7 +38,7 @@ class Written {
     }
   }
 
-  /** Reads a key, and holds the answer to what had been acknowledged when the read began. */
+  /** Reads a key, and checks the value against the writes that were acknowledged before the read began. */
   async read(cache: Cache, key: number): Promise<void> {
     const begunMs = performance.now();
     try {
@@ -53,19 +53,21 @@ class Written {
     }
   }
 
-  /** A call that the cache fails returns no stale value, so only other errors count. */
+  /** Records unexpected errors. A CacheError is allowed, because a failed call returns no stale value. */
   #failed(error: unknown): void {
     if (!(error instanceof CacheError)) this.failures.push(String(error));
   }
 
-  /** By how many milliseconds the answer to a read that began at `begunMs` was too old; 0 for not at all. */
+  /**
+   * Returns by how many ms a read that began at `begunMs` exceeded the staleness bound, or 0 if it did not.
+   */
   #excessMs(key: number, number: number, begunMs: number): number {
     const replacedMs = Math.min(...this.#sinceMs[key]!.slice(number + 1), Number.POSITIVE_INFINITY);
     return Math.max(0, begunMs - STALE_MS - replacedMs);
   }
 }
 
-/** Nodes that have just started run cold code, and would refuse calls at this rate. */
+/** Warms up the JIT compiler. Nodes that have just started would shed load at the test's call rate. */
 async function warmUp(cache: Cache): Promise<void> {
   const keys = Array.from({ length: KEYS }, (_, key) => `warm:${key}`);
   for (let index = 0; index < 20 * KEYS; index += 25) {
@@ -112,7 +114,7 @@ test("ten clients read nothing older than allowed while a node is paused and ano
 
     expect(broken.failed).toEqual({});
     expect(written.failures.slice(0, 10)).toEqual([]);
-    // Without writes and near cache hits, no read could have been stale.
+    // Make sure that the test proved something: a stale read needs both writes and near cache hits.
     expect(written.acknowledged).toBeGreaterThan(0);
     expect(hits).toBeGreaterThan(0);
   });

@@ -31,7 +31,7 @@ async function openNearest(): Promise<Cache> {
   return cache;
 }
 
-/** Whether the call settles before the event loop turns, which no socket allows. */
+/** Whether the call settles within the current event loop turn, which shows that it used no socket. */
 function isInProcess(call: Promise<unknown>): Promise<boolean> {
   return Promise.race([call.then(() => true), new Promise<boolean>((done) => setImmediate(done, false))]);
 }

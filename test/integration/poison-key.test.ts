@@ -1,4 +1,5 @@
-// A key that is no UTF-8, sent in a column: what it does to the node, to its clients, and to the other nodes.
+// Sends a key that is invalid UTF-8 in a batched (columnar) frame, and checks the effect on the node, its
+// clients and the other nodes.
 
 import { afterEach, expect, test, vi } from "vitest";
 import type { Message } from "../../src/core/messages/message.ts";
@@ -10,7 +11,7 @@ import { closeAll, connectGreeted, type RawSocket } from "../io/link-fixture.ts"
 import { expectListed } from "../support/listed.ts";
 
 const nodes: EmbeddedNode[] = [];
-/** Why links between nodes were closed. */
+/** The reasons for which connections between nodes were closed. */
 const closed: unknown[] = [];
 const nothing = () => {};
 const logger = {
@@ -37,8 +38,8 @@ async function start(name: string, join?: string): Promise<EmbeddedNode> {
 }
 
 /**
- * Sends a message in which each byte of the key is no UTF-8: read leniently 600 of them would be a text of
- * 1,800 bytes.
+ * Sends a message with every `~` of its key replaced by 0xff, which is invalid UTF-8. A lenient decoder would
+ * turn 600 such bytes into 1,800 bytes of replacement characters.
  */
 async function say(node: EmbeddedNode, message: Message): Promise<RawSocket> {
   const identity = clientIdentity({ clusterName: "ringhold", clientId: 77 });

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Cache, connect, type EmbeddedNode, startNode } from "../../src/index.ts";
 
 const ROWS = Array.from({ length: 100 }, (_, id) => ({ id, aLongPropertyName: true, at: new Date(id) }));
-/** Enough for the rows as records, and too little for them as maps. */
+/** The test's rows fit within this limit when encoded as records, but not when encoded as maps. */
 const VALUE_BYTES_MAX = 2_048;
 
 let node: EmbeddedNode;

@@ -1,5 +1,5 @@
-// The Redis server with real clients against real processes: two clusters of three nodes, one that looks like
-// single servers and one that looks like a Redis Cluster.
+// Tests real Redis clients against two clusters of three node processes. In one cluster, each node looks like
+// a standalone Redis server. The other cluster looks like a Redis Cluster.
 
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -24,7 +24,7 @@ function redisAddresses(cluster: LocalCluster): string[] {
   return cluster.nodes().map(({ redisAddress }) => redisAddress!);
 }
 
-/** Asks again and again: an error or a wrong value is for now. */
+/** Retries `ask` until `isGood` accepts its result. Errors and wrong values are treated as temporary. */
 function eventually<T>(ask: () => Promise<T>, isGood: (value: T) => boolean, what: string): Promise<T> {
   const look = async (): Promise<T> => {
     const value = await Promise.race([ask(), refusalAfter(3_000, what)]);
@@ -34,7 +34,7 @@ function eventually<T>(ask: () => Promise<T>, isGood: (value: T) => boolean, wha
   return vi.waitFor(look, { timeout: 15_000, interval: 20 });
 }
 
-/** The limit of one try: a client may sit on a call whose node is gone, and that is no answer either. */
+/** Rejects after `ms`. This limits one attempt, because a client may hang on a call whose node is gone. */
 function refusalAfter(ms: number, what: string): Promise<never> {
   return new Promise((_resolve, reject) => {
     setTimeout(() => reject(new Error(`No answer for ${ms} ms: ${what}`)), ms).unref();
@@ -43,7 +43,7 @@ function refusalAfter(ms: number, what: string): Promise<never> {
 
 const hasCli = await hasProgram("redis-cli", ["--version"]);
 const hasBenchmark = await hasProgram("redis-benchmark", ["--version"]);
-// Debian's package serves Debian's Python, which need not be the first on the path.
+// Debian's Redis package is installed for Debian's own Python, which may not be the first on the PATH.
 const python = (await hasProgram("python3", ["-c", "import redis"])) ? "python3" : "/usr/bin/python3";
 const hasPython = await hasProgram(python, ["-c", "import redis"]);
 if (!hasCli) console.warn("redis-cli is missing (apt-get install redis-tools): its tests are skipped");
@@ -99,7 +99,7 @@ describe.each([
     const received: string[] = [];
     await client.subscribe("news", (message) => received.push(message));
     const others = CLIENT_KINDS.filter((other) => other.name === "ioredis 6");
-    // Through the last node's Redis port: another one than that of a client of one server.
+    // Publish through the last node, because standalone clients are connected to the first.
     const publisher = await others[0]!.connect(redisAddresses(cluster).slice(-1));
     try {
       await eventually(
@@ -142,7 +142,7 @@ describe.each([
     expect(await cli(...mode, "set", "cli", "1", "EX", "100")).toBe("OK");
     expect(await cli(...mode, "-3", "get", "cli")).toBe("1");
     expect(await cli(...mode, "mget", "cli", "none")).toBe("1");
-    // As in any cluster, a node lists the keys of its own slots.
+    // As in Redis Cluster, a node in cluster mode lists only the keys of its own hash slots.
     if (!isCluster) expect(await cli("--scan", "--pattern", "cli*")).toBe("cli");
     expect(await cli("dbsize")).toMatch(/^\d+$/);
     expect(await cli("command", "docs", "get")).toContain("summary");
@@ -199,7 +199,7 @@ ${isCluster ? "" : 's = r.pubsub(); s.subscribe("c"); s.get_message(timeout=2); 
   test("goes on when a node is killed", async () => {
     const all = await Promise.all(kinds.map(clientOf));
     await Promise.all(all.map((client, index) => client.set(`survivor-${index}`, "here")));
-    // A client of one server comes back when its server does; one of a cluster goes on with the others.
+    // A standalone client recovers when its node returns. A cluster client continues with the other nodes.
     const victim = isCluster ? cluster.nodes()[NODES - 1]! : cluster.nodes()[0]!;
     await cluster.kill(victim.name);
     if (!isCluster) await cluster.restart(victim.name);
@@ -214,8 +214,8 @@ ${isCluster ? "" : 's = r.pubsub(); s.subscribe("c"); s.get_message(timeout=2); 
       const isSet = () => client.set(`after-${index}`, "1");
       await eventually(isSet, () => true, `${name} to write again`);
     };
-    // node-redis 5 does not ask anew who is there: calls for a node that is gone wait until that one is back,
-    // in any cluster.
+    // node-redis 5 does not refresh the cluster topology, so its calls to a dead node wait until that node
+    // returns. The same happens with a real Redis Cluster.
     const needsTheNode = (index: number) => kinds[index]!.name === "node-redis 5 as a cluster";
     await Promise.all(all.map((client, index) => (needsTheNode(index) ? undefined : goesOn(client, index))));
     if (!isCluster) return;

@@ -1,22 +1,21 @@
-// The Redis clients of the test matrix behind one small interface, so that every one of them is asked the
-// same.
+// Wraps several Redis client libraries in one small interface, so that the same tests run on all of them.
 
 import { Redis as IoRedis5 } from "ioredis5";
 import { Redis as IoRedis6 } from "ioredis6";
 import * as redis5 from "redis5";
 import * as redis6 from "redis6";
 
-/** What every client must do. */
+/** The operations that the tests need from each Redis client library. */
 export interface TestClient {
   set(key: string, value: string, ttlMs?: number): Promise<unknown>;
   get(key: string): Promise<string | null>;
   ttlMs(key: string): Promise<number>;
   mget(keys: readonly string[]): Promise<readonly (string | null)[]>;
-  /** INCR of the key so many times in one pipeline; the replies. */
+  /** Sends INCR for the key `times` times in one pipeline, and returns the replies. */
   pipeline(key: string, times: number): Promise<readonly unknown[]>;
-  /** All keys that match, through SCAN. */
+  /** Returns all keys that match the pattern, using SCAN. */
   scan(pattern: string): Promise<readonly string[]>;
-  /** Subscribes; resolves once confirmed. */
+  /** Subscribes to the channel, and resolves once the server has confirmed it. */
   subscribe(channel: string, onMessage: (message: string) => void): Promise<void>;
   publish(channel: string, message: string): Promise<unknown>;
   close(): Promise<void>;
@@ -24,7 +23,7 @@ export interface TestClient {
 
 export interface ClientKind {
   readonly name: string;
-  /** @param addresses `host:port` of the nodes' Redis ports: a client of one server takes the first. */
+  /** @param addresses The `host:port` of each node's Redis port. A standalone client uses the first. */
   connect(addresses: readonly string[]): Promise<TestClient>;
   readonly isCluster: boolean;
 }
@@ -202,7 +201,7 @@ async function nodeRedisCluster(module: NodeRedisModule, addresses: readonly str
 const as6 = (module: unknown) => module as NodeRedisModule;
 const asIo6 = (module: unknown) => module as IoRedisModule;
 
-/** Every client of the matrix that is written in JavaScript. */
+/** All JavaScript Redis clients that the tests cover. */
 export const CLIENT_KINDS: readonly ClientKind[] = [
   { name: "ioredis 5", isCluster: false, connect: (at) => ioredisStandalone(asIo6(IoRedis5), at) },
   { name: "ioredis 6", isCluster: false, connect: (at) => ioredisStandalone(IoRedis6, at) },

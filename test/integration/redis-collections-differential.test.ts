@@ -1,6 +1,6 @@
-// Random hash, set and sorted set commands, in several databases and on long keys too, get the same replies
-// from a node as from a real server: the one that VALKEY_SERVER names, or else valkey-server or redis-server.
-// SEED and COMMANDS choose other or longer runs.
+// Sends random hash, set and sorted set commands to a node and to a real server, and expects the same
+// replies. The commands use several databases and long keys. The real server is VALKEY_SERVER, or else
+// valkey-server or redis-server. Set SEED and COMMANDS for different or longer runs.
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { Prng } from "../../src/base/prng.ts";

@@ -24,16 +24,16 @@ const STEPS = Number(process.env.STEPS ?? 250);
 const DATABASES = ["0", "1", "2", "15"];
 const KEYS = [
   ...["a", "b", "{tag}c", "é"],
-  // These fit into the core's limit in database 0 only, and in no database.
+  // The first key fits the 1,024-byte key limit only in database 0, and the second in no database.
   ...["k".repeat(1_024), "k".repeat(1_025)],
   ...["a", "b"].map((last) => `${"SELECT ".repeat(700)}${last}`),
-  // Its 256th character is half of a pair.
+  // Shortening this key to 256 UTF-16 code units would split a surrogate pair.
   `x${"😀".repeat(300)}`,
-  // Has the form of a shortened key.
+  // This key looks like the shortened form in which a node stores long keys.
   `${"k".repeat(256)}\0#${"A".repeat(43)}`,
 ];
 const PATTERNS = ["*", "a", "k*", "SELECT *b", `${"SELECT ".repeat(100)}*`, "x😀*"];
-/** Uses a key that it does not declare, and leaves its database. */
+/** A Lua script that uses an undeclared key, and switches to another database. */
 const SCRIPT = `local old = redis.call('get', KEYS[1])
 redis.call('select', ARGV[1])
 redis.call('set', ARGV[2], old or 'none')
@@ -41,7 +41,7 @@ return {KEYS[1], old, redis.call('exists', KEYS[1])}`;
 
 type Words = readonly string[];
 
-/** The same connection to the real server and to a node. */
+/** A pair of connections that receive the same commands: one to the real server, and one to a node. */
 interface Twin {
   readonly real: RawRedis;
   readonly node: RawRedis;
@@ -94,7 +94,7 @@ async function runStep(random: Prng, twins: readonly Twin[]): Promise<void> {
   } else await compare(twin, keyCommand(random));
 }
 
-/** Sends the transaction and one more command in one write, so that the node parses them ahead. */
+/** Sends a transaction and one more command in a single write, so that the node parses them all up front. */
 async function runTransaction(random: Prng, twin: Twin): Promise<void> {
   const queued = Array.from({ length: 4 }, () =>
     random.float() < 0.3 ? ["select", pick(random, DATABASES)] : keyCommand(random),

@@ -1,5 +1,5 @@
-// Numbered databases and long keys where Redis has nothing to compare with: the SDK, users, client-side
-// caching, exports, snapshots and the dashboard. The differential test beside it has the commands.
+// Tests numbered databases and long keys in features that cannot be compared with Redis: the SDK, users,
+// client-side caching, exports, snapshots and the dashboard. The differential test covers the commands.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -109,8 +109,8 @@ describe("With keys in several databases", () => {
     await expectFilled(nodes[2]!, [0, 15]);
   });
 
-  // After a stall, a node may send a flush or a needless invalidation at any time. So these two tests repeat
-  // their commands until they were observed without one.
+  // After a stall, a node may send a flush or a needless invalidation at any time. These two tests therefore
+  // repeat their commands until neither occurs.
   test("a tracking client hears of its own database's keys, by their whole names", async () => {
     await vi.waitFor(async () => {
       const redis = await inDatabase(nodes[1]!, 1);

@@ -1,5 +1,4 @@
-// `npm run fuzz:redis [-- REQUESTS [SEED]]`: the fuzz of the Redis server at full length, against a node
-// process of its own.
+// `npm run fuzz:redis [-- REQUESTS [SEED]]` runs the full Redis server fuzz test against a new node process.
 
 import { residentBytesOf } from "../../src/io/os-process.ts";
 import { startNodeProcess } from "../../src/local/node-process.ts";
@@ -20,6 +19,6 @@ console.log(
   JSON.stringify({ seed, ...report, growthMb: Math.round(report.growthBytes / 2 ** 20), seconds, hasEnded }),
 );
 node.child.kill("SIGTERM");
-// Entries may fill the 64 MB that the node was given; the rest is the process.
+// The 256 MiB growth limit covers the node's 64 MB of entries, plus the overhead of the process.
 const isGood = report.wrong.length === 0 && !hasEnded && report.growthBytes < 256 * 2 ** 20;
 process.exitCode = isGood ? 0 : 1;

@@ -1,18 +1,17 @@
-// A seeded fuzz of the Redis server: honest requests are mutated (bits, cuts, splices, lengths, arguments)
-// and sent over real sockets, and after each batch an honest request on another connection must be answered
-// rightly. The same seed sends the same bytes.
+// Fuzzes the Redis server by sending mutated requests over real sockets. After each batch, a valid request on
+// another connection must get the correct reply. The same seed sends the same bytes.
 
 import { connect, type Socket } from "node:net";
 import { Prng } from "../../src/base/prng.ts";
 import { COMMANDS } from "../../src/redis/protocol/command-table.ts";
 
-/** What came out. */
+/** The result of a fuzz run. */
 export interface FuzzReport {
   readonly requests: number;
   readonly connections: number;
-  /** Wrong or missing answers to honest requests; must be empty. */
+  /** Wrong or missing replies to valid requests. The run passed if this is empty. */
   readonly wrong: readonly string[];
-  /** Largest resident size of the node's process less that at the start, in bytes; measured by `rss`. */
+  /** The peak growth of the node's resident memory since the start, in bytes, as measured by `rss`. */
   readonly growthBytes: number;
 }
 
@@ -24,11 +23,11 @@ export interface FuzzOptions {
   rss(): number;
 }
 
-/** Requests on one connection. */
+/** The maximum number of requests sent on one connection. */
 const BATCH_MAX = 64;
-/** Connections between two honest requests. */
+/** The number of fuzzed connections between two checks with valid requests. */
 const CONNECTIONS_BETWEEN = 16;
-/** Left alone: they would end what is being tested. */
+/** Commands that the fuzzer does not send, because they would disrupt the test itself. */
 const SPARED = new Set(["flushall", "flushdb", "keys", "subscribe", "psubscribe"]);
 const NAMES = [...COMMANDS.keys()].filter((name) => !SPARED.has(name));
 const EDGES = [
@@ -77,7 +76,8 @@ export async function fuzz({ port, seed, requests, rss }: FuzzOptions): Promise<
   await honest.open();
   while (sent < requests) {
     const parts: Buffer[] = [];
-    // What cannot be parsed ends a connection: it comes last, so that all before it is looked at.
+    // A malformed request closes the connection, so it ends the batch. The node then runs all earlier
+    // requests.
     for (let isLast = false; !isLast && parts.length < BATCH_MAX && sent < requests; sent++) {
       isLast = prng.below(8) === 0;
       parts.push(isLast ? malformed(prng) : odd(prng));
@@ -94,18 +94,18 @@ export async function fuzz({ port, seed, requests, rss }: FuzzOptions): Promise<
   return { requests: sent, connections, wrong, growthBytes };
 }
 
-/** Well-formed, with arguments that mostly fit nothing. */
+/** Returns a well-formed request whose arguments are mostly invalid for its command. */
 function odd(prng: Prng): Buffer {
   const args = [pick(prng, NAMES)];
   for (let count = prng.below(6); count > 0; count--) {
     args.push(prng.below(3) === 0 ? pick(prng, EDGES) : `key:${prng.below(50)}`);
   }
-  // A script runs some of them.
+  // Run one in ten commands from a Lua script.
   if (prng.below(10) === 0) args.unshift("eval", "return redis.pcall(unpack(ARGV))", "0");
   return encode(args.map((arg) => Buffer.from(arg)));
 }
 
-/** Bits turned, cut short, spliced, or with a length that is none. */
+/** Returns a malformed request: with flipped bits, truncated, spliced, or with an invalid length. */
 function malformed(prng: Prng): Buffer {
   const bytes = odd(prng);
   switch (prng.below(4)) {
@@ -133,20 +133,20 @@ function pick<T>(prng: Prng, items: readonly T[]): T {
   return items[prng.below(items.length)]!;
 }
 
-/** Sends on a connection of its own, and waits until that is over. */
+/** Sends the bytes on a new connection, and waits until that connection closes. */
 function send(port: number, bytes: Buffer): Promise<void> {
   return new Promise((resolve) => {
     const socket = connect({ port, host: "127.0.0.1" });
     socket.on("error", () => {});
     socket.on("data", () => {});
     socket.on("close", () => resolve());
-    // All has been taken in, or will never be: nobody waits for the answers of the mutated ones.
+    // Half-close at once. The replies to mutated requests are not checked.
     socket.end(bytes);
     socket.setTimeout(2_000, () => socket.destroy());
   });
 }
 
-/** Asks what it knows the answer to. */
+/** A well-behaved client that sends valid requests, and checks the replies. */
 class HonestClient {
   readonly #port: number;
   #socket: Socket | undefined;
@@ -171,9 +171,9 @@ class HonestClient {
     });
   }
 
-  /** What was wrong, in words. */
+  /** Runs one round of valid requests. Returns a description of the problem, or `undefined` on success. */
   async check(round: number): Promise<string | undefined> {
-    // CLIENT KILL is among the mutated requests.
+    // Reconnect if needed, because a fuzzed CLIENT KILL may have closed this connection.
     if (this.#socket?.destroyed !== false) await this.open();
     this.#buffer = "";
     const [key, value] = [`honest:${round}`, `value-${round}`];

@@ -1,4 +1,4 @@
-// Promises of the Redis server about bounds, transactions and values of the SDK, over real connections.
+// Tests the Redis server's guarantees about limits, transactions and SDK values, over real connections.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
@@ -83,7 +83,7 @@ describe("The Redis server", () => {
     const [writer, reader] = [await dial(node), await dial(node)];
     await writer.ask("mset left 0 right 0");
     let isOver = false;
-    // Each step changes a key twice, and moves two keys by the same number one after the other.
+    // Each step sets and deletes `key`, and then sets `left` and `right` to the same number, in that order.
     const writing = (async () => {
       for (let step = 1; !isOver; step++)
         for (const line of [`set key ${step} px 50000`, "del key", `set left ${step}`, `set right ${step}`])
@@ -143,10 +143,10 @@ describe("The Redis server", () => {
   test("ends a SCAN whose pages end at keys of one hash", async () => {
     await fresh();
     const hashes = await loadHashes();
-    // In the order of keys; found by trying ten million.
+    // Two keys with the same 32-bit hash, in sort order. They were found by trying ten million keys.
     const [first, second] = ["{t}10001323", "{t}9240370"];
     expect(hashes.hash32(first)).toBe(hashes.hash32(second));
-    // Pages of 10: one ends at the first of them, the next at the second.
+    // With 10 keys per page, one page ends at the first colliding key, and the next at the second.
     const keys = [
       ...Array.from({ length: 9 }, (_, index) => `{t}0${index}`),
       first,
@@ -170,7 +170,7 @@ describe("The Redis server", () => {
   test("ends a connection that has said QUIT and goes on sending", async () => {
     await fresh();
     const [host, port] = node.redisAddress!.split(":");
-    // It does not end because the other side has: only the node can cut it.
+    // With `allowHalfOpen`, the socket stays open after the node's FIN, so the node has to destroy it.
     const socket = connect({ port: Number(port), host: host!, allowHalfOpen: true });
     let isClosed = false;
     socket.on("error", () => {});

@@ -1,4 +1,5 @@
-// Moving in from Redis: a value that is too large is refused alone, and the manual's recipe works as printed.
+// Tests migration from Redis: an oversized value fails without affecting the others, and the manual's
+// procedure works as printed.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

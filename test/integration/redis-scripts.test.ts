@@ -1,6 +1,6 @@
-// Scripts of Redis clients: what bounds them, what is written of them, and that they cost nothing before the
-// first one. What they answer otherwise is in `golden/redis-scripts.json` and
-// `golden/redis-script-probes.json`, both recorded from Redis 7.0.15 (`test/redis-suite/record-replies.ts`).
+// Tests Lua scripts on the Redis port: their limits, which of their writes take effect, and that scripting
+// costs nothing until first use. The expected replies of other scripts are in `golden/redis-scripts.json` and
+// `golden/redis-script-probes.json`, recorded from Redis 7.0.15 (`test/redis-suite/record-replies.ts`).
 
 import { readFileSync } from "node:fs";
 import type { Worker } from "node:worker_threads";
@@ -94,7 +94,7 @@ describe("Scripts", () => {
 
   test("limit a rate by a time in milliseconds that they store with %d", async () => {
     const redis = await dial(node);
-    // GCRA: five calls at once, then one an hour.
+    // A GCRA rate limiter that allows a burst of five calls, and then one call per hour.
     const limiter = `local now, interval = 1798289206000, 3600000
       local due = math.max(now, tonumber(redis.call('get', KEYS[1])) or 0) + interval
       if due - now > 5 * interval then return 0 end

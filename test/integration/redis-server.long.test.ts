@@ -22,7 +22,7 @@ test("Redis servers fetch no more large values from another node at a time than 
     expect(await redis.reply()).toBe("+OK\r\n");
   }
 
-  // 80 MiB of it come from the other node, whose link to this one holds 64.
+  // 80 MiB of these values come from the other node, but the connection to it buffers only 64 MiB.
   redis.write(keys.map((key) => `STRLEN ${key}\r\n`).join(""));
   const lengths = [];
   for (const _ of keys) lengths.push(await redis.reply());

@@ -1,8 +1,8 @@
-// The Redis server of nodes in this process, spoken to in plain bytes: Redis' own replies, protocols,
-// transactions, limits, secrets, TLS. `golden/` holds what Redis 7.0.15 answered to each request, in their
-// order on one connection (`test/redis-suite/record-replies.ts`); where Ringhold differs on purpose (sums of
-// fractions are exact; CLIENT SETINFO of Redis 7.2 is known; an unknown command of a script is named) or in
-// order only, there is `null`.
+// Tests the Redis server of in-process nodes with raw bytes: replies, protocols, transactions, limits,
+// secrets and TLS. `golden/` holds the replies of Redis 7.0.15 to the same requests, sent in order on one
+// connection (`test/redis-suite/record-replies.ts`). A golden reply is `null` where only the order differs,
+// or where Ringhold differs on purpose: it adds fractions exactly, supports CLIENT SETINFO of Redis 7.2, and
+// names the unknown command in a script's error.
 
 import { readFileSync } from "node:fs";
 import { connect as connectTls } from "node:tls";
@@ -210,7 +210,7 @@ describe("The Redis server", () => {
     const other = await dial(node);
     await redis.ask("flushall");
     for (let index = 0; index < 300; index++) await redis.ask(`set stay:${index} x`);
-    // All in one slot: positions within a slot count too.
+    // These keys share one hash slot, to test the cursor's position within a slot.
     for (let index = 0; index < 300; index++) await redis.ask(`set {slot}stay:${index} x`);
     const found = new Set<string>();
     let cursor = "0";
@@ -336,7 +336,7 @@ describe("The Redis server", () => {
     expect(await redis.reply()).toBe("+OK\r\n");
     const before = process.memoryUsage().rss;
 
-    // Gathered, each of the two would be 2 GB.
+    // Each of the next two replies would take 2 GB if the node built it in full.
     expect(await redis.ask(`mget ${"much ".repeat(500)}`)).toBe("-ERR the reply is over 67108864 bytes\r\n");
     const exec = await replyTo(node, `MULTI\r\n${"STRLEN much\r\nGET much\r\n".repeat(500)}EXEC\r\nQUIT\r\n`);
 
@@ -350,7 +350,7 @@ describe("The Redis server", () => {
     await fresh();
     await redis.ask(`set large ${"x".repeat(100_000)}`);
     const before = process.memoryUsage().rss;
-    // 20,000 replies of 100 kB would be 2 GB. Not read, because the socket is paused.
+    // The client stops reading. Buffering its 20,000 replies of 100 kB would take 2 GB.
     slow.pause();
     slow.write(Buffer.from("GET large\r\n".repeat(20_000)));
     for (let index = 0; index < 50; index++) expect(await redis.ask("ping")).toBe("+PONG\r\n");

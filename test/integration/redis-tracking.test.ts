@@ -1,5 +1,5 @@
-// Client-side caching against a cluster of nodes in this process: who reads at one node is told of changes at
-// any other, by whatever way.
+// Tests Redis client-side caching on in-process nodes. A client that reads a key on one node must get an
+// invalidation when the key changes, through any node and any API.
 
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { type EmbeddedNode, startNode } from "../../src/index.ts";
@@ -37,7 +37,7 @@ async function dial(index: number): Promise<RawRedis> {
   return raw;
 }
 
-/** A connection that caches: what it is told apart from what it asked for. */
+/** A connection with tracking enabled. It separates pushed invalidations from the replies to its commands. */
 class Caching {
   readonly #raw: RawRedis;
   readonly #replies: string[] = [];
@@ -69,12 +69,12 @@ class Caching {
     return this.#next(this.#replies);
   }
 
-  /** The next thing that it is told. */
+  /** Resolves to the next message that the server pushes. */
   told(): Promise<string> {
     return this.#next(this.#pushes);
   }
 
-  /** Whether it is told nothing while others write and read. */
+  /** Whether no invalidation has arrived after an unrelated write and a PING. */
   async isQuiet(): Promise<boolean> {
     await this.ask("set beside x");
     await this.ask("ping");
@@ -138,7 +138,7 @@ describe("CLIENT TRACKING", () => {
       expect(await reader.ask(`get w${writer}:${index}`)).toBe("$1\r\n1\r\n");
       await other.ask(`set w${writer}:${index} 2`);
       expect(await reader.told()).toBe(invalidate(`w${writer}:${index}`));
-      // Not told again before it has read again.
+      // The reader gets no second invalidation until it reads the key again.
       await other.ask(`set w${writer}:${index} 3`);
       expect(await reader.isQuiet()).toBe(true);
     }
@@ -305,7 +305,7 @@ describe("CLIENT TRACKING", () => {
       other.write(Array.from({ length: 30 }, (_, index) => `set race:${index} ${round}\r\n`).join(""));
       for (let index = 0; index < 30; index++) await other.reply();
     }
-    // A client as simple as can be: it keeps what it was told last, and forgets what it is told to.
+    // A minimal client cache: it keeps the last reply for each key, and drops the keys that are invalidated.
     const kept = new Map<string, string>();
     let asked = 0;
     const take = (reply: string): void => {
@@ -335,7 +335,7 @@ describe("CLIENT TRACKING", () => {
     const writer = await dial(1);
     let told = await reader.told();
     expect(told).toBe(FORGET);
-    // It may be told so again, and then knows nothing of the key any more.
+    // The node may send another flush, which also ends the tracking of the key. If so, read the key again.
     while (told === FORGET) {
       await reader.ask("get member");
       await writer.ask("set member 2");
@@ -354,7 +354,7 @@ describe("CLIENT TRACKING", () => {
     await reader.ask("get any");
     await nodes[1]!.cache().clear({ timeout: 20_000 });
     let told = await reader.told();
-    // What was left of the first.
+    // Skip any remaining invalidations from the first clear.
     while (told !== FORGET) told = await reader.told();
   });
 });

@@ -1,4 +1,4 @@
-// What Redis clients do with several keys at once, at the Redis ports of several nodes and beside the SDK.
+// Tests multi-key Redis commands and transactions, across several nodes and alongside SDK calls.
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { EmbeddedNode } from "../../src/index.ts";

@@ -1,4 +1,4 @@
-// A node that the system gives less memory than its options say: it evicts and lives on.
+// When the operating system grants less memory than configured, a node must evict entries and keep running.
 
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -7,7 +7,7 @@ import { connect } from "../../src/index.ts";
 import { waitFor } from "../../src/local/wait.ts";
 import { COMMAND } from "../support/ensure-built.ts";
 
-/** The limit is this far above what an empty process reserves, which depends on the version of Node.js. */
+/** The memory limit is this much above the size of an empty process, which varies by Node.js version. */
 const HEADROOM_KILOBYTES = 191_000;
 const PRINT_DATA_KILOBYTES = String.raw`/VmData:\s*(\d+)/.exec(fs.readFileSync("/proc/self/status", "utf8"))[1]`;
 const VALUE = "x".repeat(100_000);

@@ -1,5 +1,5 @@
-// Programs with a node inside that crash, are started again, and are replaced by others, under load. Dead
-// members are evicted after half an hour here: whoever had to wait for that would not start.
+// Programs with embedded nodes crash, restart and are replaced under load. Dead members are evicted only
+// after 30 minutes here, so a program that had to wait for an eviction would time out.
 //
 // @module-tag soak
 
@@ -29,7 +29,7 @@ async function loadOn(ports: readonly number[]): Promise<LoadGenerator> {
   return load;
 }
 
-/** Resolves once any of the nodes says that every key has all its copies again. */
+/** Resolves once any node reports that every key is fully replicated again. */
 async function untilSafe(ports: readonly number[]): Promise<void> {
   const isSafe = (port: number) =>
     fetch(`http://${addressOf(port)}/safez`).then(

@@ -1,5 +1,5 @@
-// Faults on real processes under load, in short: `npm run chaos` runs the same scenarios at full length.
-// These tests assert safety only. That command also reports and limits failed calls and latency.
+// Short runs of the fault scenarios of `npm run chaos`, on real processes under load. These tests assert only
+// safety. The full command also checks failed calls and latency.
 
 import { describe, expect, test } from "vitest";
 import { deletesWhileAway, expiryThroughFailover } from "../../cluster/aging.ts";
@@ -56,7 +56,7 @@ describe("the verdict on a load", () => {
       return load.verify();
     });
 
-    // About half of the keys lived there.
+    // About half of the keys were stored on the killed node.
     expect(verdict.lost).toBeGreaterThan(300);
     expect(verdict.lost).toBeLessThan(700);
   });

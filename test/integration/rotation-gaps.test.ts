@@ -1,4 +1,4 @@
-// Changing the cluster's secret, and what slips through: a handshake that began before.
+// Tests a gap in secret rotation: a handshake that began before the old secret was removed.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -35,7 +35,7 @@ async function start(name: string, listen = "127.0.0.1:0"): Promise<EmbeddedNode
   return node;
 }
 
-/** A client's conversation up to the challenge, and the step that proves the old secret. */
+/** Runs a client handshake up to the node's challenge. `finish` then answers it with the old secret. */
 async function beginHandshake(address: string) {
   const raw = await connectRaw(address, "client");
   const handshake = new DialerHandshake(clientIdentity({ clusterName: "ringhold", clientId: 77 }), "client", {
@@ -57,7 +57,7 @@ test("a secret that was removed opens nothing, also where the handshake began be
   const accepts = (secret: string) => node.status().secrets!.accepted.includes(fingerprint(secret));
 
   write("n1", NEW);
-  // Somebody who has the old secret always has a handshake open, and finishes it when the change has come.
+  // An attacker with the old secret keeps a handshake open, and finishes it once that secret is removed.
   let held = await beginHandshake(address);
   while (accepts(OLD)) {
     const next = await beginHandshake(address);
@@ -68,6 +68,6 @@ test("a secret that was removed opens nothing, also where the handshake began be
   held.finish();
 
   await vi.waitFor(() => expect(held.raw.closed).toBeDefined(), 3_000);
-  // The challenge, and at most the end of the handshake: no ring is told.
+  // The node sent the challenge and at most the final handshake frame, but no cluster topology.
   expect(held.raw.frames.length).toBeLessThanOrEqual(2);
 });

@@ -1,5 +1,5 @@
-// Changing the cluster's secret under load: install, use, remove, on each node's own file; and a node that
-// lags a step.
+// Rotates the cluster secret under load, by editing each node's file in three steps: install, use, remove.
+// Also tests a node that is one step behind.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -57,7 +57,7 @@ async function startAll(): Promise<void> {
   events.length = 0;
 }
 
-/** What all nodes say of who is behind. */
+/** Returns the members that any node reports as lagging in the secret rotation. */
 function behind(): string[] {
   const said = nodes.flatMap((node) =>
     node.status().secrets!.behind.map(({ member, difference }) => `${member} ${difference}`),
@@ -80,8 +80,8 @@ async function untilAllAccept(...secrets: string[]): Promise<void> {
 }
 
 /**
- * Callers that each make one call after the other. A fixed rate would be too much at times for a process that
- * runs three nodes as well, and they would rightly refuse calls.
+ * Starts closed-loop callers, each making one call at a time. A fixed rate could overload this process, which
+ * also runs three nodes, and the nodes would then shed load.
  */
 function drive(cache: Cache): { stop(callsMin?: number): Promise<readonly string[]> } {
   let [calls, isStopped] = [0, false];
@@ -125,11 +125,11 @@ describe("The cluster's secret", () => {
     expect(await codeOf(connect(nodes[2]!.url, { secret: OLD }))).toBe("accepted");
     for (const name of NAMES) write(name, NEW);
     await untilAllAccept(NEW);
-    // Whoever proved only the old one is let go of.
+    // The node closes connections that authenticated with the old secret.
     expect(await redis.reply()).toBe("");
     expect(await codeOf(connect(nodes[0]!.url, { secret: OLD }))).toBe("ERR_UNAUTHORIZED");
     expect(await codeOf(connect(nodes[1]!.url, { secret: NEW }))).toBe("accepted");
-    // And the links between the nodes have been made anew.
+    // The nodes have also reconnected to each other.
     await vi.waitFor(() => expect(nodes.every((node) => node.status().isSafe)).toBe(true));
     const failures = await load.stop(1_000);
 
@@ -153,7 +153,7 @@ describe("The cluster's secret", () => {
     await vi.waitFor(() => expect(nodes[0]!.status().secrets!.inUse).toBe(fingerprint(NEW)), {
       timeout: 10_000,
     });
-    // It can still be dialled, and dial: both sides know the old one.
+    // The lagging node still accepts connections, because both sides know the old secret.
     expect(await codeOf(connect(nodes[2]!.url, { secret: [NEW, OLD] }))).toBe("accepted");
     write("n3", NEW, OLD);
     await untilAllAccept(NEW, OLD);

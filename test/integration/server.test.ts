@@ -1,4 +1,4 @@
-// The lifecycle of a node around a core that does what the test says, over real sockets.
+// Tests a node's lifecycle over real sockets, with a scripted fake in place of its state machine.
 
 import { once } from "node:events";
 import { get } from "node:http";
@@ -28,7 +28,7 @@ afterEach(async () => {
   await Promise.all(running.splice(0).map((server) => server.stop()));
 });
 
-/** A node with a scripted core, which knows the genesis id it was given. */
+/** Starts a node with a scripted state machine, which reports the cluster ID that it was given. */
 async function open(options: NodeOptions = {}, core = new ScriptedCore()) {
   let coreOptions: NodeCoreOptions | undefined;
   const server = await openServer({ listen: "127.0.0.1:0", name: "n1", ...options }, (given) => {
@@ -96,7 +96,7 @@ function ask(address: string, path: string): Promise<{ status: number; body: str
   });
 }
 
-/** Waits for a condition that events of the sockets bring about. */
+/** Polls until socket events have made the condition true. */
 async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise((resolve) => setImmediate(resolve));
 }
@@ -156,7 +156,7 @@ describe("openServer", () => {
 
   test("advertises an address of this machine when it listens on all of them", async () => {
     const { server } = await open({ listen: "0.0.0.0:0", secret: SECRET }).catch((error: CacheError) => {
-      // A machine without a network: then it must say what to do.
+      // On a machine without a network, startup fails, and the error must suggest --advertise.
       expect(error.message).toContain("--advertise");
       return { server: undefined };
     });
@@ -305,8 +305,8 @@ describe("openServer", () => {
     core.nextDeadlineMs = performance.now() + 20;
     link.send({ kind: "ping", sentMs: 1 });
     await until(() => core.kinds.includes("client"));
-    // The link writes at the end of this turn; the block comes right after, with the request in the kernel's
-    // buffer.
+    // The ping is written at the end of this event loop turn. The stall follows at once, while the ping is
+    // still in the kernel's buffer.
     link.send({ kind: "ping", sentMs: 2 });
     await new Promise((resolve) => setImmediate(resolve));
     core.inputs.length = 0;
@@ -493,7 +493,9 @@ describe("startServer", () => {
       return server;
     });
 
-  /** A core that is not ready and asks the shell to reach a seed at each tick. */
+  /**
+   * Returns a fake state machine that is never ready, and tries to contact the seed addresses on every tick.
+   */
   function seeker(...addresses: string[]): ScriptedCore {
     const core = new ScriptedCore();
     core.statusNow = aStatus({ isReady: false, verdict: "not in the ring" });
@@ -581,7 +583,7 @@ describe("startServer", () => {
   });
 });
 
-/** The node "seed" tells everybody who opens a link to it that it is a member. */
+/** Makes the fake node "seed" send its membership record on every new gossip connection. */
 function tellTables(core: ScriptedCore): void {
   const message = { kind: "sync", wantsReply: false, records: [recordOf("seed")] } as const;
   core.respond = (input) =>
@@ -594,7 +596,7 @@ function releaseOnLeave({ kind }: Input): readonly Effect[] {
   return kind === "leave" ? [{ kind: "released" }] : [];
 }
 
-/** An address that nobody listens on, most likely for a while. */
+/** Returns an address that is free now, and will probably stay free for a while. */
 async function freeAddress(): Promise<string> {
   const server = createServer();
   await once(server.listen(0, "127.0.0.1"), "listening");

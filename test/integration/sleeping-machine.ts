@@ -1,8 +1,7 @@
-// A machine with three nodes, for tests of what its sleep does to them: SIGSTOP stands for the sleep. Prints
-// the address of one.
+// Runs three nodes for tests of system sleep, and prints the URL of one. SIGSTOP simulates the sleep.
 //
-// Linux' monotonic clock stands still while the machine sleeps (clock_gettime(2), CLOCK_MONOTONIC). So does
-// the one of this process, and sleep is told by a gap between two looks at it.
+// On Linux, CLOCK_MONOTONIC does not advance during sleep (clock_gettime(2)). This process imitates that: it
+// treats a long gap between two readings as sleep, and leaves the gap out of its monotonic clock.
 
 const AWAKE_MS_MAX = 1_000;
 
@@ -17,7 +16,7 @@ clock.now = () => {
   return nowMs - sleptMs;
 };
 
-// The product takes its clocks when it is loaded.
+// Import only after the clocks are replaced, because Ringhold captures them when it is loaded.
 const { startNode } = await import("../../src/embedded.ts");
 const first = await startNode({ listen: "127.0.0.1:0", memory: "16mb" });
 for (const _ of ["second", "third"])

@@ -1,4 +1,4 @@
-// The figures that owners of a cache look at are those that its callers would have counted.
+// Checks that the cache's hit and miss statistics match what its callers observe.
 
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { Prng } from "../../src/base/prng.ts";
@@ -24,7 +24,7 @@ afterAll(async () => {
   await stopNodes();
 });
 
-/** The sum over all nodes of the samples that the pattern matches. */
+/** Returns the sum, over all nodes, of the metric samples that match the pattern. */
 async function totalOf(pattern: RegExp): Promise<number> {
   const pages = await Promise.all(nodes.map(({ url }) => httpGet(new URL(url).host, "/metrics")));
   const samples = pages.flatMap(({ body }) => body.split("\n").filter((line) => pattern.test(line)));
@@ -36,7 +36,7 @@ async function countedByNodes(): Promise<Counts> {
   return { hits: await totalFor("hit"), misses: await totalFor("miss") };
 }
 
-/** Reads keys of which two thirds are there, alone and many at once, and counts as a caller would. */
+/** Reads keys singly and in bulk, of which two thirds exist. Returns the hits and misses that it saw. */
 async function readAndCount(): Promise<Counts> {
   const prng = new Prng(1);
   const counted = { hits: 0, misses: 0 };
@@ -57,7 +57,7 @@ test("Nodes and client count the hits and misses that a caller does, to the call
 
   expect(counted.misses).toBeGreaterThan(100);
   expect(cache.stats()).toMatchObject(counted);
-  // A read whose answer is late is asked of a second node, and both count it: such a try says nothing.
+  // Retry on a mismatch: a slow read is also sent to a second node, and both nodes count it.
   await vi.waitFor(async () => {
     const before = await countedByNodes();
     const { hits, misses } = await readAndCount();

@@ -1,5 +1,5 @@
-// TLS of nodes in this process, with certificates made for the occasion: who is let in, who is refused and
-// learns nothing, and certificates that change while the nodes run.
+// Tests TLS on in-process nodes with generated certificates: which peers are accepted, that rejected ones
+// learn nothing, and certificate changes while the nodes run.
 
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -75,7 +75,7 @@ const PEER: LocalIdentity = {
   replicas: 2,
 };
 
-/** Dials as a node with that certificate, and the right secret. */
+/** Connects as a peer node, with the given certificate and the correct secret. */
 function dialPeer(certificate: Certificate, address = PEER.address): Promise<unknown> {
   return dialLink({
     address: addressOf(node),
@@ -91,7 +91,7 @@ function dialPeer(certificate: Certificate, address = PEER.address): Promise<unk
   });
 }
 
-/** How a TLS handshake with the node ends: the protocol, or the error's code. */
+/** Attempts a TLS handshake with the node. Returns the negotiated protocol, or the error code. */
 async function shake(options: ConnectionOptions): Promise<string> {
   const { host, port } = new URL(node.url.replace("ringhold", "tcp"));
   void host;
@@ -103,7 +103,7 @@ async function shake(options: ConnectionOptions): Promise<string> {
   });
 }
 
-/** The serial number of the certificate that an address shows. */
+/** Returns the serial number of the certificate that the server at this address presents. */
 async function serialAt(address: string, trusted = ca()): Promise<string> {
   const [host, port] = address.split(":");
   const socket: TLSSocket = connectTls({ host: host!, port: Number(port), ca: trusted });
@@ -169,7 +169,7 @@ describe("A node with certificates", () => {
     expect(await codeOf(dialPeer(certificate))).toBe("ERR_UNAUTHORIZED");
     expect(await codeOf(start({ ...joiner, tls: certificate }))).toBe("ERR_UNAUTHORIZED");
 
-    // Not a byte of a WebSocket comes back.
+    // The node refuses the WebSocket upgrade itself.
     const { cert, key } = pemOf(certificate);
     const socket = new WebSocket(`wss://${addressOf(node)}/gossip`, { cert, key, ca: ca() });
     const [, response] = await once(
@@ -311,7 +311,7 @@ describe("Certificates that change", () => {
     await load;
     expect(failures).toEqual([]);
 
-    // The new one serves for dialling as well.
+    // The node also uses its new certificate for outgoing connections.
     extra.push(await start({ name: "c2", join: changing.url, tls: authority.issue("c2") }));
   });
 
@@ -332,7 +332,7 @@ describe("Certificates that change", () => {
 
     expect(second.status().members).toHaveLength(2);
 
-    // The old one goes; the node's own cache connects anew.
+    // Remove the old certificate authority. The node's own cache client must then reconnect.
     const last = next.issue("m1");
     writeFileSync(certificate.keyFile, readFileSync(last.keyFile));
     writeFileSync(certificate.certFile, readFileSync(last.certFile));

@@ -1,4 +1,4 @@
-// Transactions in processes of their own, which are killed and stand still under them.
+// Tests transactions while node processes are killed and paused.
 //
 // @module-tag soak
 
@@ -12,7 +12,7 @@ const ACCOUNTS = Array.from({ length: 8 }, (_, index) => `account:${index}`);
 const EACH = 100;
 const CALLERS = 6;
 
-/** What a call came to; only errors of the cache are allowed. */
+/** Resolves to the call's result, or to `undefined` after a CacheError. Other errors are rethrown. */
 async function settled<T>(call: Promise<T>): Promise<T | undefined> {
   return call.catch((error: unknown) => {
     if (error instanceof CacheError) return undefined;
@@ -54,7 +54,7 @@ test("money that moves between accounts stays the same while nodes are killed an
     for (const [round, { name }] of [...cluster.nodes(), ...cluster.nodes()].entries()) {
       const before = moved;
       await waitFor(() => moved >= before + 15, { what: "money to move again", timeoutMs: 60_000 });
-      // How long a node is away, or stands still, is what is tried here.
+      // The fixed sleeps below are deliberate: they set how long the node is down or paused.
       if (round % 2 === 0) {
         await cluster.kill(name);
         await sleep(500);

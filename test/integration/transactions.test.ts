@@ -1,4 +1,4 @@
-// Transactions on whole nodes within this process, with callers of every other kind beside them.
+// Tests transactions on real nodes in this process, concurrently with all other kinds of calls.
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Cache, connect, type EmbeddedNode } from "../../src/index.ts";
@@ -19,7 +19,7 @@ afterAll(async () => {
   await stopNodes();
 });
 
-/** Whether it was made. Among many on a slow machine one may lose each of its runs, and has done nothing. */
+/** Whether the transaction committed. Under contention, it may fail with ERR_CONFLICT and have no effect. */
 function isMade(transaction: Promise<unknown>): Promise<boolean> {
   return transaction.then(
     () => true,

@@ -1,7 +1,6 @@
-// SIGKILL in the middle of a transfer, with real processes. The nodes' own counters of copied entries are the
-// measure: nobody writes, so a node that copied each entry once has copied as many as it gained. What a kill
-// may cost besides is what was on its way, and the slot that was half copied: one answer of each source at
-// most.
+// Sends SIGKILL to real node processes during a data transfer, and checks how much is copied twice. The tests
+// do not write, so ideally a node's counter of copied entries equals the entries that it gained. A kill may
+// waste only the data in flight and one half-copied hash slot: at most one batch per source node.
 
 import { describe, expect, test } from "vitest";
 import { withLocalSession } from "../../cluster/local-session.ts";
@@ -12,19 +11,16 @@ import { sendCommand } from "../../src/local/admin-command.ts";
 import type { LocalCluster } from "../../src/local/local-cluster.ts";
 import { waitFor } from "../../src/local/wait.ts";
 
-/** Hundreds of answers hold them: a kill is in the middle. */
+/** Enough keys for hundreds of transfer batches, so that a kill can land in the middle of the transfer. */
 const KEYS = 40_000;
-/**
- * Keys looked at with each read; the pause lets nodes count as serving all the time, so that copies go
- * slowly.
- */
+/** The keys per read, and the pause between reads. Constant reads make the nodes throttle the transfer. */
 const READ_KEYS = 20;
 const READ_PAUSE_MS = 10;
-/** Entries in one answer at most (pull-handler.ts). */
+/** The maximum number of entries in one transfer batch (see pull-handler.ts). */
 const ANSWER_ENTRIES_MAX = 128;
-/** Shares of what is to be copied between which the kill comes. */
+/** The kill happens when the transfer's progress is between these two fractions. */
 const [MIDDLE_MIN, MIDDLE_MAX] = [0.15, 0.8];
-/** Longer than a restart takes. */
+/** Longer than a restart takes, so that a killed node is not evicted before it returns. */
 const DEAD_GRACE = "30s";
 
 describe("A transfer that is interrupted by SIGKILL", () => {
@@ -124,7 +120,7 @@ interface Session {
   readonly reader: Reader;
 }
 
-/** A cluster that holds the keys while somebody reads them. */
+/** Runs a test on a cluster that is filled with the keys, while a client keeps reading them. */
 async function withKeys(
   nodes: number,
   { deadGrace = DEAD_GRACE }: { readonly deadGrace?: string },
@@ -163,7 +159,7 @@ function keys(start: number, count: number): string[] {
   return Array.from({ length: count }, (_, index) => `key:${(start + index) % KEYS}`);
 }
 
-/** Reads key after key, and notes what it does not find. */
+/** Reads the keys continuously, and records those that are missing. */
 class Reader {
   readonly missed: string[] = [];
   readonly failures: string[] = [];
@@ -195,7 +191,7 @@ class Reader {
   }
 }
 
-/** Until the node has copied a part of what it is to copy. Returns how many entries. */
+/** Waits until the node is part-way through its transfer. Returns the number of entries copied so far. */
 async function untilMiddle(
   cluster: LocalCluster,
   name: string,
@@ -215,7 +211,7 @@ async function untilMiddle(
   return received;
 }
 
-/** Until nobody has the node in its ring any more. */
+/** Waits until every node has removed the named node from its ring. */
 async function untilOut(cluster: LocalCluster, name: string): Promise<void> {
   const isOut = async (): Promise<boolean> =>
     [...(await cluster.statuses()).values()].every(
@@ -224,7 +220,7 @@ async function untilOut(cluster: LocalCluster, name: string): Promise<void> {
   await waitFor(isOut, { what: `${name} to be out of the ring`, timeoutMs: 90_000 });
 }
 
-/** What the node received, and what it holds more, than at an earlier look. */
+/** Returns how many entries the node received, and how many it gained, between two status samples. */
 function since(
   before: ReadonlyMap<string, NodeStatus>,
   after: ReadonlyMap<string, NodeStatus>,
@@ -237,7 +233,7 @@ function since(
   };
 }
 
-/** For the table in docs/performance.md. */
+/** Reports the figures for the table in docs/performance.md. */
 function report(what: string, received: number, gained: number, atKill: number): void {
   console.log(`${what}: ${received} entries received, ${gained} gained; ${atKill} at the kill`);
 }

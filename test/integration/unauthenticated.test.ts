@@ -1,5 +1,5 @@
-// What somebody gets who has not proved to belong here: nothing. Nodes in this process, spoken to in raw
-// frames and bytes.
+// Checks that an unauthenticated connection gets no data and changes nothing. The tests send raw frames and
+// bytes to nodes in this process.
 
 import { once } from "node:events";
 import { connect as connectTcp, createServer, type Socket } from "node:net";
@@ -69,7 +69,7 @@ const write = {
   opSeq: 1,
   ...FIRST_TRY,
 } as const;
-/** Every request of the path. */
+/** Sample requests of every kind, for each WebSocket endpoint. */
 const OPERATIONS: Readonly<Record<Path, readonly Message[]>> = {
   client: [
     { kind: "get", id: 1, key: "kept", read: "one", want: "value", notAfter: 0 },
@@ -95,7 +95,10 @@ const OPERATIONS: Readonly<Record<Path, readonly Message[]>> = {
 };
 const PATHS = ["client", "peer", "gossip"] as const;
 
-/** How a conversation ended: what came back that is no part of the handshake, and the codes of refusals. */
+/**
+ * Waits for the connection to close. Returns the refusal codes, the count of frames that only an
+ * authenticated peer should get, and all received bytes.
+ */
 async function endOf(raw: RawSocket): Promise<{ refusals: string[]; others: number; words: string }> {
   await vi.waitFor(() => expect(raw.closed).toBeDefined(), { timeout: 5_000 });
   const messages = raw.frames.map(decodeHandshake);
@@ -106,7 +109,9 @@ async function endOf(raw: RawSocket): Promise<{ refusals: string[]; others: numb
   };
 }
 
-/** Speaks the handshake with this proof, with the operations sent behind it at once. */
+/**
+ * Attempts the handshake with these credentials, and sends requests at once without waiting for its result.
+ */
 async function knock(path: Path, proof: DialerProof, identity = path === "client" ? CLIENT : PEER) {
   const raw = await connectRaw(address, path);
   const handshake = new DialerHandshake(identity, path, proof);
@@ -134,7 +139,7 @@ describe("A node by default", () => {
     const server = await openServer({ listen: "127.0.0.1:0" });
     const port = Number(server.address.split(":")[1]);
 
-    // Its port is free on another address, which it would not be had it taken all of them.
+    // The port is still free on 127.0.0.2, which shows that the node did not bind all addresses.
     const beside = createServer().listen({ port, host: "127.0.0.2", exclusive: true });
     await once(beside, "listening");
     beside.close();
@@ -208,7 +213,7 @@ describe("Whoever proves nothing", () => {
 
 describe("A recording", () => {
   test.each(PATHS)("of a whole conversation on /%s is of no use", async (path) => {
-    // Everything that the dialer said, byte for byte.
+    // A proxy records every byte that the connecting side sends.
     const said: Buffer[] = [];
     const [host, port] = address.split(":");
     const proxy = createServer((inbound: Socket) => {
@@ -249,7 +254,7 @@ describe("A recording", () => {
     await once(socket, "close");
 
     expect(Buffer.concat(said).length).toBeGreaterThan(250);
-    // The switch to WebSocket, a new challenge, and the refusal.
+    // The replay gets only the WebSocket upgrade, a new challenge, and the refusal.
     const text = Buffer.concat(received).toString("latin1");
     expect(text).toContain("The secrets of the two sides differ");
     expect(text).not.toMatch(/member-|as it was/);
@@ -288,7 +293,7 @@ describe("This version of Node", () => {
     const object: Record<string, number> = {};
     for (let index = 0; index < 65_536; index++) object[String(index * 65_536)] = index;
 
-    // Quadratic, it takes more than half a minute of processor time.
+    // With hash collisions the loop is quadratic, and takes over 30 s of CPU time.
     expect(process.cpuUsage(started).user / 1_000).toBeLessThan(3_000);
     expect(Object.keys(object)).toHaveLength(65_536);
   });

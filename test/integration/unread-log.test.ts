@@ -1,4 +1,4 @@
-// Nodes whose log nobody reads, or can be written: they start, answer and end as others do.
+// A node must start, serve and stop normally when its log output is blocked or cannot be written.
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -18,8 +18,8 @@ afterEach(() => {
 });
 
 /**
- * A pipe that is full, with an end to write to, which waits as shells make it, and one to read from, which
- * does not.
+ * Creates a pipe that is already full. Its write end blocks, as in a shell pipeline, and its read end does
+ * not.
  */
 function fullPipe(): { readonly writeEnd: number; readonly readEnd: number } {
   const folder = mkdtempSync(join(tmpdir(), "ringhold-log-"));
@@ -33,25 +33,25 @@ function fullPipe(): { readonly writeEnd: number; readonly readEnd: number } {
     try {
       while (writeSync(readEnd, Buffer.alloc(bytes, "\n")) > 0);
     } catch {
-      // Full.
+      // The pipe is full.
     }
   }
   return { writeEnd, readEnd };
 }
 
-/** All that is in the pipe. */
+/** Reads everything that is currently in the pipe. */
 function readAll(readEnd: number): string {
   const bytes = Buffer.alloc(1024 * 1024);
   let length = 0;
   try {
     while (length < bytes.length) length += readSync(readEnd, bytes, length, bytes.length - length, null);
   } catch {
-    // Empty.
+    // The pipe is empty.
   }
   return bytes.toString("utf8", 0, length).trim();
 }
 
-/** What to run, and where it can be asked. */
+/** Returns the command that starts a node on a free port, and the node's address. */
 async function nodeCommand(): Promise<{ readonly command: readonly string[]; readonly address: string }> {
   const [port] = await findFreePorts(1);
   const address = `127.0.0.1:${port}`;
@@ -66,7 +66,7 @@ async function awaitReady(address: string): Promise<void> {
   await waitFor(isReady, { what: "the node to be ready", timeoutMs: 15_000 });
 }
 
-/** Starts a node whose standard output and error are the write end, and waits until it answers. */
+/** Starts a node with stdout and stderr redirected to `writeEnd`, and waits until it answers. */
 async function startInto(writeEnd: number): Promise<ChildProcess> {
   const { command, address } = await nodeCommand();
   const child = spawn(command[0]!, command.slice(1), { stdio: ["ignore", writeEnd, writeEnd] });
@@ -76,7 +76,7 @@ async function startInto(writeEnd: number): Promise<ChildProcess> {
   return child;
 }
 
-/** Its exit code and signal; SIGKILL when it had to be ended. */
+/** Resolves to the child's exit code and signal. A child that does not exit in time gets SIGKILL. */
 function ended(child: ChildProcess): Promise<unknown> {
   const timer = setTimeout(() => child.kill("SIGKILL"), 15_000);
   return once(child, "exit").finally(() => clearTimeout(timer));
@@ -105,7 +105,7 @@ describe.runIf(process.platform === "linux")("A node whose log is not taken", ()
 
   test("ends on SIGTERM while its terminal is stopped", async () => {
     const { command, address } = await nodeCommand();
-    // `script` runs it on a terminal of its own and types there what it is sent: a line, then Ctrl-S.
+    // `script` runs the node on a pseudo-terminal. The test types a line there, then Ctrl-S to stop output.
     const shell = `echo pid=$$; read line; exec ${command.join(" ")} > /dev/null`;
     const child = spawn("script", ["-qec", shell, "/dev/null"], { stdio: ["pipe", "pipe", "ignore"] });
     cleanups.push(() => child.kill("SIGKILL"));

@@ -1,5 +1,5 @@
-// Users on real nodes in this process: who may do what through the SDK, the Redis server and HTTP, and what a
-// change of the users file does.
+// Tests user permissions on real nodes, through the SDK, the Redis server and HTTP. Also tests changes to the
+// users file.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,7 +21,7 @@ import { PATIENT_NODE } from "../support/redis-nodes.ts";
 const SECRET = "the secret of the whole cluster";
 const TIMEOUT_MS = 20_000;
 const PREFIXES = ["a:", "b:", ""] as const;
-/** One user for each class and prefix, and some of several classes. */
+/** One user for each pair of command class and key prefix, plus some users with several classes. */
 const USERS = [
   ...COMMAND_CLASSES.flatMap((name) =>
     PREFIXES.map((prefix) => ({ name: nameOf(name, prefix), classes: [name], prefixes: [prefix] })),
@@ -90,7 +90,7 @@ async function redisAs(name: string): Promise<RawRedis> {
   return redis;
 }
 
-/** "done" or "forbidden". */
+/** Resolves to "done" if the call succeeds, and to "forbidden" if the user lacks permission. */
 async function outcomeOf(call: Promise<unknown>): Promise<string> {
   try {
     await call;
@@ -103,12 +103,12 @@ async function outcomeOf(call: Promise<unknown>): Promise<string> {
 
 const KEYS = ["a:1", "b:1", "c:1"];
 
-/** Stores the value under each key and the key beside it. Not needed after a refused call. */
+/** Restores the value of each key and of its companion key. This is not needed after a rejected call. */
 async function reset(keys: readonly string[], value: unknown): Promise<void> {
   await admin.setMany(keys.flatMap((key) => [key, `${key}2`]).map((each) => [each, value] as const));
 }
 
-/** Forms of a class on a key and another key beside it. */
+/** SDK calls by name, each with the command class that it needs. Multi-key calls use two keys. */
 const SDK_FORMS: Readonly<
   Record<string, readonly [CommandClass, (cache: Cache, keys: string[]) => Promise<unknown>]>
 > = {
@@ -252,7 +252,7 @@ describe("Users of the SDK", () => {
   });
 
   test("act as who they proved to be, whatever else they hold", async () => {
-    // One connection, one identity: what B could do does not help A.
+    // Each connection has one identity: the permissions of user B do not extend to user A's connection.
     const [a, b] = [await connectAs("read-a"), await connectAs("write-all")];
 
     expect(await outcomeOf(b.set("b:s11", 1))).toBe("done");
@@ -500,7 +500,7 @@ describe("A users file that changes", () => {
     expect(await outcomeOf(guest.get("a:1"))).toBe("done");
     writeUsers([...USERS, { name: "guest", classes: ["read"], prefixes: ["b:"] }]);
     await vi.waitFor(async () => expect(await outcomeOf(guest.get("a:1"))).toBe("forbidden"));
-    // Another node may read the file a moment later.
+    // Retry, because another node may reload the users file a little later.
     await vi.waitFor(async () => expect(await outcomeOf(guest.get("b:1"))).toBe("done"));
     expect(await redis.reply()).toBe("");
     expect(await bystander.ask("exists a:1")).toMatch(/^:/);

@@ -1,4 +1,4 @@
-// Five processes that all end at once, and are started again with their snapshots.
+// Stops five node processes at the same time, and restarts them from their snapshots.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

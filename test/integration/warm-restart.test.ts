@@ -1,4 +1,4 @@
-// A node that starts from its snapshot.
+// Tests a node that starts from its snapshot.
 
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { type EmbeddedNode, startNode } from "../../src/index.ts";
 
-/** A loaded machine needs seconds for anything. */
+/** A long timeout, because any call can take seconds on a busy machine. */
 const PATIENT = { timeout: 20_000 };
 
 function newFolder(): string {
