@@ -6,9 +6,7 @@ import type { Prng } from "../../src/base/prng.ts";
 import { encode, type RawRedis } from "../support/raw-redis.ts";
 import { replyEnd } from "./reply-end.ts";
 
-/**
- * Each word is literal, or a placeholder: `<name>` stands for one of `WORDS[name]`, `<name>*` for up to two.
- */
+/** Command templates. `<name>` stands for one word from `WORDS[name]`, and `<name>*` for up to two. */
 const TEMPLATES = `
 hset <h> <m> <v> <fv>*|hset <h> <m> <v> <fv>*|hmset <h> <m> <v> <fv>*|hsetnx <h> <m> <v>|hget <h> <m>
 hmget <h> <m> <m>*|hdel <h> <m> <m>*|hlen <h>|hstrlen <h> <m>|hexists <h> <m>|hkeys <h>|hvals <h>|hgetall <h>
@@ -40,10 +38,10 @@ command getkeys <store> <z> 2 <zs> <zs>|command getkeys zmpop 2 <z> <z> min|comm
 
 /** Long keys, which differ only at their ends. */
 const [H2, S2, Z2] = ["h2", "s2", "z2"].map((name) => "k".repeat(1_100) + name) as [string, string, string];
-/** Keys that are long only with the prefix of a database other than 0. */
+/** These keys exceed the key size limit only once a database prefix is added (any database but 0). */
 const [S3, Z3] = ["s3", "z3"].map((name) => name.padStart(1_020, "k")) as [string, string];
 
-/** A word with spaces stands for several arguments. */
+/** The values of each template placeholder. A value with spaces becomes several arguments. */
 const WORDS: Readonly<Record<string, readonly string[]>> = {
   h: ["h1", "h1", "h1", H2, H2, H2, "text"],
   s: ["s1", "s1", "s1", S2, S2, S2, S3, S3, "h1"],
@@ -80,7 +78,7 @@ const WORDS: Readonly<Record<string, readonly string[]>> = {
   scan: ["match a*", "match ?", "count 100", "count 0", "x"],
 };
 
-/** Words that Redis 7.0 lacks, or whose scores it prints with 17 digits. */
+/** Arguments that Redis 7.0 does not support, or scores that it prints differently (with 17 digits). */
 const SINCE_7_2 = {
   fraction: ["0.1", "1e-7", "0.00012345678", "1e17", "1.5e19", "1e21", "1234567.125", "1e300"],
   withScore: ["withscore"],
@@ -97,7 +95,7 @@ export interface Comparison {
   readonly ours: RawRedis;
   readonly theirs: RawRedis;
   readonly chance: Prng;
-  /** Whether the other server is Redis 7.0. */
+  /** Whether the reference server is Redis 7.0, which is older than 7.2. */
   readonly isBefore72: boolean;
 }
 
@@ -145,7 +143,7 @@ function wrap(words: readonly string[], { chance, isBefore72 }: Comparison): rea
   return [["eval", script, "0", String(protocol), ...words]];
 }
 
-/** Returns the reply to the last request. */
+/** Sends the requests, and returns the reply to the last one. */
 async function send(server: RawRedis, requests: readonly (readonly string[])[]): Promise<string> {
   server.write(
     Buffer.concat(requests.map((words) => encode(words.map((word) => Buffer.from(word, "latin1"))))),
@@ -173,7 +171,10 @@ function elementsOf(reply: string): string[] {
   return elements;
 }
 
-/** SPOP is random, so the other server removes what ours popped. It must have had exactly that many. */
+/**
+ * SPOP is random, so it runs only on the node. The reference server then removes the same members, and the
+ * count must match.
+ */
 async function followPop(
   theirs: RawRedis,
   [, key, count = "1"]: readonly string[],

@@ -1,5 +1,5 @@
-// Shard channels and keyspace notifications, byte for byte beside a real server in both protocols. Set
-// VALKEY_SERVER to compare with Valkey instead of redis-server.
+// Compares shard channels and keyspace notifications with a real server, byte for byte, in RESP2 and RESP3.
+// Set VALKEY_SERVER to compare with Valkey instead of redis-server.
 
 import { afterAll, expect, test } from "vitest";
 import { hasProgram } from "../support/programs.ts";
@@ -10,9 +10,7 @@ import { withRealRedis } from "./real-redis.ts";
 const SERVER = process.env.VALKEY_SERVER ?? "redis-server";
 const hasServer = await hasProgram(SERVER, ["--version"]);
 
-/**
- * Who sends the command (the subscriber or another client), and how many replies the subscriber then gets.
- */
+/** Each step says whether the subscriber sends the command, and how many replies the subscriber then gets. */
 const STEPS: readonly (readonly [isSubscriber: boolean, line: string, pushes: number])[] = [
   [true, "sunsubscribe", 1],
   [true, "ssubscribe {a}1 {a}2", 2],

@@ -12,7 +12,7 @@ import { withRealRedis } from "./real-redis.ts";
 import { runProbes } from "./run-probes.ts";
 import { scriptProbes } from "./script-probes.ts";
 
-/** Differences that are printed of each group. */
+/** The maximum number of differences printed for each group of scripts. */
 const SHOWN_MAX = 10;
 
 const { values } = parseArgs({

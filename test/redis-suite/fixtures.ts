@@ -1,9 +1,7 @@
-// For `run.sh`: stands between Redis' suite and the door, and makes the keys "of another type" that some
-// tests begin with.
-// LPUSH, RPUSH, RPOP and LRANGE, which the door does not know, work on an array through the SDK; every
-// other request is passed on as it is. So the tests that want WRONGTYPE get a key whose value a Redis client
-// cannot read, as it can be here. The suite also configures when Redis switches a collection to another
-// encoding. A node has one encoding, so the proxy accepts those settings and ignores them.
+// A proxy that `run.sh` puts between Redis' own test suite and a node. Some tests create a list only to
+// provoke WRONGTYPE, but a node has no lists. The proxy therefore emulates LPUSH, RPUSH, RPOP and LRANGE with
+// an array stored through the SDK, which Redis commands cannot read. It also accepts and ignores the settings
+// for collection encodings, because a node has only one encoding. It forwards all other requests unchanged.
 
 import { connect as connectTcp, createServer, type Socket } from "node:net";
 import { type Cache, connect } from "../../src/index.ts";
@@ -41,7 +39,7 @@ class Passage {
     });
   }
 
-  /** One request after the other. */
+  /** Handles the queued requests one at a time, in order. */
   async #work(): Promise<void> {
     if (this.#isBusy) return;
     this.#isBusy = true;

@@ -4,10 +4,7 @@ import { spawn } from "node:child_process";
 import { findFreePorts } from "../../src/local/free-port.ts";
 import { waitFor } from "../../src/local/wait.ts";
 
-/**
- * Runs `use` with the server's `host:port`, and stops the server. By default it is redis-server, from the
- * path.
- */
+/** Starts a server, runs `use` with its `host:port`, and stops it. The default program is redis-server. */
 export async function withRealRedis<T>(
   use: (address: string) => Promise<T>,
   program = "redis-server",
@@ -17,7 +14,7 @@ export async function withRealRedis<T>(
   let log = "";
   server.stdout.setEncoding("utf8").on("data", (text: string) => (log += text));
   try {
-    // A probe that binds the port could hold it just when the server wants it.
+    // Watch the log for readiness. A probe that binds the port could keep the server from binding it.
     const isReady = () => log.includes("Ready to accept connections");
     await waitFor(isReady, { what: `${program} to listen`, explain: () => log });
     return await use(`127.0.0.1:${port}`);

@@ -1,9 +1,9 @@
-// Records what a real Redis answers to the requests of `test/integration/golden`, in both protocols: run it
-// after adding a request, or a script to `script-probes.ts`.
+// Records the replies of a real Redis to the requests in `test/integration/golden`, in RESP2 and RESP3. Run
+// it after adding a request there, or a script to `script-probes.ts`.
 //
 // usage: npx tsx test/redis-suite/record-replies.ts      (needs redis-server 7.0 on the path)
 //
-// A reply that is `null` stays so: there the door differs on purpose, and `redis-server.test.ts` says why.
+// A `null` reply is kept. It marks a deliberate difference from Redis, which `redis-server.test.ts` explains.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { RawRedis } from "../support/raw-redis.ts";
@@ -15,7 +15,7 @@ type Reply = readonly [request: string, reply: string | null];
 
 const GOLDEN = new URL("../integration/golden/", import.meta.url);
 
-/** @param name Of the file with the requests, and their replies in RESP2; those in RESP3 go beside it. */
+/** @param name The golden file of requests and RESP2 replies. RESP3 replies go to a second file. */
 async function record(name: string, address: string, protocol: 2 | 3): Promise<void> {
   const requests = JSON.parse(readFileSync(new URL(`${name}.json`, GOLDEN), "utf8")) as readonly Reply[];
   const redis = await RawRedis.open(address);
@@ -32,7 +32,9 @@ async function record(name: string, address: string, protocol: 2 | 3): Promise<v
   writeFileSync(new URL(file, GOLDEN), `[\n${lines.join(",\n")}\n]\n`);
 }
 
-/** The chosen scripts and a few generated ones of each group; `compare-scripts.ts` runs thousands. */
+/**
+ * Records the hand-written scripts and a few generated ones per group. `compare-scripts.ts` runs thousands.
+ */
 async function recordProbes(address: string): Promise<void> {
   const groups: Record<string, ProbeResult[]> = {};
   for (const [group, scripts] of Object.entries(scriptProbes({ count: 15, seed: 1 })))

@@ -1,8 +1,6 @@
-// Where a reply of the Redis protocol ends, for tests that look at plain bytes.
+// Finds the end of a Redis protocol reply, for tests that read raw bytes.
 
-/**
- * The index after the reply that begins at `at` in a text of one character a byte; 0 when it is not whole.
- */
+/** Returns the index after the reply that starts at `at`, or 0 if it is incomplete. `text` is Latin-1. */
 export function replyEnd(text: string, at: number): number {
   const lineEnd = text.indexOf("\r\n", at);
   if (lineEnd < 0) return 0;

@@ -2,12 +2,12 @@
 
 import { encode, RawRedis } from "../support/raw-redis.ts";
 
-/** A script with its reply in RESP2, and in RESP3 where that is another. */
+/** A script with its RESP2 reply, and its RESP3 reply if that differs. */
 export type ProbeResult = readonly [script: string, resp2: string, resp3?: string];
 
 const END = "end of probe";
 
-/** Results in the order of the scripts. A script that gets two replies has both, and shifts no others. */
+/** Returns one result per script, in order. If a script gets two replies, its result contains both. */
 export async function runProbes(address: string, scripts: readonly string[]): Promise<ProbeResult[]> {
   const [resp2, resp3] = [await RawRedis.open(address), await RawRedis.open(address)];
   try {
@@ -32,6 +32,6 @@ async function evaluate(redis: RawRedis, script: string): Promise<string> {
     if (reply === "") throw new Error(`The server closed the connection at: ${script}`);
     replies += reply;
   }
-  // The script's SHA-1 in an error would only make the recorded replies longer.
+  // Strip the script's SHA-1 from errors, to keep the recorded replies short.
   return replies.replace(/ script: [0-9a-f]{40},/, " script: SHA,");
 }

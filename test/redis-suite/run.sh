@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs Redis' own test suite (BSD-3, from Debian's source package, kept outside of this repository) against a node's Redis door, in
+# Runs Redis' own test suite (BSD-3, from Debian's source package, kept outside of this repository) against a node's Redis server, in
 # external mode, and prints per unit how many tests passed and which did not. Needs tclsh, apt-get with a way to Debian, and a built dist.
 #
 # usage: test/redis-suite/run.sh [--plain] [UNIT ...]      (default: unit/type/{string,incr,hash,set,zset} unit/expire)
@@ -20,7 +20,7 @@ skip() {
   exit 77
 }
 
-# The source package comes from where this machine's packages come from.
+# Fetch the source package from this machine's configured apt mirrors.
 fetch() {
   local apt="$work/apt" file
   rm -rf "$apt/parts"
@@ -45,7 +45,7 @@ suite="$work/redis"
 if [ ! -x "$suite/runtest" ]; then
   mkdir -p "$suite"
   tar -xzf "$work"/redis_7.0.*.orig.tar.gz -C "$suite" --strip-components=1
-  # It runs each script as a function first, and there are no functions here.
+  # The suite also runs each script as a Redis Function, which Ringhold does not support. Skip that pass.
   sed -i 's/^foreach is_eval {0 1}/foreach is_eval {1}/' "$suite/tests/unit/scripting.tcl"
 fi
 [ -f "$root/dist/src/cli/main.js" ] || skip "dist is missing: run npm run build first"

@@ -1,8 +1,8 @@
-// Lua scripts whose replies must be those of Redis 7.0 on x86-64, in groups. Each group has chosen cases and
-// a seeded generator.
+// Groups of Lua scripts whose replies must match Redis 7.0 on x86-64. Each group has hand-written cases and a
+// seeded generator.
 //
-// Left out: the sign of NaN and of a table key -0, which are not kept here; arguments that make Redis
-// allocate gigabytes or loop for minutes; and `error({})`, which ends redis-server 7.0.15.
+// Not covered: the sign of NaN and of the table key -0, which Ringhold does not preserve; arguments that make
+// Redis allocate gigabytes or loop for minutes; and `error({})`, which crashes redis-server 7.0.15.
 
 import { Prng } from "../../src/base/prng.ts";
 
@@ -12,7 +12,7 @@ interface Group {
 }
 
 const words = (text: string): string[] => text.trim().split(/\s+/);
-/** A script for each line, which is a list of expressions. */
+/** Turns each line, a list of Lua expressions, into a script that returns them. */
 const returning = (text: string): string[] =>
   text
     .trim()
@@ -25,7 +25,7 @@ const some = (prng: Prng, countMax: number, make: () => string): string[] =>
 const EDGES = words(`0 1 -1 0.5 -0.5 1.5 2.5 -2.5 127 128 255 256 -32 -33 -128 -129 65535 65536 -32768 -32769
   2^31-1 2^31 -2^31 -2^31-1 2^32-1 2^32 2592000000 1798289206000 1798289206000450 123456789012345 2^53 -2^53
   2^63-1024 2^63 -2^63 2^64-2048 2^64 1e30 -1e30 1/0 -1/0 0.1 1e-7`);
-/** Integers whose low 32 bits are small, and values that are no integers. */
+/** Index arguments: integers whose low 32 bits are small, and values that are not integers. */
 const INDEXES = words(
   "0 1 2 3 -1 2^32 2^32+1 2^32+2 -2^32+2 2^32-1 2^40+3 2^53 2^63 1/0 -1/0 '4294967298' nil 'x'",
 );
@@ -34,7 +34,7 @@ const TEXTS = [
   ...[String.raw`'\r\nCODE \r\nwords\r\n'`, "'-CODE words'", "' x'"],
 ];
 
-/** A number of any magnitude up to 2^66, or an edge of an integer type. */
+/** Returns a Lua number of any magnitude up to 2^66, or a boundary value of an integer type. */
 function number(prng: Prng): string {
   if (prng.chance(0.4)) return pick(prng, EDGES);
   const value = (prng.float() + prng.float() / 2 ** 32) * 2 ** prng.below(67) * (prng.chance(0.3) ? -1 : 1);
@@ -45,7 +45,7 @@ function scalar(prng: Prng): string {
   return pick(prng, [number(prng), number(prng), pick(prng, TEXTS), pick(prng, ["true", "false"])]);
 }
 
-/** A value of up to `depth` tables within each other. */
+/** Returns a random Lua value, with tables nested up to `depth` levels. */
 function value(prng: Prng, depth: number): string {
   if (depth === 0 || prng.chance(0.3)) return scalar(prng);
   const isArray = prng.chance(0.5);
@@ -110,7 +110,7 @@ tonumber('1', 'x')`),
   },
 };
 
-/** Calls with an integer argument at each `#`. */
+/** Templates of Lua calls. Each `#` is replaced by an integer argument. */
 const INTEGER_CALLS =
   `('abcdef'):sub(#,#); ('abcdef'):byte(#,#); ('abcdef'):find('c',#); ('abcdef'):match('.',#);
   ('aaa'):gsub('a','b',#); ('ab'):rep(#); string.char(#,#); select(#,'a','b','c'); unpack({1,2,3},#,#);
@@ -129,7 +129,7 @@ math.random(1,9999999999) > 0, (function(t) table.insert(t,2^40) return t end)({
   generate: (prng) => `return {${pick(prng, INTEGER_CALLS).replaceAll("#", () => pick(prng, INDEXES))}}`,
 };
 
-/** Every other way in which a number leaves a script. */
+/** Templates for the other ways in which a script can output a number, which replaces each `#`. */
 const NUMBER_USES = `#; {double=#}; tostring(#); redis.call('echo',#); redis.sha1hex(#); cjson.encode({n=#});
   cjson.encode({[#]=1,a=2}); bit.tobit(#); bit.tohex(#); bit.tohex(#,#); bit.band(#,#); bit.bor(#,#,#);
   bit.bxor(#,#); bit.bnot(#); bit.bswap(#); bit.lshift(#,#); bit.rshift(#,#); bit.arshift(#,#); bit.rol(#,#);
@@ -147,7 +147,7 @@ bit.lshift(1)
 bit.tohex(1,0), bit.tohex('0x10',-9)
 cjson.encode({[true]=1})`),
   ],
-  // The digit count of `tohex` stays clear of -2^31, at which older builds of Redis 7.0 crash.
+  // The digit count for `tohex` avoids -2^31, which crashes older builds of Redis 7.0.
   generate: (prng) =>
     `return ${pick(prng, NUMBER_USES)
       .replace("tohex(#,#)", `tohex(#,${prng.below(21) - 10})`)
@@ -195,7 +195,7 @@ map={a=1}, set={b=1}, double=2`),
   generate: (prng) => `redis.setresp(${2 + prng.below(2)}) return ${typedValue(prng, 2)}`,
 };
 
-/** Shows numbers with all digits, and tables with all keys. */
+/** Lua code that formats numbers with all their digits, and tables with all their keys. */
 const SHOW =
   "local function s(...) local t={} for i=1,select('#',...) do local v=select(i,...) " +
   "if type(v)=='table' then local u={} for k,x in pairs(v) do u[#u+1]=s(k,x) end v=u " +
@@ -209,7 +209,7 @@ const MSGPACK: Group = {
   chosen: [
     `return cmsgpack.pack(${EDGES})`,
     `${SHOW}return s(cmsgpack.unpack(cmsgpack.pack(${EDGES})))`,
-    // A string, an array and a map at the lengths where their headers change; each alone, to stay quick.
+    // Strings, arrays and maps at the lengths where msgpack headers change. One per script keeps it fast.
     ...words("15 16 31 32 255 256 65535 65536").flatMap((length) =>
       [`('x'):rep(${length})`, ...["i", "-i"].map((key) => `{} for i=1,${length} do v[${key}]=1 end`)].map(
         (fill) => `local v=${fill} local p=cmsgpack.pack(v) return {p:sub(1,5),#p,(cmsgpack.unpack_one(p))}`,
@@ -302,7 +302,7 @@ const GROUPS: Readonly<Record<string, Group>> = {
   struct: STRUCT,
 };
 
-/** Scripts by group, without repeats: the chosen ones, and up to `count` generated ones. */
+/** Returns the distinct scripts of each group: the hand-written ones, and up to `count` generated ones. */
 export function scriptProbes(options: {
   readonly count: number;
   readonly seed: number;

@@ -1,4 +1,5 @@
-// Reading, running and committing as one step, against keys in a map that others change at chosen moments.
+// Tests that a command reads, runs and commits atomically. The keys are in a Map, which the tests change at
+// chosen moments to simulate concurrent writers.
 
 import { describe, expect, test } from "vitest";
 import type { Failure, GetReply } from "../../src/core/messages/replies.ts";
@@ -21,10 +22,10 @@ class MapKeyspace implements Keyspace {
   readonly isPrivateView = false;
   readonly entries = new Map<string, GetReply>();
   readonly reads: string[] = [];
-  /** Whether all nodes know transactions. */
+  /** Whether all nodes support transactions. */
   isNew = false;
   readonly view = { allSupport: () => this.isNew };
-  /** Called before a read or a write. */
+  /** A hook that runs before each read and write. */
   before: (what: string) => void = () => {};
 
   put(key: string, text: string, expiresAt = 0): void {

@@ -1,5 +1,5 @@
-// The bound on what `cmsgpack.pack` and `struct.pack` write outside Lua's memory. It is tested without
-// a node, where a busy machine could reach a script's time limit first.
+// Tests the limit on what `cmsgpack.pack` and `struct.pack` allocate outside Lua's memory. The test uses no
+// node, because on a busy machine a node's script time limit could trigger first.
 
 import { expect, test } from "vitest";
 import { ByteWriter } from "../../src/redis/scripts/byte-writer.ts";

@@ -10,7 +10,7 @@ import { Request } from "../../src/redis/protocol/request.ts";
 
 const NOW_MS = 1_763_000_000_000;
 
-/** What a command of the EXPIRE family writes under a key that is there. */
+/** Returns what a command of the EXPIRE family writes to an existing key. */
 function writtenBy(name: string, ...words: string[]): Change[] {
   const changes: Change[] = [];
   const keyspace: Keyspace = {

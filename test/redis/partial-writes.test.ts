@@ -1,4 +1,4 @@
-// What commands of several keys say when one of their keys fails, and how many of them they have under way.
+// Tests multi-key commands: their reply when one key fails, and how many keys they have in flight.
 
 import { describe, expect, test } from "vitest";
 import type { Failure } from "../../src/core/messages/replies.ts";
@@ -20,7 +20,7 @@ const NO_QUORUM: Failure = {
   ...{ applied: "no", elsewhere: false },
 };
 
-/** Runs a command on keys of which `source` is there; writes of those in `failing` find no quorum. */
+/** Runs a command with only the key `source` present. Writes to the keys in `failing` find no quorum. */
 async function run(words: readonly string[], failing: readonly string[]) {
   const written: string[] = [];
   const keyspace: Keyspace = {
@@ -49,7 +49,7 @@ async function run(words: readonly string[], failing: readonly string[]) {
 }
 
 describe("A command of several keys, one of which finds no quorum,", () => {
-  // docs/redis.md: "NOREPLICAS (write) [...]: too few replicas can be reached, certainly not done."
+  // NOREPLICAS promises that nothing was written (docs/redis.md), so it is wrong after a partial write.
   test.each([
     ["MSET", ["mset", "a", "1", "b", "2"], ["b"]],
     ["DEL", ["del", "a", "b"], ["b"]],

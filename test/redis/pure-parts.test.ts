@@ -1,5 +1,5 @@
-// The small pure parts of the Redis door: patterns, numbers, replies as bytes, the table of commands, the map
-// of a cluster.
+// Tests the pure helpers of the Redis server: glob patterns, numbers, reply encoding, the command table and
+// the cluster's slot map.
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -30,7 +30,7 @@ import {
   VerbatimReply,
 } from "../../src/redis/protocol/reply.ts";
 
-/** So many arguments, all of them "1". */
+/** Fakes a request with `length` arguments, all of them "1". */
 const argumentsOf = (length: number) => ({ length, text: () => "1" });
 
 describe("matchesGlob", () => {
@@ -60,7 +60,7 @@ describe("matchesGlob", () => {
     const startMs = performance.now();
 
     expect(matchesGlob(`${"a*".repeat(5_000)}b`, "a".repeat(5_000))).toBe(false);
-    // Looked through for each character anew, the class would take 20 s.
+    // This match would take 20 s if the character class were scanned again for each input character.
     expect(matchesGlob(`*[${"a".repeat(100_000)}]z`, "q".repeat(30_000))).toBe(false);
     expect(performance.now() - startMs).toBeLessThan(1_000);
   });

@@ -1,4 +1,4 @@
-// What bounds replies: how much `bytesOf` says they are, and what is refused while it is gathered.
+// Tests the limit on reply size: the size that `bytesOf` computes, and rejection while a reply is built.
 
 import { expect, test } from "vitest";
 import type { Call } from "../../src/redis/command-call.ts";
@@ -29,12 +29,12 @@ test.each<[string, Reply]>([
   expect(bytesOf(reply)).toBeGreaterThan(0.9 * writer.length);
 });
 
-/** As many texts of 1,000 bytes, each another. */
+/** Returns `count` distinct strings of 1,000 bytes each. */
 function texts(count: number, from = 0): readonly string[] {
   return Array.from({ length: count }, (_, index) => String(from + index).padEnd(1_000, "k"));
 }
 
-/** What stands for a request of these words. */
+/** Builds a fake command call from its words. */
 function callOf(...words: readonly string[]): Call {
   const args = words.map((word) => Buffer.from(word));
   return { args, request: { database: 0 }, word: (index: number) => words[index] } as unknown as Call;

@@ -1,4 +1,4 @@
-// The parser of requests: whatever the cut, the same requests; hostile lengths; inline commands.
+// Tests the Redis request parser: arbitrary chunk boundaries, malicious lengths, and inline commands.
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -14,7 +14,7 @@ import {
 
 const LIMITS = { argumentsMax: 1_000, argumentBytesMax: 100_000, requestBytesMax: 200_000 };
 
-/** Everything in the bytes: requests as arrays of latin1 texts, then the error's message if there is one. */
+/** Parses all chunks. Returns each request as Latin-1 strings, followed by the error message, if any. */
 function parseAll(chunks: readonly Uint8Array[], limits: RequestLimits = LIMITS): unknown[] {
   const parser = new RequestParser(limits);
   const found: unknown[] = [];
@@ -159,7 +159,7 @@ describe("RequestParser", () => {
     [`*3\r\n${`$100000\r\n${"x".repeat(100_000)}\r\n`.repeat(2)}`, "request too large"],
   ])("refuses %j", (bytes, message) => {
     const found = parseAll([Buffer.from(bytes, "latin1")]);
-    // A second request may already be refused for its size.
+    // Check only the last result, because valid requests may precede the error.
     expect(found.at(-1)).toBe(message);
   });
 
@@ -198,7 +198,7 @@ describe("RequestParser", () => {
     }
 
     expect((request as Request).at(1)).toHaveLength(8 * 1024 * 1024);
-    // 8,192 pieces: a copy of all for each would be 32 GB.
+    // Copying the whole buffer for each of the 8,192 pieces would move 32 GB, and take far longer.
     expect(performance.now() - startMs).toBeLessThan(2_000);
   });
 });

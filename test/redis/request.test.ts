@@ -1,4 +1,4 @@
-// One request: arguments where they lie, keys, and the name whatever its case.
+// Tests a parsed Redis request: in-place access to arguments, keys, and case-insensitive command names.
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";

@@ -1,5 +1,5 @@
-// The parts of client-side caching, and what they promise together: nobody keeps a stale value for good,
-// whatever is lost.
+// Tests the components of Redis client-side caching, and their joint guarantee: no client keeps a stale value
+// forever, whichever messages are lost.
 
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
@@ -185,10 +185,10 @@ describe("SlotWatchers", () => {
   });
 });
 
-/** A door that watches three members' stores over a network that a test can break. */
+/** Simulates a Redis server that watches the stores of three members, over a network that tests can break. */
 class World {
   readonly usable = new Set<MemberId>(MEMBERS);
-  /** What is said to or by these is lost without notice. */
+  /** Messages to and from these members are silently dropped. */
   readonly cut = new Set<MemberId>();
   readonly old = new Set<MemberId>();
   readonly changed: string[] = [];
@@ -369,7 +369,7 @@ describe("SlotWatch", () => {
           const begun = table.begin(1, key);
           const value = copies[from]!.get(key) ?? 0;
           if (ms > 0) await new Promise((resolve) => setTimeout(resolve, ms));
-          // As a client does: the reply first, then what it is told.
+          // Like a real client, store the reply first and apply invalidations afterwards.
           cache.set(key, value);
           table.end(1, key, { read: begun, version: value, isCovered });
           if (world.lost > lostBefore) cache.delete(key);
