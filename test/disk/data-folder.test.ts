@@ -1,4 +1,4 @@
-// The folder of snapshots: what is kept, what is refused, and that nothing is overwritten.
+// Tests the snapshot folder: which files it keeps, what it rejects, and that it never overwrites a file.
 
 import { chmod, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -104,7 +104,7 @@ test("a folder has one owner at a time", async () => {
   await (await DataFolder.open(path, OWNER)).close();
 });
 
-/** What a node of another container does when the owner has been paused for some seconds. */
+/** Takes over the folder's lock file, as a node in another container does when the owner is paused. */
 async function takeOver(path: string): Promise<void> {
   const owner = { node: "node-2", machine: "other pid:[1]", pid: 1, startTime: "1" };
   await writeFile(join(path, "ringhold.lock"), JSON.stringify(owner));

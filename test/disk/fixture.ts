@@ -1,4 +1,4 @@
-// Stores, folders and snapshots for the tests of disk/.
+// Builds stores, folders and snapshots for the tests in test/disk.
 
 import { mkdtemp, open, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -37,12 +37,12 @@ export function entry(key: string, version: number, fields: Partial<Entry> = {})
   };
 }
 
-/** Puts the entries where they belong. */
+/** Stores each entry in the hash slot of its key. */
 export function fill(store: Store, entries: readonly Entry[]): void {
   for (const each of entries) store.merge(slotOfKey(each.key), each, WALL_MS);
 }
 
-/** All that can be asked of a store, for comparison. */
+/** Returns the observable state of a store, so that two stores can be compared. */
 export function contentOf(store: Store) {
   const slots: object[] = [];
   for (let slot = 0 as Slot; slot < 16_384; slot++) {
@@ -54,12 +54,12 @@ export function contentOf(store: Store) {
   return slots;
 }
 
-/** Stores hand out views of larger buffers. */
+/** Makes an entry comparable by converting its value, a view into a larger buffer, to hex. */
 function asPlain(each: Entry): object {
   return { ...each, value: each.value === undefined ? undefined : Buffer.from(each.value).toString("hex") };
 }
 
-/** A folder of its own, removed after the test. */
+/** Creates a temporary folder that is removed after the test. */
 export async function newFolder(): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), "ringhold-disk-"));
   onTestFinished(() => rm(folder, { recursive: true, force: true }));

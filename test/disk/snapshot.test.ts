@@ -1,4 +1,4 @@
-// Snapshots as files: what is written comes back, and what was damaged says so.
+// Tests snapshot files: a store survives a round trip, and damage to a file is detected.
 
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import { SnapshotReader } from "../../src/disk/snapshot-reader.ts";
 import { FIXTURE_HEAD, FIXTURE_RULES, fixtureStore } from "../fixtures/snapshot-1.ts";
 import { contentOf, entry, fill, HEAD, newFolder, newStore, WALL_MS, write } from "./fixture.ts";
 
-/** Loads a file into a new store, and closes it. */
+/** Loads a snapshot file into a new store, and closes the file. */
 async function load(file: string) {
   const reader = await SnapshotReader.open(file);
   try {
@@ -60,7 +60,7 @@ test("a snapshot brings back every entry, delete, floor and clear", async () => 
   );
 });
 
-/** The store without its short ways for snapshots. */
+/** Hides the store's fast paths for snapshots (`pack` and `mergePacked`), to force the general path. */
 function generalOnly(store: Store): Store {
   return new Proxy(store, {
     get(target, name) {
@@ -200,7 +200,7 @@ test("what has expired since is left for a clock that was compared", async () =>
   expect(copy.get(slotOfKey("soon"), "soon", WALL_MS + 5)).toBeUndefined();
 });
 
-/** A snapshot of some hundred slots, as bytes. */
+/** Writes a snapshot of a few hundred hash slots, and returns its bytes. */
 async function sample(file: string) {
   const store = newStore();
   fill(

@@ -48,7 +48,7 @@ describe("proveUser and userKeyProved", () => {
     const [key] = ADA.keys;
     for (const stolen of [key!.stored, key!.server])
       expect(userKeyProved(ADA, INPUT, proveUser("ada", [stolen], INPUT))).toBeUndefined();
-    // The stored key in the place of the client's.
+    // The key that the node stores is not accepted as a proof itself either.
     expect(userKeyProved(ADA, INPUT, key!.stored)).toBeUndefined();
   });
 

@@ -1,5 +1,5 @@
-// The real hashes against published xxHash vectors: a wrong seed, sign or padding here would split clusters
-// in two.
+// Checks the hash functions against published xxHash test vectors. Nodes whose hashes differ in seed, sign or
+// padding could not form one cluster.
 
 import { describe, expect, test } from "vitest";
 import { loadHashes } from "../../src/io/hashes.ts";

@@ -1,4 +1,5 @@
-// Two ends of a link on a real loopback connection, and a bare WebSocket that can misbehave.
+// Test helpers for links (authenticated WebSocket connections) on loopback, including a raw WebSocket that
+// can violate the protocol.
 
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
@@ -29,7 +30,7 @@ export const NODE: LocalIdentity = {
 export const OTHER_NODE: LocalIdentity = { ...NODE, id: "n2", generation: 20, address: "127.0.0.1:7402" };
 export const CLIENT = clientIdentity({ clusterName: NODE.clusterName, clientId: 77 });
 
-/** One end of a link, and all it has been told. */
+/** One end of a connection. It records every message and event that it receives. */
 export class End implements LinkHandlers {
   readonly batches: (readonly Message[])[] = [];
   readonly closes: string[] = [];
@@ -56,13 +57,13 @@ export class End implements LinkHandlers {
   }
 }
 
-/** A listening HTTP server with an acceptor. Closed by {@link closeAll}. */
+/** A listening HTTP server that accepts WebSocket connections. {@link closeAll} closes it. */
 export class Acceptor {
   readonly ends: End[] = [];
   readonly refusals: Refusal[] = [];
   readonly server: Server = createServer((_request, response) => response.writeHead(404).end());
   readonly acceptor: LinkAcceptor;
-  /** Called for each end as it opens. */
+  /** Called with the server's end of each new connection. */
   onOpen: (end: End) => void = () => {};
 
   constructor(options: Partial<AcceptorOptions> = {}) {
@@ -127,7 +128,9 @@ export async function dial(address: string, options: Partial<DialOptions> = {}):
   return end;
 }
 
-/** A WebSocket without manners: what it receives is kept, what it sends is up to the test. */
+/**
+ * A raw WebSocket without protocol logic. It records the frames it receives, and the test sends any bytes.
+ */
 export class RawSocket {
   readonly frames: Uint8Array[] = [];
   readonly webSocket: WebSocket;
@@ -149,20 +152,20 @@ export class RawSocket {
     open.push({ close: () => this.webSocket.terminate() });
   }
 
-  /** The TCP connection below it. */
+  /** The underlying TCP socket. */
   get socket(): Socket {
     return (this.webSocket as unknown as { _socket: Socket })._socket;
   }
 }
 
-/** A connected raw socket that has not said anything. */
+/** Opens a raw WebSocket, without sending the handshake. */
 export async function connectRaw(address: string, path: Path): Promise<RawSocket> {
   const raw = new RawSocket(`ws://${address}/${path}`);
   await once(raw.webSocket, "open");
   return raw;
 }
 
-/** A raw socket that has shaken hands; its frames begin after that. */
+/** Opens a raw WebSocket and completes the handshake. `frames` holds only what arrives afterwards. */
 export async function connectGreeted(
   address: string,
   path: Path = "client",
@@ -177,7 +180,7 @@ export async function connectGreeted(
   return raw;
 }
 
-/** Ends everything that the functions above began. */
+/** Closes all servers and connections that this file's helpers opened. */
 export function closeAll(): void {
   for (const item of open.splice(0)) item.close();
 }

@@ -3,13 +3,13 @@ import { deriveUserKey, fingerprint, type User } from "../../src/io/auth-proofs.
 import { AcceptorHandshake, DialerHandshake, type HandshakeStep } from "../../src/io/link-handshake.ts";
 import { CLIENT, NODE, OTHER_NODE } from "./link-fixture.ts";
 
-/** The frame of a step that has one. */
+/** Returns the frame of a handshake step, which must have one. */
 function frameOf(step: HandshakeStep): Uint8Array {
   if (step.frame === undefined) throw new Error(`no frame: ${JSON.stringify(step)}`);
   return step.frame;
 }
 
-/** A conversation up to the dialer's proof. */
+/** Runs a handshake up to the point where the connecting side has produced its proof. */
 function begin(secrets: { readonly dialer: string; readonly acceptor: string }) {
   const dialer = new DialerHandshake(OTHER_NODE, "peer", { secret: secrets.dialer });
   const acceptor = new AcceptorHandshake(NODE, "peer", { secret: secrets.acceptor });
@@ -66,7 +66,7 @@ describe("the handshake with a secret", () => {
     const { dialer, acceptor, proof } = begin(SAME);
     const ready = frameOf(acceptor.receive(proof));
     const forged = new Uint8Array(ready);
-    // The id within the welcome.
+    // Change the node ID inside the acceptor's welcome message.
     const index = Buffer.from(forged).indexOf("n1");
     forged[index + 1] = "7".charCodeAt(0);
 
@@ -102,7 +102,7 @@ describe("the handshake with a secret", () => {
       kind: "refused",
       reason: 'It belongs to another cluster, not the one with the name "other"',
     });
-    // Neither its name nor its id, address or genesis.
+    // The refusal must not reveal the acceptor's cluster name, node ID, address or cluster ID.
     for (const word of ["test", "n1", "7401", "genesis-1"])
       expect(Buffer.from(frameOf(refused)).includes(word)).toBe(false);
   });
@@ -234,7 +234,7 @@ describe("the handshake of a user", () => {
     const other = new DialerHandshake(CLIENT, "client", { user: "api", secret: "hers" });
     const ready = impostor.receive(frameOf(other.receive(frameOf(impostor.receive(other.hello)))));
 
-    // An answer of another conversation.
+    // The dialer must reject a reply that belongs to another handshake.
     expect(dialer.receive(frameOf(ready))).toMatchObject({ kind: "refused", code: "ERR_UNAUTHORIZED" });
   });
 });

@@ -37,7 +37,7 @@ function collectGarbage(): void {
   runInNewContext("gc()");
 }
 
-/** The error of an attempt that must fail. */
+/** Returns the error of a connection attempt that is expected to fail. */
 async function failureOf(attempt: Promise<unknown>): Promise<CacheError> {
   const error = await attempt.then(
     () => undefined,
@@ -47,7 +47,7 @@ async function failureOf(attempt: Promise<unknown>): Promise<CacheError> {
   return error as CacheError;
 }
 
-/** A listener that stands still and whose queue of connections is full: who dials now is not answered. */
+/** Starts a blocked listener whose accept backlog is full, so that new connection attempts hang. */
 async function startFull(
   host = "127.0.0.1",
   wantedPort = 0,
@@ -78,7 +78,7 @@ async function startFull(
   };
 }
 
-/** Bytes that wait for all who dialled. */
+/** Returns the bytes that the server has buffered for sending, summed over all its connections. */
 function unreadOf(acceptor: Awaited<ReturnType<typeof startAcceptor>>): number {
   return acceptor.ends.reduce((sum, { link }) => sum + (link?.bufferedBytes ?? 0), 0);
 }
@@ -232,7 +232,7 @@ describe("dialLink rejects", () => {
 
   test("an acceptor that cannot prove that it knows the secret", async () => {
     const impostor = await startAcceptor();
-    // It leaves the proof out, as one that never heard of secrets would.
+    // This server omits its proof, like a server that has no secret.
     const server = new WebSocketServer({ noServer: true });
     const http = createServer();
     http.on("upgrade", (request, socket, head) => {
@@ -353,7 +353,7 @@ describe("dialLink rejects", () => {
 });
 
 describe("dialLink, of a name with several addresses,", () => {
-  /** Makes all names mean these hosts, in this order, while the test runs. */
+  /** Mocks DNS for this test, so that every name resolves to these addresses, in this order. */
   function nameHosts(...hosts: readonly string[]): void {
     const found = hosts.map((address) => ({ address, family: 4 }));
     const lookup = (...[, , callback]: Parameters<LookupFunction>) =>
@@ -704,7 +704,7 @@ describe("a link", () => {
     await vi.waitFor(() => expect(unreadOf(acceptor)).toBeGreaterThan(2 * 1024 * 1024));
     const near = await dial(acceptor.address);
 
-    // That its answers are large is known from the first.
+    // The first reply shows the server that this client's replies are large.
     near.link!.send(get(1));
     await vi.waitFor(() => expect(near.messages).toHaveLength(1));
     near.link!.send(get(2));
@@ -714,7 +714,7 @@ describe("a link", () => {
       expect(near.messages).toHaveLength(2);
     }, 10_000);
 
-    // Above the bound nobody is given more, until somebody is cut.
+    // Above the limit, the server sends no more replies until it has disconnected a slow reader.
     expect(unreadMax).toBeLessThan(2 * 1024 * 1024 + 2 * 512 * 1024);
     const closes = acceptor.ends.flatMap(({ closes }) => closes);
     expect(closes.length).toBeGreaterThan(0);
@@ -754,7 +754,7 @@ describe("a link", () => {
       end.onEach = (message) => end.link!.send(got("id" in message ? message.id : 0, valueBytes - 100));
     };
     const [slow, dead] = [await connectGreeted(acceptor.address), await connectGreeted(acceptor.address)];
-    // One turn of the loop's reading at a time.
+    // The slow client reads for one event loop turn every 50 ms.
     const pace = setInterval(() => {
       slow.socket.resume();
       setImmediate(() => slow.socket.pause());
@@ -775,7 +775,7 @@ describe("a link", () => {
     const acceptor = await startAcceptor({ limits });
     const honest = await dial(acceptor.address);
     const frame = Buffer.alloc(1024 * 1024);
-    // Final, binary, masked with zeros, 16 MiB less a little: a part of it comes, the rest never does.
+    // The header of a final, binary, zero-masked WebSocket frame of almost 16 MiB. Only 1 MiB is sent.
     frame.set([0x82, 0xff, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0, 0, 0, 0]);
 
     const strangers = await Promise.all(Array.from({ length: 6 }, () => connectGreeted(acceptor.address)));
@@ -870,13 +870,13 @@ function messagesOf(frame: Uint8Array, from: "node" | "client" = "node"): readon
   return decoded.ok ? decoded.messages : [];
 }
 
-/** The first words of a client, with or without a secret. */
+/** Returns the first handshake frame of a client, with or without a secret. */
 async function helloOf(isSecured = false): Promise<Uint8Array> {
   const { DialerHandshake } = await import("../../src/io/link-handshake.ts");
   return new DialerHandshake(CLIENT, "client", isSecured ? { secret: "guess" } : {}).hello;
 }
 
-/** Passes bytes on in pieces of at most `pieceBytes`, each in a turn of its own. */
+/** Starts a proxy that forwards at most `pieceBytes` per event loop turn. */
 async function startDrippingProxy(target: string, pieceBytes: number): Promise<string> {
   const [host, port] = target.split(":");
   const server = createTcpServer(async (inbound) => {

@@ -1,4 +1,4 @@
-// Whom a node takes for a node, by certificates made for the occasion and shown in a TLS handshake.
+// Tests which certificates a node accepts from a peer, with generated certificates and real TLS handshakes.
 
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -27,7 +27,7 @@ afterAll(() => {
   rmSync(folder, { recursive: true });
 });
 
-/** What a server finds wrong with somebody who shows this certificate, and those that signed it. */
+/** Connects with a new certificate and the CA certificates in `shownToo`. Returns the server's objection. */
 async function faultOf(issuer: Authority, subject: Subject, shownToo: readonly Authority[] = []) {
   const { cert, key } = pemOf(issuer.issue("shown", subject));
   const chain = [cert, ...shownToo.map((each) => pemOf(each.issue("any")).ca)].join("");
@@ -58,7 +58,7 @@ describe("nodeCertificateFault", () => {
   });
 
   test("trusts no certificate for servers that somebody else signed, whatever comes with it", async () => {
-    // It goes by the same name.
+    // A forged certificate authority with the same name as the real one.
     const forger = new Authority(mkdtempSync(join(folder, "forger-")));
 
     for (const other of [stranger, forger]) {
@@ -93,7 +93,7 @@ describe("nodeCertificateFault", () => {
   });
 });
 
-/** The connection of somebody who has shown a certificate for these names. */
+/** Fakes a TLS socket whose peer has presented a certificate for these names. */
 function shown(subjectaltname: string): Socket {
   const getPeerCertificate = () => ({ subject: { CN: "node" }, subjectaltname });
   return Object.assign(Object.create(TLSSocket.prototype) as Socket, { getPeerCertificate });

@@ -1,4 +1,4 @@
-// Processes of this machine, seen and signalled by identity.
+// Tests inspecting and signalling local processes, which are identified by PID and start time.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -41,7 +41,7 @@ describe("processState", () => {
 });
 
 test("residentBytesOf sees what a process holds, and nothing of one that is not there", async () => {
-  // Not this one: it may give back what other tests have left, in the same moment.
+  // Measure a child process, because this one may free other tests' memory during the measurement.
   const bytes = 64 * 2 ** 20;
   const program = `
     process.on("message", () => process.send((globalThis.held = new Uint8Array(${bytes}).fill(1)).length));

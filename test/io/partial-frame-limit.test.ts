@@ -42,7 +42,7 @@ describe("PartialFrameLimit", () => {
 
     expect(look(500)).toEqual([]);
     expect(look(999)).toEqual([]);
-    // The two that began first, 50 and 60 KiB: without the first 150 are left, without both 90.
+    // The two oldest frames (50 and 60 KiB) are cut. Cutting one would leave 150 KiB, over the limit of 100.
     expect(look(1_000)).toEqual([1, 2]);
     expect(look(9_000)).toEqual([1, 2]);
   });

@@ -1,4 +1,4 @@
-// What the time of a refusal tells, on a machine that does little else.
+// Checks that the time taken to reject a login leaks no information. It needs a mostly idle machine.
 //
 // @module-tag soak
 
@@ -23,10 +23,10 @@ const ADA: User = { name: "ada", keys: [deriveUserKey("ada", "secret of ada")], 
 
 describe("The time of a refusal", () => {
   const TRIES = 20_000;
-  /** Above it, two sets of times differ with a probability of error below one in 100,000. */
+  /** The threshold for Welch's t-test. Above it, two sets of timings differ with p < 0.00001. */
   const T_MAX = 4.5;
 
-  /** Times of two kinds of tries, mixed so that whatever else the machine does meets both. */
+  /** Times two kinds of attempts. They are interleaved, so that background load affects both equally. */
   function timesOf(kinds: readonly [() => unknown, () => unknown]): readonly [number[], number[]] {
     const times: [number[], number[]] = [[], []];
     for (let index = 0; index < 2 * TRIES; index++) {
@@ -38,7 +38,7 @@ describe("The time of a refusal", () => {
     return times;
   }
 
-  /** Noise of the machine hits sometimes: what is real is there each time. */
+  /** Returns the smallest t value of up to four rounds. Noise affects some rounds, but a real leak all. */
   function smallestT(kinds: readonly [() => unknown, () => unknown]): number {
     let smallest = Number.POSITIVE_INFINITY;
     for (let round = 0; round < 4 && smallest >= T_MAX; round++)

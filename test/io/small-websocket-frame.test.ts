@@ -1,4 +1,5 @@
-// Frames that were made here, read by ws; on the side that dials through the shared buffer.
+// Checks that the `ws` library can read the WebSocket frames that Ringhold builds itself, including those
+// that the connecting side writes through a shared buffer.
 
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";

@@ -3,7 +3,7 @@ import { TickScheduler } from "../../src/io/tick-scheduler.ts";
 
 vi.mock("../../src/io/real-timers.ts", () => import("../support/global-timers.ts"));
 
-/** What waits for the end of the turn. */
+/** The callbacks that are scheduled for the end of the event loop turn. */
 const immediates: (() => void)[] = [];
 
 function endTurn(): void {

@@ -1,5 +1,4 @@
-// A file that could not be read for a moment, though it is right: no descriptor was left, or its file system
-// was away.
+// Tests a valid credentials file that is briefly unreadable, for example because file descriptors ran out.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -43,6 +42,6 @@ test("takes in a changed file also when no descriptor was left at the first try"
       2_000,
     )
     .finally(() => credentials.stop());
-  // Said once, however often it was tried.
+  // The error is logged once, however many times the read was retried.
   expect(errors).toBe(1);
 });

@@ -1,12 +1,11 @@
-// Programs that embed a node or a client are tested with fake timers, which stand still until a test moves
-// them.
+// Nodes and clients must work in applications whose tests use fake timers, which only advance on demand.
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { readNow } from "../../src/io/clock.ts";
 
 type Product = typeof import("../../src/index.ts");
 
-/** Everything that vitest can replace: its default and that of Jest leave some of it alone. */
+/** Every timer API that Vitest can fake. The defaults of Vitest and Jest fake only some of them. */
 const EVERYTHING = [
   "setTimeout",
   "clearTimeout",
@@ -31,7 +30,7 @@ afterEach(() => {
   vi.resetModules();
 });
 
-/** A node and a client live their whole lives. */
+/** Runs a node and a client through their whole lifecycle: start, calls and shutdown. */
 async function useAll({ startNode, connect }: Product): Promise<unknown> {
   const node = await startNode({ listen: "127.0.0.1:0" });
   const cache = await connect(node.url);

@@ -1,4 +1,4 @@
-// Stand-ins for what surrounds the shell: a core that does what a test says, and links without sockets.
+// Fakes for testing the server's I/O layer: a scripted state machine, and connections without sockets.
 
 import type { MemberId, RingId } from "../../src/base/ids.ts";
 import type { ClusterView } from "../../src/core/cluster/cluster-view.ts";
@@ -11,7 +11,7 @@ import { type Link, type LinkHandlers, OPEN_ACCESS, type RemoteIdentity } from "
 import type { NodeMachine } from "../../src/server/core-factory.ts";
 import { CAPABILITIES } from "../../src/wire/handshake.ts";
 
-/** Records its inputs and answers them with what `respond` returns. */
+/** A fake state machine that records its inputs, and answers each with the result of `respond`. */
 export class ScriptedCore implements NodeMachine {
   readonly inputs: Input[] = [];
   readonly times: Now[] = [];
@@ -68,7 +68,7 @@ export class ScriptedCore implements NodeMachine {
     return this.statusNow;
   }
 
-  /** The kinds of the inputs so far. */
+  /** The kind of each input received so far. */
   get kinds(): readonly string[] {
     return this.inputs.map(({ kind }) => kind);
   }
@@ -108,7 +108,7 @@ export function aStatus(changes: Partial<NodeStatus> = {}): NodeStatus {
   };
 }
 
-/** A link whose other end is the test. */
+/** A fake connection whose other end is controlled by the test. */
 export class FakeLink implements Link {
   readonly remoteAddress = "127.0.0.1:9";
   readonly path: Path;
@@ -137,7 +137,7 @@ export class FakeLink implements Link {
     };
   }
 
-  /** Hands the link to its user, as the real one does once it stands. */
+  /** Passes the connection to `onLink`, as a real one does after its handshake. */
   open(onLink: (link: Link) => LinkHandlers): this {
     this.#handlers = onLink(this);
     return this;
@@ -147,7 +147,7 @@ export class FakeLink implements Link {
     if (this.isOpen) this.#handlers?.onMessages(messages);
   }
 
-  /** The user was told that this message was too large. */
+  /** Tells the connection's handlers that this message was too large. */
   oversized(message: Message): void {
     this.#handlers?.onOversized?.(message, "too large");
   }
@@ -174,7 +174,7 @@ export class FakeLink implements Link {
 const member = "n2" as MemberId;
 const ringId = "00000000000000aa" as RingId;
 
-/** One of each type; the mapped type makes a forgotten one an error of the compiler. */
+/** One sample event of each type. The mapped type makes a missing one a compile error. */
 export const ONE_EVENT_OF_EACH_TYPE: {
   readonly [Type in NodeEvent["type"]]: Extract<NodeEvent, { type: Type }>;
 } = {

@@ -1,5 +1,5 @@
-// Files that a node reads, saved as people save them: each gives what the plain one gives, or an error that
-// names the file and the cause.
+// Tests configuration files in the various formats that editors and tools save. Each must be read like the
+// plain file, or cause an error that names the file and the cause.
 
 import { X509Certificate } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -100,7 +100,7 @@ describe("Certificates", () => {
     const files = { certFile: saved(NODE_CERTIFICATE, "cert"), keyFile: saved(NODE_KEY, "key"), caFile };
 
     expect(() => readTlsFiles(files)).toThrow(`tls.caFile ${caFile} cannot be used: it is not in PEM`);
-    // OpenSSL itself takes it for no authority at all, and then refuses every node.
+    // Without this check, OpenSSL would silently load no CA, and then reject every node.
     expect(() => resolveClientOptions("localhost", { tls: { ca: binary } })).toThrow("tls.ca must be a PEM");
   });
 });

@@ -8,10 +8,7 @@ vi.mock("../../src/io/real-timers.ts", () => import("../support/global-timers.ts
 const PING: Input = { kind: "client", client: 1, request: { kind: "ping", sentMs: 1 } };
 const REFUTED: Effect = { kind: "event", event: { type: "refuted", incarnation: 1 } };
 
-/**
- * Time is fake and moves with the timers; `jump` moves it without letting any run, as a blocked event loop
- * does.
- */
+/** Sets up a driver on fake time. `jump` advances the clock without running timers, like a blocked loop. */
 function setUp() {
   const core = new ScriptedCore();
   let skippedMs = 0;
@@ -43,10 +40,10 @@ function setUp() {
   };
 }
 
-/** What waits for the end of the poll phase. */
+/** The callbacks that are scheduled for the end of the event loop's poll phase. */
 const immediates: (() => void)[] = [];
 
-/** One poll phase: what lies in the sockets goes in, then what waited for the end of the phase runs. */
+/** Simulates one poll phase: delivers the socket input, and then runs the `setImmediate` callbacks. */
 function pollPhase(input: () => void = () => {}): void {
   input();
   for (const immediate of immediates.splice(0)) immediate();
@@ -171,7 +168,7 @@ describe("Driver", () => {
     core.nextDeadlineMs = 95;
     driver.start();
 
-    // The loop is blocked from 90 to 490 ms; the deadline is overdue then, and a frame lies in a socket.
+    // The event loop is blocked from 90 to 490 ms. Afterwards, a deadline is overdue and a frame is waiting.
     vi.advanceTimersByTime(90);
     jump(400);
     vi.advanceTimersByTime(10);

@@ -1,6 +1,5 @@
-// Every message there can be, for property tests: of the wire, and of whatever carries messages. All fields
-// lie within what the wire accepts, edges included; there is no NaN and no negative zero, so that messages
-// can be compared with `toEqual`.
+// Generators of every protocol message, for property tests. All fields are within the ranges that the decoder
+// accepts, including the boundaries. NaN and -0 are left out, so that `toEqual` can compare messages.
 
 import fc from "fast-check";
 import { ERROR_CODES } from "../../src/base/errors.ts";
@@ -26,9 +25,7 @@ const finite = fc
   .double({ noNaN: true, noDefaultInfinity: true })
   .map((value) => (Object.is(value, -0) ? 0 : value));
 
-/**
- * Text of at most 250 code points (1,000 bytes), with marks, controls and characters outside the first plane.
- */
+/** Text of at most 250 code points (1,000 bytes), including marks, controls and non-BMP characters. */
 const text = fc.oneof(
   fc.string({ maxLength: 40 }),
   fc.string({ unit: "binary", maxLength: 250 }),
@@ -225,7 +222,7 @@ const failed = fc.record({
   elsewhere: fc.boolean(),
 });
 
-/** What is asked for slots, whoever may answer. */
+/** The fields shared by the requests that send one digest for each of several hash slots. */
 const question = slots(40).chain((asked) =>
   fc.record({
     id,

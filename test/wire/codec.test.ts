@@ -18,7 +18,7 @@ const SOURCES: readonly Source[] = [
 ];
 const KINDS = Object.keys(MESSAGE_ARBITRARIES) as Message["kind"][];
 
-/** A source that may send the kind. */
+/** Returns a type of sender that is allowed to send this kind of message. */
 function sourceOf(kind: string): Source {
   return SOURCES.find((source) => allowedFrom(source).has(kind))!;
 }
@@ -331,7 +331,7 @@ describe("decodeFrame", () => {
 
     expect(decodeFrame(records, CLIENT).ok).toBe(false);
     expect(decodeFrame(maps, CLIENT).ok).toBe(false);
-    // After a record definition was seen, small integers must still be integers.
+    // After the decoder has seen a msgpackr record definition, it must still read small integers as integers.
     expect(decode(encodeFrame([get(65, "k")]), CLIENT)).toEqual([get(65, "k")]);
   });
 });
@@ -345,8 +345,8 @@ function got(id: number, value: Uint8Array): Message {
 }
 
 /**
- * A frame of one run of gets with these columns; the first of the refused ones is sound but for its flaw: see
- * "reads columns".
+ * Builds a frame with one batch of `get` requests, from its columns in hex. The test "reads columns" has a
+ * valid example.
  */
 function gets(digits: string): Uint8Array {
   return packValue([1, [-codeOf("get"), hex(digits)]]);
@@ -367,7 +367,7 @@ test("holds keys in columns to their bound also where they are no UTF-8 and each
 
   const decoded = decodeFrame(hostile, { path: "client", from: "client" });
 
-  // Alone, in msgpack's own form, the same key is refused. What is taken must be fit to be handed on.
+  // A key that the decoder accepts in columns must also be valid when it is sent on in a single message.
   const replies = (decoded.ok ? decoded.messages : []).map((message) =>
     decodeFrame(
       encodeFrame([

@@ -1,4 +1,4 @@
-// Where frames lie in memory: whoever holds one must find it as it was written, whatever is written later.
+// Tests the memory of encoded frames: a frame that is still in use must not be changed by later writes.
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";

@@ -1,6 +1,5 @@
-// The bytes of some frames, written down: whoever changes one of them changes the protocol, and breaks
-// clusters in which two versions run side by side. A deliberate change needs a new protocol version beside
-// the old one.
+// Golden bytes of some frames. Changing them changes the protocol, and breaks clusters that run two releases
+// side by side. A deliberate change needs a new protocol version beside the old one.
 
 import { describe, expect, test } from "vitest";
 import { ERROR_CODES } from "../../src/base/errors.ts";

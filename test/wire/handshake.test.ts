@@ -185,7 +185,7 @@ test("proofInput differs when anything of the conversation does", () => {
     proofInput("dialer", { ...base, hello: c }),
     proofInput("dialer", { ...base, challenge: c }),
     proofInput("dialer", { ...base, welcome: a }),
-    // The same bytes in a row, cut elsewhere.
+    // The same concatenated bytes, but with a different boundary between the two fields.
     proofInput("dialer", { ...base, hello: Uint8Array.of(1, 2), challenge: new Uint8Array(0) }),
   ];
 

@@ -1,6 +1,6 @@
-// Frames as a later build may send them: with kinds, fields, columns, capabilities and error codes that this
-// one does not know. It takes the rest as if they were not there. So the next release is free to add, and
-// nodes of both work together while a cluster is upgraded.
+// Tests forward compatibility: frames from a future release may contain unknown message kinds, fields,
+// columns, capabilities and error codes. The decoder must ignore the unknown parts, so that old and new nodes
+// can work together during an upgrade.
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -27,14 +27,14 @@ const GOSSIP: Source = { path: "gossip", from: "node" };
 const KINDS = Object.keys(MESSAGE_ARBITRARIES) as Message["kind"][];
 const ADDED = [0, "later", null, [1, ["two"]], Uint8Array.of(3)];
 const GET: Message = { kind: "get", id: 1, key: "k", read: "one", want: "value", notAfter: 0 };
-/** Above all that this build has; a single one fits into a byte and another does not. */
+/** Message kinds above all known ones. The first is encoded in one byte, and the second needs more. */
 const UNKNOWN_KINDS = [127, 5_000];
 
 function sourceOf(kind: string): Source {
   return [CLIENT, NODE, PEER, GOSSIP].find((source) => allowedFrom(source).has(kind))!;
 }
 
-/** What the frame holds, as plain arrays, to be altered. */
+/** Decodes a frame into plain arrays that a test can modify. */
 function unpacked(frame: Uint8Array): unknown[] {
   const result = unpackValue(frame);
   if (!result.ok) throw new Error(result.reason);
@@ -126,7 +126,7 @@ describe("A frame of a later build", () => {
           },
         ],
       },
-      // Before what is added comes the change of place, which this member has not had.
+      // The `null` fills the optional field for a pending placement change, which precedes the added fields.
       (fields) => fields.with(2, [[...(fields[2] as unknown[][])[0]!, null, ...ADDED]]),
     ],
   ])("has further fields in %s", (_name, source, message, alter) => {
@@ -194,7 +194,7 @@ describe("A handshake of a later build", () => {
 });
 
 test("This build's capabilities are no more, and no longer, than the first release takes", () => {
-  // Not what a build can do, but how one process is.
+  // IS_WARM is announced like a capability, but describes one process, so CAPABILITIES does not list it.
   const all = [...CAPABILITIES, IS_WARM];
 
   expect(all.length).toBeLessThanOrEqual(32);

@@ -104,7 +104,7 @@ describe("scanFrame", () => {
 
     expect(scanFrame(bomb)).toEqual(expect.any(String));
 
-    // Milliseconds at worst; the bound leaves room for a busy machine.
+    // This takes milliseconds at worst. The higher limit allows for a busy machine.
     expect(performance.now() - before).toBeLessThan(200);
   });
 });

@@ -1,5 +1,6 @@
-// Damaged frames: bits flipped, bytes cut, spliced and overwritten. Whatever comes out is either a failure or
-// messages that are valid and would be encoded again; nothing throws. Seeded, so a failure repeats.
+// Decodes damaged frames, with flipped bits and cut, spliced or overwritten bytes. The decoder must never
+// throw. It must return a failure, or valid messages that can be encoded again. A seed makes failures
+// reproducible.
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -40,7 +41,7 @@ test.each(SOURCES)("decodeFrame survives damaged frames from $source", ({ source
       if (isSurvived(damaged, source)) accepted++;
     }
   }
-  // Flips within keys and values leave a frame valid: were none accepted, the test would not test.
+  // Bit flips inside keys and values leave a frame valid. If none were accepted, the test would prove little.
   expect(accepted).toBeGreaterThan(20);
 });
 
@@ -54,7 +55,7 @@ test("the decoders survive bytes drawn at random", () => {
   }
 });
 
-/** Checks what comes of a frame; returns whether it was accepted. */
+/** Decodes a frame and checks the result. Returns whether the decoder accepted the frame. */
 function isSurvived(frame: Uint8Array, source: Source): boolean {
   const decoded = decodeFrame(frame, source);
   if (!decoded.ok) {

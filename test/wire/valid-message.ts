@@ -1,5 +1,5 @@
-// A second, plain statement of what every message may hold, written from the interfaces and not from the
-// codec, so that the codec's checks are themselves checked. Slow and obvious.
+// A slow, simple validator for every message. It is written from the message interfaces, independently of the
+// codec, so that it can check the codec's own validation.
 
 import { ERROR_CODES } from "../../src/base/errors.ts";
 

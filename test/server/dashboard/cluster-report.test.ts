@@ -12,7 +12,7 @@ import { ClusterReports } from "../../../src/server/dashboard/cluster-report.ts"
 import { sampleWith } from "../../dashboard/samples.ts";
 
 const IDS = ["n1", "n2", "n3", "n4"] as MemberId[];
-/** Its links are down, and n4 is dead. */
+/** The member whose connections are down. Member n4 is dead. */
 const MUTE = "n3" as MemberId;
 
 let nowMs: number;
@@ -49,7 +49,7 @@ async function since(round: number): Promise<ClusterReport> {
   return JSON.parse(await reports.since(round)) as ClusterReport;
 }
 
-/** n2 answers what it was asked last, under whatever name. */
+/** Delivers n2's reply to the latest report request. `name` is the node name inside the report. */
 function answer(name = "n2"): void {
   const { message } = asked.at(-1)!;
   if (message.kind !== "askReport") throw new Error("it was not asked");

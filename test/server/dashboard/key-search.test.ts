@@ -12,14 +12,14 @@ const FEW = named("few:", 80).sort();
 const KEYS = [...FEW, ...named("many:", 2_000)].map((key) => ({ key, slot: slotOfKey(key) }));
 
 interface Faults {
-  /** Members that the view knows to be unusable. */
+  /** Members that are already known to be dead. */
   readonly dead?: readonly string[];
-  /** Members that seem usable, but fail each scan. */
+  /** Members that appear healthy, but fail every scan. */
   readonly failing?: readonly string[];
   readonly scanMs?: number;
 }
 
-/** A search of five nodes, each of which scans at most 600 slots for one request. */
+/** Builds a key search over five nodes, each of which scans at most 600 hash slots per request. */
 function searchOf({ dead = [], failing = [], scanMs = 0 }: Faults = {}) {
   const asked: string[] = [];
   const search = new KeySearch({

@@ -22,7 +22,7 @@ function setUp() {
   const givenBack: Uint8Array[] = [];
   const metrics = new RequestMetrics();
   let nowMs = 0;
-  /** What the core does before it returns. */
+  /** A test can replace `feed`, to act as the state machine while it handles an input. */
   const core = { feed: (_input: Input): void => {} };
   const clients = new ClientLinks({
     feed(input) {

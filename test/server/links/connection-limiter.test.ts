@@ -34,7 +34,7 @@ async function setUp(options: Partial<GateOptions> = {}, isOpen = false) {
     const socket = connect(port, "127.0.0.1");
     open.push(socket.on("error", () => {}));
     await once(socket, "connect");
-    // Refused ones end by themselves; nobody else does.
+    // Read from the socket, so that it closes if the server refuses it. Accepted sockets stay open.
     return socket.resume();
   };
   const remoteOf = (socket: Socket) => `127.0.0.1:${socket.localPort}`;
@@ -158,7 +158,7 @@ describe("ConnectionGate", () => {
     await vi.waitFor(() => expect(gate.count).toBe(2));
 
     expect(refused).toEqual(["back-off", "back-off"]);
-    // Other addresses, and what is connected, are not concerned.
+    // The back-off affects neither an existing connection nor one made after the wait.
     expect([before.destroyed, after.destroyed]).toEqual([false, false]);
   });
 

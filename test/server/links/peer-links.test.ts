@@ -28,7 +28,7 @@ interface Dial {
   readonly address: string;
   readonly path: string;
   readonly ip: string | undefined;
-  /** The dialled side answers with this link. */
+  /** Completes the connection attempt with this fake connection. */
   answer(link: FakeLink): Promise<void>;
   refuse(error: Error): Promise<void>;
 }

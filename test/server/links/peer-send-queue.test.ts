@@ -11,10 +11,7 @@ import { FakeLink } from "../fakes.ts";
 
 vi.mock("../../../src/io/real-timers.ts", () => import("../../support/global-timers.ts"));
 
-/**
- * A channel whose dials settle when the test says; randomness is at its upper end, so pauses are as long as
- * they get.
- */
+/** Builds a send queue whose connection attempts the test settles. Jitter is fixed at its maximum. */
 function setUp(limits = CHANNEL_LIMITS) {
   const dials: { address: string; succeed(): void; fail(error: Error): void }[] = [];
   let dropped = 0;

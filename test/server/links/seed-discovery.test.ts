@@ -9,7 +9,7 @@ function introductionOf(id: string, genesisId = ""): NodeIdentity {
   return { id: id as MemberId, generation: 1, address: `${id}:1`, genesisId, founds: true };
 }
 
-/** Who answers, by `ip:port`; `undefined` is this node itself. Others refuse the connection. */
+/** The node at each `ip:port`, where `undefined` means this node. Unlisted addresses refuse connections. */
 type There = Readonly<Record<string, NodeIdentity | undefined>>;
 
 const NAMES: Readonly<Record<string, readonly string[]>> = {

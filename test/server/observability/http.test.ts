@@ -24,7 +24,7 @@ const PAGES: HttpPages = {
 };
 const SECRET = "a secret of sixteen or more bytes: ü";
 
-/** Prints a page; the library learns from the first refusal how to log in. */
+/** A Python script that fetches a page. Its HTTP library sends credentials only after a 401 challenge. */
 const PYTHON_LOGIN = `
 import sys, urllib.request as http
 passwords = http.HTTPPasswordMgrWithDefaultRealm()
@@ -96,7 +96,7 @@ function ask(
   });
 }
 
-/** Writes raw bytes; resolves to all that comes back until the other side closes. */
+/** Sends raw bytes, and resolves to everything received until the server closes the connection. */
 async function converse(port: number, bytes: string): Promise<string> {
   const socket: Socket = connect(port, "127.0.0.1");
   undo.push(() => socket.destroy());
@@ -215,7 +215,7 @@ describe("servePages", () => {
       Object.fromEntries(Array.from({ length: count }, (_, index) => [`x-${index}`, "1"]));
     const authorization = `Bearer ${Buffer.from(SECRET).toString("latin1")}`;
 
-    // `host` and `connection` are the client's own.
+    // With `authorization`, and the client's own `host` and `connection`, these make 64 and 65 headers.
     const statuses = [61, 62].map(async (count) => {
       const answer = await ask(port, "/status", { headers: { ...headers(count), authorization } });
       return answer.status;

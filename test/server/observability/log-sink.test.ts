@@ -1,11 +1,11 @@
-// The way out of log lines, over a file that takes what the test allows.
+// Tests the writer of log lines, against a fake file that accepts only as many bytes as the test allows.
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { LogSink } from "../../../src/server/observability/log-sink.ts";
 
 vi.mock("../../../src/io/real-timers.ts", () => import("../../support/global-timers.ts"));
 
-/** Takes so many bytes, then throws as a full pipe or disk does. */
+/** A fake file that accepts a limited number of bytes, and then throws as a full pipe or disk does. */
 class LimitedFile {
   text = "";
   room = Number.POSITIVE_INFINITY;

@@ -43,7 +43,7 @@ describe("cpuQuota", () => {
 });
 
 describe("ThrottleMonitor", () => {
-  /** Runs for some seconds, throttled in every `every`th period. The start was throttled throughout. */
+  /** Simulates CPU throttling in every `every`th period. All periods before the run were throttled. */
   function run({ seconds, every }: { readonly seconds: number; readonly every: number }) {
     const cpu = { quotaCores: 0.25, periodsTotal: 50, throttledPeriodsTotal: 50 };
     const warnings: object[] = [];

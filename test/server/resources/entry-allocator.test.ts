@@ -1,4 +1,4 @@
-// What limits of memory a system tells of, in the words of its files, and what a node makes of them.
+// Tests how a node reads the system's memory limits from its files, and how it stays within them.
 
 import { describe, expect, test } from "vitest";
 import type { NodeLogger } from "../../../src/server/observability/logger.ts";

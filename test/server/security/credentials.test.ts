@@ -19,7 +19,7 @@ describe("Credentials", () => {
     const sources = { secret: undefined, secretFile, usersFile: undefined, tls: undefined };
     const credentials = new Credentials(sources, createLogger("silent", "n1"), 5);
     open.push(credentials);
-    // A node binds its ports meanwhile.
+    // The file changes before `start`. A real node binds its ports during this interval.
     writeFileSync(secretFile, "the second secret, a longer one\n");
     const changed: string[] = [];
 

@@ -56,7 +56,7 @@ describe("SecretRotationTracker", () => {
     const ids = () => sharing.status(["new"], MEMBERS).behind.map(({ member }) => member);
     expect(ids()).toEqual(["n3"]);
 
-    // Its data link stands, so nothing is said again.
+    // The connection to n3 stays open, so n3 does not report its secrets again.
     sharing.status(["new"], [...alive("n1", "n2"), { id: ID("n3"), liveness: "suspect" }]);
 
     expect(ids()).toEqual(["n3"]);
