@@ -1,6 +1,6 @@
-// The fuzz of the SDK's arguments: every call with keys, values, options and numbers at their edges and of
-// every wrong type. A call either does what it says or rejects with a CacheError whose code is documented; it
-// never throws anything else and never hangs.
+// Fuzzes the SDK's arguments: every method is called with boundary values and values of the wrong type. A
+// call must succeed, or reject with a CacheError whose code is documented. It must never throw anything else
+// or hang.
 
 import { ERROR_CODES } from "../../src/base/errors.ts";
 import { Prng } from "../../src/base/prng.ts";
@@ -45,22 +45,22 @@ const VALUES: readonly unknown[] = [
 ];
 const MODES: readonly unknown[] = ["quorum", "one", "all", "async", "", "most", 1, null, undefined, {}, []];
 
-/** What came out; `wrong` must be empty. */
+/** The result of a fuzz run. The run passed if `wrong` is empty. */
 export interface ArgumentReport {
   readonly calls: number;
   readonly succeeded: number;
   readonly wrong: readonly string[];
 }
 
-/** Calls that are longer under way than this hang. */
+/** A call that takes longer than this counts as hung. */
 const PATIENCE_MS = 10_000;
 
-/** The cache should be one that can spare what it holds. */
+/** Makes `calls` random calls on the cache. They may overwrite or delete any of its entries. */
 export async function fuzzArguments(cache: Cache, seed: number, calls: number): Promise<ArgumentReport> {
   const prng = new Prng(seed);
   const wrong: string[] = [];
   let succeeded = 0;
-  // Any argument at all: the types are what is tested.
+  // Bypass the static types, because the test passes arguments of the wrong type on purpose.
   const callable = cache as unknown as Record<string, (...given: readonly unknown[]) => unknown>;
   for (let call = 0; call < calls; call++) {
     const [name, given] = draw(prng);

@@ -1,6 +1,6 @@
-// The fuzz of the core itself: valid messages with every field at its edges, from clients, from a member and
-// from strangers. Nothing may throw, every request must be answered, and where all that was asked was
-// refused, nothing may have changed.
+// Fuzzes the node's state machine with valid messages whose fields have boundary values. The senders are
+// clients, a member and a non-member. The node must not throw, must answer every request, and must not change
+// its data if it rejected all requests.
 
 import fc from "fast-check";
 import type { Hashes } from "../../src/base/hash.ts";
@@ -11,10 +11,10 @@ import type { Store } from "../../src/core/store/store.ts";
 import { MiniCluster } from "../core/mini-cluster.ts";
 import { clientRequestArbitrary, gossipMessageArbitrary, peerMessageArbitrary } from "../wire/arbitraries.ts";
 
-/** How long a request may take a node: its own bound, and the next look at it. */
+/** The longest time that a node may take to answer: its request timeout, plus the delay of its timer. */
 const ANSWER_MS = 2_500;
 
-/** Feeds `count` requests of clients to a node of its own. Returns what was wrong. */
+/** Feeds `count` client requests to a new single-node cluster. Returns the problems found. */
 export function fuzzClientCore(hashes: Hashes, seed: number, count: number): readonly string[] {
   const cluster = new MiniCluster(hashes);
   cluster.start("n1", { replicas: 1 });
@@ -42,8 +42,8 @@ export function fuzzClientCore(hashes: Hashes, seed: number, count: number): rea
 }
 
 /**
- * Feeds `count` messages to a node of three as if another member had sent them, and then as a stranger.
- * Throws when the core does.
+ * Feeds `count` messages to one node of a three-node cluster, first from a member and then from an unknown
+ * sender. Throws if the node's state machine throws.
  */
 export function fuzzPeerCore(hashes: Hashes, seed: number, count: number): void {
   for (const from of ["n2", "stranger"] as MemberId[]) {
@@ -55,7 +55,7 @@ export function fuzzPeerCore(hashes: Hashes, seed: number, count: number): void 
     for (let index = 0; index < count; index++) {
       cluster.input("n1", { kind: "peer", from, message: peer[index]! });
       cluster.input("n1", { kind: "gossip", from, fromAddress: `${from}:1`, message: gossip[index]! });
-      // Whoever forges is soon not heard any more: let the quarantine pass, or little would be tested.
+      // A node quarantines a sender of forged messages. Wait that out, or most input would be ignored.
       cluster.run(index % 10 === 0 ? 61_000 : 5);
     }
   }
@@ -67,7 +67,10 @@ function answerOf(cluster: MiniCluster, id: number): ClientReply | undefined {
   );
 }
 
-/** All that readers find. Versions may change without a write: a repeated one is shut out like that. */
+/**
+ * Serializes the data that readers can see. It omits versions, because a node may raise a version without a
+ * write, to block a duplicate request.
+ */
 function valuesIn(store: Pick<Store, "digest" | "entries">): string {
   const values: string[] = [];
   for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++) {

@@ -1,7 +1,7 @@
-// The fuzz of a node's paths over real sockets: frames whose messages have every field at its edges, whole
-// and damaged, are sent on connections that shook hands properly. Each request that the node could read must
-// be answered under its id; what it could not must close the connection. Between connections an honest client
-// must be served. The same seed sends the same frames.
+// Fuzzes a node's endpoints over real sockets. After a valid handshake, it sends intact and damaged frames
+// whose fields have boundary values. The node must answer each request that it can decode, and close the
+// connection on any other frame. Between connections, it must still serve a normal client. The same seed
+// sends the same frames.
 
 import { once } from "node:events";
 import fc from "fast-check";
@@ -15,28 +15,29 @@ import { closedAddress } from "../support/closed-address.ts";
 import { clientRequestArbitrary, gossipMessageArbitrary, peerMessageArbitrary } from "../wire/arbitraries.ts";
 import { mutate } from "./mutate.ts";
 
-/** What to send, and where. */
+/** The options of a frame fuzzing run. */
 export interface FrameFuzz {
-  /** `host:port` of a node without a secret, of a cluster with one copy of each key. */
+  /** The `host:port` of the node. It must have no secret, and its cluster must keep one replica per key. */
   readonly address: string;
   readonly path: Path;
   readonly seed: number;
   readonly frames: number;
-  /** The cluster's, for the paths of nodes. */
+  /** The cluster ID, which the handshake on node-to-node endpoints requires. */
   readonly genesisId: string;
-  /** Asks something as an honest client; returns what was wrong, or `undefined`. */
+  /** Makes a normal client call. Returns a description of the problem, or `undefined` on success. */
   honest(): Promise<string | undefined>;
 }
 
-/** What came out. */
+/** The result of a frame fuzzing run. */
 export interface FrameReport {
   readonly frames: number;
   readonly connections: number;
-  /** Requests that the node could read, and connections that it closed. */
+  /** The number of requests that the node could decode. `closed` counts the connections that it closed. */
   readonly requests: number;
   readonly closed: number;
   /**
-   * Unanswered requests, unread frames that closed nothing, honest calls that were not served. Must be empty.
+   * The problems found: unanswered requests, invalid frames that did not close the connection, and failed
+   * normal calls.
    */
   readonly wrong: readonly string[];
 }
@@ -45,16 +46,13 @@ const CORPUS = 400;
 const FRAMES_PER_CONNECTION = 24;
 const CONNECTIONS_BETWEEN = 8;
 const WRONG_MAX = 5;
-/**
- * Looks at whether all is answered, 100 ms apart: a request may take a node as long as its own bound for one,
- * and then some.
- */
+/** The polling interval while waiting for replies. All polls together outlast a node's request timeout. */
 const LOOK_MS = 100;
 const LOOKS_MAX = 80;
 
 /**
- * Frames of a path: every kind of message, every field over its whole range. `leave` and `evict` would end
- * what is being tested.
+ * Generates frames for an endpoint, with every message kind and the full range of each field. It omits
+ * `leave` and `evict`, which would remove the node under test.
  */
 export function corpusOf(path: Path, seed: number, size = CORPUS): readonly Uint8Array[] {
   const arbitrary: fc.Arbitrary<Message> =
@@ -68,7 +66,7 @@ export function corpusOf(path: Path, seed: number, size = CORPUS): readonly Uint
     .map((messages) => encodeFrame(messages));
 }
 
-/** Damaged frames of all paths through the decoder alone: fast, so there can be many. Throws when it does. */
+/** Feeds damaged frames directly to the decoder, which is far faster than sockets. Throws if it throws. */
 export function fuzzDecoder(
   seed: number,
   frames: number,
@@ -99,7 +97,8 @@ export async function fuzzFrames(options: FrameFuzz): Promise<FrameReport> {
   while (sent < frames && wrong.length < WRONG_MAX) {
     const batch: Uint8Array[] = [];
     let isReadable = true;
-    // What cannot be read ends a connection: it comes last, so that all before it is looked at.
+    // An invalid frame closes the connection, so it ends the batch. The node then processes all earlier
+    // frames.
     while (isReadable && batch.length < FRAMES_PER_CONNECTION && sent < frames) {
       const whole = prng.pick(corpus)!;
       const frame = prng.below(4) === 0 ? whole : mutate(whole, prng.pick(corpus)!, prng);
@@ -150,7 +149,7 @@ async function converse(
   const requests = expected.size;
   let timer: NodeJS.Timeout | undefined;
   const ended = await new Promise<boolean>((resolve) => {
-    // Counted, not timed: a test that the system does not let run must not blame the node.
+    // Count polls instead of measuring time, so that a stall of the test process is not blamed on the node.
     let looks = 0;
     timer = setInterval(() => {
       if (++looks >= LOOKS_MAX) resolve(false);
@@ -186,7 +185,7 @@ function answeredIn(data: Buffer): readonly number[] {
   );
 }
 
-/** A connection that has shaken hands; its frames are raw from then on. */
+/** Opens a connection and completes the handshake. The caller then sends raw frames on it. */
 async function greet({ address, path, genesisId }: FrameFuzz): Promise<WebSocket> {
   const webSocket = new WebSocket(`ws://${address}/${path}`, { perMessageDeflate: false });
   webSocket.on("error", () => {});

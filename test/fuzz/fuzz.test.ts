@@ -1,5 +1,4 @@
-// A short run of the fuzz; `npm run fuzz` is the long one. What it found has a test of its own beside the
-// code at fault.
+// A short fuzz run. `npm run fuzz` is the long one. Each bug that fuzzing found has its own regression test.
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../src/base/hash.ts";
@@ -24,7 +23,7 @@ beforeAll(async () => {
 afterAll(() => node.stop());
 
 let asked = 0;
-/** A set and a get of a key that nobody else has. */
+/** Checks that a normal set and get of a new key still work. Returns a description of any problem. */
 async function honest(): Promise<string | undefined> {
   const key = `honest:${asked++}`;
   try {

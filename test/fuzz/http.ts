@@ -1,12 +1,11 @@
-// The fuzz of a node's HTTP side and of its upgrades: requests with odd methods, paths, headers and upgrades,
-// whole and damaged, on raw connections. Each must be answered with a status or closed, and the health page
-// must answer in between.
+// Fuzzes a node's HTTP server and WebSocket upgrades with unusual or damaged requests on raw connections. The
+// node must answer each with a status or close the connection. Its health endpoint must keep working.
 
 import { connect } from "node:net";
 import { Prng } from "../../src/base/prng.ts";
 import { mutate } from "./mutate.ts";
 
-/** What came out; `wrong` must be empty. */
+/** The result of a fuzz run. The run passed if `wrong` is empty. */
 export interface HttpReport {
   readonly requests: number;
   readonly answered: number;
@@ -45,9 +44,9 @@ const HEADERS = [
     "no colon",
   ],
 ];
-/** A node gives headers five seconds. */
+/** Longer than the five seconds that a node waits for request headers. */
 const PATIENCE_MS = 8_000;
-/** Connections at a time. */
+/** The number of concurrent connections. */
 const CROWD = 32;
 
 export async function fuzzHttp(address: string, seed: number, requests: number): Promise<HttpReport> {
@@ -75,7 +74,7 @@ function draw(prng: Prng): Buffer {
   return prng.below(2) === 0 ? bytes : Buffer.from(mutate(bytes, bytes, prng));
 }
 
-/** Sends and ends its side: what was cut short is then known to be all. */
+/** Sends the bytes and half-closes the socket, so the node does not wait for the rest of a cut request. */
 function exchange(address: string, bytes: Buffer): Promise<"answered" | "closed" | "silent"> {
   const [host, port] = address.split(":");
   return new Promise((resolve) => {

@@ -1,12 +1,12 @@
-// Damage to bytes: bits flipped, bytes cut, spliced, doubled and overwritten with what begins other values.
-// Draws from the given generator only, so a seed repeats everything.
+// Mutates bytes for fuzzing: flips bits, and cuts, splices, duplicates or overwrites bytes. All randomness
+// comes from the given generator, so a seed reproduces the result.
 
 import type { Prng } from "../../src/base/prng.ts";
 
-/** First bytes of msgpack values that are longer, shorter or of another type than what they replace. */
+/** msgpack type bytes. Writing one into a frame changes the type or length of the value at that position. */
 const HEADS = [0xc0, 0xc1, 0xc4, 0xc6, 0xcb, 0xcf, 0xd4, 0xd9, 0xdb, 0xdc, 0xdd, 0xdf, 0xff];
 
-/** A damaged copy; `other` is what a splice ends with. */
+/** Returns a damaged copy of `bytes`. A splice takes its tail from `other`. */
 export function mutate(bytes: Uint8Array, other: Uint8Array, prng: Prng): Uint8Array {
   const mutant = bytes.slice();
   const at = prng.below(mutant.length);

@@ -1,7 +1,7 @@
-// `npm run fuzz [-- --frames N --seed S --only PART]`: the fuzz at full length, against a node process of its
-// own: frames of clients, HTTP, arguments of the SDK, the core by itself, the Redis door, and last what a
-// hostile member may send. Prints one line of JSON for each and ends with 1 if anything was wrong: run it
-// again with the seed of that line.
+// `npm run fuzz [-- --frames N --seed S --only PART]` runs the full fuzz suite against a new node process.
+// The parts are client frames, HTTP, SDK arguments, the state machine alone, the Redis server, and messages
+// from a hostile member. It prints one JSON line per part, with the seed that reproduces it, and exits with 1
+// if any part failed.
 
 import { parseArgs } from "node:util";
 import { connect } from "../../src/index.ts";
@@ -25,7 +25,7 @@ const { values } = parseArgs({
 const seed = Number(values.seed);
 const frames = Number(values.frames);
 
-/** More than this beside what entries may fill is a leak. */
+/** Memory growth beyond this limit, which leaves room for the stored entries, counts as a leak. */
 const GROWTH_BYTES_MAX = 256 * 2 ** 20;
 
 const flags = ["--redis", "127.0.0.1:0", "--memory", "64mb", "--replicas", "1"];
@@ -41,7 +41,7 @@ const startBytes = rss();
 const cache = await connect(`ringhold://${address}`, { timeout: 5_000 });
 let asked = 0;
 
-/** A set and a get of a key that nobody else has. */
+/** Checks that a normal set and get of a new key still work. Returns a description of any problem. */
 async function honest(): Promise<string | undefined> {
   const key = `honest:${asked++}`;
   try {
@@ -53,7 +53,9 @@ async function honest(): Promise<string | undefined> {
   }
 }
 
-/** After what a member with the secret may do to a cluster: the process lives and says so. */
+/**
+ * Checks only /healthz. An authenticated hostile member can disrupt the cluster, but must not crash a node.
+ */
 async function isAlive(): Promise<string | undefined> {
   const answer = await httpGet(address, "/healthz", { timeoutMs: 5_000 });
   return answer.status === 200 ? undefined : `/healthz ${answer.status}`;

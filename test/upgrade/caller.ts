@@ -1,7 +1,6 @@
-// One client in a process of its own: of the released package or of the present one, or a Redis client at the
-// nodes' Redis ports. It makes a load whose every call is judged, and keeps promises of its own to itself
-// (`promises.ts`). Its parent asks what has happened after each step, and at the end whether everything that
-// was acknowledged is there.
+// A client process for the upgrade tests: the released SDK, the current SDK, or a Redis client. It generates
+// load, checks every result, and tests the single-key guarantees (`promises.ts`). The parent process asks for
+// a report after each upgrade step. At the end, the client verifies that no acknowledged write was lost.
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -11,17 +10,17 @@ import { LoadGenerator, type LoadTarget } from "../../src/benchmarks/traffic/loa
 import type { Cache, CacheError, connect } from "../../src/index.ts";
 import { keepPromises } from "./promises.ts";
 
-/** What the parent tells it on the command line, as JSON. */
+/** The configuration that the parent process passes on the command line, as JSON. */
 export interface CallerOrders {
   readonly name: string;
   /** The folder of the client's package; `undefined` for a Redis client. */
   readonly folder: string | undefined;
   readonly url: string;
-  /** Of the Redis ports. */
+  /** The addresses of the nodes' Redis ports. */
   readonly redis: readonly string[];
 }
 
-/** What happened since the last question. */
+/** What the client observed since its previous report. */
 export interface CallerReport {
   readonly calls: number;
   /** Calls that failed, and answers that were wrong. */
@@ -30,9 +29,9 @@ export interface CallerReport {
   readonly silenceMs: number;
 }
 
-/** Generous: nodes share a busy machine with the clients. How long callers really waited is reported. */
+/** A long timeout, because nodes and clients share a busy machine. The actual waits are reported. */
 const CALL_TIMEOUT_MS = 60_000;
-/** So little that nodes are not short of time even on a machine that does other things as well. */
+/** A light load, so that the nodes keep up even on a busy machine. */
 const LOAD = { rate: 30, callers: 8, keys: 200, valueBytes: 200 };
 
 const orders = JSON.parse(process.argv[2]!) as CallerOrders;
@@ -40,7 +39,7 @@ const seed = [...orders.name].reduce((sum, letter) => sum + letter.charCodeAt(0)
 
 const cache = orders.folder === undefined ? undefined : await connectWith(orders.folder);
 const target = cache === undefined ? redisTarget() : below(cache);
-// What a Redis client repeats because its connection broke may count twice.
+// Redis clients make no increments, because a retry after a broken connection could count twice.
 const mix = { get: 60, set: 30, delete: 5, increment: cache === undefined ? 0 : 5 };
 const load = new LoadGenerator(target, { ...LOAD, seed, mix });
 await load.fill();
@@ -75,7 +74,7 @@ async function answer(question: "report" | "end"): Promise<void> {
 
 async function connectWith(folder: string): Promise<Cache> {
   const entry = pathToFileURL(join(folder, "dist", "src", "index.js")).href;
-  // The released package has less than this type says; nothing of that is called here.
+  // The released package implements only part of this type. This file calls only that part.
   const library = (await import(entry)) as { readonly connect: typeof connect };
   return patient(
     await library.connect(orders.url, { timeout: CALL_TIMEOUT_MS, connectTimeout: CALL_TIMEOUT_MS }),
@@ -83,8 +82,8 @@ async function connectWith(folder: string): Promise<Cache> {
 }
 
 /**
- * The same cache, which repeats what was refused for want of time, as the manual says: that tells something
- * of this machine, and nothing of upgrades.
+ * Wraps the cache to retry calls that were rejected under load, as the manual advises. Such rejections come
+ * from a busy machine, not from the upgrade.
  */
 function patient(cache: Cache): Cache {
   const repeat = async (call: () => unknown): Promise<unknown> => {
@@ -108,7 +107,7 @@ function patient(cache: Cache): Cache {
   });
 }
 
-/** The cache below a prefix, so that every caller has keys of its own. */
+/** Prefixes all keys with this client's name, so that each client has its own keys. */
 function below(cache: Cache): LoadTarget {
   const own = (key: string) => `${orders.name}/${key}`;
   return {
@@ -145,7 +144,7 @@ function redisTarget(): LoadTarget {
   };
 }
 
-/** Gives an idempotent Redis command as long as the other callers have: a node gives up after two seconds. */
+/** Retries an idempotent Redis command up to the SDK clients' timeout. A node gives up after two seconds. */
 async function untilAnswered<T>(command: () => Promise<T>): Promise<T> {
   const deadlineMs = performance.now() + CALL_TIMEOUT_MS;
   for (;;) {

@@ -1,4 +1,4 @@
-// The clients of a test, each a process of its own (`caller.ts`), and what they say.
+// Starts the client processes (`caller.ts`) of an upgrade test, and collects their reports.
 
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
@@ -11,7 +11,9 @@ const PROGRAM = fileURLToPath(new URL("caller.ts", import.meta.url));
 export class Callers {
   readonly #processes = new Map<string, ChildProcess>();
 
-  /** Starts a client; resolves once it makes calls. `folder`: of its package, or none for a Redis client. */
+  /**
+   * Starts a client, and resolves once it makes calls. `folder` is its package, or none for a Redis client.
+   */
   async start(name: string, folder: string | undefined, cluster: LocalCluster): Promise<void> {
     const redis = cluster.nodes().map(({ redisAddress }) => redisAddress!);
     const orders: CallerOrders = { name, folder, url: cluster.url(), redis };
@@ -20,7 +22,7 @@ export class Callers {
     await this.#hear(name, child);
   }
 
-  /** What has happened since the last time this was asked. */
+  /** Asks every client for a report of what happened since the previous one. */
   ask(question: "report" | "end"): Promise<ReadonlyMap<string, CallerReport>> {
     const answers = [...this.#processes].map(async ([name, child]) => {
       child.send(question);

@@ -1,4 +1,5 @@
-// Numbered databases and long keys beside nodes, clients and imports of 0.2.0, which know neither.
+// Tests numbered databases and long keys alongside nodes, clients and imports of release 0.2.0, which
+// supports neither.
 // @module-tag soak
 
 import { mkdtempSync } from "node:fs";
@@ -48,7 +49,7 @@ test("databases wait for the last node of 0.2.0, and its clients neither see nor
   expect(await send(zero, ["mset", "a", "0", LONG, "0"])).toBe(OK);
   expect(await send(one, ["select", "1"], ["mset", "a", "1", LONG, "1"])).toBe(OK + OK);
 
-  // A node of 0.2.0 returns. It copies the entries, and nothing of this build shows them.
+  // Downgrade one node to 0.2.0. The entries are copied to it, but must now be inaccessible.
   await replace(released);
   for (const words of [["get", "a"], ["set", "a", "2"], ["flushdb"], ["keys", "*"], ["select", "1"]])
     expect(await send(one, words)).toMatch(WAITS);

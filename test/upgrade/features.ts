@@ -1,11 +1,11 @@
-// What is new since the released build, as a caller sees it while a cluster is upgraded: off, with a code
-// that says so and names who is missing, until the last node can; and what must work all the while.
+// Checks the newer features during a rolling upgrade. Until the last node is upgraded, they must fail with an
+// error that names the outdated nodes. Features that the client can provide alone must work throughout.
 
 import { expect } from "vitest";
 import type { Cache } from "../../src/index.ts";
 import type { Release } from "./released.ts";
 
-/** Needs every node. */
+/** Calls that work only when every node supports them. */
 const CALLS = {
   "a pinned value": (cache: Cache) => cache.set("pinned", "value", { pinned: true }),
   "a pinned counter": (cache: Cache) => cache.increment("pinned counter", 1, { pinned: true }),
@@ -19,13 +19,13 @@ const CALLS = {
     }),
 } as const;
 
-/** Those of them that a release cannot do. */
+/** The names of the `CALLS` that each release does not support. */
 const NEWER_THAN: Record<Release, readonly string[]> = {
   "0.1.0": Object.keys(CALLS),
   "0.2.0": ["a pinned value", "a pinned counter", "a change of a hash"],
 };
 
-/** @param missing What the refusals name, by either of its names. */
+/** Expects the calls that `release` lacks to fail. `missing` matches the outdated node in each error. */
 export async function expectOff(cache: Cache, missing: RegExp, release: Release): Promise<void> {
   for (const [what, call] of Object.entries(CALLS)) {
     if (!NEWER_THAN[release].includes(what)) continue;
@@ -38,7 +38,7 @@ export async function expectOff(cache: Cache, missing: RegExp, release: Release)
   await expectUsable(cache);
 }
 
-/** Once all members can; `tagged` is there afterwards. */
+/** Expects all newer features to work, once every node is upgraded. It leaves the key `tagged` set. */
 export async function expectOn(cache: Cache): Promise<void> {
   await CALLS["a pinned value"](cache);
   await CALLS["a pinned counter"](cache);
@@ -55,10 +55,10 @@ export async function expectOn(cache: Cache): Promise<void> {
   await expectUsable(cache);
 }
 
-/** New as well, and never off: the client does by itself what the nodes cannot help with yet. */
+/** Expects the newer features that need no support from the nodes to work, even during an upgrade. */
 async function expectUsable(cache: Cache): Promise<void> {
   const key = `loaded/${performance.now()}`;
-  // Whether it is kept the first time nobody promises.
+  // Retried, because a loaded value is not guaranteed to be cached on the first attempt.
   const keep = async () => {
     expect(await cache.getOrSet(key, () => "loaded", { ttl: "1h" })).toBe("loaded");
     return cache.get(key);

@@ -1,5 +1,5 @@
-// What the released build says and hears on a link: the same bytes as this build, message by message, as that
-// build's own code makes and reads them.
+// Checks wire compatibility with the released package. Its own codec and the current one must produce and
+// accept the same bytes for every message.
 
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -22,10 +22,10 @@ const SOURCES: readonly schema.Source[] = [
   { path: "peer", from: "node" },
   { path: "gossip", from: "node" },
 ];
-/** Kinds that the released build has. */
+/** The number of message kinds in the released package. */
 const OLD_KINDS = 42;
 
-/** Of every kind that travels in a way of its own. */
+/** One value of each type that has its own encoding. */
 const VALUES: readonly unknown[] = [
   ...["text", "\ufeffmarked", 42, -0, 2n ** 70n, Number.MAX_SAFE_INTEGER, null, true, /a+/giu, new Date(5)],
   ...[Uint8Array.of(1, 2), new Float32Array([1.5]), new DataView(new ArrayBuffer(3)), new TypeError("wrong")],
@@ -48,7 +48,7 @@ beforeAll(async () => {
   old = Object.assign({}, ...(await Promise.all(modules)));
 }, 600_000);
 
-/** Whether such a message is only sent to whoever has a capability that the released build lacks. */
+/** Whether the message is sent only to peers with a capability that the released package lacks. */
 function isNewer(message: Message): boolean {
   if (message.kind === "failed") return !old.ERROR_CODES.includes(message.code);
   if (message.kind === "forwarded") return isNewer(message.reply);

@@ -1,25 +1,24 @@
-// What the manual promises for single keys, tried over and over by one client while nodes are replaced below
-// it: values of all kinds, conditions, deletes, lifetimes and walks over the keys. Each key has one writer,
-// so every answer can be judged at once. Plain values are read from other clients' keys as well: what one
-// build writes the other reads.
+// Repeatedly checks the manual's single-key guarantees from one client while nodes are replaced: value types,
+// conditional writes, deletes, TTLs and key scans. Each key has one writer, so every reply can be checked at
+// once. The client also reads another client's values, to check that each release reads what the other wrote.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { Cache } from "../../src/index.ts";
 
-/** What was tried since the last look. */
+/** The number of calls, and the violated guarantees, since the previous report. */
 export interface Kept {
   readonly calls: number;
   readonly broken: readonly string[];
 }
 
-/** Between two rounds of one promise. */
+/** The pause between two rounds of checking one guarantee. */
 const PAUSE_MS = 100;
 const BROKEN_MAX = 10;
-/** Entries that stay all the time: a walk must find each. */
+/** The number of permanent entries, which every key scan must find. */
 const STANDING = 100;
 const TTL_MS = 2_000;
-/** How far an entry's end may be off: clocks of nodes are compared over busy links. */
+/** The tolerance for expiry times. The nodes' clock offsets are estimated over busy connections. */
 const TTL_SLACK_MS = 300;
 
 const VALUES: Readonly<Record<string, unknown>> = {
@@ -43,9 +42,9 @@ const VALUES: Readonly<Record<string, unknown>> = {
 };
 
 /**
- * Keeps trying until it is stopped.
+ * Checks the guarantees in a loop until it is stopped.
  *
- * @param other The client whose values it reads
+ * @param other The name of the client whose values this one also reads
  */
 export function keepPromises(cache: Cache, name: string, other: string) {
   let isOver = false;
@@ -64,7 +63,7 @@ export function keepPromises(cache: Cache, name: string, other: string) {
   };
 
   const kinds = Object.keys(VALUES);
-  /** What the other client has not written yet, for all this one knows. */
+  /** The other client's keys that this client has not seen yet, and that may therefore still be missing. */
   const unseen = new Set(kinds.map((kind) => `${other}/values/${kind}`));
   const values = async (turn: number): Promise<void> => {
     const kind = kinds[turn % kinds.length]!;

@@ -1,6 +1,5 @@
-// The released packages, each built from its commit as it was built then: with its own lockfile and its own
-// compiler. That takes a minute, once for each clone. What is promised to its nodes and clients is tried with
-// it, not with what this build believes of it.
+// Builds each released package from its commit, with its own lockfile and compiler. That takes a minute, once
+// per clone. Compatibility tests can then use the real old code instead of an imitation of it.
 
 import { execFile } from "node:child_process";
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
@@ -19,13 +18,13 @@ export type Release = keyof typeof RELEASES;
 const run = promisify(execFile);
 
 /**
- * Its folder.
+ * Returns the folder of a released package, and builds it on first use.
  *
  * @throws {Error} when this clone does not have the commit, or it cannot be built
  */
 export async function releasedPackage(release: Release): Promise<string> {
   const commit = RELEASES[release];
-  // Ignored by git, and by all that looks through the sources.
+  // Git and the source checks ignore the .tools folder.
   const folder = join(ROOT, ".tools", `released-${commit.slice(0, 7)}`);
   if (existsSync(folder)) return folder;
   const git = (...words: string[]) => run("git", words, { cwd: ROOT });
@@ -33,7 +32,7 @@ export async function releasedPackage(release: Release): Promise<string> {
     const message = `This clone has no commit ${commit}, from which the released package is built: run \`git fetch --unshallow\` first`;
     throw new Error(message, { cause });
   });
-  // Under another name until it is whole.
+  // Build in a temporary folder, which is renamed once the build is complete.
   const unfinished = `${folder}.${process.pid}`;
   const archive = `${unfinished}.tar`;
   try {

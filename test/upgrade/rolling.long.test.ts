@@ -1,6 +1,6 @@
-// A cluster of the released build becomes one of this build, node after node, goes back half-way, and forward
-// again, as the manual says: one node at a time, the next when `/safez` is green. Clients of both builds and
-// a Redis client work all the while. No call may fail, and nothing that was acknowledged may be lost.
+// Tests a rolling upgrade from a release to the current code, including a rollback half-way. As the manual
+// says, one node is replaced at a time, once `/safez` is green. Old and new SDK clients and a Redis client
+// run throughout. No call may fail, and no acknowledged write may be lost.
 
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,7 +13,7 @@ import { Callers } from "./callers.ts";
 import { expectOff, expectOn } from "./features.ts";
 import { commandOf, RELEASES, type Release, releasedPackage } from "./released.ts";
 
-/** A node by its name or, where the client itself knows, by its address. */
+/** Matches a node in an error message: by name, or by address if the client raised the error itself. */
 const ANY_NODE = /node-\d|127\.0\.0\.1:\d+/;
 
 const BEFORE = Object.keys(RELEASES) as Release[];
@@ -52,7 +52,7 @@ test.each(BEFORE)(
       await cluster.untilSafe({ timeoutMs: 180_000 });
       await look(`${name} is of the ${folder === released ? "released" : "present"} build`);
     };
-    /** What one of the present build says that an upgrade waits for. */
+    /** Asks an upgraded node which members still lack each capability. */
     const waitsFor = async (name: string) => (await cluster.status(name)).lacking;
 
     await look("all nodes are of the released build");
