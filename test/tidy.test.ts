@@ -1,5 +1,5 @@
-// Layering, determinism of the pure layers, and a few habits, enforced over the project's own sources. Every
-// rule is also shown a violation, so that none of them can pass by having gone blind.
+// Enforces layering, determinism of the pure layers, and a few style rules on the project's sources. Each
+// rule is also run on a deliberate violation, to prove that it still detects one.
 
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: planted sources hold templates
 import { readdirSync, readFileSync } from "node:fs";
@@ -23,7 +23,7 @@ function readSources(...folders: readonly string[]): Sources {
     readdirSync(join(ROOT, folder), { recursive: true, withFileTypes: true })
       .filter((entry) => entry.isFile() && entry.name.endsWith(".ts"))
       .map((entry) => join(entry.parentPath, entry.name))
-      // What others have installed or built.
+      // Skip installed and generated files.
       .filter((path) => !path.includes(`${sep}node_modules${sep}`) && !path.includes(`${sep}.`)),
   );
   return new Map(
@@ -31,7 +31,7 @@ function readSources(...folders: readonly string[]): Sources {
   );
 }
 
-/** What the rules say of one file whose body follows a proper opening comment. */
+/** Returns the rule violations in a file that consists of a valid header comment and `body`. */
 function violationsIn(path: string, body: string, others: Sources = new Map()): string[] {
   return checkSources(new Map([[path, `// Planted.\n${body}\n`], ...others])).filter((line) =>
     line.startsWith(path),
@@ -58,7 +58,7 @@ describe("The project", () => {
 
   test("leaves no test out and no type unchecked in its tests", () => {
     const tests = readSources("test");
-    // This file and the rules quote what they forbid.
+    // Skip this file, because it quotes the forbidden patterns.
     const others = new Map([...tests].filter(([path]) => path !== "test/tidy.test.ts"));
 
     expect(others.size).toBeGreaterThan(10);

@@ -1,4 +1,4 @@
-// The one public error class, and assertions for bugs.
+// Tests CacheError, the only public error class, and the assertions that detect bugs.
 
 import { describe, expect, test } from "vitest";
 import { AssertionError, assert, assertNever } from "../../src/base/assert.ts";

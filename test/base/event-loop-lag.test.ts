@@ -1,7 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { EventLoopLag } from "../../src/base/event-loop-lag.ts";
 
-/** Turns as [began, ended]; the wait of what enters `lateMs` into the last one. */
+/**
+ * Replays event loop turns, given as [start, end]. Returns the estimated wait of an event that is handled
+ * `lateMs` after the start of the last turn.
+ */
 function waitedAfter(turns: readonly (readonly [beganMs: number, endedMs: number])[], lateMs = 0): number {
   const watch = new EventLoopLag();
   for (const [beganMs, endedMs] of turns.slice(0, -1)) {

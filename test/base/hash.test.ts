@@ -1,12 +1,12 @@
-// CRC16 and slots against Redis Cluster and a bit-by-bit implementation over real UTF-8; the finaliser
-// against its inverse.
+// Compares CRC16 and hash slots with Redis Cluster's values and with a bit-by-bit implementation. Also checks
+// the hash finaliser against its inverse.
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { crc16, mix32, slotOfKey } from "../../src/base/hash.ts";
 import { SLOT_COUNT } from "../../src/base/ids.ts";
 
-/** CRC16-XMODEM as its definition has it, bit by bit. */
+/** A reference CRC16-XMODEM, computed bit by bit as in its definition. */
 function slowCrc16(text: string): number {
   let crc = 0;
   for (const byte of new TextEncoder().encode(text)) {
@@ -17,7 +17,7 @@ function slowCrc16(text: string): number {
   return crc;
 }
 
-/** Any sequence of code units, lone surrogates included, with the interesting ranges often. */
+/** Generates any sequence of UTF-16 code units, including lone surrogates, biased towards edge cases. */
 const anyText = fc
   .array(
     fc.oneof(

@@ -1,4 +1,4 @@
-// The heap against sorting.
+// Compares the heap with a sorted array.
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-// The histogram against sorting: the slow, obvious way to a percentile.
+// Compares the histogram's percentiles with exact ones, computed by sorting.
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-// The table of numbered items against a Map.
+// Compares the table of items by numeric ID with a plain Map.
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";

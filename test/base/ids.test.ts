@@ -1,4 +1,4 @@
-// Which texts may name a member, and the order of names.
+// Tests which strings are valid member IDs, and how IDs are ordered.
 
 import { describe, expect, test } from "vitest";
 import { compareIds, isMemberId } from "../../src/base/ids.ts";

@@ -1,4 +1,4 @@
-// The map of numbers against the language's own.
+// Compares the map for numeric keys with the built-in Map.
 
 import fc from "fast-check";
 import { expect, test } from "vitest";

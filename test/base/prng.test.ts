@@ -1,5 +1,5 @@
-// The seeded generator: the same numbers for ever (failing seeds are kept by name), and numbers that look
-// random.
+// Tests that the seeded random generator looks random and never changes its output. Regression tests depend
+// on recorded seeds.
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -7,7 +7,7 @@ import { Prng } from "../../src/base/prng.ts";
 
 const draw = (prng: Prng, count: number) => Array.from({ length: count }, () => prng.uint32());
 
-/** sfc32 in big integers, seeded and warmed up the same way. */
+/** A reference implementation of the sfc32 generator in BigInt, seeded and warmed up like the real one. */
 function slowSfc32(seed: number, count: number): number[] {
   const u32 = (value: bigint) => BigInt.asUintN(32, value);
   let [a, b, c, counter] = [

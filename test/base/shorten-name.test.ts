@@ -1,4 +1,4 @@
-// Long node and zone names, as Kubernetes supplies them.
+// Tests the shortening of long node and zone names, such as those that Kubernetes supplies.
 
 import { describe, expect, test } from "vitest";
 import { isMemberId } from "../../src/base/ids.ts";

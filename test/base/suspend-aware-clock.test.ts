@@ -3,7 +3,7 @@ import { SuspendAwareClock } from "../../src/base/suspend-aware-clock.ts";
 
 const HOUR_MS = 3_600_000;
 
-/** The clocks of a machine on Linux. */
+/** Simulates the clocks of a Linux machine. */
 class Machine {
   monoMs = 5_000;
   wallMs = 1_800_000_000_000;

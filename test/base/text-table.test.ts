@@ -1,4 +1,4 @@
-// Rendered text, compared as text.
+// Compares rendered text tables with the expected text.
 
 import { describe, expect, test } from "vitest";
 import { formatCount, formatPercent, renderLabelledValues, renderTable } from "../../src/base/text-table.ts";

@@ -1,4 +1,4 @@
-// Alarms against a list that is searched.
+// Compares the timer wheel with a plain list of alarms that is searched linearly.
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -54,7 +54,7 @@ describe("Alarms", () => {
             expect(alarms.takeDue(nowMs).map((taken) => taken.name)).toEqual(due.map(([dueName]) => dueName));
           }
           const earliest = Math.min(...[...model.values()].map(({ atMs }) => atMs));
-          // Early is allowed, late is not; and with no alarm there is no deadline.
+          // The deadline may be earlier than the first alarm, but never later. Without alarms it is infinite.
           expect(alarms.deadline()).toBeLessThanOrEqual(earliest);
           if (model.size === 0) expect(alarms.deadline()).toBe(Number.POSITIVE_INFINITY);
         }

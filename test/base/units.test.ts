@@ -1,4 +1,4 @@
-// Durations and sizes by table: what people write, and what must not pass.
+// Tests the parsing of durations and sizes, with tables of valid and invalid inputs.
 
 import { describe, expect, test } from "vitest";
 import { formatBytes, formatDuration, parseBytes, parseDurationMs } from "../../src/base/units.ts";

@@ -1,4 +1,4 @@
-// The open loop that benches call with.
+// Tests the benchmarks' open-loop load generator, which makes calls at a fixed rate.
 
 import { expect, test } from "vitest";
 import { callAtRate } from "../../bench/lib/call-at-rate.ts";
@@ -16,7 +16,7 @@ test("callAtRate makes calls when they are due, and times a stall in each call t
   expect(made).toEqual(Array.from({ length: 20 }, (_, index) => index));
   expect(times.count).toBe(20);
   expect(times.maxMs).toBeGreaterThanOrEqual(99);
-  // The five calls that were due in the later half of the stall waited for its end.
+  // Five calls were due in the second half of the stall. Their latencies include the wait for its end.
   expect(times.percentileMs(70)).toBeGreaterThan(10);
   expect(failed).toEqual({ ERR_TIMEOUT: 1 });
 });

@@ -1,4 +1,4 @@
-// The chart: lengths, order, and names that are no markup.
+// Tests the benchmarks' SVG chart: bar lengths, bar order, and the escaping of labels.
 
 import { expect, test } from "vitest";
 import { drawChart } from "../../bench/lib/chart.ts";

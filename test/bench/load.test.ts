@@ -1,5 +1,4 @@
-// Small runs of the benchmarks, so that they cannot rot: that they measure and agree with themselves, not how
-// fast anything is.
+// Smoke tests of the benchmarks. They check that short runs give consistent results, and ignore speed.
 
 import { describe, expect, test, vi } from "vitest";
 import { measureFloor } from "../../bench/micro/floors.ts";
@@ -8,7 +7,7 @@ import { hasClient, openTarget } from "../../src/benchmarks/load/clients.ts";
 import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
 import { fill, keyOf, measure } from "../../src/benchmarks/load/workload.ts";
 
-// A busy machine may do nothing in so short a time, so a measurement is repeated until it has counted calls.
+// A busy machine may complete no call in such a short run, so the tests repeat it until it counts some.
 const WORK = { valueBytes: 100, keys: 200, outstanding: 8, warmupMs: 20, measureMs: 60 } as const;
 
 describe("measure", () => {
@@ -66,7 +65,7 @@ test("hasClient says so when a package is not needed", () => {
   expect(hasClient("ringhold")).toBe(true);
 });
 
-// These mostly wait for their nodes to form a cluster.
+// These tests run concurrently, because they mostly wait for their nodes to form a cluster.
 test.concurrent.each(["get", "set", "getMany"] as const)(
   "the way without sockets answers a %s rightly",
   async (operation) => {

@@ -1,5 +1,4 @@
-// The rebalance benchmark's arithmetic and pictures, on made-up calls: its figures must be those of the
-// calls.
+// Tests the statistics and charts of the rebalance benchmark, using made-up calls with known results.
 
 import { describe, expect, test } from "vitest";
 import { svgChart, terminalChart } from "../../src/benchmarks/rebalance/chart.ts";

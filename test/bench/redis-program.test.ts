@@ -1,4 +1,4 @@
-// Which server the benchmarks compare with, on a PATH of scripts that only print a version.
+// Tests how the benchmarks choose a Redis or Valkey program. The PATH holds stubs that print a version.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

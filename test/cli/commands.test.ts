@@ -1,4 +1,4 @@
-// The data commands against a node in this process.
+// Runs the CLI's data commands against a node in this process.
 
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -224,7 +224,7 @@ describe("ringhold in the folder of a local cluster", () => {
   const folder = mkdtempSync(join(tmpdir(), "ringhold-here-"));
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  /** The node of this file, as a local cluster of the folder remembers its own. */
+  /** Writes a local cluster's state file that lists the test's node, so that the CLI finds the node there. */
   function remember(process: ClusterState["nodes"][number]["process"], secretFile?: string): void {
     new StateDirectory(join(folder, STATE_DIRECTORY)).write({
       format: 1,

@@ -22,7 +22,7 @@ interface Machine {
   readonly child: ChildProcess;
   /** Resolves with the exit code once the supervisor and all its nodes have closed their output. */
   readonly closed: Promise<unknown>;
-  /** The processes started so far for this address, oldest first. */
+  /** Returns the PIDs of the processes started so far for this address, oldest first. */
   pids(address: string): number[];
   untilReadyLines(count: number): Promise<unknown>;
   untilLogged(text: string): Promise<unknown>;

@@ -14,7 +14,7 @@ const KEYS = Array.from({ length: 200 }, (_, index) => `key:${index}`);
 test("an operator evicts a dead member, and ends a lost majority with --force", async () => {
   const cluster = await LocalCluster.start({
     ...{ nodes: 4, basePort: 0, stateDirectory: mkdtempSync(join(tmpdir(), "ringhold-test-")) },
-    // Nothing may happen without the operator.
+    // Disable automatic recovery, so that only the test's commands change the membership.
     nodeArguments: ["--recover", "never", "--dead-grace", "1h"],
   });
   onTestFinished(() => cluster.destroy());
@@ -34,7 +34,7 @@ test("an operator evicts a dead member, and ends a lost majority with --force", 
   expect((await run("member", "remove", "node-4")).stdout).toMatch(/^removed node-4: /);
   await untilCheck(0);
   expect(await cache.getMany(KEYS)).toEqual(KEYS);
-  // The other nodes may hear of the eviction later.
+  // The other nodes may learn of the member's removal a little later.
   await vi.waitFor(async () => expect((await run("doctor", "--for", "1ms")).stdout).not.toContain("node-4"));
 
   await Promise.all([cluster.kill("node-2"), cluster.kill("node-3")]);

@@ -1,4 +1,4 @@
-// `ringhold node` as a process: ready line, signals, its owner, and addresses that are taken.
+// Tests `ringhold node` as a process: its ready line, signals, `--owner-pid`, and ports already in use.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -55,7 +55,7 @@ describe("ringhold node", () => {
     for (const path of ["/healthz", "/readyz", "/status", "/metrics"]) {
       expect((await httpGet(address, path)).status).toBe(200);
     }
-    // Alone, it has one copy of everything: losing it would lose all.
+    // A single node holds the only copy of every key, so /safez reports that it is not safe to stop.
     expect((await httpGet(address, "/safez")).status).toBe(503);
   });
 
@@ -88,7 +88,7 @@ describe("ringhold node", () => {
   });
 
   test("ends in order when npx, which runs it in a shell, has ended that shell", async () => {
-    // npx itself would install the package into its cache first.
+    // Imitate npx with its variables and a shell. The real npx would first install the package.
     const variables = ["npm_lifecycle_event=npx", "npm_lifecycle_script=ringhold"];
     const shell = ["sh", "-c", '"$@"; :', "sh"];
     const program = ["env", ...variables, ...shell, process.execPath, COMMAND] as const;

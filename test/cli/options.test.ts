@@ -1,4 +1,4 @@
-// Flags and their environment variables.
+// Tests the CLI's flags and their environment variables.
 
 import { Command } from "commander";
 import { afterEach, describe, expect, test, vi } from "vitest";

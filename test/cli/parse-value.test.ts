@@ -1,4 +1,4 @@
-// Numbers and JSON, typed in digits, as values.
+// Tests how the CLI parses numbers and JSON from the command line into values.
 
 import fc from "fast-check";
 import { afterEach, describe, expect, test, vi } from "vitest";

@@ -1,5 +1,4 @@
-// The commands of the page on security, run as they stand there; and a secret that must be found nowhere but
-// in its file.
+// Runs the commands of docs/security.md as printed, and checks that a secret never leaks from its file.
 
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import {
@@ -35,7 +34,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-/** What the page tells to run, in its order: the commands of its console examples, and its programs. */
+/** Returns the console commands and programs of the page, in order. */
 function commandsOfPage(): string[] {
   return examplesOf(readPage("docs/security.md")).flatMap(({ language, text, line }) => {
     if (language === "ts") return [`"${RUNNER}" program-${line}.ts`];
@@ -148,7 +147,7 @@ describe("A secret", () => {
         expect(status).toBe(200);
         seen += body;
       }
-      // Half right, and used for the wrong thing.
+      // Failed logins that contain the real secret must not leak it in their errors.
       for (const wrong of [{ ...login, user: "nobody" }, { secret: `${login.secret}!` }]) {
         const error: unknown = await connect(`ringhold://${address}`, wrong).catch(
           (caught: unknown) => caught,
@@ -166,7 +165,7 @@ describe("A secret", () => {
     seen += run("status", "--json", "--server", address, "--secret-file", secretFile).text;
     seen += run("get", "k", "--server", address, "--secret-file", secretFile, "--user", "nobody").text;
     seen += run("get", "k", "--server", `ringhold://api:${USER_CANARY.slice(0, 4)}@${address}`).text;
-    // A bad file, and what the system shows of the process.
+    // Also collect the errors about invalid credential files, and what /proc shows of the process.
     writeFileSync(secretFile, `${CANARY}\n${CANARY}\n`);
     writeFileSync(usersFile, `{ "users": [ ${USER_CANARY}`);
     await waitFor(() => (seen.match(/credentials cannot be used/g) ?? []).length >= 2 || undefined, {
@@ -176,7 +175,7 @@ describe("A secret", () => {
       seen += readFileSync(`/proc/${child.pid}/${name}`, "utf8");
     child.kill("SIGUSR2");
     const report = await waitFor(() => reportIn(folder), { what: "a diagnostic report" });
-    // Its heap is the process itself; what it writes of itself is what counts.
+    // The secret is necessarily in the process's memory, but must not be in its diagnostic report.
     seen += report;
 
     expect(seen.length).toBeGreaterThan(10_000);

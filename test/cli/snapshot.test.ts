@@ -1,4 +1,4 @@
-// `ringhold snapshot`: written on demand, and entries carried from one cluster to another.
+// Tests `ringhold snapshot`: writing a snapshot on demand, and moving entries to another cluster.
 
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
@@ -25,7 +25,9 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-/** In the environment as well: no mistake in the flags may lead to a default address. */
+/**
+ * Runs `ringhold snapshot`. RINGHOLD_URL is set too, so that a wrong flag cannot reach the default address.
+ */
 const snapshot = (on: EmbeddedNode, ...args: string[]) =>
   ringhold(["snapshot", ...args, "--server", on.url], { env: { RINGHOLD_URL: on.url } });
 

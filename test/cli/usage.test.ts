@@ -1,4 +1,4 @@
-// Wrong usage of the command: exit code 2 and one line that names what was wrong. Nothing of this needs a
+// Invalid CLI usage must exit with code 2 and print one line that names the mistake. These tests need no
 // node.
 
 import { execFileSync, spawn } from "node:child_process";
@@ -321,7 +321,7 @@ describe("ringhold", () => {
 
   test("leaves no process behind when bench load is told to end", async () => {
     const args = ["bench", "load", "--client", "ioredis", "--server", await closedAddress()];
-    // In a group of its own, which is empty once both have ended.
+    // The command gets its own process group, which is empty once the command and its child have exited.
     const child = spawn(process.execPath, [COMMAND, ...args], { stdio: "ignore", detached: true });
     await waitFor(() => hasChild(child.pid!), { what: "the client process to be there" });
     child.kill("SIGTERM");
@@ -364,7 +364,7 @@ function hasChild(pid: number): boolean {
   return parents.includes(String(pid));
 }
 
-/** Zombies, whom nobody may wait for, do not count. */
+/** Whether all processes of the group have exited. Zombies count as exited, as they may never be reaped. */
 function isGroupGone(group: number): boolean {
   const lines = execFileSync("ps", ["-A", "-o", "pgid=,state="], { encoding: "utf8" }).trim().split("\n");
   return !lines.some((line) => {

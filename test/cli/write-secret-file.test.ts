@@ -45,7 +45,7 @@ describe("replaceFile", () => {
     expect(readdirSync(folder)).toEqual(["secret"]);
   });
 
-  // As when root edits the file of a node that runs as a user of its own.
+  // Covers root editing the secret file of a node that runs as another user.
   test.runIf(isRoot)("leaves a file its owner and group", () => {
     const file = join(folder, "secret");
     writeFileSync(file, "old", { mode: 0o600 });

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { startDutyCycle } from "../../cluster/duty-cycle.ts";
 
-/** Remembers when which signal was given. */
+/** Records each signal and the time at which it was sent. */
 function recorder() {
   const signals: string[] = [];
   const startMs = Date.now();

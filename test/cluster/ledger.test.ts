@@ -1,4 +1,5 @@
-// The ledger's verdicts, as a table: what was written, how it ended, what is held, what that means.
+// Tests the ledger that checks load runs for lost writes. Each case gives the writes, their outcomes, the
+// stored value and the expected judgement.
 
 import { describe, expect, test } from "vitest";
 import {

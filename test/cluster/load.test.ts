@@ -1,11 +1,11 @@
-// The load generator against caches whose faults are known: it must report exactly those.
+// Runs the load generator against caches with known faults. It must report exactly those faults.
 
 import { describe, expect, test } from "vitest";
 import { CacheError } from "../../src/base/errors.ts";
 import { type CallEnd, LoadGenerator, type LoadTarget } from "../../src/benchmarks/traffic/load-generator.ts";
 import { waitFor } from "../../src/local/wait.ts";
 
-/** A right cache in this process; `before` runs ahead of every single call and may delay or fail it. */
+/** A correct in-memory cache. The `before` hook runs ahead of every call, and can delay or fail it. */
 class MemoryTarget implements LoadTarget {
   readonly values = new Map<string, unknown>();
   before: (kind: string, key: string) => Promise<void> | void = () => {};
@@ -112,7 +112,7 @@ describe("LoadGenerator", () => {
     const result = await load.stop();
 
     expect(result.silenceMaxMs).toBeGreaterThan(100);
-    // 150 of some 300 calls waited, most of them far longer than the five that were under way.
+    // About 150 of 300 calls were delayed. Only five were in flight, and the others waited in the queue.
     expect(result.p99Ms).toBeGreaterThan(100);
     const slow = ends.filter(({ tookMs, queuedMs }) => tookMs - queuedMs > 100);
     expect(slow.length).toBeLessThanOrEqual(5);

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { RegisterStorm, type StormTarget } from "../../cluster/register-storm.ts";
 import { CacheError } from "../../src/base/errors.ts";
 
-/** One map behind all calls: every history of it is linearizable. */
+/** Returns a target backed by a single Map, so every history of calls on it is linearizable. */
 function memory(): StormTarget & { readonly values: Map<string, string> } {
   const values = new Map<string, string>();
   return {

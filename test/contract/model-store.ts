@@ -1,5 +1,5 @@
-// The obvious store: a list that is searched from front to back, without a budget. What an engine holds after
-// any sequence of calls must be what this one holds, as long as the engine's budget is not reached.
+// A reference model of the store: a plain list without a memory limit. After any sequence of calls, a real
+// store engine must hold the same entries, unless it has reached its memory limit.
 
 import type { Hashes } from "../../src/base/hash.ts";
 import type { Slot } from "../../src/base/ids.ts";
@@ -19,11 +19,11 @@ import {
 interface Item {
   slot: Slot;
   entry: Entry;
-  /** When a tombstone goes; unused for values. */
+  /** The time at which a tombstone is dropped. Unused for values. */
   dropAt: number;
 }
 
-/** What replicas tell each other of evictions has no model: this store evicts nothing. */
+/** The store interface without the methods for eviction, because the model never evicts. */
 export type BasicStore = Omit<
   Store,
   | "listen"
@@ -129,7 +129,7 @@ export class ModelStore implements BasicStore {
     return entries.filter(({ key, value }) => value !== undefined && databaseOf(key) === database).length;
   }
 
-  /** Summed anew from all entries, in arithmetic that cannot round. */
+  /** Recomputes the digest from all entries of the slot, with exact integer arithmetic. */
   digest(slot: Slot): SlotDigest {
     let sum = 0n;
     for (const entry of this.entries(slot)) {
@@ -144,7 +144,7 @@ export class ModelStore implements BasicStore {
     this.#cleared.delete(slot);
   }
 
-  /** Ignores the budget: does everything that is due. */
+  /** Does all the cleanup that is due, and ignores the limit on work per call. */
   sweep(wallMs: number): number {
     this.#items = this.#items.map((item) => {
       const { slot, entry } = item;
@@ -162,7 +162,7 @@ export class ModelStore implements BasicStore {
     return Math.min(...dues.filter((dueAt) => dueAt > 0), Number.POSITIVE_INFINITY);
   }
 
-  /** It has no budget. */
+  /** Always succeeds, because the model has no memory limit. */
   reserve(): boolean {
     return true;
   }

@@ -1,6 +1,6 @@
-// What every store engine must do, whatever it is made of: the rules of store.ts as tables, then properties,
-// among them one that compares the engine with the obvious store. An engine's own test file calls
-// `describeStore` and adds what only it promises (which value is evicted next, how bytes are counted).
+// The contract tests that every store engine must pass: the rules of store.ts as tables, then property tests,
+// including a comparison with the reference model. An engine's test file calls `describeStore`, and adds
+// tests of its own guarantees, such as eviction order and memory accounting.
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -10,7 +10,7 @@ import type { Entry } from "../../src/core/messages/values.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import { type BasicStore, ModelStore } from "./model-store.ts";
 
-/** What the suite asks of the engine's constructor. */
+/** The options that the contract tests pass to the engine's constructor. */
 export interface ContractStoreOptions {
   readonly bytesMax: number;
   readonly tombstoneShare: number;
@@ -19,7 +19,7 @@ export interface ContractStoreOptions {
 
 export type MakeStore = (options: ContractStoreOptions, hashes: Hashes) => Store;
 
-/** A wall clock's reading. */
+/** An arbitrary wall clock time, at which the tests start. */
 export const T0 = 1_700_000_000_000;
 export const SLOT = 7 as Slot;
 export const OTHER_SLOT = 8 as Slot;
@@ -30,7 +30,7 @@ const ROOMY: ContractStoreOptions = {
   tombstoneTtlMs: TOMBSTONE_TTL_MS,
 };
 
-/** FNV-1a: spreads well enough for tests and needs no loading. */
+/** FNV-1a hashes. They are uniform enough for tests, and need no asynchronous loading. */
 export const TEST_HASHES: Hashes = {
   hash32(text, seed = 0) {
     let hash = 0x811c9dc5 ^ seed;
@@ -41,7 +41,7 @@ export const TEST_HASHES: Hashes = {
   hash64Hex: () => "0".repeat(16),
 };
 
-/** A value entry; `fields` replaces what matters to the test. */
+/** Builds an entry that holds a value. `fields` overrides the defaults. */
 export function value(key: string, version: number, fields: Partial<Entry> = {}): Entry {
   return {
     key,
@@ -612,14 +612,14 @@ function describeProperties(make: Make): void {
     const arrivals = history.chain((versions) =>
       fc.record({
         versions: fc.constant(versions),
-        // Every version at least once, in any order, some of them again.
+        // Every version arrives at least once, in any order, and some arrive repeatedly.
         order: fc
           .array(fc.constantFrom(...versions), { maxLength: 14 })
           .chain((again) =>
             fc.shuffledSubarray([...versions, ...again], { minLength: versions.length + again.length }),
           ),
         sweepEvery: fc.integer({ min: 1, max: 5 }),
-        // From none to a handful of tombstones at a time.
+        // These shares of memory leave room for anything from no tombstones to all of them.
         tombstoneShare: fc.constantFrom(0, 0.0001, 0.0003, 0.5),
       }),
     );
@@ -635,7 +635,8 @@ function describeProperties(make: Make): void {
         }
         expectNewestOrNothing(store, versions);
 
-        // Long after, nothing but floors is left of the deletes; then everything comes once more.
+        // Much later, the tombstones are gone, and only each slot's minimum accepted version remains. Then
+        // every write arrives again.
         wallMs += 1e6;
         store.sweep(wallMs, 1000);
         expect(store.stats().tombstones).toBe(0);
@@ -664,7 +665,10 @@ function describeProperties(make: Make): void {
     return [...newest.values()];
   }
 
-  /** Under each key there is its newest version or, where a floor came first, nothing: never an older one. */
+  /**
+   * Expects each key to hold its newest version, never an older one. A key may also be missing, because a
+   * slot rejects versions below those of its dropped tombstones.
+   */
   function expectNewestOrNothing(store: Store, versions: readonly Entry[]): void {
     for (const { key: name, version: newest, origin } of newestPerKey(versions)) {
       const held = store.peek(slotOf(name), name);

@@ -9,7 +9,7 @@ function fourMembers(replicas: number): MemberStatus[] {
   return ["n1", "n2", "n3", "n4"].map((id) => ({ id, ringState: "active", ...slots }) as MemberStatus);
 }
 
-/** Reports of n1, n2 and so on, with these numbers of entries. */
+/** Builds reports for the nodes n1, n2 and so on, with the given entry counts. */
 function reports(...entries: number[]): NodeReport[] {
   return entries.map((keys, index) => parseReport(JSON.stringify({ id: `n${index + 1}`, keys }))!);
 }

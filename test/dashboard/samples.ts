@@ -1,4 +1,4 @@
-// A sample in which nothing happened, with what a test wants in it.
+// Builds dashboard samples for tests. They show no activity, except in the fields that a test overrides.
 
 import type { Sample } from "../../src/dashboard/node-and-cluster-reports.ts";
 

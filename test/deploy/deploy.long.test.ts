@@ -45,7 +45,7 @@ function newContainers(options: { readonly isIpv6: boolean }): Containers {
   return containers;
 }
 
-/** The timeout is patient, but shorter than the minute after which dead nodes are evicted. */
+/** Connects with a long timeout that is still below the minute after which dead nodes are evicted. */
 function connectTo({ pods }: Kubelet, secret: string | undefined): Promise<Cache> {
   const seeds = pods.map(({ ip }) => formatAddress({ host: ip, port: 7400 }));
   return connect({ seeds }, { secret, timeout: 20_000 });
@@ -201,7 +201,7 @@ test.runIf(HAS_COMPOSE)(
     await expect(started[0]!.check()).rejects.toThrow();
     containers.setNames(started.map(({ ip, name }) => [ip, name]));
     for (const { check } of started) await vi.waitFor(check, { ...PATIENCE, interval: 2_000 });
-    // The nodes keep their connections. From now on, new processes see them as programs on the host do.
+    // The nodes keep their connections, but new processes can no longer resolve pod names, as on the host.
     containers.setNames([]);
     const ringhold = (ip: string, ...words: string[]) =>
       started[0]!.exec("ringhold", ...words, "--server", ip, "--timeout", "20s");

@@ -47,10 +47,10 @@ export interface KubeletParts {
 }
 
 export class Kubelet {
-  /** Pods that exited unasked or with an error, and failed requests to the API server. */
+  /** Pods that exited unexpectedly or with an error, and failed requests to the API server. */
   readonly faults: string[] = [];
   readonly #parts: KubeletParts;
-  /** By the pod's UID. */
+  /** The running containers, by the UID of their pod. */
   readonly #running = new Map<string, Running>();
   readonly #loop: Promise<void>;
   #machineCount = 0;
@@ -97,7 +97,7 @@ export class Kubelet {
       this.#running.delete(uid);
       await this.#api("DELETE", `pods/${name}`, { gracePeriodSeconds: 0, preconditions: { uid } });
     } else if (pod.spec.nodeName === undefined) {
-      // Three machines, whose names are longer than a zone's and differ only after the 64th character.
+      // Three machine names that are too long for a zone name, and differ only after the 64th character.
       const machine = `${"machine.".repeat(10)}${this.#machineCount++ % 3}.${"pool.".repeat(10)}internal`;
       await this.#api("POST", `pods/${name}/binding`, { metadata: { name }, target: { name: machine } });
     } else if (running === undefined)

@@ -1,4 +1,4 @@
-// The API reference in docs/api is the one that the types generate now, and it is complete.
+// Checks that the API reference in docs/api is complete and matches what the current types generate.
 
 import { readdirSync } from "node:fs";
 import { join } from "node:path";

@@ -1,5 +1,5 @@
-// Checks of the deployment files that need no tools: each setting is one that nodes take, and related values
-// agree. test/deploy runs the files.
+// Checks the deployment files without running them: nodes accept every setting, and related values agree. The
+// tests in test/deploy run the files.
 
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";

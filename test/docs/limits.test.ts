@@ -1,5 +1,5 @@
-// Every bound that the manual names is the one in the code. Constants that no module exports are read from
-// the sources: by name within a folder, so that they may move from file to file.
+// Checks that every limit in the manual matches the code. Constants that are not exported are read from the
+// source text. They are found by name within a folder, so they can move between files.
 
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -16,8 +16,8 @@ import { allRows, readPage } from "../support/pages.ts";
 const links = resolveLinkLimits();
 
 /**
- * By the row's first cell: its figures, or where they stand in the sources, as `folder NAME`. A file name
- * follows if the folder has several constants of that name.
+ * The expected figures for each row of the limits table, keyed by its first cell. A figure is a number, or a
+ * constant given as `folder NAME`. A file name follows if the folder has several constants of that name.
  */
 const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "key size": ["wire KEY_BYTES_MAX"],
@@ -29,7 +29,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "keys per transaction": ["wire TRANSACTION_KEYS_MAX"],
   "members of a [hash, set or sorted set](collections.md)": ["core/collections COLLECTION_MEMBERS_MAX"],
   "size of a hash, set or sorted set": ["server VALUE_BYTES_DEFAULT"],
-  // What a slot's index can address; no constant says it.
+  // This limit follows from the size of a hash slot's index, and has no constant.
   "keys with the same hash tag (`{tag}`)": [],
   "entries and their metadata": ["server MEMORY_BYTES_DEFAULT", "server MEMORY_BYTES_MAX"],
   "pinned entries and locks": [],
@@ -89,7 +89,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "unread responses of one client": [links.outputBytesMax.client - VALUE_BYTES_MAX_DEFAULT],
   "unread responses of all clients": [links.unreadBytesMax],
   "time for which a client with pending requests may read nothing": [links.readerStallMs],
-  // An option: tables.test.ts compares its default.
+  // This limit is an option, whose default is checked in tables.test.ts.
   "connections per node, including Redis clients": [],
   "unauthenticated connections": ["server UNAUTHENTICATED_PER_ADDRESS_MAX", links.handshakesMax],
   "time to authenticate": ["server UNAUTHENTICATED_MS_MAX", links.handshakeMs],
@@ -157,7 +157,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "`LCS` input": ["redis CELLS_MAX"],
 };
 
-/** The number that a name is given in a folder's sources. @throws unless there is one, the same everywhere */
+/** Returns the value of a constant in a folder's sources. @throws if it is missing or has several values */
 function numberIn(source: string): number {
   const [folder = "", name = "", suffix = ".ts"] = source.split(" ");
   const files = readdirSync(join(ROOT, "src", folder), { recursive: true, encoding: "utf8" });
@@ -175,7 +175,7 @@ function numberIn(source: string): number {
   return value;
 }
 
-/** A product of numbers and powers, as constants are written. */
+/** Evaluates a constant's expression, which is a product of numbers and powers. */
 function evaluate(expression: string): number {
   return expression
     .replaceAll("_", "")
@@ -184,7 +184,7 @@ function evaluate(expression: string): number {
     .reduce((product, [base = Number.NaN, exponent = 1]) => product * base ** exponent, 1);
 }
 
-/** How the manual may write a value. */
+/** Returns the ways in which the manual may write a value. */
 function textsOf(value: number): readonly string[] {
   const count = value.toLocaleString("en");
   const units: readonly (readonly [number, string])[] = [

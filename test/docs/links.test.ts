@@ -1,4 +1,4 @@
-// Every link of the manual leads somewhere, and every command that a page names exists.
+// Checks that the manual has no broken links, and that every command it names exists.
 
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
@@ -16,7 +16,7 @@ import {
 
 const KIB = 1024;
 
-/** The links that lead nowhere, each as `page: link`. */
+/** Returns the page's broken links, each as `page: link`. */
 function brokenLinks(page: Page): readonly string[] {
   return linksOf(page)
     .filter((link) => !/^https?:/.test(link))
@@ -29,7 +29,7 @@ function brokenLinks(page: Page): readonly string[] {
     .map((link) => `${page.path}: ${link}`);
 }
 
-/** What a page tells to run and is not there: scripts of package.json, and files of the project. */
+/** Returns the npm scripts and project files that a page says to run, but that do not exist. */
 function missingCommands(page: Page): readonly string[] {
   const { scripts } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { scripts: object };
   const told = [...page.text.matchAll(/npm run ([\w:-]+)/g)].filter(([, name]) => !(name! in scripts));
@@ -63,7 +63,7 @@ describe("The manual", () => {
   });
 
   test("names no command that does not exist", () => {
-    // The examples have scripts of their own.
+    // Skip docs/examples, whose scripts are defined in each example's own package.json.
     const own = pages.filter(({ path }) => !path.startsWith("docs/examples/"));
 
     expect(own.flatMap(missingCommands)).toEqual([]);

@@ -1,4 +1,4 @@
-// The metrics and the alert rules, as Prometheus' own tool judges them where it is installed.
+// Checks the metrics and the alert rules with Prometheus' promtool, if it is installed.
 
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";

@@ -83,7 +83,8 @@ describe("The event table", () => {
   test("gives the log level of each event", () => {
     for (const row of rows) {
       const [type] = codesIn(row.event!);
-      // Only the levels of `clockOff` and `availability` depend on a field.
+      // The events `clockOff` and `availability` have a log level that depends on a field, so try both
+      // values.
       const levels = [true, false].map(
         (isBad) => describeEvent({ type, isOff: isBad, isAvailable: !isBad } as NodeEvent).level,
       );

@@ -1,5 +1,5 @@
-// The tables of the manual that users look things up in say what the code does: no name is missing, none is
-// too many, and a default that is given as it stands there changes nothing.
+// Checks the manual's reference tables against the code. A table must list exactly the names that exist, and
+// passing a documented default must have the same effect as omitting it.
 
 import type { Command } from "commander";
 import { describe, expect, test } from "vitest";
@@ -15,7 +15,7 @@ import { allPages, allRows, codesIn, type Row, readPage, tableBelow } from "../s
 const sdk = readPage("docs/sdk.md");
 const cli = readPage("docs/cli.md");
 
-/** The names that an options parser lists when it is given one that is unlike all of them. */
+/** Returns the valid option names, which a parser lists in its error for a completely unknown option. */
 function knownNames(resolve: () => unknown): readonly string[] {
   try {
     resolve();
@@ -29,7 +29,7 @@ function knownNames(resolve: () => unknown): readonly string[] {
 const camelCase = (flag: string) =>
   flag.replace(/^--/, "").replaceAll(/-(.)/g, (_, letter: string) => letter.toUpperCase());
 
-/** The default as it stands in a table, where it is a value: between backticks, or a plain number. */
+/** Parses a default from a table cell, if it is a literal: text in backticks, or a plain number. */
 function literalOf(text: string): string | number | undefined {
   if (/^[\d,]+$/.test(text)) return Number(text.replaceAll(",", ""));
   const code = /^`([^`]+)`/.exec(text)?.[1];
@@ -129,10 +129,10 @@ test.each([
 });
 
 describe("The tables of commands", () => {
-  /** `cluster start` and the like: all that do something themselves. */
+  /** Returns the commands that have no subcommands, such as `cluster start`. */
   function leavesOf(command: Command, path: string): readonly string[] {
     if (command.commands.length === 0) return [path];
-    // Not those that are hidden from people, nor "help".
+    // Skip hidden commands and "help".
     const shown = command.createHelp().visibleCommands(command);
     return command.commands
       .filter((child) => shown.includes(child))
@@ -171,7 +171,7 @@ describe("The tables of commands", () => {
 describe("The table of Redis commands", () => {
   test("has every command", () => {
     const rows = tableBelow(readPage("docs/redis.md"), "Commands");
-    // What stands in brackets are options and subcommands.
+    // Skip text in parentheses, which lists options and subcommands.
     const named = rows.flatMap((row) => codesIn(row.commands!.replaceAll(/\([^)]*\)/g, "")));
 
     expect([...named].sort()).toEqual([...COMMANDS.keys()].map((name) => name.toUpperCase()).sort());

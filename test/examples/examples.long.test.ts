@@ -17,9 +17,9 @@ const PATIENCE = { timeout: 120_000, interval: 100 };
 const examples = new Examples();
 afterAll(() => examples.remove());
 
-/** With its own home and temp folders, an example meets no other PM2 daemon or local cache. */
+/** Gives an example its own home and temp folders, to isolate it from other PM2 daemons and local caches. */
 function environmentOf(folder: string): NodeJS.ProcessEnv {
-  // PM2 and Next.js would otherwise contact their makers.
+  // Without these settings, PM2 and Next.js would contact their vendors' servers.
   const offline = {
     PM2_DISCRETE_MODE: "true",
     PM2_DISABLE_VERSION_CHECK: "true",
@@ -28,7 +28,7 @@ function environmentOf(folder: string): NodeJS.ProcessEnv {
   return { PATH: process.env.PATH, HOME: folder, TMPDIR: folder, ...offline };
 }
 
-/** The same as `npm run NAME`, without the cost of npm. The process keeps its ID. */
+/** Returns the command of an npm script, to run it directly. That is faster, and gives the real PID. */
 function script(folder: string, name: string): [string, string[]] {
   const manifest = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
   return ["sh", ["-c", `PATH=$PWD/node_modules/.bin:$PATH exec ${manifest.scripts[name]}`]];
@@ -72,7 +72,7 @@ describe("The Express example", () => {
     await run(...script(cwd, "start"), { cwd, env });
     await visitWorkers(3);
     let id = 0;
-    // If a worker stalls for a second while it loads a product, another loads it too. Then try the next one.
+    // A stall of one second during a load lets a second worker load the product too. Retry with a new one.
     const product = await vi.waitFor(async () => {
       id++;
       const products = await Promise.all(Array.from({ length: 6 }, () => request(`/products/${id}`)));
@@ -136,7 +136,7 @@ describe("The nightly job", () => {
 });
 
 test("The Next.js example shares a page and its revalidation between servers", { tags: "soak" }, async () => {
-  // The bundler of Next.js does not follow links out of the project.
+  // Install with npm, because the Next.js bundler does not follow symlinks out of the project.
   const cwd = await examples.install("next", { usesNpm: true });
   const env = environmentOf(cwd);
   await run(...script(cwd, "build"), { cwd, env });
@@ -152,7 +152,7 @@ test("The Next.js example shares a page and its revalidation between servers", {
   const timeAt = async (url = "") => /<time>(.+?)</.exec(await (await fetch(url)).text())![1];
   const commonTime = (outdated?: string) =>
     vi.waitFor(async () => {
-      // The first server is asked first, so it must have learned of a revalidation at the second.
+      // Server one gets the request first, so it must have learned of the revalidation on server two.
       const time = await timeAt(one);
       expect(time).not.toBe(outdated);
       expect(await timeAt(two)).toBe(time);

@@ -21,7 +21,7 @@ import { ROOT } from "../support/ensure-built.ts";
 const run = promisify(execFile);
 /** The libraries of the adapters' tests, if they are installed. */
 const LIBRARIES = join(ROOT, "test/adapters/node_modules");
-/** What running an example in place leaves behind. */
+/** Files that are not copied, because they are left over from running the example in its own folder. */
 const LEFTOVERS = ["node_modules", "package-lock.json", ".next"];
 
 interface Manifest {

@@ -1,4 +1,4 @@
-// Which processes count as one application.
+// Tests which processes count as the same application, and therefore share a local cache.
 
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

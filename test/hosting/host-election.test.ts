@@ -1,4 +1,4 @@
-// The election of a local cache's host, with all candidates in this process.
+// Tests the election of the process that hosts a local cache. All candidates run in this process.
 
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { createServer, type Server } from "node:net";
@@ -13,7 +13,7 @@ function newFolder(): string {
   return folder;
 }
 
-/** Resolves to the winner's server; to `undefined` for a loser. */
+/** Runs one candidate in the election. Resolves to its server if it wins, and to `undefined` if it loses. */
 async function stand(folder: string): Promise<Server | undefined> {
   const server = createServer((socket) => socket.destroy());
   onTestFinished(() => void server.close());

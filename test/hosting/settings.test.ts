@@ -61,7 +61,7 @@ describe("resolveSettings", () => {
       JSON.stringify(resolveSettings({}, { RINGHOLD_JOIN: "a", [name]: "marker" })).includes("marker");
 
     expect(names).toContain("RINGHOLD_MEMORY");
-    // The number of processes is the application's choice.
+    // RINGHOLD_CORES is the exception, because the application decides how many processes it runs.
     expect(names.filter((name) => !isRead(name) && name !== "RINGHOLD_CORES")).toEqual([]);
   });
 

@@ -1,4 +1,4 @@
-// The file that remembers a cluster.
+// Tests the state file in which a local cluster is recorded.
 
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -48,7 +48,7 @@ describe("StateDirectory", () => {
     expect(() => directory.read()).toThrow(/is not the state of a local cluster: remove it, or name another/);
   });
 
-  // Other systems than Linux have no such place.
+  // The test needs /proc, where even root cannot create a directory. Only Linux has it.
   test.skipIf(!existsSync("/proc/self"))("says so where no directory can be made", () => {
     const directory = new StateDirectory("/proc/ringhold/state");
 

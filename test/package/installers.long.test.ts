@@ -1,5 +1,5 @@
-// The README's program after an installation with each package manager, and the linters of packages. A test
-// is skipped if its program is not on the PATH.
+// Installs the package with each package manager and runs the README's program. Also runs package linters. A
+// test is skipped if its tool is not on the PATH.
 
 import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -1,5 +1,4 @@
-// The package as users get it: packed, installed in an empty folder, and used from every kind of program that
-// can name it.
+// Tests the package as users get it: packed, installed in an empty folder, and loaded in every supported way.
 
 import { execFile } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -17,7 +16,7 @@ const BIN = join(ROOT, "node_modules");
 let folder: string;
 const elsewhere = mkdtempSync(join(tmpdir(), "ringhold-bundles-"));
 let packed: readonly string[];
-/** Where no node is. */
+/** An address on which no node listens. */
 let closed: string;
 
 beforeAll(async () => {
@@ -33,7 +32,7 @@ afterAll(() => {
   for (const path of [folder, elsewhere]) rmSync(path, { recursive: true });
 });
 
-/** What a program prints that is run in the folder of the installed package. */
+/** Runs a program in the folder where the package is installed, and returns its output. */
 async function output(program: string, ...args: string[]): Promise<string> {
   const { stdout } = await run(program, args, { cwd: folder, env: { ...process.env, CLOSED: closed } });
   return stdout.trim();
@@ -58,7 +57,7 @@ async function bundle(text: string, format: string, ...more: string[]): Promise<
   return path;
 }
 
-/** Leaves the client a little room to grow. The server would add over a megabyte. */
+/** The size limit of a client-only bundle, with a little headroom. Server code would add over a megabyte. */
 const CLIENT_BYTES_MAX = 375_000;
 
 const SAME_CLASSES = `Promise.all([import("ringhold"), import("ringhold/client"), import("ringhold/keyv")]).then(
@@ -175,7 +174,7 @@ describe("The installed package", () => {
 
   test("has its adapters for import and require", async () => {
     const names = packed.flatMap((path) => /^dist\/src\/adapters\/(.*)\.cjs$/.exec(path)?.[1] ?? []);
-    // Those whose libraries are not installed here.
+    // Skip the adapters whose libraries are not installed here.
     const others = names.filter((name) => !["express-session", "opentelemetry"].includes(name));
     const load = `
       for (const name of ${JSON.stringify(others)}) {
@@ -189,7 +188,7 @@ describe("The installed package", () => {
     );
   });
 
-  /** With every type that 0.1.0 could name. */
+  /** A program that imports every type that release 0.1.0 exported. */
   const typed = `${IMPORT}import { KeyvRinghold } from "ringhold/keyv";
 import type {
   Applied, ErrorCode, ErrorDetails, CallOptions, IncrementOptions, KeysOptions, ManyEntry, ReadOptions,
@@ -214,7 +213,7 @@ export { startNode };
   test.each([
     ["an ES module and CommonJS", ["a.mts", "b.cts"], ["--module", "nodenext"]],
     ["a bundled application", ["c.ts"], ["--module", "esnext", "--moduleResolution", "bundler"]],
-    // As `moduleResolution: node` of older compilers does: it reads `main` and `types`, and no `exports`.
+    // Imitates `moduleResolution: node` of older compilers, which reads `main` and `types`, not `exports`.
     [
       "CommonJS in the old resolution",
       ["d.ts"],

@@ -14,7 +14,7 @@ function member(id: MemberId, changes: Partial<MemberStatus> = {}): MemberStatus
   };
 }
 
-/** Three healthy nodes, and what is different about some of them. */
+/** Builds a status sample of three healthy nodes. `changes` overrides status fields by node ID. */
 function look(atMs: number, changes: Readonly<Record<string, Partial<NodeStatus>>> = {}, lagMs = 0): Sample {
   const members = IDS.map((id) => member(id));
   const answers = new Map(IDS.map((id) => [id as string, aStatus({ id, members, ...changes[id] })]));

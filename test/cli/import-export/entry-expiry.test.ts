@@ -1,4 +1,4 @@
-// The lifetimes of imported lines: every spelling with one meaning is read, and no other is guessed.
+// Tests the expiry field of imported entries: unambiguous formats are accepted, and others are rejected.
 
 import fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";

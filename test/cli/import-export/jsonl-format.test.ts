@@ -1,4 +1,4 @@
-// Entries as lines of JSON: out and in again, and lines that are none.
+// Tests the JSON Lines format of exported entries: round trips and invalid lines.
 
 import fc from "fast-check";
 import { expect, test } from "vitest";

@@ -1,4 +1,4 @@
-// Lines out of a stream of bytes, in every encoding and however the stream is cut.
+// Tests the splitting of a byte stream into lines, in every encoding and with any chunk boundaries.
 
 import { Readable } from "node:stream";
 import fc from "fast-check";
@@ -20,7 +20,7 @@ async function linesIn(bytes: Buffer, chunkBytes: number, lineBytesMax?: number)
 }
 
 test("the same lines come out in any encoding, with any line ends, in chunks of any size", async () => {
-  // U+0A0D has the bytes of a line end in UTF-16.
+  // In UTF-16, U+0A0D consists of the bytes of CR and LF, but it is not a line break.
   const unit = fc.constantFrom("a", "ü", "\u2028", "\u0085", "\u0a0d", "\ufffd", "😀");
   const file = fc.record({
     texts: fc.array(

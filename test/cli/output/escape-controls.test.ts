@@ -1,4 +1,4 @@
-// Stored text cannot command the terminal that shows it, and reaches programs unchanged.
+// Control characters in stored text are escaped for a terminal, but reach other programs unchanged.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type EmbeddedNode, startNode } from "../../../src/index.ts";

@@ -1,4 +1,4 @@
-// Redrawing, as the text that goes to the terminal.
+// Tests the redrawing of a live view by checking the text that it writes to the terminal.
 
 import { Writable } from "node:stream";
 import { describe, expect, test } from "vitest";
@@ -38,7 +38,7 @@ describe("redraw", () => {
       lines: async () => [],
       plain: async () => {
         const line = seen.shift() ?? "";
-        // The abort must cut the wait after the last line short.
+        // The abort must interrupt the wait that follows the last line.
         if (seen.length === 0) setImmediate(() => controller.abort());
         return line;
       },

@@ -1,4 +1,4 @@
-// The members table and the verdict, compared as text.
+// Compares the printed members table and health summary with the expected text.
 
 import { describe, expect, test } from "vitest";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";

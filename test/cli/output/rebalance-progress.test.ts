@@ -1,4 +1,4 @@
-// The line about a change of the ring, compared as text.
+// Compares the printed rebalancing progress line with the expected text.
 
 import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";

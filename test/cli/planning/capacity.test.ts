@@ -44,10 +44,10 @@ describe("planCapacity", () => {
   test("does all calls with the nodes that are left, and has room for peaks", () => {
     const plan = planCapacity({ ...DEMAND, readsPerSecond: 200_000, writesPerSecond: 20_000 })!;
 
-    // 2 s of reads and 2 s of writes in each second.
+    // Reads and writes each need 2 s of CPU time per second, so 4 cores in total.
     expect(plan).toMatchObject({ nodes: 8, because: "calls" });
     expect(plan.coreShare).toBeCloseTo(4 / 7);
-    // Values to readers, and each write to two more replicas.
+    // Outgoing traffic is the values sent to readers, plus each write sent to two other replicas.
     expect(plan.outBytesPerSecond * 7).toBeGreaterThan(200_000 * 100 + 40_000 * 124);
     expect(plan.inBytesPerSecond * 7).toBeGreaterThan(200_000 * 24 + 60_000 * 124);
   });

@@ -7,7 +7,7 @@ import { aStatus } from "../../server/fakes.ts";
 
 const hashes = await loadHashes();
 
-/** The status of n1 in a ring with one character for each member: `x` is dead. */
+/** Builds the status of node n1. `states` has one character per member, and `x` marks a dead one. */
 function ringOf(states: string, changes: Partial<NodeStatus> = {}): NodeStatus {
   const members = [...states].map(
     (state, index): MemberStatus => ({

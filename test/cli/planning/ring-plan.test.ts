@@ -1,4 +1,4 @@
-// What a change of the ring would move: the plan against the ring's own tables, and the plan as text.
+// Tests the preview of what a ring change would move: its figures against real rings, and its text.
 
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
@@ -35,7 +35,7 @@ describe("planChange", () => {
     const to = Ring.build([1, 2, 3, 4].map(member), ringParameters(3), hashes);
     const gained = to.slotsReplicatedBy(member(4).id);
     expect(plan).toMatchObject({ ringIdAfter: to.id, replicas: 3, slotCopies: 3 * SLOT_COUNT });
-    // One entry a slot on every node: as many entries as slots.
+    // The test's nodes hold one entry per hash slot, so as many entries move as slots.
     expect(plan).toMatchObject({ slotsMoved: gained, entriesMoved: gained, bytesMoved: gained * 150 });
     const newcomer = plan.members.find(({ id }) => id === "node-4");
     expect(newcomer).toMatchObject({ before: undefined, slotsGained: gained, entriesReceived: gained });

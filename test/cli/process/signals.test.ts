@@ -1,4 +1,4 @@
-// The first signal asks to stop, a second one forces; its echo does nothing.
+// The first signal starts a graceful stop and a second one forces it. A duplicate of the first is ignored.
 
 import { afterEach, expect, test, vi } from "vitest";
 import { untilInterrupted } from "../../../src/cli/process/signals.ts";

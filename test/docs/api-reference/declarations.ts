@@ -22,7 +22,7 @@ export interface Declaration {
 const HEAD = /^(export )?(?:default |declare |abstract )*(?:class|interface|type|function|const) (\w+)/m;
 const STATEMENT_START = /(?<=[;}]\n)(?=\/\*\*|export |import |declare |interface |type )/;
 const IMPORT = /^(?:import|export) (type )?\{([^}]*)\} from "(\.[^"]+)\.[jt]s";/gm;
-/** A member that only Ringhold calls: its whole doc comment is `Use ...`, or it is private. */
+/** Matches class members to omit: private ones, and internal ones whose whole doc comment is `Use ...`. */
 const HIDDEN_MEMBER = /^ {4}(?:#private;|private .*|\/\*\* Use .*\*\/\n {4}constructor\([\s\S]*?\);)\n/gm;
 const CONSTRUCTOR = /^(?: {4}\/\*\*(?:(?!\*\/)[\s\S])*\*\/\n)? {4}constructor\([\s\S]*?\);\n/gm;
 
@@ -50,7 +50,7 @@ export class Declarations {
       if (declaration === undefined) throw new Error(`Cannot find the declaration of ${each} in ${entry}`);
       return { ...declaration, isExported: true };
     });
-    // The loop also visits what it appends.
+    // This is a work list: the loop also visits the declarations that it appends to `found`.
     for (const { module, statements } of found) {
       for (const name of typeNamesIn(statements.join(""))) {
         const other = this.#find(module, name, false);

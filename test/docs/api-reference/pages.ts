@@ -64,7 +64,7 @@ function pageOf({ module, name }: Declaration): string {
   return PAGES.find(({ pattern }) => pattern.test(`${module} ${name}`))!.file;
 }
 
-/** Includes the module of an adapter, because several adapters export the same names. */
+/** An adapter's heading includes its module, because several adapters export the same names. */
 function headingOf({ module, name }: Declaration): string {
   return module.startsWith("adapters/") ? `${module.replace("adapters", "ringhold")}: ${name}` : name;
 }
