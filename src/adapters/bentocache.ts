@@ -23,7 +23,7 @@ export interface RingholdDriverOptions {
 export function ringholdDriver(options: RingholdDriverOptions) {
   return {
     options,
-    /** Creates the driver. bentocache passes in `options`, merged with its defaults such as `prefix`. */
+    /** Creates the driver. bentocache calls this with the `options` above, plus a default `prefix`. */
     factory: ({ cache, prefix = "" }: RingholdDriverOptions): RingholdDriver =>
       new RingholdDriver(cache, prefix.replace(/:+$/, "")),
   };

@@ -1,5 +1,5 @@
 // Session store for express-session and @fastify/session. Sessions are stored as JSON, as in connect-redis,
-// so an application can switch between the two without logging its users out.
+// so an application can switch between connect-redis and this store without logging its users out.
 
 import { type SessionData, Store } from "express-session";
 import type { Cache, Ttl } from "../index.ts";
@@ -85,7 +85,7 @@ export class RingholdStore extends Store {
     });
   }
 
-  /** Returns the time until the session's cookie expires (0 if it has), or else the default TTL. */
+  /** Returns the time until the cookie expires (0 if it has), or the default TTL if it has no expiry date. */
   #ttlOf({ cookie }: SessionData): Ttl {
     const { expires } = cookie;
     if (expires === undefined || expires === null) return this.#ttl;

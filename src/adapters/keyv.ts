@@ -51,15 +51,15 @@ export class KeyvRinghold extends EventEmitter {
   }
 
   /**
-   * Detects the Keyv version: only Keyv 6 reads this property. Returning no capabilities makes Keyv 6 pass a
-   * relative ttl, as Keyv 5 does.
+   * Only Keyv 6 reads this property, so the getter records that Keyv 6 is in use. Returning no capabilities
+   * makes Keyv 6 pass a relative ttl, as Keyv 5 does.
    */
   get capabilities(): undefined {
     this.#isKeyv6 = true;
     return undefined;
   }
 
-  // Keep these methods `async`: otherwise Keyv 6 makes a test call to find out what kind of store this is.
+  // Keyv 6 recognises a store by its `async` methods. Without the keyword, it would send an extra probe call.
 
   async get<Value>(key: string): Promise<Value | undefined> {
     return this.#store.get<Value>(this.#fullKey(key));
@@ -74,7 +74,7 @@ export class KeyvRinghold extends EventEmitter {
     return true;
   }
 
-  /** Stores the entries and returns `true` for each. This `void` overload exists for Keyv 5's types. */
+  /** Stores the entries and returns `true` for each. The `void` overload only satisfies Keyv 5's types. */
   setMany(entries: KeyvRingholdEntry[]): Promise<void>;
   setMany(entries: KeyvRingholdEntry[]): Promise<boolean[]>;
   async setMany(entries: KeyvRingholdEntry[]): Promise<unknown> {
@@ -116,7 +116,8 @@ export class KeyvRinghold extends EventEmitter {
 
   #prefix(): string {
     if (this.namespace) return `${this.namespace}:`;
-    // Keyv 6 has no default namespace, so use "keyv:". With no prefix, `clear()` would empty the cluster.
+    // Keyv 6 has no default namespace. Use "keyv:", or `clear()` would empty the whole cluster. A view needs
+    // no namespace, because `clear()` affects only the keys under the view's own prefix.
     return this.#isKeyv6 && !this.#isView ? "keyv:" : "";
   }
 

@@ -1,9 +1,9 @@
 // Next.js cache handlers, for `"use cache"` entries and for pages, routes and fetched data. All servers of an
 // application serve the same content, and a tag revalidated on one server is revalidated on all.
 //
-// Entries are invalidated in two ways. First, each entry is stored with its Next.js tags as Ringhold tags, so
-// any client can remove it at once with `invalidateTags`. Second, the handlers record when each tag was last
-// revalidated, and check that time on every read. The recorded time covers three further cases:
+// Entries are invalidated in two ways. First, an entry's Next.js tags go into Ringhold's own `tags` option,
+// so any client can remove the entry with `invalidateTags`. Second, the handlers record when each tag was
+// last revalidated, and check that time on every read. This check covers what `invalidateTags` cannot:
 // - soft tags, which belong to the route that reads an entry and are not stored with the entry;
 // - stale-while-revalidate;
 // - an entry that began rendering before the revalidation, but was stored after it.
@@ -43,7 +43,7 @@ export interface ComponentCacheHandler {
   expireTags(...tags: string[]): Promise<void>;
 }
 
-/** Returns the cache as a promise that causes no unhandled rejection. Awaiting it can still throw. */
+/** Wraps the cache in a promise. A failure to connect throws on `await`, not as an unhandled rejection. */
 function opening(cache: Cache | Promise<Cache>): Promise<Cache> {
   const opened = Promise.resolve(cache);
   opened.catch(() => undefined);
@@ -112,7 +112,7 @@ function warn(error: unknown): void {
   console.warn("Cannot store a Next.js cache entry in Ringhold; continuing without it:", error);
 }
 
-/** The context that Next.js passes when it constructs a handler, once per request. */
+/** The argument of the page cache handler's constructor. Next.js constructs a handler for each request. */
 export interface PageCacheContext {
   readonly serverDistDir?: string | undefined;
 }

@@ -75,7 +75,7 @@ export function instrument(cache: Cache): Cache {
   return wrap(cache);
 }
 
-/** Binds a callback to the active span. Otherwise the span is lost when a socket event invokes it. */
+/** Binds a callback to the active span. A callback run from a socket event would otherwise lack the span. */
 function inThisSpan(argument: unknown): unknown {
   return typeof argument === "function" ? context.bind(context.active(), argument) : argument;
 }

@@ -1,5 +1,5 @@
-// Rate limiter stores for express-rate-limit, @fastify/rate-limit and rate-limiter-flexible. All three count
-// calls in a fixed window that starts with its first call, and ask for the time left in it.
+// Rate limiter stores for express-rate-limit, @fastify/rate-limit and rate-limiter-flexible. Each store
+// counts calls in a fixed window that starts with the first call, and reports when that window ends.
 //
 // Increments are idempotent: a call is counted exactly once, even if it is retried after a node failure.
 
@@ -79,8 +79,8 @@ function infoOf({ count, endsAt }: Window): RateLimitInfo {
 
 export interface FastifyStoreOptions {
   /**
-   * Key prefix. Applications that share a cluster need one each. The library does not pass its `nameSpace`
-   * option to a custom store.
+   * Key prefix. Each application that shares a cluster needs its own. Use this instead of the `nameSpace`
+   * option of @fastify/rate-limit, which has no effect on a custom store.
    * @default "fastify-rate-limit-"
    */
   readonly prefix?: string | undefined;
@@ -141,12 +141,12 @@ class FastifyStore {
     report(this.#counters.read(this.#prefix + key), done);
   }
 
-  /** Subtracts one call from the count, for the `refund: true` option. */
+  /** Subtracts one call from the client's count. Used by @fastify/rate-limit's `refund: true` option. */
   decr(key: string, done: CountCallback, timeWindow: number): void {
     report(this.#counters.refund(this.#prefix + key, Math.max(WINDOW_MS_MIN, timeWindow)), done);
   }
 
-  /** Returns the store for one Fastify route. `route` is an `object`, as the plugin's type is wrong. */
+  /** Returns one route's store. `route` is an `object`, as @fastify/rate-limit declares the wrong type. */
   child(route: object): FastifyStore {
     const options: FastifyLimitOptions = route;
     const { method, url } = options.routeInfo ?? {};
@@ -189,7 +189,7 @@ export interface FlexibleLibrary<Options, Limiter> {
   ) => object;
 }
 
-/** The base class of the library's stores. */
+/** The base class of rate-limiter-flexible's stores. */
 type StoreBase = new (options: object) => { readonly points: number };
 
 /**
@@ -208,7 +208,7 @@ export function flexibleLimiter<Options extends { readonly storeClient: unknown 
 ): new (
   options: Options,
 ) => Limiter {
-  // The library does not export the base class of its stores.
+  // rate-limiter-flexible does not export its stores' base class, so get the class from a subclass.
   const Store = Object.getPrototypeOf(library.RateLimiterRedis) as StoreBase;
   class RateLimiterRinghold extends Store {
     readonly #counters: Counters;

@@ -1,5 +1,5 @@
-// Driver for unstorage, the storage layer of Nitro and Nuxt. These frameworks load a driver by module name,
-// so it is the default export. Their configuration cannot hold a client, so the driver also accepts a `url`.
+// Driver for unstorage, the storage layer of Nitro and Nuxt. These frameworks load a driver as a module's
+// default export. Their configuration holds plain data, not a client object, so the driver accepts a `url`.
 
 import { type Cache, type CacheOptions, connect } from "../index.ts";
 import { asBuffer } from "./internal/buffers.ts";

@@ -2,7 +2,7 @@
 // enforce these grants on each authenticated connection. A client is also told its user's grants, so that it
 // can reject a forbidden bulk call before sending any part of it.
 //
-// Two rules: anything not granted is denied, and a command on keys also needs a matching prefix.
+// Anything not granted is denied. A command on keys needs grants for both its class and its keys' prefixes.
 
 /** The command classes, in their canonical order. */
 export const COMMAND_CLASSES = ["read", "write", "delete", "admin", "cluster"] as const;

@@ -67,8 +67,8 @@ const LOGIN = /^(\s*ringholds?:\/\/)([^:@/]*):([^@/]+)@(.*)$/s;
 
 /**
  * Splits `ringhold://user:secret@host` into the user, the secret (both still percent-encoded) and the URL
- * without them. An empty user means that the secret is the cluster's shared secret. Returns `undefined` if
- * the URL has no credentials.
+ * without them. In `ringhold://:secret@host` the user is empty, and the secret is the cluster's shared
+ * secret. Returns `undefined` if the URL has no credentials.
  */
 export function splitLogin(
   url: string,

@@ -2,13 +2,14 @@
 // and stay the same when the cluster restarts from snapshots. A node keeps only snapshots of its own family.
 //
 // When a cluster loses the majority of its nodes, the remaining nodes can create a replacement cluster. The
-// replacement's ID has the form ID_ROOT_PARENT_TIME:
-// - ID is 16 hex digits, as for a new cluster.
-// - ROOT is the family of the original cluster.
+// replacement's ID has the form RANDOM_ROOT_PARENT_TIME:
+// - RANDOM is 16 hex digits, as for a new cluster.
+// - ROOT is the family of the first cluster in the chain of replacements.
 // - PARENT is hex digits 9 to 16 of the replaced cluster's ID.
-// - TIME is the creation time, in base 36.
+// - TIME is the replacement's creation time, in base 36.
 //
-// After a split brain, two running clusters can have the same ROOT. The one created later wins.
+// After a split brain, two running clusters can have the same ROOT. The newer cluster wins: the nodes of the
+// older cluster drop their data and join the newer one.
 
 const FAMILY_LENGTH = 8;
 const RANDOM_LENGTH = 16;

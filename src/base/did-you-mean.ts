@@ -2,7 +2,8 @@
 
 /**
  * The candidate nearest to `name` by case-insensitive edit distance (a transposition counts as one edit);
- * `undefined` if none is within a third of its length. Ties go to the earlier candidate.
+ * `undefined` if all are too far. The limit is a third of the candidate's length, but at least 1. Ties go to
+ * the earlier candidate.
  */
 export function nearestName(name: string, candidates: readonly string[]): string | undefined {
   // Skip very long names: they are unlikely to be typos, and edit distance takes quadratic time.

@@ -40,8 +40,8 @@ export class EventLoopLag {
   }
 
   /**
-   * Returns the most time that this process's own event-loop lag may have added to a reply that it handles
-   * now. That is the current event-loop turn so far, plus the whole previous turn.
+   * Returns the longest time that a reply handled now may have waited for this process's event loop. That is
+   * the current event-loop turn so far, plus the whole previous turn.
    */
   ownMs(nowMs: number): number {
     return nowMs - this.#beganMs + this.#previousTurnMs;

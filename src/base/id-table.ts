@@ -69,7 +69,7 @@ export class IdTable<T> {
     this.#size = 0;
   }
 
-  /** Doubles the array and reinserts all items. Doubling cannot cause new index collisions. */
+  /** Doubles the array and reinserts all items. None collide: IDs that differ mod n also differ mod 2n. */
   #grow(): void {
     const items = this.#items;
     const ids = this.#ids;

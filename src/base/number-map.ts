@@ -58,7 +58,7 @@ export class NumberMap<T> {
     if (item === undefined) return undefined;
     for (let place = (gap + 1) & mask; this.#items[place] !== undefined; place = (place + 1) & mask) {
       const home = homeOf(this.#numbers[place]!) & mask;
-      // Fill the gap left by the deletion with this item, unless the gap lies before the item's hash bucket.
+      // Skip an item whose home bucket lies after the gap: if it moved into the gap, lookups would miss it.
       if (((place - home) & mask) < ((place - gap) & mask)) continue;
       this.#numbers[gap] = this.#numbers[place]!;
       this.#items[gap] = this.#items[place];

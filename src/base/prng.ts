@@ -41,7 +41,7 @@ export class Prng {
     return this.float() < probability;
   }
 
-  /** A random element; `undefined` for an empty list. The list's order must be deterministic. */
+  /** A random element; `undefined` for an empty list. Reproducible only if the list's order is. */
   pick<T>(items: readonly T[]): T | undefined {
     return items[this.below(Math.max(1, items.length))];
   }

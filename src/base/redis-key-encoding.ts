@@ -20,16 +20,16 @@ const PREFIXES: readonly string[] = Array.from({ length: DATABASE_COUNT }, (_, d
 const PREFIX_LENGTH = PREFIXES[1]!.length;
 
 /**
- * How many leading characters of a long key are kept when the key is shortened for storage. They fit the key
- * size limit (at most 769 bytes), and include any key prefix that access control checks.
+ * How many leading characters of a long key are kept when the key is shortened for storage. They take at most
+ * 769 of the 1,024 bytes allowed per key, and include any key prefix that access control checks.
  */
 const HEAD_LENGTH = 256;
 const DIGEST_MARK = "\0#";
 /** Length of a shortened key's suffix: a separator plus the key's SHA-256 (43 characters of base64url). */
 const TAIL_LENGTH = DIGEST_MARK.length + 43;
 /**
- * The minimum length of a key that was shortened for storage. A key with fewer characters is within the
- * 1,024-byte limit, so it never needs shortening.
+ * A shortened key has at least this many characters. The constant also serves as a quick test: a key with
+ * fewer characters cannot exceed the 1,024-byte key limit, even at three bytes per character.
  */
 export const SHORTENED_LENGTH_MIN = HEAD_LENGTH + TAIL_LENGTH;
 

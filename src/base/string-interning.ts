@@ -1,6 +1,6 @@
 // String interning for names that every call looks up, such as member IDs and addresses. Decoded strings are
-// often slices of a longer string, and V8 compares slices slowly. V8 compares interned strings by pointer. It
-// interns a string when the string is used as a property name.
+// often slices of a longer string. V8 compares slices slowly, but compares interned strings by pointer. To
+// make V8 intern a string, this module uses the string as a property name.
 
 /** Returns the engine's interned copy of the string. */
 export function interned<T extends string>(text: T): T {

@@ -47,7 +47,7 @@ export class SuspendAwareClock {
     const bootOffsetMs = this.#readBootMs() - monoMs;
     const sleptMs = bootOffsetMs - this.#bootOffsetMs;
     this.#bootOffsetMs = bootOffsetMs;
-    // Some containers fake the boot clock, so never count more suspend time than the wall clock jumped.
+    // Some containers fake CLOCK_BOOTTIME, so cap the measured suspend at the wall clock's forward jump.
     if (sleptMs > BOOT_CLOCK_TOLERANCE_MS && jumpMs > 0) this.#sleptMs += Math.min(sleptMs, jumpMs);
   }
 }

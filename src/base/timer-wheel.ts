@@ -1,14 +1,14 @@
-// Bucketed timers (a timing wheel) for request timeouts, most of which are cancelled before they fire.
-// Setting or clearing a timer ("alarm") takes a few nanoseconds and no allocation. A heap would instead keep
-// every cancelled alarm, and its request, in memory until the alarm is due.
+// A timing wheel for request timeouts ("alarms"), most of which are cancelled before they fire. Setting or
+// cancelling an alarm takes a few nanoseconds and no allocation. A heap would instead keep every cancelled
+// alarm, and its request, in memory until the alarm is due.
 //
-// Each bucket is a linked list that covers {@link SPAN_MS} of time. Each list tracks its earliest alarm, so
-// alarms still fire at their exact time. Clearing an alarm does not update that earliest time. `deadline` may
-// therefore return a time at which nothing fires.
+// Each bucket is a linked list of the alarms due within one {@link SPAN_MS} interval. A bucket tracks its
+// earliest alarm time, so alarms are not rounded to the interval. Cancelling an alarm does not update that
+// earliest time. `deadline` may therefore return a time at which nothing fires.
 //
 // Invariants:
-// 1. An item is in the list of its `alarmMs`, or in none while that is `Infinity`.
-// 2. A list's `leastMs` is at or before every alarm in it.
+// 1. An item is in the bucket for its `alarmMs`, or in no bucket if `alarmMs` is `Infinity`.
+// 2. A bucket's `leastMs` is at or before every alarm in the bucket.
 
 import { Heap } from "./heap.ts";
 
@@ -42,7 +42,7 @@ export class Alarms<T extends Alarmed> {
   #recent: Span | undefined;
   #order = 0;
 
-  /** Sets the item's alarm, replacing any earlier one. */
+  /** Sets the item's alarm, replacing its existing alarm, if any. */
   set(item: T, atMs: number): void {
     if (item.alarmMs !== Number.POSITIVE_INFINITY) this.clear(item);
     const index = Math.floor(atMs / SPAN_MS);
@@ -66,7 +66,7 @@ export class Alarms<T extends Alarmed> {
     item.alarmMs = Number.POSITIVE_INFINITY;
   }
 
-  /** The time of the next alarm, or slightly earlier; `Infinity` if no alarm is set. */
+  /** The time of the next alarm; `Infinity` if none. May be too early if an alarm has been cancelled. */
   deadline(): number {
     for (let index = this.#indexes.peek(); index !== undefined; index = this.#indexes.peek()) {
       const span = this.#spans.get(index);

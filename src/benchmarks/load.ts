@@ -1,8 +1,8 @@
-// Throughput and latency benchmark. A separate client process makes one kind of call against a fresh local
-// cluster of three nodes or a running one, in a closed loop (fixed concurrency) or an open loop (fixed rate).
+// Throughput and latency benchmark. A separate client process makes one kind of call, in a closed loop (fixed
+// concurrency) or an open loop (fixed rate). Without `--server`, it runs on three new local nodes.
 //
-// Baseline: a third-party client, such as `--client ioredis+auto`, on the servers named by `--server`. Upper
-// bound: `--client null`, which uses no server.
+// Baseline: a third-party client, such as `--client ioredis+auto`, on the servers named by `--server`.
+// `--client null` uses no server, and shows the highest throughput that the benchmark itself can reach.
 //
 // Run with `npm run bench:load -- --help`, or `ringhold bench load`.
 

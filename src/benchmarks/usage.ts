@@ -1,5 +1,5 @@
-// Usage texts of `ringhold bench`, printed for --help and after a usage error. They are kept apart so that
-// help need not load the benchmarks. The benchmarks read no environment variables.
+// Usage texts of `ringhold bench`, printed for --help and after a usage error. They have their own file so
+// that printing help does not load the benchmarks. The benchmarks read no environment variables.
 
 import { CLIENT_NAMES, OPERATIONS } from "./load/client-interface.ts";
 

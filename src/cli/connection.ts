@@ -134,8 +134,8 @@ function readLogin({ server, user, secretFile }: ConnectionOptions): {
 }
 
 /**
- * Returns the secrets, the active one first: from the file if one is named, else from RINGHOLD_SECRET. One
- * per line; surrounding white space, empty lines and lines that begin with # are ignored.
+ * Returns the secrets in `file`, or in RINGHOLD_SECRET if no file is given. Each line holds one secret, and
+ * the client authenticates with the first. Outer white space, empty lines and `#` comment lines are ignored.
  *
  * @throws {UsageError} when the file cannot be read or is empty
  */

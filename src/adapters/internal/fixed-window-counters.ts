@@ -26,7 +26,7 @@ export class Counters {
   async add(key: Key, { by, windowMs }: { readonly by: number; readonly windowMs: number }): Promise<Window> {
     const name = this.#nameOf(key);
     // Send the increment and the read of the expiry time together, to save a round trip. If the read runs
-    // first, it may find no current window; the increment then starts a new one.
+    // first and finds no window, the increment starts one, which ends about `windowMs` from now.
     const [count, entry] = await Promise.all([
       this.#cache.increment(name, by, { ttl: ttlOf(windowMs) }),
       this.#cache.getEntry<number>(name),

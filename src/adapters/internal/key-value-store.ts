@@ -16,7 +16,7 @@ export interface StoreEntry {
   readonly ttl?: Ttl | undefined;
 }
 
-/** What is stored under a hashed key: the original key (as JSON, to keep invalid Unicode) and the value. */
+/** The value stored under a hashed key. The original key is kept as JSON, so lone surrogates survive. */
 type KeyedValue = readonly [keyJson: string, value: unknown];
 
 /** The cache operations that adapters need, for keys of any length. Cache errors pass through unchanged. */
@@ -76,7 +76,10 @@ export class LibraryStore {
     return this.#cache.deleteMany(keys.map((key) => this.#nameOf(key)));
   }
 
-  /** Deletes the keys that begin with `prefix`. A prefix of over 128 code points needs a key scan. */
+  /**
+   * Deletes the keys that begin with `prefix`. A hashed key keeps only its first 128 code points, so a longer
+   * prefix requires listing the keys and checking each original key.
+   */
   async clear(prefix = ""): Promise<void> {
     if (prefix === "") return this.#cache.clear();
     if (headOf(prefix) === prefix) return this.#cache.view(prefix).clear();
@@ -101,8 +104,8 @@ export class LibraryStore {
   }
 
   /**
-   * Yields pages of stored keys that may begin with `prefix`. Hashed keys keep only their first 128 code
-   * points, so callers must compare a longer prefix with the original key.
+   * Yields pages of stored keys that match the first 128 code points of `prefix`, which is all that a hashed
+   * key keeps. Callers must therefore check each original key against the whole prefix.
    */
   async *#pages(prefix: string): AsyncGenerator<readonly string[], void> {
     let names: string[] = [];
@@ -120,7 +123,7 @@ export class LibraryStore {
     return keys.filter((key) => key.startsWith(prefix));
   }
 
-  /** Reads the original key and the value for each cluster key. Skips entries that no longer exist. */
+  /** Reads the stored keys `names`, and returns `[key before hashing, value]` for each that still exists. */
   async #read<T>(names: readonly string[]): Promise<[key: string, value: T][]> {
     const stored = await this.#cache.getMany(names);
     return names.flatMap((name, index): [string, T][] => {

@@ -1,5 +1,5 @@
 // Maps the keys of other libraries to valid Ringhold keys. Libraries allow any string as a key, such as a URL
-// of several kilobytes. Ringhold accepts 1 to 1,024 bytes of valid Unicode, including any key prefix.
+// of several kilobytes. A Ringhold key is 1 to 1,024 bytes of valid Unicode, counting any `view()` prefix.
 //
 // 1. A key that the cluster accepts is used unchanged, so that other programs and releases find the entry.
 // 2. Any other key becomes its first 128 code points plus its SHA-256 digest. Keeping the start of the key
@@ -16,14 +16,14 @@ const DIGEST_LENGTH = 64;
 /** Matches the part of a long key that is kept unhashed: the first 128 code points (at most 512 bytes). */
 const HEAD = /^\P{Surrogate}{0,128}/u;
 
-/** Returns the cluster key for a library's key: the key itself if it is valid, otherwise a hashed form. */
+/** Returns the key under which Ringhold stores the entry: `key` itself if valid, otherwise a hashed form. */
 export function nameOf(cache: Cache, key: string): string {
   if (isKeyOf(cache, key) && !isHashed(key)) return key;
   // Hash as UTF-16, because UTF-8 would turn all unpaired surrogates into the same character.
   return headOf(key) + DIGEST_LABEL + createHash("sha256").update(key, "utf16le").digest("hex");
 }
 
-/** Returns whether a cluster key is the hashed form of a library's key. */
+/** Returns whether `name` has the form of a key that {@link nameOf} has hashed. */
 export function isHashed(name: string): boolean {
   return name.endsWith(DIGEST_LABEL, name.length - DIGEST_LENGTH);
 }
@@ -34,14 +34,14 @@ export function headOf(key: string): string {
 }
 
 /**
- * Returns whether `cache` adds a key prefix, as `cache.view(prefix)` does. It tests a key of maximum length,
- * which becomes too long if a prefix is added.
+ * Returns whether `cache` adds a key prefix, as `cache.view(prefix)` does. Such a cache rejects a key of the
+ * maximum length, because the prefix makes the key too long.
  */
 export function isView(cache: Cache): boolean {
   return !isKeyOf(cache, "k".repeat(KEY_BYTES_MAX));
 }
 
-/** Returns whether the key is valid for `cache`. It calls `view(key)` only to validate without any I/O. */
+/** Returns whether the key is valid for `cache`. `view(key)` throws for an invalid key, and does no I/O. */
 function isKeyOf(cache: Cache, key: string): boolean {
   try {
     cache.view(key);

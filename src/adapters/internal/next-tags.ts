@@ -18,11 +18,11 @@ const UNPAIRED_SURROGATE = /\p{Surrogate}/u;
 
 /** The last revalidation of one tag. All fields are Unix times in milliseconds. */
 interface TagRecord {
-  /** Time of the last revalidation. Older entries are stale: served once more, and refreshed. */
+  /** When the tag was revalidated. Older entries with this tag are stale: served once more, and refreshed. */
   readonly stale: number;
-  /** When the stale period ends: from then on, entries made before this time are no longer served. */
+  /** When stale entries stop being served. Once this time has passed, every older entry has expired. */
   readonly expired: number;
-  /** Entries created before this time have expired, because of this revalidation or an earlier one. */
+  /** Entries created before this time have expired. Each revalidation carries this cutoff forward. */
   readonly floor?: number;
 }
 
@@ -52,7 +52,7 @@ export class TagRecords {
     const cache = await this.#cache;
     const now = nowMs();
     const names = tags.map((tag) => this.#nameOf(tag));
-    // Carry over each tag's previous expiry cutoff. Otherwise expired entries could be served again as stale.
+    // Read each tag's old record to keep its `floor`. Otherwise expired entries could come back as stale.
     const earlier = expire === 0 ? [] : await cache.getMany<TagRecord>(names, { near: false });
     const entries = names.map((key, index) => {
       const floor = expire === 0 ? now : floorOf(earlier[index], now);
@@ -72,7 +72,7 @@ export function nowMs(): number {
   return Math.round(performance.timeOrigin + performance.now());
 }
 
-/** Returns a Next.js key or tag in a form that fits into a cluster key, hashed if necessary. */
+/** Returns a Next.js key or tag for use within a Ringhold key: hashed if too long or not valid Unicode. */
 export function shortened(key: string): string {
   const isUsable = key.length <= KEY_CHARACTERS_MAX && !UNPAIRED_SURROGATE.test(key);
   return isUsable ? key : createHash("sha256").update(key).digest("hex");

@@ -1,5 +1,5 @@
-// Benchmark client process: connects to a target, fills it or measures one workload, and sends back the
-// result. Each measurement has its own process, so that no client inherits another's heap or JIT state.
+// Benchmark client process: connects to the cache under test, then fills the cache or measures one workload.
+// Each measurement has its own process, so that no client inherits another's heap or JIT state.
 
 import { fork } from "node:child_process";
 import { commandFile } from "../../local/node-process.ts";

@@ -1,9 +1,9 @@
-// One measurement: one kind of call against one target, at fixed concurrency (closed loop) or at a fixed rate
+// One measurement: one kind of call against one cache, at fixed concurrency (closed loop) or at a fixed rate
 // (open loop).
 //
 // The closed loop measures throughput: each caller makes its next call when the last one is answered. It says
 // little about latency, because a stalled cache receives no calls (coordinated omission). The open loop makes
-// calls on a fixed schedule and measures each from its scheduled time.
+// calls on a fixed schedule, and measures each call's latency from its scheduled time.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Histogram } from "../../base/histogram.ts";

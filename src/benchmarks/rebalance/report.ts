@@ -8,7 +8,7 @@ import type { Phase, SubjectResult } from "./scenario.ts";
 /** The latency impact of one step: adding, removing or killing a node. */
 export interface Disturbance {
   readonly step: string;
-  /** p99 latency during the step, divided by the p99 latency before the first step. */
+  /** p99 latency during this step, divided by the p99 latency before any node was added or removed. */
   readonly p99Ratio: number;
 }
 

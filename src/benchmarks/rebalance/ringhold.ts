@@ -104,7 +104,7 @@ class RingholdSubject implements Subject {
     return { node: name, startMs: sinceMs - beginMs, sinceMs };
   }
 
-  /** Removes the newest node, gracefully or by SIGKILL. After a kill, timing starts when eviction begins. */
+  /** Removes the newest node, gracefully or by SIGKILL. The returned `sinceMs` is when rebalancing began. */
   async #removeNewest(step: "remove" | "kill"): Promise<{ node: string; startMs: number; sinceMs: number }> {
     const { cluster } = this.#parts;
     const { name } = cluster.nodes().findLast(({ state }) => state === "running")!;

@@ -1,12 +1,12 @@
 // Rebalance benchmark. Question: how long does a ring change take, and what does it cost callers? A fresh
 // local cluster of real processes is filled and put under a steady open-loop load while nodes are added and
 // removed. Baseline: the same scenario on Redis Cluster (`redis-cli --cluster rebalance`), if installed.
-// Ideal: only the new node's share moves, no call fails, no present key is missed, no acknowledged write is
-// lost, and latency does not change.
+// Ideal: only the keys that a new node must store move, no call fails, no read misses an existing key, no
+// acknowledged write is lost, and latency does not change.
 //
-// Ringhold keeps three copies of each key and Redis Cluster one here, so Ringhold moves three times as many
-// bytes for one node: compare copies per second, or use `--copies 1`. Servers and load share one machine, so
-// absolute figures apply to that machine only.
+// By default Ringhold stores three copies of each key and Redis Cluster stores one, so Ringhold moves three
+// times as many bytes. For a fair comparison, use the report's `copies/s` column or `--copies 1`. Servers and
+// load share one machine, so absolute figures apply to that machine only.
 
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -35,7 +35,7 @@ interface Settings extends SubjectOptions {
   readonly isJson: boolean;
 }
 
-/** Runs the benchmark. Returns the exit code: 1 if a Ringhold call failed or missed, or a write was lost. */
+/** Runs the benchmark. Returns exit code 1 if Ringhold failed a call, missed a key or lost a write. */
 export async function runRebalance(args: readonly string[]): Promise<number> {
   try {
     return await runWith(args);

@@ -20,14 +20,14 @@ export type Step = (typeof STEPS)[number];
 export interface Moved {
   /** The node that was added or removed. */
   readonly node: string;
-  /** Time before keys start to move, while a new node starts up or until a dead node is removed. */
+  /** Time from the step's start until keys begin to move: a new node's start-up, or a dead node's timeout. */
   readonly startMs: number;
   /** Time from the start of the move until every key is on all its new replicas. */
   readonly moveMs: number;
-  /** Number of entries that nodes received (resent entries count again), and their size in bytes. */
+  /** `keysMoved` counts the entries that nodes received, including resends. `bytesMoved` is their size. */
   readonly keysMoved: number;
   readonly bytesMoved: number;
-  /** How many key replicas the new slot assignment has to move, and the theoretical minimum. */
+  /** Key replicas to move: `keysPlanned` under the new slot assignment, `keysIdeal` at the minimum. */
   readonly keysPlanned: number;
   readonly keysIdeal: number;
 }

@@ -1,5 +1,5 @@
-// Records every benchmark call with its scheduled time, so that statistics can be computed afterwards for any
-// time span: phases for the table, short buckets for the charts. Costs about 20 bytes per call.
+// Records every benchmark call with its scheduled time, in about 20 bytes. Statistics can then be computed
+// for any time span, such as the addition of a node, or one point of the latency chart.
 
 import type { CallEnd, CallOutcome } from "../traffic/load-generator.ts";
 

@@ -73,7 +73,7 @@ export interface LoadResult {
   readonly missedReads: number;
   /** Descriptions of up to ten stale reads. */
   readonly staleExamples: readonly string[];
-  /** The longest stall: the longest time that a caller with pending calls waited for any to complete. */
+  /** The longest stall: the longest time that a simulated caller had calls pending and none completed. */
   readonly silenceMaxMs: number;
   /** The load generator's own worst scheduling delay. The latencies include it. */
   readonly ownDelayMaxMs: number;
@@ -100,7 +100,7 @@ export interface Verdict {
 const DEFAULT_MIX: Readonly<Record<LoadCall, number>> = { get: 70, set: 25, delete: 2, increment: 3 };
 /** Keys per `setMany` or `getMany` call when filling and verifying the cache. */
 const BATCH = 500;
-/** The first this many rounds of `fill` send one batch instead of four, while the servers' JIT warms up. */
+/** While the servers' JIT warms up, `fill` sends this many batches one by one, and then four at a time. */
 const FILL_ROUNDS_SLOW = 20;
 const EXAMPLES_MAX = 10;
 

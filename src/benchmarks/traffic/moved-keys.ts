@@ -14,7 +14,7 @@ export interface MovedKeys {
   readonly ideal: number;
 }
 
-/** Returns the fraction of keys that move when `newcomer` joins. Works before or after the join. */
+/** Returns the fraction of keys that move when `newcomer` joins. `status` may predate or follow the join. */
 export async function movedByJoin(status: NodeStatus, newcomer: string): Promise<MovedKeys> {
   const hashes = await loadHashes();
   const others = status.members

@@ -19,7 +19,7 @@ export type WriteOutcome = "acknowledged" | "maybe" | "no";
 /** The result of checking a key's final value against the recorded writes. */
 export type Finding = "ok" | "lost" | "phantom";
 
-/** A key's last acknowledged write at the time that a read was sent. An older result is a stale read. */
+/** A key's last acknowledged write when a read was sent. The read is stale if it returns an earlier write. */
 export interface ReadMark {
   readonly key: string;
   readonly acknowledged: number;
@@ -46,7 +46,7 @@ export function ledgerValue(key: string, sequence: number, bytes: number): strin
   return `${key}|${sequence}|`.padEnd(bytes, ".");
 }
 
-/** Records writes and checks reads against them. Keys are never dropped, so it grows with the key space. */
+/** Records writes and checks reads against them. Memory use grows with the number of distinct keys. */
 export class Ledger {
   readonly #records = new Map<string, KeyRecord>();
   #acknowledgedCount = 0;
@@ -85,7 +85,7 @@ export class Ledger {
     }
   }
 
-  /** Records the key's last acknowledged write. Call it before sending a read. */
+  /** Returns the key's last acknowledged write, for {@link judgeRead}. Call it before sending a read. */
   markRead(key: string): ReadMark {
     return { key, acknowledged: this.#records.get(key)?.acknowledged?.sequence ?? 0 };
   }
@@ -118,7 +118,7 @@ export class Ledger {
   }
 }
 
-/** Records increments, to check that each counter ends between its acknowledged and its possible total. */
+/** Checks that each counter includes all acknowledged increments, and at most all indeterminate ones too. */
 export class CounterLedger {
   readonly #counters = new Map<string, { acknowledged: number; maybe: number }>();
   #acknowledgedCount = 0;

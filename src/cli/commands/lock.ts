@@ -20,9 +20,9 @@ interface LockCommandOptions extends ConnectionOptions {
 
 const LEASE_MS_DEFAULT = 10_000;
 /**
- * Default time between SIGTERM and SIGKILL when the lock is lost, as a fraction of the lock's lease. If
- * renewals fail, this process treats the lock as lost after 90 % of the lease. Another client can acquire it
- * after 110 %. That leaves 20 % of the lease to stop the command.
+ * Default time between SIGTERM and SIGKILL when the lock is lost, as a fraction of the lock's lease. Counted
+ * from the last renewal, this process gives up the lock after 90 % of the lease, and another client can take
+ * the lock after 110 %. The safety margin between the two, 20 %, is the time left to stop the child process.
  */
 const KILL_AFTER_SHARE = 0.2;
 
@@ -63,7 +63,7 @@ function runLocked(name: string, command: readonly string[], options: LockComman
       await using lock = await cache.lock(name, { ...withoutUndefined({ wait, lease }), signal: stop });
       stop.throwIfAborted();
       const env = { ...process.env, RINGHOLD_LOCK_TOKEN: String(lock.token) };
-      // Forward signals from the start. Otherwise Ctrl-Z could pause lock renewal but not the command.
+      // Install the handlers before starting the child, or an early Ctrl-Z would pause only this process.
       const stopRelaying = relayTerminalSignals(lock, (signal) => group?.signal(signal));
       // Commander guarantees that `command` has at least one word.
       group = new ProcessGroup(command[0]!, command.slice(1), { env, killAfterMs: killAfter });
@@ -107,15 +107,15 @@ async function supervise(
 }
 
 /**
- * Forwards Ctrl-Z and terminal resizes to the command. Ctrl-Z pauses this process, which then cannot renew
- * the lock, so the command must pause too.
+ * Forwards Ctrl-Z and terminal resizes to the child process that runs under the lock. Ctrl-Z pauses this
+ * process, which then cannot renew the lock, so the child must pause too.
  */
 function relayTerminalSignals(lock: Lock, relay: (name: NodeJS.Signals) => void): () => void {
   if (process.platform === "win32") return () => {};
   return onSignals(["SIGTSTP", "SIGWINCH"], (name) => {
     if (name === "SIGWINCH") return relay(name);
     relay("SIGSTOP");
-    // Pause this process. After it is resumed, resume the command only if the lock is still held.
+    // This call blocks until this process is resumed. The child then resumes only if the lock is still held.
     process.kill(process.pid, "SIGSTOP");
     if (!lock.signal.aborted) relay("SIGCONT");
   });

@@ -1,5 +1,5 @@
-// `ringhold member remove NAME`: removes a member from any cluster. A live member transfers its slots and
-// exits, and a dead one is evicted. If the majority is lost, `--force` drops all missing members.
+// `ringhold member remove NAME`: removes a member from a cluster. A live member transfers its slots and
+// exits; a dead one is evicted. If at least half of the members are missing, `--force` drops all of those.
 
 import { type Command, Option } from "commander";
 import { isInRing } from "../../core/messages/members.ts";
@@ -95,7 +95,7 @@ function summaryOf({ action, removed, needsForce, loss }: RemovalPlan): object {
   return { action, removed: removed.map(({ id }) => id), needsForce, loss };
 }
 
-/** Sends the plan's commands, and returns the plan that was carried out. */
+/** Sends the plan's commands. Returns `plan`, or the eviction plan used instead if `recover` was refused. */
 async function send(plan: RemovalPlan, name: string, options: RemoveOptions): Promise<RemovalPlan> {
   const { CommandRefusedError, sendCommand } = await import("../../local/admin-command.ts");
   const { action, removed, via } = plan;
@@ -109,8 +109,8 @@ async function send(plan: RemovalPlan, name: string, options: RemoveOptions): Pr
     return plan;
   } catch (error) {
     if (!(error instanceof CommandRefusedError) || error.code !== "ERR_CONFLICT") throw error;
-    // The node refused the `recover` command because it still sees a majority, so evict the member instead.
-    // The views can differ: this command counts gracefully stopped members as missing, but nodes do not.
+    // The node refused `recover` because it still sees a majority, so evict the member instead. The CLI and
+    // the node can disagree: only the CLI counts gracefully stopped members as missing.
     printNote(`${via.id} needs no recovery, so only ${name} is evicted`);
     const loss = "keys whose copies were all on missing nodes are lost";
     const named = removed.filter(({ id }) => id === name);
@@ -118,7 +118,7 @@ async function send(plan: RemovalPlan, name: string, options: RemoveOptions): Pr
   }
 }
 
-/** Waits until the members have left the ring. For `leave` and `recover`, also waits for rebalancing. */
+/** Waits until the plan's members have left the ring. Except for an eviction, also waits for rebalancing. */
 async function untilRemoved(plan: RemovalPlan, before: NodeStatus, options: RemoveOptions): Promise<void> {
   const isRemoved = ({ id }: MemberStatus) => plan.removed.some((member) => member.id === id);
   const staying = ringCensus(before).survivors.filter((member) => !isRemoved(member));

@@ -1,5 +1,5 @@
-// `ringhold ring`: prints the ring's members and their shares. `--simulate add N` or `--simulate remove NAME`
-// estimates what that change would move and how long it would take, without applying it.
+// `ringhold ring`: prints each member's share of the slots. `--simulate add N` or `--simulate remove NAME`
+// estimates how much data that change would move and how long it would take, without applying it.
 
 import type { Command } from "commander";
 import { type ConnectionOptions, httpOptions } from "../connection.ts";

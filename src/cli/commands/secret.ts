@@ -1,6 +1,6 @@
-// `ringhold secret`: creates a secret file, and rotates the secret in three steps. Apply each step to every
-// node's file before starting the next step. Nodes reload the file within two seconds. The command prints
-// only the fingerprints of secrets, which match those in `ringhold status --json`.
+// `ringhold secret`: creates a secret file, and rotates the secret in three steps (install, use, remove).
+// Apply each step to every node's file before starting the next step. Nodes reload the file within two
+// seconds. The command prints only fingerprints of secrets, the same as in `ringhold status --json`.
 
 import { existsSync } from "node:fs";
 import { Command } from "commander";

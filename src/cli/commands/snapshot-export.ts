@@ -23,7 +23,10 @@ const BATCH_LENGTH = 64 * 1024;
  * and may write a key twice, which is harmless for an import.
  */
 const SEEN_KEYS_MAX = 1_000_000;
-/** Initial estimate of an entry's size. It is large, so that few reads run at once until sizes are known. */
+/**
+ * Initial estimate of an entry's size. The export limits the estimated bytes in flight, so this large value
+ * keeps concurrency low until real sizes are known.
+ */
 const FIRST_ENTRY_BYTES = 4 * 1024 * 1024;
 const SIZE_DECAY = 0.95;
 
