@@ -1,5 +1,6 @@
 // Exit codes and error output: 0 for success, 1 for failure, 2 for a usage error. `status --check` exits with
-// 3 if the cluster is not safe, and 4 if it is unavailable. An error is one line on stderr.
+// 4 if the cluster is unavailable, and with 3 for any other health except SAFE, such as DEGRADED. An error is
+// one line on stderr.
 
 import { adviceForCommand } from "../base/connection-error-advice.ts";
 import { CacheError } from "../base/errors.ts";

@@ -1,5 +1,5 @@
 // The flags that configure a node, and their conversion to node options and back to arguments. `ringhold
-// cluster start` takes the shared ones, validates them and passes them to every node.
+// cluster start` accepts only the `SharedNodeFlags`, validates them and passes them to every node.
 
 import type { Command } from "commander";
 import { CacheError } from "../base/errors.ts";
@@ -10,7 +10,7 @@ import { readFile, readSecrets } from "./connection.ts";
 import { UsageError } from "./errors.ts";
 import { integer, interval, lifetime, option, size, withOptions } from "./options.ts";
 
-/** Flags that all nodes of a cluster can share. */
+/** Flags that can have the same value on every node of a cluster. */
 export interface SharedNodeFlags {
   readonly memory?: number;
   readonly replicas?: number;
@@ -145,7 +145,7 @@ export function nodeOptions(flags: NodeFlags): NodeOptions {
   };
 }
 
-/** Passes a secret file by name, so that the node can reload it. */
+/** With `--secret-file`, gives the node the path instead of the contents, so that it can reload the file. */
 function secretOptions(secretFile: string | undefined): Pick<NodeOptions, "secret" | "secretFile"> {
   const secret = readSecrets(secretFile);
   return secretFile === undefined ? { secret } : { secretFile };

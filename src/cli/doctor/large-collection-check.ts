@@ -8,10 +8,10 @@ import type { Finding } from "./finding.ts";
 
 /** A collection is reported if its size times its writes per second is at least this many bytes. */
 const BYTES_PER_SECOND_MIN = 1024 * 1024;
-/** A collection with fewer writes between two samples is not reported: that may be a one-off import. */
+/** Collections with fewer writes than this between two `/status` samples are skipped as one-off imports. */
 const WRITES_MIN = 5;
 
-/** Returns a finding for each large, often written collection. `before` and `now` are `ms` apart. */
+/** Reports large, often written collections. Compares node statuses that were sampled `ms` apart. */
 export function checkCollections(
   before: ReadonlyMap<string, NodeStatus>,
   now: ReadonlyMap<string, NodeStatus>,

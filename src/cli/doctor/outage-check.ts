@@ -1,5 +1,5 @@
-// The finding of `ringhold doctor` in an outage: which calls fail, and what the nodes will do next. Pure.
-// The predictions follow `core/node/majority-loss-rules.ts`.
+// The outage check of `ringhold doctor`: reports which calls fail, and what the nodes will do next. Pure. The
+// predictions follow `core/node/majority-loss-rules.ts`.
 
 import { SLOT_COUNT } from "../../base/ids.ts";
 import type { NodeStatus } from "../../core/status.ts";
@@ -8,8 +8,8 @@ import { isUnavailable } from "../output/fetch-cluster-status.ts";
 import type { Finding } from "./finding.ts";
 
 /**
- * Returns a finding if calls fail because nodes are missing. Nodes of older releases do not report that, so
- * it also checks whether half or more of the nodes are missing.
+ * Returns a finding if a node reports the cluster as unavailable. Older releases never report this state, so
+ * the check also returns a finding if half or more of the nodes are missing.
  */
 export function checkOutage(statuses: readonly NodeStatus[]): readonly Finding[] {
   const status = statuses.find(isUnavailable) ?? statuses.find((each) => ringCensus(each).isMajorityLost);
@@ -31,7 +31,8 @@ function cureOf(census: RingCensus, statuses: readonly NodeStatus[]): string {
   const force = `\`ringhold member remove ${missing[0]?.id} --force\` drops all missing nodes now, and can empty the cache`;
   const waits = "the cache does not heal by itself after a crash or partition";
   if (!census.canRecover) return `${waits}, because some nodes run an earlier build: restart them; ${force}`;
-  // Check `--recover` on all surviving nodes. If one of them forms a new cluster, the others join it.
+  // A survivor's `--recover` mode decides whether it forms a new cluster without the missing nodes. One such
+  // survivor is enough, because the others join it.
   const modes = statuses.filter(({ id }) => survivors.some((each) => each.id === id)).map((it) => it.recover);
   const continues = "the cache continues without them, possibly empty,";
   if (modes.includes("always")) return `${continues} within seconds (--recover always)`;

@@ -7,7 +7,7 @@
 import { CollectionValue } from "../../client/values/collection-value.ts";
 import type { CollectionKind } from "../../core/collections/collection-format.ts";
 
-/** Converts a hash, set or sorted set to a plain object or array. Bytes in it do not survive as JSON. */
+/** Converts a set to an array, and a hash or sorted set to an object. Bytes are not made JSON-safe. */
 export function collectionContent({ type, entries }: CollectionValue): unknown {
   return type === "set"
     ? entries.map(([member]) => member)

@@ -8,7 +8,7 @@ const BYTES_MAX = 32 * 1024 * 1024;
 
 export interface OrderedCalls<Item, Result> {
   call(item: Item): Promise<Result>;
-  /** Estimates the memory that the item's call will hold. */
+  /** Estimates how many bytes of memory `call(item)` will hold. */
   bytesOf(item: Item): number;
 }
 

@@ -5,8 +5,9 @@ import { isLockState } from "../../client/locks/lock-state.ts";
 import type { LineEntry } from "./jsonl-format.ts";
 
 /**
- * Returns whether the entry holds the state of a lock or a leader election. The value is checked too, because
- * a key prefix may precede `lock:`, and applications may store their own values under such keys.
+ * Returns whether the entry holds the state of a lock or a leader election. A lock's key contains `lock:`,
+ * possibly after a namespace prefix. An application's own keys can contain `lock:` too, so the value must
+ * also look like a lock's state.
  */
 export function isLockEntry({ key, value }: LineEntry): boolean {
   return key.includes("lock:") && isLockState(value);

@@ -5,25 +5,28 @@
 import { parseDurationMs } from "../../base/units.ts";
 import { wallMs } from "../../io/clock.ts";
 
-/** The user's options for interpreting a file, and a callback for warnings. */
+/** Options for parsing the expiry fields of an imported line. */
 export interface ExpiryOptions {
   /** The Unix time in milliseconds to which a TTL is added. @default now */
   readonly nowMs?: number;
-  /** The unit of a `ttl` field that is a bare number. If unset, lines with such a field are rejected. */
+  /** The unit of a `ttl` without one, as in `"ttl": 30`. If unset, a line with such a `ttl` is rejected. */
   readonly ttlUnit?: "s" | "ms" | undefined;
   /** The time zone for timestamps without one. If unset, lines with such a timestamp are rejected. */
   readonly timeZone?: "utc" | "local" | undefined;
-  /** Called when a field is ignored or may have been misinterpreted. */
+  /** Receives a warning when an expiry field is ignored or may have been misinterpreted. */
   readonly onNote?: (text: string) => void;
 }
 
 /** One property of an imported JSON object. */
 export type Field = readonly [name: string, raw: unknown];
 
-/** Names of fields that hold an expiry time or a TTL, matched in lower case and without separators. */
+/** Field names for an expiry time and (`TTL_NAME`) for a TTL, in lower case and without separators. */
 const INSTANT_NAME = /^(?:expires?at|expiresatms|expires(?:on)?|expir(?:y|ation)(?:date)?)$/;
 const TTL_NAME = /^(?:pttl|(?:ttl|timetolive|expires?in)(ms|millis|milliseconds|s|secs?|seconds)?)$/;
-/** Matches field names that look like a TTL or expiry. Ignoring such a field would keep its entry forever. */
+/**
+ * Matches any field name that suggests a TTL or expiry. If the import cannot parse such a field, it rejects
+ * the line, because ignoring the field would store an entry that never expires.
+ */
 const LIFETIME_NAME = /^p?ttl|ttl$|expir|^(?:ex|px|exp|exat|pxat|maxage|lifetime|timeout|validuntil)$/;
 
 /**
@@ -126,7 +129,8 @@ function instantOf(field: Field, options: ExpiryOptions): number {
   const [name, raw] = field;
   const count = numberOf(raw);
   const isSmall = count !== undefined && count < SECONDS_MIN;
-  // A small number may be a duration. Read it as a Unix time only if the field's name ends in "at".
+  // A small number may be a duration. Read it as a Unix time only if the field's name ends in "at", as in
+  // `expiresAt`: such a name implies a point in time.
   const isReadable = !isSmall || (typeof raw === "number" && plainName(name).endsWith("at"));
   if (count !== undefined && isReadable) return unixTime(field, count, options);
   const text = typeof raw === "string" && raw.length < 100 ? raw.trim() : "";

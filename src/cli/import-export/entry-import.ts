@@ -18,7 +18,7 @@ export interface ImportPlan extends Pick<ExpiryOptions, "ttlUnit" | "timeZone"> 
   readonly skip: number;
 }
 
-/** Where an import writes: ordinary entries go to `cache`, and entries for Redis clients only to `redis`. */
+/** Where an import writes. `redis` takes the entries that only Redis clients can see, `cache` the rest. */
 export interface ImportTarget {
   readonly cache: Cache;
   readonly redis: Pick<RedisEntries, "write">;
@@ -27,7 +27,7 @@ export interface ImportTarget {
 export interface LineOutcome {
   readonly number: number;
   readonly kind: "stored" | "expired" | "lock" | "skipped" | "bad";
-  /** For a bad line, the reason; for other lines, warnings. */
+  /** If `kind` is "bad", why the line was rejected. Otherwise, any warnings about the line. */
   readonly remarks: readonly string[];
 }
 

@@ -26,7 +26,10 @@ import { parseJson } from "../parse-value.ts";
 import { collectionContent, collectionIn } from "./collection-json.ts";
 import { type ExpiryOptions, expiryOf, isLifetimeField, shown } from "./entry-expiry.ts";
 
-/** A value whose JSON or V8 form exceeds this size is exported as msgpack, to stay within the line limit. */
+/**
+ * If JSON or `v8.serialize` makes a value larger than this, the export uses msgpack instead. That keeps the
+ * line within the length that an import accepts (`LINE_BYTES_MAX`).
+ */
 const READABLE_MAX = 32 * 1024 * 1024;
 const CONTENT_NAMES = ["value", "bytes", "packed", ...COLLECTION_KINDS] as const;
 /** The fields that an import recognizes. `found` and `version` let it read `ringhold get --json` output. */
@@ -84,7 +87,7 @@ function isPlain(value: unknown): boolean {
     const json = JSON.stringify(value);
     return json.length <= READABLE_MAX && isDeepStrictEqual(parseJson(json), value);
   } catch {
-    // The value has no JSON form, such as `undefined` or a bigint.
+    // JSON cannot represent this value. Examples are `undefined` and bigints.
     return false;
   }
 }

@@ -37,7 +37,10 @@ export class RedisEntries {
     return mayUseAllKeys(this.#driver.grants, "read");
   }
 
-  /** Yields the stored keys that may match `prefix`, from every Redis database that the user may read. */
+  /**
+   * Yields keys in their stored form (`base/redis-key-encoding.ts`), from every Redis database that the user
+   * may read. Only the first 256 characters are compared with `prefix`, so some keys may not match it fully.
+   */
   async *storedKeys(prefix: string): AsyncGenerator<string> {
     const { grants, options } = this.#driver;
     const caller = { user: options.user, grants };
@@ -51,7 +54,7 @@ export class RedisEntries {
     }
   }
 
-  /** Reads an entry that only Redis clients can see, by its stored key; `undefined` if there is none. */
+  /** Reads an entry that only Redis clients can see, by a key from `storedKeys`; `undefined` on a miss. */
   async read(stored: string): Promise<LineEntry | undefined> {
     const reply = await this.#driver.call({ kind: "get", key: stored, want: "entry" }, this.#limits());
     if (reply.kind !== "got" || !reply.found) return undefined;
@@ -84,8 +87,9 @@ export class RedisEntries {
   }
 
   /**
-   * Tells the cluster that this Redis database is in use, before the first write to it. For database 0, the
-   * request changes nothing: it only fails if some node's release does not support long keys.
+   * Runs before the first write to a Redis database. For databases 1 to 15, it marks the database as in use.
+   * Database 0 needs this class only for keys over 1,024 bytes, which older releases do not support. There
+   * the request is only a compatibility check: it changes nothing, but fails if a node runs such a release.
    */
   #prepare(database: number): Promise<unknown> {
     const rule =

@@ -1,5 +1,5 @@
-// Makes stored text safe to show. Keys and values come from an application's users, and a terminal executes
-// the control characters in them: they can erase lines, set its title or write to the clipboard.
+// Makes stored text safe to print. Keys and values may come from an application's users and contain control
+// characters. Such characters can make a terminal erase lines, change its title or write to the clipboard.
 
 /** Control characters, Unicode's line separators, and the overrides of the text's direction. */
 const CONTROLS = /[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu;

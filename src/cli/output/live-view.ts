@@ -1,5 +1,5 @@
-// Live output for `status --watch` and `cluster start`. On a terminal it redraws a block of lines in place;
-// otherwise it prints a line whenever the line changes.
+// Live output for `status --watch` and `cluster start`. On a terminal it redraws a block of lines in place.
+// Otherwise it prints the status as plain text each time the status changes.
 
 import { sleep } from "../../io/real-timers.ts";
 
@@ -12,7 +12,7 @@ const REDRAW_MS = 500;
  */
 export async function redraw(options: {
   readonly stream: NodeJS.WriteStream;
-  /** Whether to redraw in place: the stream is a terminal, and a person reads it. */
+  /** Whether to redraw in place. True if the stream is a terminal and `--json` is not set. */
   readonly isLive: boolean;
   readonly lines: () => Promise<readonly string[]>;
   readonly plain: () => Promise<string>;

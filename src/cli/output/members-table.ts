@@ -1,7 +1,7 @@
 // Renders the output of `ringhold status`: the members table and the cluster's health. Pure.
 //
-// Members, states and shares come from the queried node. Keys, memory and uptime come from each member's own
-// status, if the member answered.
+// The members, their states and their shares of the ring come from the first node that answered. Keys, memory
+// and uptime come from each member's own status, if the member answered.
 
 import { formatCount, formatPercent, type Paint, plainPaint, renderTable } from "../../base/text-table.ts";
 import { formatBytes, formatDuration } from "../../base/units.ts";

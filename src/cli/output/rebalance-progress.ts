@@ -26,7 +26,7 @@ export function changeLine(view: Pick<ClusterView, "asked" | "answers">): string
   return words.length === 0 ? what : `${what}: ${words.join("; ")}`;
 }
 
-/** Returns the first ring change that any node reports: nodes learn of a change at different times. */
+/** Returns the ring change in progress. Checks every node's status, as some nodes may not know of it yet. */
 function leadingChange({ asked, answers }: Pick<ClusterView, "asked" | "answers">): ChangeStatus | undefined {
   const all: readonly NodeStatus[] = [asked, ...answers.values()];
   // Nodes of an earlier version do not report `change`.

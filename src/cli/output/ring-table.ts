@@ -69,7 +69,7 @@ export interface RingRow {
   readonly slotsReplicated: number;
   readonly share: number;
   readonly shareIdeal: number;
-  /** Stored entries and bytes; `undefined` if the member did not answer the status request. */
+  /** `entries` and `bytes` are what the member stores; `undefined` if it did not answer `/status`. */
   readonly entries: number | undefined;
   readonly bytes: number | undefined;
 }

@@ -14,7 +14,7 @@ export interface CallCosts {
 
 export interface Demand {
   readonly keys: number;
-  /** Average sizes of a key and of a value. */
+  /** `keyBytes` and `valueBytes` are averages. */
   readonly keyBytes: number;
   readonly valueBytes: number;
   readonly readsPerSecond: number;
@@ -26,7 +26,7 @@ export interface Demand {
   readonly costs: CallCosts;
 }
 
-/** The planned cluster size, and the resources that each node needs when the allowed number are down. */
+/** The planned cluster size, and the resources that each node needs while `Demand.survive` nodes are down. */
 export interface Capacity {
   readonly nodes: number;
   readonly replicas: number;
@@ -103,15 +103,16 @@ export type MemoryUsage = Pick<StoreStats, "entries" | "bytes" | "bytesMax">;
 export interface FreeCapacity {
   /** Fraction of the cluster's total memory budget that is in use, 0 to 1. */
   readonly usedShare: number;
-  /** The number of keys stored now, and how many more of the same average size fit without eviction. */
+  /** The number of keys stored now. */
   readonly keys: number;
+  /** How many more keys of the same average size fit without eviction. */
   readonly moreKeys: number;
 }
 
 /** Free capacity is estimated only above this memory usage. Below it, fixed overhead distorts the result. */
 const USED_SHARE_MIN = 0.01;
 
-/** Returns the free capacity of a running cluster, or `undefined` if it holds too little for an estimate. */
+/** Estimates a cluster's free capacity; `undefined` if it has no entries or uses under 1 % of its memory. */
 export function estimateFreeCapacity(
   nodes: readonly MemoryUsage[],
   replicas: number,

@@ -1,4 +1,4 @@
-// Decides how `ringhold member remove` removes a member, and estimates what that can lose. Pure.
+// Decides how `ringhold member remove` removes a member, and estimates how much data may be lost. Pure.
 
 import type { Hashes } from "../../base/hash.ts";
 import { type MemberId, SLOT_COUNT } from "../../base/ids.ts";

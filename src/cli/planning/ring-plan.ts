@@ -1,6 +1,5 @@
 // Dry run of a ring change: builds the current and the new ring as nodes do, and compares them slot by slot.
-// Pure. Slots and shares are exact. Keys and bytes are estimates, based on the average size of a slot on each
-// node.
+// Pure. Slot counts are exact. Key and byte counts are estimates, based on each node's average slot size.
 
 import type { Hashes } from "../../base/hash.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
@@ -20,7 +19,7 @@ export interface MemberLoad {
 export interface RingPlanInput {
   readonly members: readonly RingMember[];
   readonly replicas: number;
-  /** Members to add and to remove. A member in both lists changes its weight or zone. */
+  /** To change a member's weight or zone, list it both here and in `remove`. */
   readonly add: readonly RingMember[];
   readonly remove: readonly MemberId[];
   readonly loads: ReadonlyMap<MemberId, MemberLoad>;
@@ -39,10 +38,11 @@ export interface RingShare {
 /** The effect of a ring change on one member. */
 export interface MemberPlan {
   readonly id: MemberId;
-  /** What the member stores before and after the change; `undefined` if it is not in that ring. */
+  /** What the member stores before the change; `undefined` if it is joining. */
   readonly before: RingShare | undefined;
+  /** What the member stores after the change; `undefined` if it is leaving. */
   readonly after: RingShare | undefined;
-  /** How many hash slots the member starts and stops storing, and how much data it receives. */
+  /** The number of hash slots that the member starts to store. */
   readonly slotsGained: number;
   readonly slotsLost: number;
   readonly entriesReceived: number;
@@ -66,9 +66,11 @@ export interface ChangePlan {
   readonly members: readonly MemberPlan[];
   /** Members that remain in the ring, but whose weight or zone changes. */
   readonly moved: readonly RingMember[];
-  /** Counts of hash slot replicas: those that move, the fewest that could move, and all in the new ring. */
+  /** The number of slot replicas that move to another member. */
   readonly slotsMoved: number;
+  /** The theoretical minimum of `slotsMoved` for this change. */
   readonly slotsMovedIdeal: number;
+  /** The total number of slot replicas in the new ring. */
   readonly slotCopies: number;
   readonly entriesMoved: number;
   readonly bytesMoved: number;
@@ -76,12 +78,12 @@ export interface ChangePlan {
   readonly seconds: number;
 }
 
-/** Transfers of fewer entries are not used to estimate speed, because set-up time dominates them. */
+/** A transfer must have this many entries to be used for a speed estimate. Set-up time skews smaller ones. */
 const PACE_ENTRIES_MIN = 5_000;
 /** Transfer speed to assume if no node has measured one. Measured by `bench:rebalance` on two cores. */
 const PACE_DEFAULT: CopyPace = Object.freeze({ entries: 20_000, bytes: 2_200_000, ms: 1_000 });
 
-/** Computes what a ring change would move. At least one member must stay. Builds the ring twice. */
+/** Computes how much data a ring change would move. The new ring must have at least one member. */
 export function planChange(input: RingPlanInput, hashes: Hashes): ChangePlan {
   const { members, replicas, add, remove, loads } = input;
   const parameters = ringParameters(replicas);
@@ -102,7 +104,7 @@ export function planChange(input: RingPlanInput, hashes: Hashes): ChangePlan {
     entriesMoved: plans.reduce((sum, { entriesReceived }) => sum + entriesReceived, 0),
     bytesMoved: plans.reduce((sum, { bytesReceived }) => sum + bytesReceived, 0),
     rate,
-    // Nodes copy in parallel, so the change takes as long as the node that receives the most entries needs.
+    // Nodes copy in parallel, so the node that receives the most entries determines the duration.
     seconds: Math.max(0, ...plans.map(({ entriesReceived }) => entriesReceived)) / rate.entriesPerSecond,
   };
 }

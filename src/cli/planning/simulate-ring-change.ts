@@ -1,5 +1,5 @@
-// Turns node statuses and a hypothetical ring change into a plan. Used by `ringhold ring --simulate` and by
-// `--dry-run` of `ringhold cluster add`, `ringhold cluster remove` and `ringhold member`.
+// Estimates, from the nodes' statuses, how much data a ring change would move. Used by `ringhold ring
+// --simulate` and by `--dry-run` of `ringhold cluster add`, `ringhold cluster remove` and `ringhold member`.
 
 import type { MemberId } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
@@ -19,7 +19,7 @@ export type SimulatedChange =
   | {
       readonly verb: "set";
       readonly name: string;
-      /** The node's new zone and weight. `undefined` keeps the current value. */
+      /** For both `zone` and `weight`, `undefined` keeps the node's current value. */
       readonly zone: string | undefined;
       readonly weight: number | undefined;
     };
@@ -99,7 +99,7 @@ function newNames(
   return Array.from({ length: count }, (_, index) => `node-${first + index}` as MemberId);
 }
 
-/** Returns each node's data size and transfer rate. A node that reports no rate gets the rate `unknown`. */
+/** Returns each node's data size and transfer rate. The parameter `unknown` replaces a missing rate. */
 function loadsOf(view: ClusterView, unknown: CopyPace): Map<MemberId, MemberLoad> {
   const loads = new Map<MemberId, MemberLoad>();
   for (const { id, store, copied } of view.answers.values()) {

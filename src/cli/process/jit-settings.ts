@@ -8,7 +8,7 @@
 /** How much bytecode a function executes before V8 considers optimizing it: six times V8's default. */
 const INTERRUPT_BUDGET = 400_000;
 
-/** Returns the flags for this version of Node.js, except those that the user has set in `execArgv`. */
+/** Returns the V8 flags to set on this Node.js version. Omits flags that the user gave in `execArgv`. */
 export function jitFlags({ version, execArgv }: Pick<NodeJS.Process, "version" | "execArgv">): string[] {
   const isGiven = (name: string) => execArgv.some((word) => word.replaceAll("_", "-").includes(name));
   const flags = isGiven("turbo-inlining") ? [] : ["--no-turbo-inlining"];

@@ -16,7 +16,10 @@ const SMALL_CORES_MAX = 0.5;
 /** Time limit for the warm-up. The node is not listening yet, so liveness probes fail until it ends. */
 const WARM_UP_MS_MAX = 8_000;
 
-/** Whether the CPU quota is small and this node is its only user (no `--cores`, no local cluster). */
+/**
+ * Whether the CPU quota is small and this node runs alone. Always false for a node that was started by
+ * `--cores` or by a local cluster, because such nodes share the quota.
+ */
 export function hasSmallQuota(quota: CpuQuota | undefined, { supervised, ownerPid }: NodeFlags): boolean {
   return quota !== undefined && quota.cores <= SMALL_CORES_MAX && !supervised && ownerPid === undefined;
 }
@@ -33,7 +36,7 @@ export async function prepareForSmallQuota(flags: NodeFlags): Promise<boolean> {
   let mayStart = true;
   await untilInterrupted(async (interrupted) => {
     logger.info({}, "warming up before listening, because the CPU quota is small");
-    // Import first: once its flags have changed, V8 discards the code cache of Node.js's built-in modules.
+    // Import before setting the flags: a flag change invalidates V8's code cache for Node.js built-ins.
     const [v8, { warmUp }] = await Promise.all([import("node:v8"), import("./warm-up.ts")]);
     for (const flag of jitFlags(process)) v8.setFlagsFromString(flag);
     const startMs = monotonicMs();

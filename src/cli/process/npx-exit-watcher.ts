@@ -10,7 +10,8 @@ const POLL_MS = 250;
 /** If npx started this process, calls `onEnd` when npx's shell exits. Does not keep the process alive. */
 export function whenNpxEnds(onEnd: () => void, environment: NodeJS.ProcessEnv = process.env): void {
   const { npm_lifecycle_event: event, npm_lifecycle_script: script } = environment;
-  // Act only if npx ran `ringhold` directly. Any other descendant of npx also has `event` set to "npx".
+  // Act only if npx ran `ringhold` directly. Checking `npm_lifecycle_event` is not enough: if npx ran another
+  // program that started `ringhold`, this process inherits the value "npx" too.
   if (event !== "npx" || script?.replaceAll("'", "") !== "ringhold") return;
   const shell = process.ppid;
   const timer = setInterval(() => {

@@ -1,9 +1,9 @@
 // Derives the flags of each node process that `ringhold node --cores` starts.
 //
-// Nodes can elect the one that creates a new cluster only if they all list each other as seeds
-// (`core/membership/bootstrap-election.ts`). Without `--join`, each node gets all the others as seeds, and
-// all start together. A list given with `--join` may omit some nodes. In that case only the first node and
-// the listed nodes start at once. The others wait until one of those nodes is part of a cluster.
+// To form a new cluster, nodes elect one node to create it. The election requires that all candidates list
+// each other as seeds (`core/membership/bootstrap-election.ts`). Without `--join`, each node gets all the
+// others as seeds, and all start together. With `--join`, only the node on the lowest port and the nodes
+// listed in `--join` start at once. The others wait until one of those nodes is part of a cluster.
 
 import { join as joinPath } from "node:path";
 import { type Address, DEFAULT_PORT, formatAddress, PORT_MAX, parseAddress } from "../../base/address.ts";
@@ -17,7 +17,7 @@ export interface CoreNode {
   readonly address: string;
   /** The flags to start this node with once another node of the same supervisor is part of a cluster. */
   readonly joining: NodeFlags;
-  /** The flags to start this node with before any cluster is known; `undefined` if it must wait for one. */
+  /** The flags to use while no supervised node is in a cluster; `undefined` if this node cannot start yet. */
   readonly founding: NodeFlags | undefined;
 }
 

@@ -102,7 +102,8 @@ function stopWithOwner(server: RunningServer, ownerPid: number | undefined): () 
       timer = schedule();
       return;
     }
-    // All other nodes are stopping too, so none can take over this node's data. Force an exit after 2 s.
+    // The owner has exited, so the other nodes of its cluster are stopping too. None of them can take over
+    // this node's data, so limit the graceful shutdown to 2 s.
     setTimeout(() => process.exit(0), 2_000).unref();
     server.stop().catch(() => process.exit(1));
   };

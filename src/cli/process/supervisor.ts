@@ -37,7 +37,7 @@ interface NodeExit {
 }
 
 /**
- * Runs the nodes until a signal arrives or all have been removed.
+ * Runs one node process per core, until a signal arrives or all of them have been removed from the cluster.
  *
  * @throws {UsageError} for invalid flags
  * @throws {Error} if a node cannot start, or fails during the shutdown
@@ -59,12 +59,12 @@ export async function runSupervisor(flags: NodeFlags, cores: number | "all"): Pr
 class Supervisor {
   readonly #logger: NodeLogger;
   readonly #stopMsMax: number;
-  /** The running processes, and what each has reported. */
+  /** The running node processes, each with the reports (such as "listening") that it has sent over IPC. */
   readonly #running = new Map<ChildProcess, ReadonlySet<NodeReport>>();
   readonly #stopping = new AbortController();
   /**
-   * True once nodes must join the existing cluster and never create a new one. That is the case after the
-   * `--bootstrap` node has created the cluster, or after a node was removed from it.
+   * If true, nodes always restart with their `joining` flags. Set once the `--bootstrap` node has created the
+   * cluster, or an operator has removed a node. Both events show that a cluster already exists.
    */
   #isFoundingOver = false;
   /** The first failure, which becomes the error of the command. */

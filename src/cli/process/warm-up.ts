@@ -11,13 +11,13 @@ import { type Cache, connect } from "../../index.ts";
 import { unlessAborted } from "../../io/abort-signals.ts";
 import { openServer, type RunningServer } from "../../server/node.ts";
 
-/** Rounds of warm-up calls: enough to trigger V8's baseline compiler, though not its optimizing compiler. */
+/** Rounds of warm-up calls. This is enough for V8's baseline compiler to compile the hot functions. */
 const ROUNDS = 150;
 const KEYS = 50;
 const VALUE = "x".repeat(200);
 
 /**
- * Runs the warm-up and closes everything that it opened. Returns how many calls succeeded.
+ * Starts a throwaway cluster, makes `rounds` rounds of calls, and stops it. Returns how many calls succeeded.
  *
  * @throws the signal's reason if it aborts; any error that keeps the cluster from starting
  */
@@ -45,7 +45,7 @@ export async function warmUp(signal: AbortSignal, rounds = ROUNDS): Promise<numb
   }
 }
 
-/** Makes concurrent calls, to warm up the code for both single and batched network messages. */
+/** Makes one round of concurrent reads and writes, and returns how many succeeded. */
 async function makeCalls(cache: Cache, round: number): Promise<number> {
   const key = (offset: number): string => `key:${(round + offset) % KEYS}`;
   const results = await Promise.allSettled([

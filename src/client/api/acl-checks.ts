@@ -12,7 +12,7 @@ import { CacheError } from "../../base/errors.ts";
 
 export interface Caller {
   readonly user: string;
-  /** `undefined` for unrestricted access. */
+  /** The command classes and key prefixes that the user may use; `undefined` for unrestricted access. */
   readonly grants: Grants | undefined;
 }
 

@@ -54,14 +54,14 @@ export interface WriteOptions extends CallOptions {
 
 /** Options of `Cache.delete`. */
 export interface DeleteOptions extends WriteOptions {
-  /** Deletes only the entry of this version, as `getEntry` returned it. */
+  /** Delete only if the entry still has this version (see `getEntry`). */
   readonly ifVersion?: number | undefined;
 }
 
 /** Milliseconds, or a string such as `"30s"`, `"5m"`, `"2h"`. */
 export type Ttl = number | string;
 
-/** How a value is stored. Accepted per call, and as defaults of a view or of the client. */
+/** How a value is stored. Accepted per call, and as defaults by `connect` and `Cache.view`. */
 export interface KeepOptions {
   /**
    * Exempts the entry from eviction: only a delete, an invalidation or its `ttl` removes it. Pinned entries
@@ -70,14 +70,14 @@ export interface KeepOptions {
    */
   readonly pinned?: boolean | undefined;
   /**
-   * Time to live: how long the value is fresh. `Infinity` overrides a default with no expiry.
+   * Time to live: how long until the value expires. `Infinity` means no expiry, even if a default TTL is set.
    *
    * @default no expiry (the entry can still be evicted)
    */
   readonly ttl?: Ttl | undefined;
   /**
-   * Stale-while-revalidate: how long after its `ttl` `getOrSet` may still return the value immediately, while
-   * one caller reloads it or while reloading fails. Other reads never see it after its `ttl`.
+   * Stale-while-revalidate: how long `getOrSet` may still return a value that has expired. During this time,
+   * callers get the old value at once while one caller reloads it, even if reloads fail. Other reads miss.
    * @default not at all
    */
   readonly staleFor?: Ttl | undefined;
@@ -101,7 +101,7 @@ export interface SetOptions extends WriteOptions, KeepOptions {
 }
 
 export interface IncrementOptions extends WriteOptions {
-  /** Pins the counter, as for `set`. A pinned counter stays pinned. @default false */
+  /** Exempts the counter from eviction. `false` does not unpin a pinned counter. @default false */
   readonly pinned?: boolean | undefined;
   /** Time to live, if this call creates the entry. @default no expiry */
   readonly ttl?: Ttl | undefined;
@@ -132,7 +132,7 @@ export interface LockOptions extends CallOptions {
 export interface ElectionOptions {
   /** The leader's name as other clients see it. @default the host name and the process ID */
   readonly as?: string | undefined;
-  /** The lease of the leader's lock; see {@link LockOptions.lease}. */
+  /** The leader holds a distributed lock. This is that lock's lease; see {@link LockOptions.lease}. */
   readonly lease?: Ttl | undefined;
 }
 
@@ -215,7 +215,7 @@ function checkOneOf(name: string, value: string | undefined, allowed: readonly s
 
 const NO_OPTIONS: CallOptions = Object.freeze({});
 
-/** Returns a TTL in milliseconds, with 0 (no expiry on the wire) for `Infinity`. */
+/** Returns a TTL in milliseconds. `Infinity` becomes 0, which the protocol uses for "never expires". */
 export function checkLifetime(ttl: unknown): number {
   return ttl === Number.POSITIVE_INFINITY ? 0 : checkDuration("ttl", ttl);
 }

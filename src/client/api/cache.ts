@@ -110,7 +110,7 @@ interface Shared {
   readonly source: ReadThrough;
   readonly locks: Locks;
   readonly transactions: CallerQueues;
-  /** Created by the first `watch` or `subscribe`. */
+  /** This client's watches and subscriptions. Created by the first `watch` or `subscribe` call. */
   streams?: EventStreams;
 }
 
@@ -122,7 +122,7 @@ export interface CacheEntry<T = unknown> {
    * can also change it without changing the value; if compare-and-set fails, read the entry again.
    */
   readonly version: number;
-  /** Until when the value is fresh, in milliseconds since 1970; left out when it does not expire. */
+  /** When the value expires, as a Unix time in milliseconds; omitted if it never expires. */
   readonly expiresAt?: number;
   /** The entry's tags; omitted when it has none. */
   readonly tags?: readonly string[];
@@ -192,7 +192,7 @@ export async function connectWith(target: unknown, options: unknown = {}, dial?:
   return new Cache(await connectDriver(target, options, dial));
 }
 
-/** Connects as {@link connect} does, and returns the driver for a {@link Cache}. */
+/** Like {@link connect}, but returns the low-level `ClientDriver` instead of wrapping it in a `Cache`. */
 export async function connectDriver(target: unknown, options: unknown, dial?: Dial): Promise<ClientDriver> {
   const resolved = resolveClientOptions(target, options);
   const driver = new ClientDriver(resolved, await loadHashes(), dial);
@@ -215,7 +215,7 @@ const TRACED = [
  * are batched. Each call settles by its deadline (option `timeout`), and is retried on other nodes until then
  * as needed.
  *
- * Every call rejects with a {@link CacheError}: ERR_INVALID_ARGUMENT for bad arguments (nothing is sent),
+ * A failed call rejects with a {@link CacheError}: ERR_INVALID_ARGUMENT for bad arguments (nothing is sent),
  * ERR_TIMEOUT or ERR_UNREACHABLE at its deadline, ERR_OVERLOADED when load is shed, ERR_CLOSED after `close`.
  * Writes may also reject with ERR_NO_QUORUM (certainly not applied). An aborted call rejects with its
  * signal's reason.
@@ -237,7 +237,7 @@ export class Cache {
   readonly #keep: KeepPlan;
   readonly #readThrough: ReadThrough;
   readonly #shared: Shared;
-  /** The default tags, encoded for new counters. Computed lazily, so that creating a view stays cheap. */
+  /** This cache's default tags, encoded as the metadata that `increment` sends. Computed on first use. */
   #counterMetadata: Uint8Array | undefined;
 
   /** Use `createCache`, {@link connect}, or {@link Cache.view}. */
@@ -352,11 +352,11 @@ export class Cache {
   /**
    * Read-through with stampede protection: returns the cached value, or loads and stores it on a miss. Only
    * one caller in the cluster loads a key, and the others wait for its result. If the cache does not answer,
-   * the value is loaded anyway and no cache error is thrown. Each caller gets its own copy, as `get` would
-   * return it, also on a miss.
+   * the value is loaded anyway and no cache error is thrown. Each caller gets its own decoded copy, as from
+   * `get`, rather than the object that `load` returned.
    *
-   * Stale-while-revalidate: within `staleFor` an expired value is returned immediately while one caller
-   * reloads it. A load never overwrites a write, delete or invalidation that happened after it began.
+   * Stale-while-revalidate: for `staleFor` after a value expires, it is still returned at once while one
+   * caller reloads it. A load never overwrites a write, delete or invalidation made after the load began.
    *
    * @param load Receives `{ key, signal, stale }` and returns the value, or `undefined` for none. Its errors
    * reach the callers unchanged. Wrap the value in {@link loaded} to give it its own options.
@@ -410,7 +410,7 @@ export class Cache {
 
   /**
    * Returns a namespace: a cache for the keys under a prefix, with its own defaults. Its `clear()` and
-   * `size()` cover only those keys, and `clear()` does not scan them.
+   * `size()` cover only those keys. `clear()` is fast: it invalidates the prefix instead of scanning keys.
    *
    * @example
    * ```ts
@@ -426,7 +426,8 @@ export class Cache {
   }
 
   /**
-   * Returns this client's read and load statistics since it connected, including its views.
+   * Returns statistics of this client's reads and `getOrSet` loads since it connected. The counts include
+   * calls made through every {@link Cache.view} of this client.
    *
    * @example
    * ```ts
@@ -438,7 +439,7 @@ export class Cache {
   }
 
   /**
-   * Deletes a key. Returns whether it existed, and with `ifVersion` whether it still had that version.
+   * Deletes a key, and returns whether it did. With `ifVersion`, an entry with another version is kept.
    *
    * @example
    * ```ts
@@ -484,8 +485,8 @@ export class Cache {
   }
 
   /**
-   * Atomically adds to a number, starting from 0 when the key is absent, and returns the result. Retries are
-   * idempotent: each call is applied once.
+   * Atomically adds to a number, starting from 0 when the key is absent, and returns the result. Each call is
+   * applied only once, even if the client has to resend it.
    *
    * @param by Any finite number. 1 unless given.
    * @param options Options, or just the ttl.
@@ -601,8 +602,8 @@ export class Cache {
   }
 
   /**
-   * Returns the hash under a key: fields with values, which Redis clients see too. Nothing is sent until one
-   * of its methods is called. The options apply when a change creates the key.
+   * Returns a handle to the hash (a map of fields) stored at `key`. Redis clients see the same hash. Nothing
+   * is sent until you call a method of the handle. `options` apply only when a write creates the key.
    *
    * @example
    * ```ts
@@ -616,7 +617,7 @@ export class Cache {
   }
 
   /**
-   * Returns the set under a key. Options as for {@link Cache.hash}.
+   * Returns a handle to the set stored at `key`. `options` apply only when a write creates the key.
    *
    * @example
    * ```ts
@@ -628,7 +629,7 @@ export class Cache {
   }
 
   /**
-   * Returns the sorted set under a key: members that are ordered by score. Options as for {@link Cache.hash}.
+   * Returns a handle to the sorted set stored at `key`. `options` apply only when a write creates the key.
    *
    * @example
    * ```ts
@@ -671,9 +672,9 @@ export class Cache {
   }
 
   /**
-   * Stores many values; for a duplicate key the last one wins. Not atomic: if it rejects, with the first
-   * error, some values may have been stored, and `details` says how many failed. `timeout` as for
-   * {@link Cache.getMany}.
+   * Stores many values; for a duplicate key the last one wins. Not atomic: some writes may succeed while
+   * others fail. The call then rejects with the first error, whose `details.failed` counts the failed writes.
+   * `timeout` works as in {@link Cache.getMany}.
    *
    * @example
    * ```ts
@@ -699,8 +700,8 @@ export class Cache {
   }
 
   /**
-   * Deletes many keys and returns how many existed. If it rejects, with the first error, some may have been
-   * deleted. `timeout` as for {@link Cache.getMany}.
+   * Deletes many keys and returns how many existed. If a delete fails, the call rejects with the first error,
+   * but other keys may have been deleted. `timeout` works as in {@link Cache.getMany}.
    *
    * @example
    * ```ts
@@ -745,8 +746,8 @@ export class Cache {
   }
 
   /**
-   * Removes everything that was stored before the call. When it rejects, parts may have been removed.
-   * `timeout` as for {@link Cache.getMany}.
+   * Removes every entry that was stored before the call. If the call rejects, some entries may already have
+   * been removed. `timeout` works as in {@link Cache.getMany}.
    *
    * @example
    * ```ts
@@ -793,7 +794,7 @@ export class Cache {
    * Reports the changes of a key, or of all keys with a prefix, made through any client or node. Each change
    * comes at least once and in order for its key, or a `gap` event says that changes may have been missed.
    *
-   * @throws {CacheError} ERR_INVALID_ARGUMENT and ERR_CLOSED at once. In the loop: ERR_FORBIDDEN;
+   * @throws {CacheError} ERR_INVALID_ARGUMENT and ERR_CLOSED at once. While you iterate: ERR_FORBIDDEN;
    * ERR_UNSUPPORTED until all nodes are upgraded; ERR_OVERLOADED beyond 4,096 watches and subscriptions
    * @example
    * ```ts
@@ -818,11 +819,11 @@ export class Cache {
   }
 
   /**
-   * Sends a message to the channel's current subscribers, both SDK and Redis clients, at most once. A message
-   * may be any value that `set` accepts.
+   * Sends a message to the channel's current subscribers, including Redis clients. Each subscriber receives
+   * it at most once. A message may be any value that `set` accepts.
    *
-   * @throws {CacheError} ERR_TOO_LARGE beyond the limit for values; ERR_UNSUPPORTED until all nodes are
-   * upgraded
+   * @throws {CacheError} ERR_TOO_LARGE if the message exceeds the cluster's value size limit; ERR_UNSUPPORTED
+   * until all nodes are upgraded
    * @example
    * ```ts
    * await cache.publish("news", "hello");
@@ -836,8 +837,8 @@ export class Cache {
   }
 
   /**
-   * Yields the messages that SDK or Redis clients publish on a channel. If its node fails, the subscription
-   * moves to another; messages published meanwhile are lost.
+   * Yields the messages that Ringhold or Redis clients publish on a channel. If the node that serves the
+   * subscription fails, the client resubscribes on another node. Messages published meanwhile are lost.
    *
    * @throws {CacheError} as {@link Cache.watch} does
    * @example
@@ -907,9 +908,10 @@ export class Cache {
   }
 
   /**
-   * Releases this client's locks, waits for calls in flight, then closes the connections. Loads, background
-   * refreshes and transactions get five seconds. New calls fail with ERR_CLOSED. Idempotent: joins a close in
-   * progress. Does nothing on a view. Also stops a node that `createCache` started.
+   * Releases this client's locks, waits for calls in flight, then closes the connections. It waits up to five
+   * seconds for `getOrSet` loads, background refreshes and transactions. New calls fail with ERR_CLOSED. Also
+   * stops a node that `createCache` started. A second call waits for the first. Does nothing on a cache
+   * returned by {@link Cache.view}.
    *
    * @example
    * ```ts
@@ -931,7 +933,7 @@ export class Cache {
     }) as Promise<GetReply>;
   }
 
-  /** Validates a read and batches it until the caller returns or awaits, unless it has an abort signal. */
+  /** Validates and starts a read. Reads without an abort signal are batched until the calling code yields. */
   #startRead(
     key: unknown,
     want: Want,
@@ -1031,7 +1033,7 @@ export class Cache {
 
   #getOptions(wanted: Want, given: ReadOptions): GetOptions {
     const { options } = this.#driver;
-    // Fetch the version and expiry along with the value if the in-process (near) cache is on: it stores them.
+    // The near cache (this process's local copy) needs each value's version and expiry, so fetch those too.
     const want = wanted === "value" && options.near !== undefined ? "entry" : wanted;
     return { want, read: given.read ?? options.read, readFrom: given.readFrom ?? options.readFrom };
   }
@@ -1083,7 +1085,7 @@ export class Cache {
     return { type: "set", value: bytes, format, ttlMs, condition: "none", ifVersion: 0 };
   }
 
-  /** The full key, with the view's prefix. @throws {CacheError} ERR_INVALID_ARGUMENT */
+  /** Validates the key and prepends `#prefix`. @throws {CacheError} ERR_INVALID_ARGUMENT */
   #fullKey(key: unknown): string {
     checkKey(key);
     if (this.#prefix === "") return key;

@@ -3,7 +3,7 @@
 
 import { tracingChannel } from "node:diagnostics_channel";
 
-/** The context that subscribers receive, one object per call. Node adds `result` or `error` to it. */
+/** Describes one call to subscribers of the tracing channel. Node.js adds `result` or `error` to it. */
 export interface CallEvent {
   /** The name of the `Cache` method, such as `get`. */
   readonly operation: string;

@@ -1,9 +1,9 @@
-// Tracks multi-step work that `close` waits for: loads, background refreshes and transactions. This work runs
-// application code, which may hang, so the wait is bounded.
+// Tracks multi-step work that `close` waits for: `getOrSet` loads, background refreshes and transactions.
+// This work runs application code, which may hang, so the wait is bounded.
 
 import { sleep } from "../../io/real-timers.ts";
 
-/** How long `close` waits for running work. It fits within a container's ten-second stop timeout. */
+/** How long `close` waits for tracked work. Shorter than the ten seconds that a container gets to stop. */
 const DRAIN_MS_MAX = 5_000;
 
 export class InFlight {

@@ -60,7 +60,7 @@ class Group implements Waiter {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Whether this increment can be merged with the increments that are already in this group. */
+  /** Returns whether the given increment can be merged into this group's single write. */
   takes({ change, write }: IncrementRequest, timeoutMs: number): boolean {
     const { change: own, write: ownWrite } = this.#request;
     const isAlike =
@@ -104,7 +104,10 @@ class Group implements Waiter {
     }
   }
 
-  /** Fails the merged increments, or resends them one by one if their sum may have overflowed the counter. */
+  /**
+   * Passes the merged write's error to each caller. ERR_NOT_A_NUMBER may mean that the sum overflowed the
+   * counter. Some increments might still fit, so in that case each one is resent by itself.
+   */
   #fail(error: CacheError): void {
     for (const { by, waiter } of this.#parts) {
       if (error.code === "ERR_NOT_A_NUMBER") this.#startOne(by, waiter);
@@ -113,7 +116,7 @@ class Group implements Waiter {
   }
 }
 
-/** Removes the floating-point error that subtraction leaves in a fraction. */
+/** Rounds a non-integer to 15 digits, to hide floating-point error: 0.30000000000000004 becomes 0.3. */
 function withoutNoise(number: number): number {
   return Number.isInteger(number) ? number : Number(number.toPrecision(15));
 }

@@ -1,6 +1,6 @@
 // Invalidates entries by tag or key prefix, in two requests. The first fetches a version number higher than
-// that of any stored entry. The second invalidates the entries up to that version. So even if the second
-// request is retried late, it cannot remove values that were stored after the call.
+// that of any stored entry. The second invalidates the matching entries up to that version. Later writes get
+// higher versions, so a delayed retry of the second request cannot remove them.
 
 import { CacheError } from "../../base/errors.ts";
 import type { InvalidateRequest } from "../../core/messages/requests.ts";

@@ -23,8 +23,8 @@ import { type KeepOptions, TIMER_MS_MAX, type Ttl, unknownOptionText } from "./a
 /** Options of {@link connect}. All have defaults. */
 export interface CacheOptions extends KeepOptions {
   /**
-   * The default timeout of a call in milliseconds, 1 to 2^31 - 1. With a lower timeout, calls are more likely
-   * to fail while the client switches to another node.
+   * The default timeout of a call in milliseconds, 1 to 2^31 - 1. If a node fails, the client retries the
+   * call on another node. A lower timeout leaves less time for that retry.
    * @default 1000
    */
   readonly timeout?: number | undefined;
@@ -34,8 +34,8 @@ export interface CacheOptions extends KeepOptions {
    */
   readonly connectTimeout?: number | undefined;
   /**
-   * The cluster's shared secret or, with `user`, that user's secret. During secret rotation, a list with the
-   * current one first. A function is called at each connection, so a new secret needs no restart.
+   * The cluster's shared secret or, with `user`, that user's secret. During secret rotation, pass a list with
+   * the current secret first. To change secrets without a restart, pass a function: it runs on each connect.
    * @default none
    */
   readonly secret?: ClientSecret | undefined;
@@ -62,7 +62,10 @@ export interface CacheOptions extends KeepOptions {
    * @default "first"
    */
   readonly readFrom?: ReadFrom | undefined;
-  /** The zone that this client runs in, for `readFrom: "nearest"`. @default its embedded node's, or none */
+  /**
+   * The zone that this client runs in, for `readFrom: "nearest"`.
+   * @default the zone of the node that `createCache` started in this process, or none
+   */
   readonly zone?: string | undefined;
   /** The cluster's name; nodes of another one are refused. @default "ringhold" */
   readonly cluster?: string | undefined;
@@ -71,7 +74,7 @@ export interface CacheOptions extends KeepOptions {
   /**
    * Whether {@link connect} resolves immediately and connects in the background, so that a program can start
    * while the cluster is down. The first calls wait for the first connection attempt. After that, until a
-   * node is reached, reads miss, writes fail, and `getOrSet` loads.
+   * node is reached, reads miss, writes fail, and `getOrSet` returns what its `load` function returns.
    * @default false
    */
   readonly lazy?: boolean | undefined;
@@ -111,7 +114,7 @@ export interface ResolvedClientOptions {
   /** Whether the application set `timeout` explicitly. */
   readonly isTimeoutGiven: boolean;
   readonly connectTimeoutMs: number;
-  /** Returns the secrets for a new connection. It is a function so that logging the options hides them. */
+  /** Returns the secrets to offer (several during a rotation). A function, so logged options hide them. */
   readonly secrets: () => SecretList;
   /** The user to authenticate as; "" to use the cluster's shared secret. */
   readonly user: string;
@@ -121,7 +124,7 @@ export interface ResolvedClientOptions {
   readonly readFrom: ReadFrom;
   /** The zone (such as a rack) in which this client runs; "" for none. */
   readonly zone: string;
-  /** The embedded node that this client belongs to. */
+  /** Set if this client belongs to a node that runs in the same process. */
   readonly ownNode?: OwnNode;
   readonly cluster: string;
   readonly isUnref: boolean;
@@ -234,7 +237,7 @@ function resolveNear(value: unknown): NearOptions | undefined {
   return { bytesMax: Number(bytesMax), staleMs };
 }
 
-/** Validates the storage defaults like call arguments, but reports errors as ERR_INVALID_OPTION. */
+/** Validates the client's default `ttl`, `staleFor`, `tags` and `pinned`. Throws ERR_INVALID_OPTION. */
 function resolveDefaults({ ttl, staleFor, tags, pinned }: Record<string, unknown>): KeepPlan {
   try {
     return resolveKeep({ ttl, staleFor, tags, pinned } as KeepOptions, NO_KEEP);
@@ -274,8 +277,8 @@ function resolveSeeds(input: unknown): {
 }
 
 /**
- * Extracts `user:secret@` or `:secret@` from a single URL; both parts may be percent-encoded. Any other
- * address with an @ is rejected without being shown, because it may contain a secret.
+ * Extracts `user:secret@` or `:secret@` from the seeds; both parts may be percent-encoded. This is allowed
+ * only if `texts` is one URL. Any other @ is an error, which omits the address: it may contain a secret.
  */
 function withoutLogin(texts: readonly string[]): { texts: readonly string[]; login: Login | undefined } {
   if (!texts.some((text) => text.includes("@"))) return { texts, login: undefined };

@@ -1,5 +1,5 @@
-// Read-modify-write operations built on compare-and-set: `set` with `keepTtl`, and `take`. Nodes have no such
-// writes, so the client reads the entry, replaces exactly that version, and retries on a conflict. This works
+// Implements `take`, and `set` with `keepTtl`, on top of compare-and-set. The protocol has no request for
+// either, so the client reads the entry, replaces exactly that version, and retries on a conflict. This works
 // with nodes of every release and costs an extra read.
 
 import { CacheError } from "../../base/errors.ts";
@@ -47,11 +47,12 @@ export async function setKeepingTtl(change: Set, { read, write }: ReadThenWriteP
   }
 }
 
-/** Deletes the entry and returns it; no other caller gets the same one. `undefined` on a miss. */
+/** Deletes the entry and returns it; `undefined` on a miss. Only one concurrent caller gets the entry. */
 export async function take({ read, write }: ReadThenWritePorts): Promise<GetReply | undefined> {
   for (let round = 0; ; round++) {
     const held = await read(round === 0 ? undefined : "quorum").catch(nothingWritten);
-    // Send a delete even on a miss. It removes any stale value and invalidates a running `getOrSet` load.
+    // Send a delete even on a miss. The key may hold an expired value that is kept for `staleFor`, or a
+    // `getOrSet` load may be about to store a value. The delete discards both.
     if (await write(held.found ? deleteOf(held.version) : DELETE_IF_ABSENT))
       return held.found ? held : undefined;
     await pauseAfter(round);

@@ -61,9 +61,9 @@ interface BulkPlan {
   readonly isAllOrNothing: boolean;
   /** The maximum number of calls in flight. */
   readonly window: number;
-  /** The minimum number of calls that are started together, except at the end. */
+  /** The minimum number of calls that are started together. The last group may be smaller. */
   readonly sliceMin: number;
-  /** Starts one call per waiter, beginning at index `from`, and sets each waiter's `callId`. */
+  /** Starts the calls from index `from` on, one per result callback in `waiters`, and sets each `callId`. */
   readonly start: (from: number, waiters: readonly BulkWaiter[], deadlineMs: number) => void;
 }
 
@@ -112,7 +112,10 @@ class BulkDeadline {
     return Math.min(this.#endMs, this.#successMs + this.#limits.timeoutMs);
   }
 
-  /** Records progress. Returns true if the deadlines of the calls in flight should now be extended. */
+  /**
+   * Records a successful call, which restarts the idle timeout. Returns true if the calls in flight should be
+   * given the new deadline. That happens only once the deadline has moved by a quarter of the timeout.
+   */
   succeeded(nowMs: number): boolean {
     this.#successMs = nowMs;
     if (this.deadlineMs - this.#announcedMs < this.#limits.timeoutMs / 4) return false;
@@ -155,7 +158,7 @@ class BulkCall {
       if (this.#waiters.length > 2 * this.#plan.window) this.#waiters = this.#open();
       this.#waiters.push(...waiters);
       start(from, waiters, this.#time.deadlineMs);
-      // If the bulk call failed during `start`, cancel its other calls now. They had no IDs to cancel before.
+      // The bulk call may have failed inside `start`, before the new calls had IDs. Cancel those calls now.
       if (this.#isOver) this.#cancel();
     }
     this.#isLaunching = false;

@@ -8,11 +8,9 @@ import type { CallReply, CallRequest, GetOptions } from "../state-machine-types.
 import { type BulkLimits, callMany, getMany } from "./bulk-concurrency.ts";
 import { allSlots } from "./scan-cursor.ts";
 
-/**
- * How many hash slots one `clear` request covers. `CLEARS` limits how many of these requests run at once.
- * Each costs a node as much as hundreds of writes, so running more at once would cause timeouts.
- */
+/** How many hash slots one `clear` request covers. */
 const CLEARED_TOGETHER = 256;
+/** The most `clear` requests in flight. Each costs as much as hundreds of writes, so more would time out. */
 const CLEARS = 8;
 
 /** Returns the replies in key order. Throws the first error without waiting for the other reads. */
@@ -31,7 +29,10 @@ export async function readMany(
   }
 }
 
-/** Returns the replies in order. After all writes end, throws the first error with the failure count. */
+/**
+ * Runs all writes and returns the replies in request order. If any write fails, waits for the others and then
+ * throws the first error, with the number of failures in `details`.
+ */
 export async function writeMany(
   driver: ClientDriver,
   requests: readonly CallRequest[],
@@ -49,7 +50,7 @@ export async function writeMany(
   throw amended(first, { message, applied: isCertain ? "no" : "maybe", details: { failed, total } });
 }
 
-/** Clears all hash slots. On failure, waits for all requests, then throws the first error. */
+/** Deletes all entries, with one request per group of slots. Throws the first error after all have ended. */
 export async function clearAll(driver: ClientDriver, limits: BulkLimits): Promise<void> {
   const slots = allSlots();
   const requests: CallRequest[] = [];
