@@ -43,7 +43,7 @@ const MISMATCH_MS = 3_000;
 /** A timer that fires more than this late means that this process was paused. */
 const STALL_MS_MIN = 100;
 
-/** Dispatches each input to the calls, the links and the topology view, and returns their effects. */
+/** The client's state machine: an input updates the open calls, links and topology, and yields effects. */
 export class ClientCore implements Machine<ClientInput, ClientEffect> {
   readonly #clientId: number;
   readonly #hashes: Hashes;
@@ -192,7 +192,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     else this.#calls.retryPolicy.replied(link, message, now, out);
   }
 
-  /** Reconnects to fetch the full topology if an incremental update from the node still cannot be applied. */
+  /** Reconnects to get the full topology if the node's last delta has been unusable for `MISMATCH_MS`. */
   #resolveMismatch(link: NodeLink, now: Now, out: ClientEffect[]): void {
     const { mismatch } = link;
     if (mismatch === undefined) return;
@@ -222,7 +222,10 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     this.#calls.tick(now, out);
   }
 
-  /** Updates the connections after a topology change. Each client prefers different nodes, to spread load. */
+  /**
+   * Updates the links after a topology change. Each client orders the members differently, so that in a large
+   * cluster the clients' persistent connections are spread over all nodes.
+   */
   #viewChanged(now: Now, out: ClientEffect[]): void {
     const scored = this.view.members
       .filter((member) => isInRing(member.ringState))

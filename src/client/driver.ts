@@ -48,7 +48,7 @@ export class ClientDriver {
   readonly core: ClientCore;
   /** The near cache; `undefined` unless enabled. */
   readonly near: NearCache | undefined;
-  /** Counts the loads and transactions that `close` waits for, for five seconds at most. */
+  /** Counts the loads and transactions in flight. `close` waits up to five seconds for them to finish. */
   readonly inFlight = new InFlight();
   readonly firstConnection: FirstConnection;
   readonly #connections: Connections;
@@ -173,7 +173,7 @@ export class ClientDriver {
     return this.core.recentWrites.includes(key, fastMonotonicMs()) ? undefined : ownNode.read(key, get.want);
   }
 
-  /** Starts one read per key, exempt from load shedding. Returns the first call ID, or 0 when closed. */
+  /** Starts one read per key, without load shedding. Returns the first call ID; 0 if the client is closed. */
   startGets(gets: Pick<ClientGets, "keys" | "get" | "deadlineMs">, callers: readonly Waiter[]): number {
     this.#batches.flush();
     const { near } = this;
@@ -259,7 +259,7 @@ export class ClientDriver {
     this.#closeTasks.push(task);
   }
 
-  /** Whether `close()` has been called. Still false while `close()` sends the calls that were batched. */
+  /** True once `close()` has sent the pending batches. Until then it is false, so those calls can start. */
   get isClosed(): boolean {
     return this.#closing !== undefined;
   }

@@ -23,7 +23,7 @@ export interface SlotBatch {
   readonly slots: readonly Slot[];
 }
 
-/** A request of a key scan. Its first hash slot is scanned from after the key `after` ("": all keys). */
+/** A request of a key scan. In the first slot, it lists only the keys that sort after `after`. */
 export interface ScanRequest extends SlotBatch {
   readonly after: string;
   /** Whether this node is the only one asked about these slots. */
@@ -41,9 +41,9 @@ export class ScanCursor {
   readonly #routing: SlotRouting;
   readonly #avoided = new Set<string>();
   #batches: (SlotBatch & { readonly isAlone: boolean })[];
-  /** For slots that are scanned on several replicas: the addresses chosen so far. */
+  /** For each slot that must be scanned on several replicas, the replicas picked so far. */
   readonly #chosen = new Map<Slot, Set<string>>();
-  /** Keys already returned, kept to drop duplicates if their slot is also scanned on another replica. */
+  /** Keys already returned. If a slot is rescanned on another replica, these keys are not returned again. */
   readonly #seen = new Set<string>();
   #after = "";
 
@@ -64,7 +64,7 @@ export class ScanCursor {
    */
   unseen({ keys, slotsDone }: { readonly keys: readonly string[]; readonly slotsDone: number }): string[] {
     const unseen = keys.filter((key) => !this.#seen.has(key));
-    // Forget the keys seen so far. They cannot repeat: their hash slot is done and no other node scans it.
+    // Forget the keys of finished slots. No other replica scans those slots, so the keys cannot repeat.
     if (this.#batches[0]?.isAlone === true && slotsDone > 0) this.#seen.clear();
     for (const key of unseen) if (this.#seen.size < SEEN_MAX) this.#seen.add(key);
     return unseen;
@@ -94,12 +94,12 @@ export class ScanCursor {
     }
   }
 
-  /** How many replicas of the hash slot must be scanned. At least 1, so that having none is an error. */
+  /** How many replicas of the slot must be scanned. At least 1, so that no slot is silently skipped. */
   #needed(slot: Slot): number {
     return Math.max(1, sourcesNeeded(this.#routing.view.preferenceList(slot).length));
   }
 
-  /** Picks another replica to scan the hash slot on. If none is usable, the returned address fails. */
+  /** Picks another replica to scan the slot on. If none is usable, picks an address whose request fails. */
   #choose(slot: Slot): string {
     const chosen = this.#chosen.get(slot) ?? new Set();
     this.#chosen.set(slot, chosen);

@@ -11,7 +11,7 @@ import { allSlots, planSlots, ScanCursor, type ScanRequest, type SlotBatch } fro
 
 /** The pause between retry rounds: long enough to notice a broken link or to reconnect. */
 const ROUND_PAUSE_MS = 20;
-/** How long to wait for the next link to open. Within a data centre each takes a few milliseconds. */
+/** `awaitAllLinks` stops waiting if no link opens for this long. Opening one normally takes a few ms. */
 const OPENING_MS_MAX = 500;
 const FIRST_SLOT = 0 as Slot;
 /** The polling interval while waiting for links or a ring. */

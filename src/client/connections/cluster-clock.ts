@@ -5,7 +5,7 @@
 const DRIFT = 0.0005;
 
 interface Sample {
-  /** The node's wall clock minus this process's monotonic clock, and its error bound. */
+  /** The node's wall clock minus this process's monotonic clock. */
   readonly offsetMs: number;
   readonly errorMs: number;
   readonly atMs: number;
@@ -42,7 +42,7 @@ export class ClusterClock {
     return this.#median === undefined ? undefined : Math.floor(nowMs + this.#median.offsetMs);
   }
 
-  /** The error bound of {@link wallMs}. It exists because a heartbeat's one-way delay is unknown. */
+  /** How far {@link wallMs} may be off: half of a heartbeat's round trip, plus clock drift since then. */
   errorMs(nowMs: number): number {
     return this.#median === undefined ? Number.POSITIVE_INFINITY : errorOf(this.#median, nowMs);
   }

@@ -6,8 +6,8 @@
 //
 // In a cluster of up to `standingLinksMax` members, all connections are persistent: opened immediately,
 // reopened when lost, and monitored by heartbeats. A larger cluster gets only that many persistent
-// connections. The others are opened on demand, while the call uses another node, and closed after a minute
-// without calls. In a larger cluster, idle ("resting") connections also send heartbeats less often.
+// connections, and its idle ("resting") connections send heartbeats less often. Any other connection opens
+// when a call needs it, and closes after a minute without calls. While it opens, that call uses another node.
 //
 // Invariants:
 // 1. A link is in `up`, sorted by address, exactly while its phase is `up`.
@@ -83,7 +83,7 @@ export class ConnectionPool {
     return link;
   }
 
-  /** Opens the links to all members. Returns whether any was missing. */
+  /** Schedules a dial for each closed on-demand link that is not in backoff. Returns whether it found one. */
   reachAll(nowMs: number): boolean {
     let isMissing = false;
     for (const link of this.#links.values())
@@ -103,7 +103,7 @@ export class ConnectionPool {
     return this.#deadlineMs;
   }
 
-  /** The median of the connected nodes' tail latencies, as of the last tick. */
+  /** The median of the connected nodes' tail latencies. {@link tick} recomputes it. */
   get usualLatencyMs(): number {
     return this.#usualLatencyMs;
   }
@@ -236,7 +236,7 @@ export class ConnectionPool {
     this.reconcile(now, out);
   }
 
-  /** Dials all disconnected addresses for a waiting call, each at most once per `redialMsMin`. */
+  /** Cuts the reconnect backoff of all links to `redialMsMin`, because a call is waiting for a connection. */
   dialSoon(now: Now, out: ClientEffect[]): void {
     for (const link of this.#links.values()) {
       if (link.phase !== "waiting") continue;
@@ -315,8 +315,8 @@ export class ConnectionPool {
       link.isResting = false;
       link.lastHeardMs = now.monoMs;
     }
-    // Compute the time exactly as for the timer. With different floating-point rounding, the timer could fire
-    // again and again without this condition becoming true.
+    // Use the same sum as `#recomputeDeadline`, which sets the timer. Another formula could round
+    // differently, and the timer would then fire again and again without this condition becoming true.
     if (now.monoMs >= link.lastHeardMs + this.#timing.silenceMsMax) {
       this.#giveUp(link, `no answer to heartbeats for ${this.#timing.silenceMsMax} ms`, now, out);
     } else if (link.nextMs <= now.monoMs) {
@@ -329,7 +329,7 @@ export class ConnectionPool {
     return this.#members.size > this.#timing.standingLinksMax;
   }
 
-  /** When the next heartbeat check is due. In a large cluster, all connections are checked together. */
+  /** When a link's next heartbeat check is due. In a large cluster, all links share one timer tick. */
   #nextCheckMs(nowMs: number): number {
     const { pingIntervalMs } = this.#timing;
     if (!this.#isLarge()) return nowMs + pingIntervalMs;

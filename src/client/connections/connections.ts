@@ -168,7 +168,7 @@ export class Connections {
 
   #failed(address: string, connection: Connection, error: unknown): void {
     const known = error instanceof CacheError ? error : undefined;
-    // Use the error's reason, not its message, so that the final error does not name the address twice.
+    // Prefer the error's bare reason: its message names the address, which `describeFailures` adds again.
     const bare = known?.details.reason;
     this.#lost(address, connection, {
       reason: typeof bare === "string" ? bare : error instanceof Error ? error.message : String(error),

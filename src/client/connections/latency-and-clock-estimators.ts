@@ -30,7 +30,10 @@ export class ClockOffset {
     this.#offsetMs = Math.max(...this.#samples);
   }
 
-  /** Converts a local monotonic time to the node's clock, in whole ms above 0; 0 before the first sample. */
+  /**
+   * Converts a local monotonic time to the node's clock, in whole ms. Returns 0 ("no deadline" in a request)
+   * only before the first sample.
+   */
   toRemoteMs(localMs: number): number {
     if (!this.isKnown) return 0;
     return Math.max(1, Math.floor(localMs + this.#offsetMs - DRIFT_MARGIN_MS));

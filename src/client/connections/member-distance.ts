@@ -10,7 +10,7 @@ const DISTANCES = { process: 0, machine: 1, zone: 2, elsewhere: 3 } as const;
 /** Where the client runs. An empty string stands for unknown or none. */
 export interface ClientPlace {
   readonly zone: string;
-  /** The address of the node in this process. */
+  /** The address of the node that runs in the same process as this client, if there is one. */
   readonly nodeAddress: string;
 }
 

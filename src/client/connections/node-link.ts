@@ -50,7 +50,7 @@ export class NodeLink {
   /** When the last call was sent to this node. */
   usedMs = Number.NEGATIVE_INFINITY;
   leaseGrantedMs = Number.NEGATIVE_INFINITY;
-  /** The link is idle and skips heartbeats, so the node's silence is not a failure. */
+  /** Whether the client is skipping heartbeats on this idle link. If so, the node's silence is no failure. */
   isResting = false;
   /** The capabilities that the node announced when the connection opened. */
   capabilities: readonly string[] | "all" = [];
@@ -75,7 +75,10 @@ export class NodeLink {
   readonly meanLatency = new MeanLatency();
   /** The expected reply size. Starts high, which limits concurrent reads until real sizes are known. */
   readonly answerBytes = new SkewedAverage({ start: 256 * 1024, rise: 0.5, fall: 0.125 });
-  /** How many under-replicated writes were reported to this node. Lets the node detect a lost report. */
+  /**
+   * How many writes the client has reported on this connection as missed by some replica. Each report
+   * includes the count so far, so the node can tell when an earlier report was lost.
+   */
   namedCount = 0;
 
   constructor(address: string, timing: ClientTiming, nowMs: number) {
@@ -155,8 +158,9 @@ export class NodeLink {
   }
 
   /**
-   * How long to wait for this node's reply before trying another node. The timeout allows for the network's
-   * round-trip time to the node. It is capped by the typical node's latency, so that calls leave a slow node.
+   * How long to wait for this node's reply before trying another node. The timeout grows with this node's
+   * latency, up to a cap, so that calls fail over from a slow node. The cap is based on the median latency of
+   * all nodes, and is raised for a node with a long network round trip.
    */
   attemptMs(bytes: number, { usualLatencyMs }: { readonly usualLatencyMs: number }): number {
     const { attemptMsMin, attemptMsMax } = this.#timing;

@@ -6,12 +6,12 @@
 // also pushes a newer topology as soon as it has one.
 //
 // After its first push, a node sends only deltas against its own previous view, which may differ from the
-// client's. So each delta names the ID of the ring that must result. The client applies the delta to its
-// current view, or to its last view of that ring. If another ID results, later updates usually fix the
-// mismatch.
+// client's. So each delta names the ID of the ring that must result. If the client has a ring with that ID
+// cached, it applies the delta to that ring's members, otherwise to its current view. If another ID results,
+// later updates usually fix the mismatch.
 //
-// Member health is taken only from nodes that see a majority of the members alive. A node that sees half of
-// them as down is probably cut off itself, and a client that trusted it would read stale data from it.
+// Member health is taken only from nodes that see a majority of the members alive. Any other node is probably
+// cut off itself. Trusting its report would send reads to that node, whose data is stale.
 
 import type { Hashes } from "../../base/hash.ts";
 import { compareIds, type MemberId, type RingId, type Slot } from "../../base/ids.ts";
@@ -82,7 +82,7 @@ export class TopologyView {
     return this.#members.get(id);
   }
 
-  /** Whether the member is alive and has finished copying its data after a start. False if it is unknown. */
+  /** Whether the member is alive and has finished copying its data after a start. False for an unknown ID. */
   isHealthy(id: MemberId): boolean {
     const member = this.#members.get(id);
     return member !== undefined && member.ringState !== "warming" && !this.#unhealthy.has(id);

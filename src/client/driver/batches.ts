@@ -26,7 +26,7 @@ export type ClientGets = Extract<ClientInput, { kind: "gets" }>;
 export interface BatchesPorts {
   readonly stepper: CoreRunner;
   readonly calls: PendingCalls;
-  /** Starts the write of coalesced increments. */
+  /** Starts the single write into which several increments of one key were merged. */
   readonly startWrite: StartCall;
 }
 
@@ -44,7 +44,7 @@ export class Batches {
     this.#increments = new Increments(ports.startWrite);
   }
 
-  /** Adds a read to the open batch, or flushes that batch if it is full or has other options. */
+  /** Adds a read to the open batch. A batch that is full or has other options is sent and replaced first. */
   addRead(key: string, get: GetOptions, timeoutMs: number, waiter: Waiter): void {
     const last = this.#readBatch;
     const isAlike = last !== undefined && last.timeoutMs === timeoutMs && isSameRead(last.get, get);
@@ -58,7 +58,7 @@ export class Batches {
     queueMicrotask(this.flush);
   }
 
-  /** Adds an increment, after flushing any earlier reads. */
+  /** Queues an increment for merging. Sends any batched reads first, to keep the order of calls. */
   addIncrement(request: IncrementRequest, timeoutMs: number, caller: Waiter): void {
     if (this.#readBatch !== undefined) this.flush();
     this.#increments.add(request, timeoutMs, caller);

@@ -31,7 +31,7 @@ export interface StepperPorts {
 }
 
 export class CoreRunner {
-  /** Delays calls while a `watch` or `subscribe` is starting. Set by the first use of either. */
+  /** Delays calls so that a starting `watch` or `subscribe` sees their events. Set on first use of either. */
   gate: StartGate | undefined;
   readonly #core: ClientCore;
   readonly #ports: StepperPorts;

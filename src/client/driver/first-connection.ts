@@ -1,5 +1,5 @@
-// A client's first connection to the cluster: waits until the client is ready, runs the background attempt of
-// a lazy client, and reports credentials that were refused from the start.
+// A client's first connection to the cluster: waits until the client is ready or, with the option `lazy`,
+// connects in the background. Also reports credentials that the nodes have refused from the start.
 
 import { adviceForProgram, START_ADVICE } from "../../base/connection-error-advice.ts";
 import { CacheError } from "../../base/errors.ts";
@@ -52,7 +52,7 @@ export class FirstConnection {
     return isReady;
   }
 
-  /** Whether connecting has failed: all seeds refused this client or, with `lazy`, all failed once. */
+  /** Whether all seeds refused this client. With the option `lazy`, any failure of a seed counts. */
   #hasFailed(): boolean {
     const { connected, failures } = this.#core;
     if (connected.length > 0 || failures.length === 0) return false;
@@ -67,7 +67,7 @@ export class FirstConnection {
     });
   }
 
-  /** Resolves when a lazy client's first attempt to connect has ended; `undefined` from then on. */
+  /** With the option `lazy`, resolves when the first attempt to connect ends; `undefined` afterwards. */
   get attempt(): Promise<void> | undefined {
     return this.#attempt;
   }

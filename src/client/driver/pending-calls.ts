@@ -15,7 +15,7 @@ export class PendingCalls {
   readonly #isUnref: boolean;
   readonly #waiters = new NumberMap<Waiter>();
   #lastCallId = 0;
-  /** Calls from this ID on are being started now. If they fail at once, they are rejected asynchronously. */
+  /** The first ID of the calls being started now, or `Infinity`. Their errors go through {@link refuse}. */
   #enteringId = Number.POSITIVE_INFINITY;
   /** Calls that failed as soon as they started. Their callers get the error in the next event-loop turn. */
   #refused: { readonly waiter: Waiter; readonly refusal: CacheError }[] = [];
@@ -44,12 +44,12 @@ export class PendingCalls {
     return callId;
   }
 
-  /** Returns an ID for a call that is rejected before it starts, without registering the call. */
+  /** Returns an unused ID for a call that is rejected before it starts. Cancelling that ID does nothing. */
   skipId(): number {
     return ++this.#lastCallId;
   }
 
-  /** Records the ID of the first call that is about to start; `Infinity` if no call is starting. */
+  /** Records the first ID of the calls that start now, or `Infinity`, so that their errors are deferred. */
   beginStep(enteringId: number): void {
     this.#enteringId = enteringId;
   }

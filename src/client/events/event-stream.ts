@@ -20,7 +20,7 @@ export interface EventStream<T> extends AsyncIterableIterator<T>, AsyncDisposabl
   /**
    * Resolves to `true` once the stream is registered with the nodes. Await it before other clients write or
    * publish; this client's own calls wait automatically. Resolves to `false` on timeout. The stream then
-   * keeps trying, and first reports that events may have been missed (a gap).
+   * keeps trying to register. Once registered, it reports that events may have been missed (a gap).
    */
   readonly ready: Promise<boolean>;
   /** Ends the stream. */
@@ -46,7 +46,7 @@ export class BufferedStream<T> implements EventStream<T> {
   #newer: FeedItem[] = [];
   #older: FeedItem[] = [];
   #bytes = 0;
-  /** Wakes the calls of `next` that wait for an item. */
+  /** The resolve functions of the `next` calls that are waiting for an event. */
   readonly #waiting: (() => void)[] = [];
   #isOver = false;
   #failure: Failure | undefined;

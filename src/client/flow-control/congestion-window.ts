@@ -11,9 +11,9 @@
 /** The initial window, in calls: large enough that a few hundred concurrent callers never have to queue. */
 const START = 1_024;
 /**
- * The initial slow-start limit on calls in flight. The limit grows by one with each prompt reply. It protects
- * a node that has just started and cannot yet answer hundreds of concurrent calls in time. It is kept apart
- * from the congestion window, because a window this small would grow back too slowly after a decrease.
+ * The initial value of the slow-start limit, a second cap on calls in flight that grows by one with each
+ * prompt reply. Slow start protects a node that has just started and cannot yet answer hundreds of calls in
+ * time. The congestion window itself does not start this small: after a decrease it would regrow too slowly.
  */
 const SLOW_START_SIZE = 32;
 /** The smallest congestion window, in calls: still enough for efficient batching. */
@@ -92,7 +92,7 @@ export class CongestionWindow {
     }
     const excessMs = ms - this.baseMs;
     const nodeDelayMs = excessMs - ownMs;
-    // Shrink the window only for delay caused by the node. Grow it only if the total delay is low.
+    // Lag in this process is not congestion: it never shrinks the window, but it does stop the growth.
     if (nodeDelayMs > DELAY_MS) {
       this.#cut(sentMs, Math.max(AFTER_DELAY_MIN, Math.min(AFTER_DELAY_MAX, DELAY_MS / nodeDelayMs)), nowMs);
     } else if (excessMs < GROWTH_MS) this.#grow(inFlight, nowMs);

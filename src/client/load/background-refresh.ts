@@ -12,7 +12,7 @@ const RECHECK_MS = 600;
 export class BackgroundRefresh {
   readonly #ports: LoaderPorts;
   readonly #runner: LoadRunner;
-  /** The keys with a background refresh in progress, and the keys with a recheck scheduled. */
+  /** The keys for which `#claimAndRenew` is running. */
   readonly #started = new Set<string>();
   readonly #rechecked = new Set<string>();
   readonly #running = new Set<AbortController>();
@@ -27,7 +27,7 @@ export class BackgroundRefresh {
     this.#claimAndRenew(plan, { isEarly: true });
   }
 
-  /** Call after serving a stale value. Reloads it if this client got the right to, or checks again later. */
+  /** Call after serving a stale value. Reloads it if the node granted the load lease, else retries later. */
   served(plan: LoadPlan, claimed: Claimed): void {
     if (claimed.status !== "yours") this.#recheck(plan);
     else
@@ -59,7 +59,7 @@ export class BackgroundRefresh {
       try {
         const claimed = await claimOnce(this.#ports, plan, { isEarly, waitMs: 0 });
         if (claimed instanceof CacheError || claimed.status !== "yours") return;
-        // The value has disappeared, so there is nothing to refresh. The next `getOrSet` will load it.
+        // Refresh only a value that still exists. If it has disappeared, the next `getOrSet` will load it.
         if (claimed.found) await this.#renew(plan, claimed);
         else this.#runner.release(claimed, 0);
       } finally {
@@ -72,7 +72,7 @@ export class BackgroundRefresh {
     this.#ports.inFlight.track(this.#runner.stack.detached(work)).catch(plan.onError);
   }
 
-  /** Reloads the value and resolves to true on success. After a time limit, lets other clients load it. */
+  /** Reloads the value; resolves to true on success. Gives up the load lease after `waitLimitOf(plan)`. */
   #renew(plan: LoadPlan, claimed: Claimed): Promise<boolean> {
     const abort = new AbortController();
     this.#running.add(abort);

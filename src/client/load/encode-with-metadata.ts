@@ -10,16 +10,16 @@ const encoder = new TextEncoder();
 export interface Origin {
   /** How long the load took; 0 if unknown. */
   readonly loadMs: number;
-  /** The key's version when the load began, so that invalidations during the load apply; 0 if none. */
+  /** The key's version when the load began, or 0. Invalidations after that version also remove this value. */
   readonly since: number;
-  /** Negative caching: the entry records that the source has no value. */
+  /** Negative caching: the entry records that the `load` function returned `undefined`. */
   readonly isNothing?: boolean;
 }
 
 interface Encoding {
   readonly hashes: Hashes;
   readonly bytesMax: number;
-  /** The client's option `records`. @default false */
+  /** Whether objects are encoded as msgpack records (the client's option `records`). @default false */
   readonly useRecords?: boolean;
 }
 

@@ -6,7 +6,7 @@ import type { ClaimRequest } from "../../core/messages/requests.ts";
 import type { Claimed } from "../state-machine-types.ts";
 import type { LoaderPorts, LoadPlan } from "./loader-types.ts";
 
-/** How long other callers wait for a load when no `loadTimeout` is set. */
+/** How long a caller without a `loadTimeout` waits for another caller's load. */
 const WAIT_LIMIT_MS = 30_000;
 /**
  * How long the first request waits at the node while another client loads the value. The wait doubles with
@@ -43,13 +43,16 @@ export async function claimOnce(
 
 export interface Claimant {
   readonly signal: AbortSignal;
-  /** After this time the caller asks for the load lease even if another client holds it. */
+  /** After this time, the caller asks the node to take the load lease away from its current holder. */
   readonly untilMs: number;
   /** Called before each request to the node. */
   onAsking(): void;
 }
 
-/** Polls until a node returns the value, the right to load it, or an error. `undefined` if it gives up. */
+/**
+ * Polls until a node returns the value, the load lease or an error. Returns `undefined` if the signal aborts,
+ * the nodes keep refusing, or the lease cannot be taken over after `untilMs`.
+ */
 export async function claimUntilDecided(
   ports: LoaderPorts,
   plan: LoadPlan,

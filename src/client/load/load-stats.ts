@@ -10,7 +10,7 @@ export interface CacheStats {
   readonly hitRatio: number;
   /** Stale values that `getOrSet` returned (stale-while-revalidate). */
   readonly stale: number;
-  /** Calls of `load` functions, how many failed, and how long they took in all. */
+  /** How many times a `load` function was called. */
   readonly loads: number;
   readonly loadErrors: number;
   readonly loadMs: number;

@@ -6,7 +6,7 @@ import type { InFlight } from "../api/drain-on-close.ts";
 import type { CallReply, CallRequest } from "../state-machine-types.ts";
 import type { LoadStats } from "./load-stats.ts";
 
-/** The argument of `load`. */
+/** The argument that `getOrSet` passes to the application's `load` function. */
 export interface LoadContext<T> {
   readonly key: string;
   /** Aborts when no caller waits for the value any more, or the load exceeds `loadTimeout`. */
@@ -34,7 +34,7 @@ export interface LoadedValue {
 
 export interface LoadPlan {
   readonly key: string;
-  /** How long the cache may take to answer a request; then the value is loaded without it. */
+  /** How long to wait for the cache to answer a request. After that, `load` runs without the cache. */
   readonly timeoutMs: number;
   /** The time limit of the `load` function; 0 for no limit. */
   readonly loadTimeoutMs: number;
@@ -44,9 +44,9 @@ export interface LoadPlan {
   load(context: LoadContext<unknown>): Promise<LoadedValue>;
   /** Called when a background refresh fails. Never throws. */
   onError(error: unknown): void;
-  /** Reads the key with a plain `get`, for when stampede protection is unavailable. Absent after a miss. */
+  /** A plain `get`, for when the node refuses `claim`. Set only if the key has not been read yet. */
   read?(): Promise<Copy | undefined>;
-  /** Reads the value again from a quorum. Set only if the client's read mode is `quorum`. */
+  /** Rereads from a quorum a value that a `claim` returned. Set only if the read mode is `quorum`. */
   confirm?(): Promise<Copy | undefined>;
 }
 

@@ -10,8 +10,8 @@
 //
 // Callers of one key in this process share a fetch (single-flight), under these rules:
 // 1. Each gets its own copy of the value.
-// 2. A caller that joined late may know of a write since the load began. It accepts the loaded value only if
-//    the cache stored it, which shows that no newer write exists. Otherwise it retries.
+// 2. A caller that joins after the load began must not miss a write made in between. It accepts the loaded
+//    value only if the cache stored the value, which shows that there was no such write. If not, it retries.
 // 3. No caller waits forever for another's load: it retries when the key is written or deleted, and when its
 //    own wait limit has passed.
 
@@ -24,7 +24,7 @@ import type { Copy, LoaderPorts, LoadPlan } from "./loader-types.ts";
 import { LoadRunner } from "./run-loader-function.ts";
 import { Flight } from "./single-flight.ts";
 
-/** How often a load with several waiting callers checks that this client may still load the key. */
+/** While callers share a load, how often to check for a lost load lease or an exceeded wait limit. */
 const CHECK_MS = 400;
 
 export class Loader {
@@ -136,14 +136,14 @@ export class Loader {
     flight.abort.signal.throwIfAborted();
     flight.phase = phase;
     flight.askedMs = this.#ports.nowMs();
-    // A load without stampede protection cannot detect concurrent writes, so assume that there were none.
+    // Lone loads cannot detect concurrent writes, so assume none. Claimed loads set this field later.
     flight.isCurrent = phase === "lone load";
   }
 
   /** Limits how long a caller waits for a load that another caller started. */
   #share(flight: Flight, plan: LoadPlan): void {
     if (flight.sharedUntilMs === undefined) this.#checkLater(flight);
-    // If this caller has the same `loadTimeout` as the running load, that load's timeout also ends its wait.
+    // A caller with the same `loadTimeout` as the running load needs no limit: the load times out first.
     const isLimited = plan.loadTimeoutMs > 0 && plan.loadTimeoutMs === flight.plan.loadTimeoutMs;
     const untilMs = isLimited ? Number.POSITIVE_INFINITY : this.#ports.nowMs() + waitLimitOf(plan);
     flight.sharedUntilMs = Math.min(flight.sharedUntilMs ?? untilMs, untilMs);

@@ -41,7 +41,7 @@ const NOTHING: Copy = () => undefined;
 export class ReadThrough {
   readonly #driver: ClientDriver;
   readonly #loader: Loader;
-  /** The expiry time of the last value read, by key hash. If it has passed, `getOrSet` expects a miss. */
+  /** When each key's last read value expires, by key hash. Past that time, `getOrSet` skips the read. */
   #expiriesMs: Float64Array | undefined;
   readonly stats = new LoadStats();
   readonly decode: Decode;
@@ -50,7 +50,7 @@ export class ReadThrough {
     this.#driver = driver;
     this.decode = driver.options.decode;
     const { stats } = this;
-    // These requests bypass load shedding. If one were rejected, several clients might load the same key.
+    // The loader's requests bypass load shedding: a client whose `claim` is shed would load without a lease.
     const limits = (timeoutMs = driver.options.timeoutMs) => ({
       deadlineMs: driver.nowMs() + timeoutMs,
       neverShed: true,

@@ -17,7 +17,7 @@ const REST_MS = 500;
 export interface ClaimedLoad {
   /** Resolves when the application's `load` function returns, without waiting until the value is stored. */
   readonly result: Promise<{ readonly copy: Copy; readonly isStored: Promise<boolean> }>;
-  /** Lets other clients load the key too. This load keeps running, and the first to finish is stored. */
+  /** Gives up the load lease, so that another client can load the key too. This load keeps running. */
   abandon(): void;
 }
 

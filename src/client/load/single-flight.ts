@@ -14,15 +14,15 @@ export class Flight {
   readonly plan: LoadPlan;
   /** Aborts when all callers have stopped waiting. */
   readonly abort = new AbortController();
-  /** When this fetch last sent a request to the cache or started the `load` function. */
+  /** When this flight last sent a request to the cache or started the `load` function. */
   askedMs = 0;
   /** Whether the cache had a fresh value, so that no load was needed. */
   isHit = false;
-  /** True if the key was not written during the load. If false, callers that joined late must retry. */
+  /** Whether the key was unchanged during the load. If not, callers that arrived after `askedMs` retry. */
   isCurrent: Promise<boolean> | boolean = false;
   /** `cache`: asking the cache. `claimed load`: loading with stampede protection. `lone load`: without. */
   phase: "cache" | "claimed load" | "lone load" = "cache";
-  /** When the callers that joined later stop waiting for the load; `undefined` if none has joined. */
+  /** When all callers but the first stop waiting for the load; `undefined` until a second caller joins. */
   sharedUntilMs: number | undefined;
   readonly #callers = new Set<Caller>();
   #onDetached: (() => void) | undefined;
@@ -61,7 +61,7 @@ export class Flight {
     for (const caller of this.#end()) caller.reject(error);
   }
 
-  /** Makes the callers that joined this load retry on their own, because it is outdated or too slow. */
+  /** Makes all callers but the first retry on their own. Used when the load is outdated or too slow. */
   dismissOthers(): void {
     this.#detach();
     for (const caller of this.#callers) {

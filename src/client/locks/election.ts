@@ -31,14 +31,14 @@ export interface Leader {
 export class Election implements AsyncIterable<Leader | undefined> {
   readonly #ports: ElectionPorts;
 
-  /** Use `Cache.election`. */
+  /** Do not call this constructor; use `Cache.election`. */
   constructor(ports: ElectionPorts) {
     this.#ports = ports;
   }
 
   /**
-   * Resolves when this program becomes the leader. Its term lasts until the lock's `signal` aborts; release
-   * the lock to step down. While the cluster is unreachable, it keeps trying until `signal` aborts.
+   * Resolves to a lock when this program becomes the leader. The term lasts until `lock.signal` aborts;
+   * release the lock to step down. Keeps trying, even during an outage, until the option `signal` aborts.
    */
   campaign({ signal }: { readonly signal?: AbortSignal | undefined } = {}): Promise<Lock> {
     return this.#ports.take(signal);

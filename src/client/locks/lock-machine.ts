@@ -16,7 +16,7 @@
 
 import { FOREIGN, goneAfterMs, HOLD_SHARE, type LockState, released, seemsAbandoned } from "./lock-state.ts";
 
-/** Renewals per lease: two may fail before the lock is at risk. */
+/** Renewals per lease period. This leaves time to retry a failed renewal before the lease ends. */
 const RENEWALS_PER_LEASE = 3;
 /** A failed lease renewal is retried after the normal renewal interval divided by this number. */
 const RETRY_SHARE = 4;
@@ -40,7 +40,7 @@ export interface HeldState {
 export type LockRequest =
   /** Reads the lock's state from a quorum, or from the key's first replica alone, which may be outdated. */
   | { readonly kind: "read"; readonly from: "quorum" | "first" }
-  /** Writes the lock's state if its version is still `version` (0: absent). `undefined` deletes it. */
+  /** Writes `state` if the key's version is still `version` (0: absent). Without `state`, deletes the key. */
   | { readonly kind: "write"; readonly state: LockState | undefined; readonly version: number }
   /** Waits up to `waitMs` in the node's queue for the lock. A `waitMs` of 0 leaves the queue. */
   | { readonly kind: "queue"; readonly id: string; readonly arrivedAt: number; readonly waitMs: number };
@@ -70,7 +70,7 @@ export interface LockParameters {
 
 export type LockPhase = "asking" | "held" | "lost" | "leaving" | "over";
 
-/** What a waiting call has seen of the lock holder's last renewal, and when it first saw it. */
+/** The holder's latest renewal that a waiting call has read, and when the call first read that renewal. */
 interface Watched {
   readonly beat: string;
   readonly sinceMs: number;
@@ -97,10 +97,10 @@ export class LockMachine {
   /** The lock's stored state, as far as this call knows. */
   #stored: HeldState | undefined;
   #token = 0;
-  /** How often this call has tried to acquire the lock. Also the initial value of its renewal counter. */
+  /** The number of attempts to acquire the lock. Each attempt writes its number as the state's `beat`. */
   #takes = 0;
   #pauses = 0;
-  /** Whether this call may still be in the node's queue of waiters for the lock. */
+  /** Whether this lock call may still be in the queue of waiters at the key's first replica. */
   #isQueued = false;
   #isFirst = true;
   #leaveRounds = 0;
@@ -137,7 +137,7 @@ export class LockMachine {
     return this.#watched?.isForeign === true;
   }
 
-  /** Whether the lock is held and its lease has not run out, as it may have during a process pause. */
+  /** Whether the lock is held. Also checks the clock, because the lease may have run out during a pause. */
   isHeld(nowMs: number): boolean {
     return this.#phase === "held" && nowMs < this.#untilMs;
   }
@@ -183,7 +183,7 @@ export class LockMachine {
   leave(): LockRequest | undefined {
     if (this.#isLeaving) return undefined;
     this.#isLeaving = true;
-    // Wait for the request in flight first. If it acquires the lock, the lock must be released again.
+    // Wait for the request in flight first: it may acquire the lock, which must then be released.
     const isWriting = this.#request !== undefined && this.#request.kind !== "queue";
     if (this.#phase === "asking" && isWriting) return undefined;
     return this.#phase === "over" ? undefined : this.#leave(this.#stored);
@@ -196,10 +196,10 @@ export class LockMachine {
     const beatAt = this.#parameters.wallMs();
     const state = { holder: id, leaseMs, beat, beatAt, token: 0, as, waiting: before?.waiting ?? [] };
     return this.#write(state, version, ({ isStored, version: storedAs }, nowMs) => {
-      // The write lost, probably to another caller. After repeated losses, back off to reduce contention.
+      // The compare-and-set failed: another caller wrote first. From the second attempt on, back off.
       if (!isStored) return beat === 1 ? this.#readState() : this.#backOff(nowMs);
       if (storedAs > 0) return this.#hold({ state, version: storedAs }, sinceMs, nowMs);
-      // The lock is acquired, but the reply lacks the entry's version (the fencing token). Read it back.
+      // The write acquired the lock, but its reply lacks the version (the fencing token). Read the version.
       return this.#read("first", (told, at) => {
         if (told?.state.holder === id) return this.#hold(told, sinceMs, at);
         return this.#read("quorum", (held, later) =>
@@ -235,7 +235,7 @@ export class LockMachine {
     const { state, version } = held;
     const goneMs = sinceMs + goneAfterMs(state);
     if (isAbandoned) {
-      // Take over the abandoned lock and drop its list of waiters: a live waiter would have taken it by now.
+      // Take over the abandoned lock. Drop its listed waiters: a live one would have taken the lock by now.
       if (nowMs >= goneMs) return this.#take(undefined, version, nowMs);
       this.#wakeMs = Math.min(goneMs, nowMs + BACKOFF_MS_MAX);
       return undefined;

@@ -6,9 +6,9 @@
 //
 // The lease needs no synchronised clocks. The holder increments the counter `beat` a few times per lease. A
 // waiter that sees no change for longer than the lease considers the holder dead (`WATCH_FACTOR`). The holder
-// gives up a lock that it cannot renew slightly before the lease ends (`HOLD_SHARE`). A paused holder cannot
-// do that, so fencing tokens protect against it. Wall clocks are used only to guess whether a lock is
-// abandoned and worth watching (`seemsAbandoned`).
+// treats the lock as lost slightly before an unrenewed lease ends (`HOLD_SHARE`). A paused holder may notice
+// too late; fencing tokens let storage reject its writes. Wall clocks are used only to guess whether a lock
+// is abandoned and worth watching (`seemsAbandoned`).
 
 export interface LockState {
   /** The ID of the call that holds the lock, or to which it was handed over. */
@@ -18,7 +18,7 @@ export interface LockState {
   readonly beat: number;
   /** The cluster's wall time at the last renewal, as estimated by the holder. */
   readonly beatAt: number;
-  /** The fencing token. It is 0 until the first renewal, and readers then use the entry's version. */
+  /** The fencing token. Until the first renewal it is 0, and the version of the lock's key is the token. */
   readonly token: number;
   /** The candidate's name in an election; "" for plain locks. */
   readonly as: string;
@@ -28,7 +28,7 @@ export interface LockState {
 /** How long a waiter has to take over a lock that the previous holder handed to it. */
 const TURN_MS = 1_000;
 
-/** Stands for a non-lock value found under a lock's key. The lock is held until that value is deleted. */
+/** Stands for a non-lock value under a lock's key. The lock cannot be acquired while that value exists. */
 export const FOREIGN: LockState = Object.freeze({
   holder: "",
   leaseMs: Number.POSITIVE_INFINITY,
@@ -50,7 +50,7 @@ export function goneAfterMs({ leaseMs }: LockState): number {
   return leaseMs * WATCH_FACTOR + WATCH_MS;
 }
 
-/** Whether the lock looks abandoned: its last renewal is more than a lease in the past or the future. */
+/** Whether the last renewal is over a lease old, or (after a clock error) over a lease in the future. */
 export function seemsAbandoned(state: LockState, wallMs: number): boolean {
   return Math.abs(wallMs - state.beatAt) >= goneAfterMs(state);
 }
@@ -66,7 +66,7 @@ export function isLockState(value: unknown): value is LockState {
   );
 }
 
-/** Returns the state that hands the lock to the first listed waiter; `undefined` if none is listed. */
+/** Returns the state that hands the lock to the first ID in `waiting`; `undefined` if there is none. */
 export function released({ waiting }: LockState, wallMs: number): LockState | undefined {
   const [next, ...others] = waiting;
   if (next === undefined) return undefined;

@@ -91,7 +91,7 @@ export class Lock {
   #ended: AbortController | undefined;
   #released: Promise<void> | undefined;
 
-  /** Use `Cache.lock`. */
+  /** Do not call this constructor; use `Cache.lock`. */
   constructor(name: string, call: LockCall) {
     this.name = name;
     this.token = call.machine.token;

@@ -14,7 +14,7 @@ import { Lock, LockCall, type SendLockRequest } from "./lock.ts";
 import type { LockMachine, LockParameters } from "./lock-machine.ts";
 import { lockRequestSender } from "./lock-requests.ts";
 
-/** A lock waiter's arrival time comes from the local clock, unless that clock is off by this much. */
+/** A waiter's arrival time is local time, or cluster time if the two differ by more than this. */
 const CLOCK_ERROR_MS_MAX = 50;
 
 export interface LockPlan extends Pick<LockParameters, "leaseMs" | "waitMs" | "as"> {
@@ -67,7 +67,7 @@ export class Locks {
     });
   }
 
-  /** Starts the lock call after earlier callers in this process got the same lock, or after `waitMs`. */
+  /** Starts the call once no earlier caller in this process is waiting for the lock, or after `waitMs`. */
   #startInTurn(call: LockCall, { key, waitMs }: LockPlan): void {
     const ticket = this.#queues.join([key]);
     const timer = waitMs < TIMER_MS_MAX ? setTimeout(() => call.start(), waitMs) : undefined;

@@ -3,7 +3,7 @@
 
 import type { FollowReply } from "../../core/messages/replies.ts";
 
-/** A node whose list of changed keys this client has been polling without missing any change. */
+/** A node whose change log this client has been polling, without missing any change. */
 export interface Source {
   /** The time up to which this node has reported all changes to its keys. */
   currentMs: number;

@@ -41,8 +41,8 @@ export class InvalidationPoller {
   #usedMs = 0;
 
   /**
-   * @param staleMs The near cache's maximum staleness. Nodes are polled four times in that period, because a
-   * node may itself learn of a change up to a quarter of a second late.
+   * @param staleMs The near cache's maximum staleness. Nodes are polled four times in that period. This
+   * leaves a margin, because a node's own data may be up to a quarter of a second behind.
    */
   constructor(staleMs: number, ports: InvalidationPollerPorts) {
     this.#ports = ports;

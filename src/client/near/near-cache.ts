@@ -4,9 +4,9 @@
 // longer only if its node confirms that it is unchanged (`change-log-cursors.ts`). If a node or a connection
 // fails, the confirmations stop and the entries expire, so the bound still holds.
 //
-// Monotonic reads and read-your-writes: a key is not served while this client writes it. Overlapping calls on
-// one key may run in any order. So a read's result is cached only if no other call on the key ended during
-// the read, or if its version is at least the cached one.
+// Monotonic reads and read-your-writes: a key is not served while this client writes it. If another call on
+// the key ended during a read, the read's result may be older than what that call saw or wrote. Such a result
+// is cached only if it replaces an entry of the same or an older version.
 //
 // Scan resistance: once half full, the cache admits a key only on its second read.
 
@@ -34,7 +34,7 @@ const USED_MS = 100;
 const REPORT_MS = 1_000;
 /** The most keys in one usage report. Further keys are reported when they are next served. */
 const USED_KEYS_MAX = 16_384;
-/** The size of the table of keys read before. Once half full, the near cache stores only those keys. */
+/** How many key hashes are remembered, so that a half-full near cache can recognise a key's second read. */
 const SEEN_MAX = 65_536;
 /** The most keys whose last read or write time is tracked. At the limit, the older half is dropped. */
 const CALLED_MAX = 10_000;
@@ -133,7 +133,7 @@ export class NearCache {
     return wasUsed;
   }
 
-  /** Returns and resets the keys served from the near cache, grouped by the node to report their use to. */
+  /** Returns the keys served since the last call, by node. Each node is told, so it does not evict them. */
   takeUsed(): ReadonlyMap<string, PackedKeys> {
     const byAddress = new Map<string, PackedKeys>();
     for (const key of this.#used) {
@@ -161,7 +161,7 @@ export class NearCache {
     if (entry === undefined) return undefined;
     if (entry.value !== undefined) return copyOf(entry.value);
     const value = decode(entry.format, bytesOf(entry));
-    // Keep the decoded value for later reads. A string that equals the stored form reuses it, to save memory.
+    // Keep the decoded value for later reads. If it equals `content`, share that string to save memory.
     if (isPlainTree(value)) entry.value = value === entry.content ? entry.content : copyOf(value);
     return value;
   }
@@ -174,13 +174,14 @@ export class NearCache {
     const currentMs = source === undefined ? begunMs : Math.max(begunMs, source.currentMs);
     const isOver = endsMs !== undefined && nowMs >= endsMs;
     if (isOver || nowMs - currentMs >= this.#options.staleMs) {
-      // Delete the entry unless it is only too old to serve and a poll of its node may still revalidate it.
+      // Keep a stale entry if its node is polled, because the next poll may confirm it. An ended TTL is
+      // final.
       if (isOver || source === undefined) this.#entries.delete(key);
       return undefined;
     }
     if (nowMs - entry.usedMs > USED_MS) {
-      // Note the key as used, so that its node can be told not to evict it. This is unnecessary if the node
-      // is not polled for changes, because the entry then soon expires here and is read from the node again.
+      // The node does not see near cache hits and might evict the key as unused, so note the key for a
+      // report. An entry whose node is not polled needs no report: the key is soon read from the node again.
       const isNewPeriod = Math.floor(nowMs / REPORT_MS) !== Math.floor(entry.usedMs / REPORT_MS);
       if (isNewPeriod && source !== undefined && this.#used.size < USED_KEYS_MAX) this.#used.add(key);
       entry.usedMs = Math.floor(nowMs);
@@ -210,7 +211,7 @@ export class NearCache {
         const keys = change.type === "commit" ? change.items.map((item) => item.key) : [key];
         return keys.reduce((outer, each) => this.#writing(each, outer), waiter);
       }
-      // Treat a `getOrSet` request like a write, so that a concurrent read cannot cache an older value.
+      // A `claim` (from `getOrSet`) may see a newer value than the cached one, so treat it like a write.
       case "claim":
         return this.#writing(request.key, waiter);
       case "clear":
@@ -290,7 +291,7 @@ export class NearCache {
     return follow(waiter, () => this.#ended(key, -1));
   }
 
-  /** Updates the key's last-activity time, and adds `writes` to its count of writes in flight. */
+  /** Records that a read of the key ended (`writes` is 0), or that a write began (1) or ended (-1). */
   #ended(key: string, writes: -1 | 0 | 1): void {
     const called = this.#called.get(key) ?? { writes: 0, endedMs: 0 };
     called.writes += writes;
