@@ -62,7 +62,7 @@ export type CallRequest =
       readonly isAlone: boolean;
     }
   | { readonly kind: "clear"; readonly slots: readonly Slot[] }
-  /** This and later request kinds (`core/messages/requests.ts`) may be unsupported by older nodes. */
+  /** Older nodes may not support this request kind or those below it (`core/messages/requests.ts`). */
   | ({ readonly kind: "claim" } & Pick<ClaimRequest, "key" | "isEarly" | "waitMs">)
   | Omit<QueueRequest, "id" | "notAfter">
   | Omit<InvalidateUpToRequest, "id" | "notAfter">
@@ -94,7 +94,7 @@ export type CallReply =
   | AwaitReply
   | Claimed;
 
-/** The reply to a request for a key's value or the right to load it, with the answering node's address. */
+/** The reply to a `claim` (get a key, or else the right to load it), plus the answering node's address. */
 export interface Claimed extends ClaimReply {
   readonly address: string;
 }

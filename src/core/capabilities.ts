@@ -1,8 +1,8 @@
 // Capability negotiation for rolling upgrades: the feature names that both sides exchange in the handshake.
 //
 // A node or client sends nothing that the other side does not support. A cluster-wide feature stays off until
-// every ring member has the capability, and goes off again if an earlier build returns. `ClusterView.lacking`
-// names the members that block it.
+// every ring member has the capability, and goes off again if a node rejoins with an older release.
+// `ClusterView.lacking` names the members that block a feature.
 
 /** The node supports load leases (stampede protection), entry metadata and invalidation by tag. */
 export const LOADS = "loads";
@@ -22,7 +22,7 @@ export const FOLLOW = "follow";
 /** Capability: the node tells its peers which Ringhold release it runs. */
 export const ABOUT = "about";
 
-/** Capability: the node tells 0.2.0 clients when a lock is free, and can return the version of a `set`. */
+/** Capability: the node can return the version of a `set`, and serves the lock waits of 0.2.0 clients. */
 export const TURNS = "turns";
 
 /** The node accepts unconditional writes sent by a client to each replica (`write/fast-path-handler.ts`). */
@@ -46,7 +46,7 @@ export const SAFETY = "safety";
 /** The node keeps wait queues for distributed locks (`locks/lock-queues.ts`). */
 export const LOCK_QUEUES = "lock-queues";
 
-/** Capability: a client may choose an invalidation's version, so that a retry spares newer entries. */
+/** The node can invalidate only up to a given version, so that a retry spares entries written since. */
 export const INVALIDATE_UP_TO = "invalidate-up-to";
 
 /**
@@ -56,7 +56,8 @@ export const INVALIDATE_UP_TO = "invalidate-up-to";
 export const RECOVERY = "recovery";
 
 /**
- * The node keeps the Redis server's numbered databases and long keys apart (`base/redis-key-encoding.ts`).
+ * The node supports Redis databases 1 to 15 and very long Redis keys. Both are stored under specially encoded
+ * keys (`base/redis-key-encoding.ts`).
  */
 export const DATABASES = "databases";
 

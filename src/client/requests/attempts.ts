@@ -8,9 +8,9 @@
 // 1. The attempts of one write share an operation ID and are numbered. Each carries a deadline (`notAfter`)
 //    no later than its timeout, so an attempt that sat in a paused node cannot start after the client has
 //    retried.
-// 2. Backpressure: no link has more attempts in flight than its window (congestion-window.ts), though it
-//    always takes one. Further calls wait in the link's queue. Long polls (lock and load waits) are not
-//    counted, or they would block calls that the node could answer immediately. The node bounds them.
+// 2. Backpressure: no link has more attempts in flight than its window (congestion-window.ts). An idle link
+//    accepts an attempt of any size. Further calls wait in the link's queue. Long polls (lock and load waits)
+//    are not counted, or they would block calls that the node could answer at once. Nodes limit long polls.
 
 import type { IdTable } from "../../base/id-table.ts";
 import type { Alarms } from "../../base/timer-wheel.ts";
@@ -34,8 +34,8 @@ import type { Router } from "./router.ts";
 
 /**
  * The bounds of the delay before a hedged read, which sends a slow read to a second replica as well (Dean and
- * Barroso, "The tail at scale", 2013). The delay is the typical node's tail latency. Only reads that any
- * replica may answer are hedged, and at most one in twenty (`HEDGES`).
+ * Barroso, "The tail at scale", 2013). The delay is the median of the connected nodes' tail latencies. Only
+ * reads that any replica may answer are hedged, and at most one in twenty (`HEDGES`).
  */
 const HEDGE_MS_MIN = 2;
 const HEDGE_MS_MAX = 50;
@@ -64,7 +64,7 @@ export interface ReadTimes {
   readonly deadlineMs: number;
 }
 
-/** The parameters that all reads of one batch share, whichever nodes they go to. */
+/** The parameters that all reads of one `gets` input share, whichever nodes they go to. */
 export interface ReadsInCommon {
   readonly get: GetOptions;
   /** Which replicas may answer the reads, according to their options and the cluster's default. */
@@ -171,7 +171,7 @@ export class Attempts {
     this.#parts.alarms.set(call, Math.min(untilMs, hedgeAtMs, call.deadlineMs));
   }
 
-  /** When a read sent now, if still unanswered, is also sent to a second replica (a hedged read). */
+  /** Returns the time at which to hedge a read sent now, that is, to send it to a second replica too. */
   #hedgeAtMs(read: ReadScope | undefined, nowMs: number): number {
     if (read !== "any") return Number.POSITIVE_INFINITY;
     return nowMs + Math.min(HEDGE_MS_MAX, Math.max(HEDGE_MS_MIN, this.#parts.links.usualLatencyMs));
@@ -253,7 +253,7 @@ export class Attempts {
     return true;
   }
 
-  /** Cancels those of the calls that are reads in a batch. */
+  /** Cancels the batched reads among `callIds`. Ignores other calls. */
   cancelReads(callIds: ReadonlySet<number>, now: Now, out: ClientEffect[]): void {
     for (const [group, id] of this.#openReads(callIds)) {
       this.#take(group, group.indexOf(id));
@@ -271,7 +271,7 @@ export class Attempts {
     this.roomOn(link, now, out);
   }
 
-  /** Frees an attempt's share of the window and starts queued calls. */
+  /** Frees an attempt's share of the link's congestion window, and starts queued calls. */
   #release(id: number, link: NodeLink, bytes: number, now: Now, out: ClientEffect[]): void {
     this.#table.delete(id);
     link.release(bytes);

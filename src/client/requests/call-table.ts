@@ -132,7 +132,8 @@ export class Calls {
     if (call.attemptCount > 0) return false;
     const { id: callId, request, deadlineMs, neverShed } = call;
     const input = { kind: "call", callId, request, deadlineMs, neverShed } as const;
-    // Assign a new sequence number, because replicas need them to increase and this call was overtaken.
+    // Assign a new sequence number. Replicas need increasing numbers, and newer writes may have been sent
+    // while this one was queued.
     if (!this.direct.send(input, this.#opSeq + 1, now, out)) return false;
     this.#opSeq++;
     this.retryPolicy.finish(call, now, out);

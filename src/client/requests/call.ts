@@ -50,7 +50,7 @@ export class Call implements Alarmed, QueuedCall {
   readonly startMs: number;
   /** Changes only when the caller extends the deadline. */
   deadlineMs: number;
-  /** The hash slot used to route the call: that of its key, or the first one in its list of slots. */
+  /** The hash slot used to route the call: the slot of `request.key`, or the first of `request.slots`. */
   readonly slot: Slot;
   /** The address of the only node that may handle this call; "" if any node may. */
   readonly target: string;
@@ -73,7 +73,7 @@ export class Call implements Alarmed, QueuedCall {
   #others: Attempt[] | undefined;
   /** The link in whose queue the call waits. */
   queuedOn: NodeLink | undefined;
-  /** The call's list and neighbours in a link's queue, an intrusive linked list (call-queue.ts). */
+  /** The linked list that holds the call in a link's queue (call-queue.ts), and the call's neighbours. */
   queueList: List | undefined;
   queueBefore: QueuedCall | undefined;
   queueAfter: QueuedCall | undefined;

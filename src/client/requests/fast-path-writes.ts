@@ -1,11 +1,11 @@
 // Fast path for plain sets (direct writes): the client assigns the version, sends the write to all replicas
 // of the key at once, and counts their acks. This takes one round trip instead of a coordinator's two.
 //
-//   sent to all --> a quorum with the first replica acks: acknowledged --> the last replica acks: done
+//   sent to all --> a quorum (including the first replica) acks: success --> all have acked: done
 //              \--> anything else: retry the same operation through a coordinator
 //
-// Used only while all replicas are connected, healthy and support it, the first is no slower than the others,
-// and the value is small enough that sending three copies costs less than the extra hop.
+// All replicas must be connected, be healthy and support the fast path. The key's first replica must be no
+// slower than the others. The value must be so small that three copies cost less than the extra hop.
 // `core/write/fast-path-handler.ts` has the checks that replicas make.
 //
 // The fast path stays in use under overload, because going through a coordinator would cost the nodes more.
@@ -17,8 +17,8 @@
 //    asking the others.
 // 2. Acks are accepted only within {@link ANSWERED_MS_MAX} of sending. A replica that restarts in between
 //    stays out of quorums for longer than that (`core/replica/paxos-promises.ts`).
-// 3. A write that a replica may have missed is reported to a replica that has it. Replicas remember every
-//    write that this client has not confirmed, so it is also repaired if the client dies first.
+// 3. If a replica may have missed a write, the client tells a replica that has the write. Replicas track each
+//    write until the client reports it as finished, so they can also repair it if the client dies first.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { IdTable } from "../../base/id-table.ts";
@@ -46,7 +46,7 @@ const COPIES_MAX = 3;
 const ANSWERED_MS_MAX = 500;
 /** A write with a TTL takes the fast path only if the client knows the cluster's clock this precisely. */
 const CLOCK_ERROR_MS_MAX = 20;
-/** How often the client tells replicas which fast-path writes have finished, so they can forget them. */
+/** How often the client reports finished fast-path writes, so that replicas can stop tracking them. */
 const CONFIRM_MS = 250;
 const CONFIRM_SETS_MAX = 1_024;
 /** The most under-replicated writes that the wire format allows in one `confirm` message. */
@@ -143,7 +143,7 @@ export interface DirectSetsParts {
   handOver(set: DirectSet, reason: FallbackReason, now: Now, out: ClientEffect[]): void;
 }
 
-/** Sends writes straight to all replicas, counts their acks, and tells the replicas which have finished. */
+/** Sends writes straight to all replicas, counts the acks, and reports finished writes to the replicas. */
 export class DirectSets {
   readonly #parts: DirectSetsParts;
   readonly #origin: number;
@@ -307,7 +307,7 @@ export class DirectSets {
     return found instanceof DirectSet && (found.waiting & bitOf(found, link)) !== 0 ? found : undefined;
   }
 
-  /** Stops waiting for acks on a lost link. The replica may or may not have stored those writes. */
+  /** Stops waiting for acks on a lost link. An unacknowledged write may or may not have been stored. */
   linkDown(link: NodeLink, now: Now, out: ClientEffect[]): void {
     this.#time.forget(link.address);
     this.#lacking.delete(link);
@@ -339,7 +339,8 @@ export class DirectSets {
       const result = { kind: "written", id: set.id, outcome: true } as const;
       out.push({ kind: "settle", callId: set.input.callId, result, address: set.links[0]!.address });
     } else if ((possible & FIRST) === 0 || countOf(possible) < majorityOf(set.links.length)) {
-      // If all replicas will reject the write, await every reply, so the error can say that none stored it.
+      // After a rejection that every replica will repeat, await all replies. The caller's error can then say
+      // that no replica stored the write.
       if (set.isDenied && set.waiting !== 0) return;
       this.#settle(set);
       this.#parts.handOver(set, reason, now, out);
@@ -357,8 +358,8 @@ export class DirectSets {
     if (2 * ++this.#finishedCount > this.#sets.length) this.#dropFinished();
     if (set.stored === set.all) return;
     const isDone = this.#hasQuorum(set);
-    // Some replica may lack the write, so ask the replicas that may have it to copy it. If a quorum has
-    // acknowledged it, asking one of them is enough.
+    // Some replica may lack the write. Ask each replica that may have stored the write to send it to the
+    // others. If a quorum has acknowledged the write, asking one replica of that quorum is enough.
     const holding = isDone ? set.stored : set.all & ~set.refused;
     for (const link of set.links) {
       const lacking = (holding & bitOf(set, link)) === 0 ? undefined : this.#lacking.get(link);
@@ -367,7 +368,7 @@ export class DirectSets {
     }
   }
 
-  /** Removes finished writes from the list. Done promptly, because long-lived ones slow down V8's GC. */
+  /** Removes finished writes from `#sets`. Done promptly, because long-lived objects slow down V8's GC. */
   #dropFinished(): void {
     this.#sets = this.#sets.filter((set) => !set.isOver);
     this.#finishedCount = 0;

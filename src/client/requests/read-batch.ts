@@ -1,10 +1,10 @@
-// A batch of reads sent to one node together, with shared bookkeeping for their first attempts.
+// A batch (or group) of reads sent to one node together, with shared bookkeeping for their first attempts.
 //
 // Nearly every read is answered promptly by the first node asked. So each read stores only its key and IDs,
 // and shares the connection, the timestamps and the timer with its batch. A read that is rejected, loses its
 // connection or times out leaves the batch and becomes an ordinary call, which `retry-policy.ts` retries.
 //
-// Invariant: a read is pending in exactly one group, or is a separate call, or has ended.
+// Invariant: a read is pending in exactly one batch, or is a separate call, or has ended.
 
 import type { Alarmed } from "../../base/timer-wheel.ts";
 import type { NodeLink } from "../connections/node-link.ts";

@@ -1,7 +1,7 @@
 // Read-your-writes for `readFrom: "nearest"`: remembers which keys this client has written recently.
 //
-// A write is acknowledged before it has reached every replica, so the nearest replica may lack it. While this
-// client writes a key, and for one second afterwards, it therefore reads the key from its first replica.
+// A write is acknowledged before it has reached every replica, so the nearest replica may lack it. So the
+// client reads a key from the key's first replica while writing that key, and for one second afterwards.
 // After that second, the other replicas either have the write or know that they are behind.
 //
 // Keys are tracked by hash in a fixed-size table. A collision only makes a read skip the nearest replica.
@@ -13,7 +13,7 @@ import type { CallRequest } from "../state-machine-types.ts";
 export const RECENT_WRITE_MS = 1_000;
 
 const GROUPS = 8_192;
-/** The index of the extra table entry that tracks calls that can change any key, such as `clear`. */
+/** The last index in `Table`, after the slot groups. Tracks calls that can change any key, like `clear`. */
 const ALL_KEYS = GROUPS;
 
 /** For each group of hash slots: the number of writes in flight, and until when a write counts as recent. */
@@ -27,7 +27,7 @@ export class RecentWrites {
   /** For each write in flight, by call ID: the groups of hash slots that its keys belong to. */
   readonly #inFlight = new NumberMap<readonly number[]>();
   #table: Table | undefined;
-  /** Writes are tracked per key only after the first lookup. This is the last deadline of earlier writes. */
+  /** The latest deadline of the writes that started before `#table` was created. Their keys are unknown. */
   #untrackedUntilMs = Number.NEGATIVE_INFINITY;
 
   get hasWritesInFlight(): boolean {
@@ -58,7 +58,10 @@ export class RecentWrites {
     this.#inFlight.set(callId, groups);
   }
 
-  /** Records that a call's deadline was extended. That matters for writes whose keys are not tracked. */
+  /**
+   * Records a call's new deadline. The call may be a write from before per-key tracking started. While such a
+   * write may be running, all keys count as recent.
+   */
   extended(deadlineMs: number, nowMs: number): void {
     if (nowMs > this.#untrackedUntilMs) return;
     this.#untrackedUntilMs = Math.max(this.#untrackedUntilMs, deadlineMs);

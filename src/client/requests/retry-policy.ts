@@ -1,9 +1,9 @@
 // Retry and failover policy: which node a call tries next, and when the call ends.
 //
-// A call goes to the first reachable replica of its key's slot. When the attempt times out, its link breaks,
-// or the node replies that another may succeed, the call fails over to the next candidate (router.ts). When
-// all have been tried, a new round begins after a short backoff, until the deadline. The first successful
-// reply to any attempt settles the call.
+// A call goes to the first reachable replica of its key's slot. It fails over to the next candidate node
+// (router.ts) after a timeout, a broken link, or an error that another node might not return. When all
+// candidates have been tried, a new round begins after a short backoff, until the deadline. The first
+// successful reply to any attempt settles the call.
 //
 // Invariants:
 // 1. Every call is settled exactly once, at its deadline at the latest, unless it was cancelled.
@@ -56,7 +56,7 @@ export class RetryPolicy {
   readonly #outage: Outage;
   /** The calls that wait for a link to come up. */
   readonly #waiting = new Set<Call>();
-  /** How much of the latency of the replies being handled may be event-loop lag in this process. */
+  /** How much of the last received frame's latency may be event-loop lag in this process. */
   #ownMs = 0;
   /** When this process last resumed from a stall. */
   #stalledMs = Number.NEGATIVE_INFINITY;
@@ -88,7 +88,7 @@ export class RetryPolicy {
     }
   }
 
-  /** Sends the call's next attempt, or makes it wait for a link, for room on one, or for a backoff. */
+  /** Sends the call's next attempt. The call may first have to wait for a link, in a queue, or in backoff. */
   #attempt(call: Call, now: Now, out: ClientEffect[]): void {
     this.#waiting.delete(call);
     call.current = undefined;
@@ -171,8 +171,9 @@ export class RetryPolicy {
   }
 
   /**
-   * Sends a hedged read to a second replica and leaves the first attempt in flight. Records the first node's
-   * delay now, because its reply may never be sampled.
+   * Sends a hedged read to a second replica and leaves the first attempt in flight. Records the time waited
+   * so far as the first node's latency, because that node's reply is ignored if the second replica answers
+   * first.
    */
   #hedge(call: Call, now: Now, out: ClientEffect[]): void {
     if (call.current !== undefined) call.current.link.meanLatency.sample(now.monoMs - call.current.sentMs);
@@ -232,7 +233,7 @@ export class RetryPolicy {
 
   #nextRound(call: Call, now: Now, out: ClientEffect[]): void {
     call.beginRound();
-    // Another pass over the nodes takes a retry token only if it really resends a request.
+    // A new round costs retry budget only if the last round sent a request and a node is available now.
     const hasCost =
       call.attemptCount > call.attemptsBefore && this.#parts.router.pick(call, now.monoMs) !== undefined;
     if (hasCost && !call.isPaid && !this.#parts.budget.take(now.monoMs)) {
@@ -429,7 +430,7 @@ function isFaultOfNode({ call, number }: Attempt): boolean {
   return number === 1 && !isConditionalWrite(call.request);
 }
 
-/** Gives back the right to load a key if it arrives after its call ended, so that others can load it. */
+/** Releases a load lease (the right to load a key) that a node granted after the call had ended. */
 function releaseLateLease({ address }: NodeLink, message: ClientReply, out: ClientEffect[]): void {
   if (message.kind !== "claimed" || message.status !== "yours") return;
   const { key, version } = message;

@@ -88,8 +88,8 @@ export class Router {
   }
 
   /**
-   * Whether the call skips the key's first connected replica by using `chosen`. The router does that when
-   * that replica is slow, silent or reported unhealthy.
+   * Whether `chosen` differs from the key's first connected replica. The router skips that replica if it is
+   * slow, silent or reported unhealthy.
    */
   bypassesReplica(call: Call, chosen: NodeLink): boolean {
     for (const id of this.#view.preferenceList(call.slot)) {
@@ -122,7 +122,7 @@ export class Router {
     return member === undefined ? undefined : this.#links.reach(member.address, nowMs);
   }
 
-  /** The better of two random healthy replicas that the call has not tried; `undefined` for none. */
+  /** Draws two healthy, untried replicas at random, and returns the one with the shorter expected wait. */
   #betterOfTwo(list: readonly MemberId[], nowMs: number, call?: Call): NodeLink | undefined {
     const links: NodeLink[] = [];
     for (const id of list) {

@@ -21,7 +21,7 @@ import {
 import type { Decode } from "../values/value-codec.ts";
 
 export interface TransactionPorts {
-  /** The full key, with the view's prefix. @throws {CacheError} ERR_INVALID_ARGUMENT */
+  /** The key with the client's key prefix, if any. @throws {CacheError} ERR_INVALID_ARGUMENT */
   nameOf(key: string): string;
   /** A quorum read of the key, with its version. */
   read(name: string): Promise<GetReply>;

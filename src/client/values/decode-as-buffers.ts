@@ -8,7 +8,7 @@ export function decodeWithBuffers(format: ValueFormat, bytes: Uint8Array): unkno
   return withBuffers(decodeValue(format, bytes));
 }
 
-/** Replaces each Uint8Array with a Buffer, partly in place. Decoding has already limited the depth. */
+/** Replaces each Uint8Array with a Buffer. May modify `value`. Decoding has already limited the depth. */
 function withBuffers(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (value instanceof Uint8Array) return Buffer.from(value.buffer, value.byteOffset, value.length);

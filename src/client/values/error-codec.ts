@@ -66,7 +66,7 @@ export function unpackError(packed: unknown): Error {
   return error;
 }
 
-/** Returns the name of the error's built-in class. Compares names, as `instanceof` fails across contexts. */
+/** Returns the name of the error's built-in class. `instanceof` would miss errors from a `vm` context. */
 function classNameOf(error: Error): string {
   let prototype: { readonly constructor?: { readonly name?: unknown } } | null = Object.getPrototypeOf(error);
   for (; prototype !== null; prototype = Object.getPrototypeOf(prototype)) {

@@ -1,13 +1,12 @@
 // Validates and decodes plain data (see `fast-msgpack-encoder.ts`) in one pass, with or without records. The
 // bytes are untrusted: any client of the cache may have stored them.
 //
-// 1. Without records, a value that the reader returns equals that of the general path
-//    (`full-msgpack-codec.ts`).
-// 2. The reader reports no errors. It returns `NOT_PLAIN` for other types and for invalid bytes.
+// 1. Without records, this decoder returns the same values as the general one (`full-msgpack-codec.ts`).
+// 2. This decoder reports no errors. It returns `NOT_PLAIN` for other types and for invalid bytes.
 // 3. Work and memory are linear in the number of bytes: every value takes at least one byte, and arrays are
 //    allocated from a budget of one item per byte. Recursion ends at `VALUE_DEPTH_MAX`.
-// 4. Stored names are only used as property keys, and never `__proto__`. msgpackr reads records by compiling
-//    a function from their names, which is why it is not used for them.
+// 4. Stored property names are used only as keys, and `__proto__` is refused. Records are never passed to
+//    msgpackr, because msgpackr would compile a function from their untrusted property names.
 
 import {
   DEFINITION,
@@ -22,9 +21,9 @@ import { VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./validate-value.ts";
 
 export const NOT_PLAIN = Symbol("not plain");
 
-/** ASCII strings up to this size are sliced from a pre-decoded chunk, which is faster than decoding each. */
+/** ASCII strings up to this size are sliced from the string `#window`. That is faster than decoding each. */
 const SHORT_BYTES = 128;
-/** How many bytes are decoded at once to slice strings from. Small, as a slice keeps them all in memory. */
+/** How many input bytes `#window` holds. Small, because a slice keeps the whole window in memory. */
 const WINDOW_BYTES = 4_096;
 /** The size of the cache of property names, a power of two. A collision overwrites. */
 const NAMES_MAX = 1_024;
@@ -144,7 +143,10 @@ export class PlainReader {
     return object;
   }
 
-  /** Reads a one-byte msgpack extension: `undefined`, or an object that defines a list of property names. */
+  /**
+   * Reads a msgpack fixext 1. It encodes the value `undefined`, or starts an object that defines a list of
+   * property names.
+   */
   #shortExtension(depth: number): unknown {
     const type = this.#unsigned(1);
     const id = this.#unsigned(1);

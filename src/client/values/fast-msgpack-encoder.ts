@@ -217,7 +217,7 @@ export class PlainWriter {
 
 type Properties = Readonly<Record<string, unknown>>;
 
-/** Returns the existing or next free ID for this list of property names; `undefined` if not allowed. */
+/** Returns the ID for this list of property names; `undefined` if the object must be a msgpack map. */
 function findStructure(
   structures: readonly (readonly string[])[],
   names: readonly string[],

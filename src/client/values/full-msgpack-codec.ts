@@ -2,8 +2,8 @@
 // general path. `fast-msgpack-encoder.ts` and `fast-msgpack-decoder.ts` handle plain data in one pass, with
 // the same results.
 //
-// A Map (plain objects are msgpack maps), -0 and a string that begins with a byte order mark are encoded as
-// msgpack extensions. Only values that need an extension are rebuilt before they are packed.
+// A Map is encoded as a msgpack extension, because msgpack maps decode as plain objects. Extensions also
+// preserve -0 and a string's leading byte order mark. A value is copied first only if it needs conversion.
 
 import { addExtension, Packr, Unpackr } from "msgpackr";
 import { CacheError } from "../../base/errors.ts";
@@ -32,8 +32,8 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 // Registers the msgpack extensions; `validate-msgpack.ts` must list the same types. Registration is global to
-// the process but harmless. Only this file encodes these classes, and Ringhold's other decoders reject all
-// extensions. Errors and typed arrays keep msgpackr's own format, so other users of msgpackr are unaffected.
+// the process, but does not disturb other users of msgpackr: the `Packed` classes are private to this file,
+// and errors and typed arrays keep msgpackr's own format. Ringhold's other decoders reject all extensions.
 addExtension({ Class: PackedMap, type: 0x6d, write: subjectOf, read: unpackMap });
 addExtension({ Class: PackedError, type: 0x65, write: subjectOf, read: unpackError });
 addExtension({
@@ -61,7 +61,8 @@ const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true, copyBuffer
 /**
  * Encodes a value as msgpack. Errors from its getters, proxies or `toJSON` become ERR_INVALID_ARGUMENT.
  *
- * @param packCopy An encoder to try before msgpackr. It gets a copy with class instances made plain objects.
+ * @param packCopy An encoder to try before msgpackr. It gets a copy of `value` in which plain objects
+ * replace class instances.
  * @throws {CacheError} as `checkValue` does
  */
 export function packGeneral(

@@ -2,7 +2,7 @@
 // share one list of those names, called a structure. Apart from the marker, these are msgpackr's records.
 //
 //   d4 52 01, then the value    the marker: extension "R", with the version of this format
-//   d4 72 ID, names, values     defines the next structure, and is its first object; names is an array
+//   d4 72 ID, names, values     an object that also defines the next structure; names is an array
 //   ID, values                  a further object of that structure
 //
 // IDs count from 0x40. In plain msgpack those bytes are the integers 64 to 127, which are therefore written
@@ -16,9 +16,9 @@ export const FIRST_ID = 0x40;
 /** The most distinct lists of property names in one value. Further objects are written as msgpack maps. */
 export const STRUCTURES_MAX = 64;
 /**
- * The longest property name in the record format. An object with a longer one is written as a msgpack map. A
- * name is stored once however many objects use it. Without this limit, a small stored value could therefore
- * expand to terabytes of JSON.
+ * The longest property name in the record format. An object with a longer name is written as a msgpack map. A
+ * record's names are stored once, but JSON repeats them in every object. Without this limit, a small stored
+ * value could expand to terabytes of JSON.
  */
 const NAME_LENGTH_MAX = 64;
 

@@ -1,5 +1,5 @@
-// Encodes typed arrays, DataViews and ArrayBuffers as a type byte followed by their bytes. This is msgpackr's
-// own format, but msgpackr mistakes arrays from another realm (such as a `vm` context) for plain objects.
+// Encodes typed arrays, DataViews and ArrayBuffers in msgpackr's format: a type byte, then their bytes.
+// msgpackr's own encoder is not used, because it mistakes arrays from a `vm` context for plain objects.
 
 const CLASSES = [
   Int8Array,

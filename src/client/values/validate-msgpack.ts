@@ -1,6 +1,6 @@
 // Validates the structure of untrusted msgpack before it is decoded. Any client of the cache may have stored
-// the value, so it must not make the decoder over-allocate, follow pointers, define records, or build more
-// objects than a valid value has. The walk is iterative and reads only headers. Format:
+// the bytes. They must not make msgpackr over-allocate, build more objects than a valid value has, or use its
+// pointer and record extensions. The walk is iterative and reads only headers. Format:
 // https://github.com/msgpack/msgpack/blob/master/spec.md; extension numbers: msgpackr's, and those of
 // `full-msgpack-codec.ts`.
 
@@ -14,7 +14,7 @@ const EXTENSIONS_BEFORE_VALUE = new Set([0x73, 0x65, 0x78, 0x6d]);
 const CONTAINERS_EACH_MAX = 3;
 const DEPTH_MAX = CONTAINERS_EACH_MAX * VALUE_DEPTH_MAX + 2;
 
-/** Returns `undefined` if `bytes` are exactly one value that a client could have packed, else the reason. */
+/** Returns why `bytes` are invalid; `undefined` if they are exactly one value that a client could pack. */
 export function scanValue(bytes: Uint8Array): string | undefined {
   return new Scan(bytes).run();
 }

@@ -51,9 +51,9 @@ export interface ValueNeeds {
 
 /**
  * Checks that a value survives encoding and decoding. Returns `undefined` if msgpackr can encode it as it is,
- * and `ValueNeeds` if it must be rebuilt first (it contains a Map, an error, -0, a string with a byte order
- * mark, an object with `toJSON`, or one from another realm). Unstorable properties of errors, such as the
- * sockets that libraries attach, are omitted.
+ * and `ValueNeeds` if some parts must be converted first. Examples are a Map, an error, -0, a string with a
+ * byte order mark, an object with `toJSON`, and a Date from another `vm` context. Unstorable properties of
+ * errors, such as the sockets that libraries attach, are omitted.
  *
  * @throws {CacheError} ERR_INVALID_ARGUMENT naming the path in the value; ERR_TOO_LARGE for too many objects
  */
@@ -112,7 +112,10 @@ class ValueCheck implements ValueNeeds {
     frames.push({ container: subject, parts, names, required, before: this.#containers, next: 0 });
   }
 
-  /** If the unstorable value is inside an optional property of an Error, omits that and returns true. */
+  /**
+   * After a validation error: if the walk is in an optional property of an Error, omits that property and
+   * returns true.
+   */
   #leaveOut(): boolean {
     const index = this.#frames.findLastIndex(({ next, required }) => next > required);
     const frame = this.#frames[index];

@@ -1,8 +1,8 @@
 // Value serialisation. Strings, bytes and plain numbers are stored as they are, so that other clients and
 // `increment` can read them; everything else is msgpack, which nodes never parse.
 //
-// Plain data, which most values are, is validated and converted in one pass. At the first part that is not
-// plain or not valid, the general path (`full-msgpack-codec.ts`) starts again, and reports any error.
+// Plain data, which most values are, is validated and converted in one pass. If any part is not plain or not
+// valid, the general codec (`full-msgpack-codec.ts`) handles the whole value instead, and reports any error.
 
 import { types } from "node:util";
 import { CacheError } from "../../base/errors.ts";

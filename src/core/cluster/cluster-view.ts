@@ -28,7 +28,7 @@ export interface ClusterView {
   mayBeClearedElsewhere?(slot: Slot): boolean;
   /** Members that will gain the slot in the next ring change. They already receive copies of its writes. */
   newcomers(slot: Slot): readonly MemberId[];
-  /** Whether the member can still come back to this ring. False once it left, was evicted, or is unknown. */
+  /** Whether the member is in the ring, even if it is dead. False if it left, was evicted, or is unknown. */
   isMember(member: MemberId): boolean;
   /** Whether the member has been dead for so long that it is about to be evicted from the ring. */
   isCondemned(member: MemberId): boolean;

@@ -6,8 +6,8 @@
 // its later writes are newer.
 //
 // Clock skew: as in CockroachDB, a node refuses a stamp too far ahead of its wall clock, so that one bad
-// clock cannot drag the others forward. Such a stamp may still be stored, for example by a one-node cluster.
-// Later writes of that key then get a higher stamp, but the clock itself does not advance to it.
+// clock cannot drag the others forward. A node may still hold such a stamp, for example if its own clock was
+// wrong when it ran alone. Later writes of that key get still higher stamps, which do not advance the clock.
 
 import type { Now } from "../state-machine.ts";
 
@@ -30,7 +30,10 @@ export function wallMsOf(stamp: number): number {
  */
 const PLAUSIBLE_SKEWS = 3;
 
-/** The hybrid clock resets after running too far ahead for this long. Skew correction is faster. */
+/**
+ * The hybrid clock resets after being too far ahead of the wall clock for this long. The wait gives this node
+ * time to correct its wall clock, in case that is the wrong one.
+ */
 const IMPLAUSIBLE_MS_MAX = 1_000;
 
 /** A node's hybrid logical clock, which generates the version numbers (stamps) of writes. */

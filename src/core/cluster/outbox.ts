@@ -49,7 +49,7 @@ export class Outbox {
     this.#effects.push({ kind: "reply", client, message });
   }
 
-  /** Sends a reply without counting the call in this node's metrics. Another node counts that call. */
+  /** Sends a reply that this node's metrics do not count. Only the first replica counts a fast-path write. */
   replyUnmetered(client: ClientHandle, message: ClientReply): void {
     this.#effects.push({ kind: "reply", client, message, isPart: true });
   }

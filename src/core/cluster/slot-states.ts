@@ -12,18 +12,18 @@
 //    were in sync, and one of these has the write. So at most N - W in-sync replicas ever lack the write, and
 //    every read quorum includes one that has it.
 // 3. No quorum mixes rings, because a replica refuses client writes sent under a different ring.
-// 4. If the ring changes again before a new replica has copied, its sources stay the same: the members of the
-//    ring before it gained the slot, or of a later one. Example: the slot's replicas are A B C, then A B D,
-//    then A E D. D copies from two of A, B and C, even if the third ring arrives first.
+// 4. If the ring changes again before a new replica has copied, its sources stay the same. They are the
+//    slot's replicas in the last ring without the new replica, or in a later ring. Example: the replicas are
+//    A B C, then A B D, then A E D. D copies from two of A, B and C, even if the third ring arrives first.
 //
 // A restarted node does not know which members held a slot under the earlier ring. During a ring change it
 // therefore waits until the slot's new replicas have copied the slot, and copies from them. This cannot
 // deadlock: the new replicas copy from the earlier ones, and wait only for unreachable members.
 //
-// An in-sync slot is *flagged for anti-entropy* when a member disappears that may hold writes that this node
-// lacks. The slot still takes part in quorums, but this node must not answer its reads alone until it has
-// compared the slot with the other replicas. Only a comparison that starts after the flag was set clears the
-// flag. A slot that is flagged while it is being copied stays flagged afterwards.
+// An in-sync slot is *flagged for anti-entropy* when another of its replicas disappears, because that
+// replica may hold writes that this node lacks. This node still takes part in the slot's quorums, but must
+// not answer reads alone until it has compared the slot with the other replicas. Only a comparison that
+// starts after the flag was set clears the flag. A slot flagged while it is being copied stays flagged.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { Ring } from "../ring/ring.ts";
@@ -45,7 +45,7 @@ export class SlotStates {
   readonly #repairStates = new Uint8Array(SLOT_COUNT);
   /** For an in-sync slot: since when it has been in sync, in monotonic time. */
   readonly #inSyncSinceMs = new Float64Array(SLOT_COUNT).fill(Number.NEGATIVE_INFINITY);
-  /** For each slot lost in the last ring change: since when it had been in sync here. Else Infinity. */
+  /** The former `#inSyncSinceMs` of each slot that this node lost in the last ring change. Else Infinity. */
   readonly #heldSinceMs = new Float64Array(SLOT_COUNT).fill(Number.POSITIVE_INFINITY);
   /** Slots that this node gained in a ring change, as opposed to slots that it refills after a restart. */
   readonly #gained = new Uint8Array(SLOT_COUNT);
@@ -61,8 +61,8 @@ export class SlotStates {
   settledMs = Number.POSITIVE_INFINITY;
 
   /**
-   * Whether a ring change reduced the number of replicas, and anti-entropy has not finished since. Until it
-   * does, this node may lack a write that the departed replica acknowledged.
+   * Whether a ring change reduced the number of replicas, and anti-entropy has not finished since. Until
+   * then, this node may lack a write that a removed replica acknowledged.
    */
   get isShrinking(): boolean {
     return this.#isShrinking;
@@ -108,7 +108,7 @@ export class SlotStates {
    * `sinceMs`. If so, it has taken part in none of the slot's quorums since that time.
    */
   isRefillingSince(slot: Slot, sinceMs: number): boolean {
-    // The value 1 for `sinceMs` means "before this process started", so it must always give false.
+    // A `sinceMs` of 1 means "before this process started". `Math.max` makes the result false in that case.
     return this.isWarming(slot) && !this.isGained(slot) && Math.max(1, this.adoptedMs) < sinceMs;
   }
 
@@ -204,8 +204,8 @@ export class SlotStates {
   }
 
   /**
-   * Marks a fully copied slot as in sync, or clears its anti-entropy flag after a comparison. The flag stays
-   * if it was set again during the comparison.
+   * Call when a copy or an anti-entropy comparison of the slot ends. A copied slot becomes in sync. A
+   * compared slot loses its anti-entropy flag, unless the flag was set again during the comparison.
    */
   settle(slot: Slot, nowMs: number): void {
     if (this.#states[slot] === WARMING) {
@@ -216,7 +216,7 @@ export class SlotStates {
     }
   }
 
-  /** Counts the slot as in sync only from now. Used when this node may not know all its past writes. */
+  /** Counts the slot as in sync only from now. Used when this node may not know all past writes to it. */
   resetInSyncTime(slot: Slot, nowMs: number): void {
     if (this.isInSync(slot)) this.#inSyncSinceMs[slot] = nowMs;
   }
@@ -227,8 +227,8 @@ export class SlotStates {
   }
 
   /**
-   * Schedules anti-entropy for every slot that this node shares with a lost member, because that member may
-   * have acknowledged writes that this node lacks.
+   * Schedules anti-entropy for every slot that this node shares with `member`, which has died, restarted or
+   * become unreachable. That member may have acknowledged writes that this node lacks.
    */
   flagShared(ring: Ring, member: MemberId): void {
     for (const slot of this.where((each) => ring.isReplica(each, member))) this.flagForRepair(slot);

@@ -37,8 +37,8 @@ const KIND_NAMES: Readonly<Record<CollectionKind, string>> = {
 const MALFORMED = refusal("ERR_PROTOCOL", "Malformed write: the members of a collection are invalid");
 
 /**
- * Applies a batch of edits to one hash, set or sorted set, and decodes and encodes it only once. Each edit
- * therefore returns a placeholder instead of the new value. {@link finish} turns it into the real bytes.
+ * Applies a batch of edits to one hash, set or sorted set, which is decoded and encoded only once. Each edit
+ * therefore returns a placeholder as the new value. {@link finish} turns the placeholder into bytes.
  */
 export class BatchEditor {
   readonly #bytesMax: number;

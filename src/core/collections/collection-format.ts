@@ -1,6 +1,6 @@
 // The stored format of hashes, sets and sorted sets. A collection is one value under one key, so replication,
-// snapshots, expiry and eviction treat it as opaque bytes. It is a msgpack extension type that application
-// values never use, and entry metadata may precede it like any other value. Snapshots contain this format.
+// snapshots, expiry and eviction treat it as opaque bytes. The format is a msgpack extension type that
+// application values never use. As with any value, entry metadata may come first. Snapshots use this format.
 //
 //   bytes 0 to 5    0xc9 (ext 32), the length from byte 6 on, 0x43
 //   6               layout: 1

@@ -4,7 +4,7 @@
 //
 // Invariants:
 // 1. A record's ID is its position in `#starts`. IDs are assigned in insertion order and never reused.
-// 2. `#order` holds the IDs of the members by rank: by score in a sorted set, and otherwise ascending.
+// 2. `#order` holds the members' IDs in rank order: by score in a sorted set, and otherwise by ID.
 // 3. Bytes that were written are never overwritten, so members and payloads that were returned stay valid.
 
 import { asciiText } from "../../base/ascii.ts";
@@ -77,7 +77,7 @@ export class Collection {
     return this.#byteLength;
   }
 
-  /** The member at a rank. Like {@link payload}, it may share memory with the opened value. */
+  /** The member at a rank. Like {@link payload}, it may share memory with the value given to `open`. */
   member(rank: number): Uint8Array {
     return this.#reader.member(this.#startOf(rank));
   }
@@ -196,7 +196,7 @@ export class Collection {
     return this.#idCount++;
   }
 
-  /** Appends a record and returns its offset. Moves the data to a larger buffer first if it is full. */
+  /** Appends a record and returns its offset. Grows the buffer first if the record does not fit. */
   #append(record: MemberRecord): number {
     const start = this.#usedBytes;
     const end = start + recordBytes(record);

@@ -15,7 +15,7 @@ const REPORTED_MS = 60_000;
 export interface LargeCollection {
   readonly key: string;
   readonly bytes: number;
-  /** Versions of the key that this node has stored since it began to track the key. */
+  /** How many versions of the key this node has stored since it began to track the key. */
   readonly writesTotal: number;
 }
 

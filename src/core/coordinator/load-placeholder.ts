@@ -1,5 +1,6 @@
-// Load placeholders, for stampede protection (`loading/load-leases.ts`). A missing key has no version to
-// compare against, so the node stores a placeholder first. The loaded value replaces it by compare-and-set.
+// Load placeholders, for stampede protection (`loading/load-leases.ts`). A loaded value is stored by
+// compare-and-set, so that it cannot overwrite a write made during the load. A missing key has no version to
+// compare, so the node first stores a placeholder under the key.
 
 import { slotOfKey } from "../../base/hash.ts";
 import { loadPlaceholder } from "../entry-metadata.ts";
@@ -10,7 +11,7 @@ import { isSameValue } from "../write/no-paxos/retry-deduplication.ts";
 import type { WriteResult } from "../write/write-result.ts";
 import type { WriteRouter } from "./write-router.ts";
 
-/** Lifetime of a load placeholder. The value of a load that takes longer is not stored. */
+/** How long a placeholder stays under a key that a client is loading. A slower load is not stored. */
 const LOAD_MS_MAX = 600_000;
 
 /**

@@ -16,9 +16,9 @@
 //                        for the decision                                       commit-coordinator.ts
 //
 // A write can change paths. An unconditional write that is not `async` moves to Paxos in two cases: its key
-// has Paxos writes in flight here, or it meets a newer version after a replica may have stored it. Any write
-// moves to Paxos when a transaction has prepared its key. If a replica rejects a Paxos write that skipped the
-// prepare phase, the coordinator runs full Paxos.
+// has Paxos writes in flight here, or one replica holds a newer version and another may have stored the
+// write. Any write moves to Paxos when an undecided transaction locks its key. If a replica rejects a Paxos
+// write that skipped the prepare phase, the coordinator runs full Paxos.
 //
 // Any node accepts any key. A replica coordinates; any other node forwards the write, once, to a reachable
 // replica. The first attempt of a conditional write goes to the slot's acting primary, the first reachable
@@ -56,12 +56,12 @@ import { mayBeDone } from "../write/paxos-proposer.ts";
 import { QuorumWrite, type Recheck } from "../write/quorum-write.ts";
 import { failure, type WriteResult } from "../write/write-result.ts";
 
-/** The most keys tracked as having a write with an unknown outcome. Beyond it, all keys are treated so. */
+/** The most keys tracked as uncertain (last write's outcome unknown). With more, all keys are uncertain. */
 const UNCERTAIN_KEYS_MAX = 10_000;
 
 /**
- * After a replica has coordinated a write, other nodes forward writes of that key to it for this long. A
- * client waits longer before it retries, so a retry is never forwarded to a replica that has stalled.
+ * For this long after a replica coordinates a write, other replicas forward writes of that key to it. A
+ * client's attempt timeout is longer than this, so a retry is never forwarded to a stalled coordinator.
  */
 const ACTIVE_WRITER_MS = 100;
 
@@ -82,7 +82,7 @@ export interface WriteRouterParts {
   readonly call: TransactionsParts["call"];
 }
 
-/** Validates writes, forwards or starts them, joins their retries, and sends the replies. */
+/** Validates writes, forwards or starts them, and replies. A retry waits for the attempt in flight. */
 export class WriteRouter {
   readonly #context: TaskContext;
   readonly #requestContext: RequestContext;
@@ -181,7 +181,10 @@ export class WriteRouter {
     return hasOwnMetadata ? this.#requestContext.olderMembers("keep tags and stale values") : undefined;
   }
 
-  /** Rejects a write intent sent by a client, and a commit whose key is not a transaction record. */
+  /**
+   * Rejects two misuses of transactions: a client's write that poses as a prepared (uncommitted) value, and a
+   * commit whose key is not a transaction record.
+   */
   #protocolViolation({ change, key }: WriteRequest, { type }: ReplyTo) {
     const isForged = change.type === "put" && type === "client" && isPrepared(change);
     const isMisplaced = change.type === "commit" && !isRecordKey(key);
@@ -207,8 +210,8 @@ export class WriteRouter {
   }
 
   /**
-   * Returns a replica earlier in the preference list that has just coordinated a write of the key. That
-   * replica should coordinate this write too, because two coordinators would conflict.
+   * Returns the replica that has just coordinated a write of the key, if it precedes this node in the
+   * preference list. That replica should coordinate this write too, because two coordinators would conflict.
    */
   #activeWriter({ key, write }: WriteRequest, slot: Slot, now: Now): MemberId | undefined {
     const { view, store, originOf } = this.#context;
@@ -265,7 +268,7 @@ export class WriteRouter {
     this.run(running, now);
   }
 
-  /** Runs a write on this node, once the quota for pinned entries has admitted it. */
+  /** Runs a write on this node. A write that adds pinned bytes must first pass the pinned-entry quota. */
   run(running: OwnWrite, now: Now): void {
     const { store, quota } = this.#context;
     const { request, slot } = running;
@@ -370,7 +373,7 @@ export class WriteRouter {
       this.#trackUncertain(request.key, result);
       done?.();
     };
-    // Created lazily: an unconditional write needs to read the key only if a replica rejects the write.
+    // `NoPaxosWrite` reads the key. An unconditional write needs one only if a replica rejects the write.
     let noPaxos: NoPaxosWrite | undefined;
     const recheck = (what: Recheck, at: Now) => {
       noPaxos ??= new NoPaxosWrite(this.#context, write);
@@ -391,8 +394,9 @@ export class WriteRouter {
     this.#sendResult(running.replyTo, result);
     const { repeats, slot } = running;
     if (repeats === undefined) return;
-    // Client retries that arrived during this attempt get its result. The exception is an attempt that wrote
-    // nothing: the latest retry then runs, because another node may have applied the write meanwhile.
+    // Client retries that arrived during this attempt get its result. But if this attempt wrote nothing, the
+    // latest retry runs. Another node may have applied the write meanwhile, so "nothing written" may be
+    // wrong.
     const latest = repeats.reduce((a, b) => (b.request.attempt > a.request.attempt ? b : a));
     const isNothingDone =
       result.status === "ok" ? result.outcome === false : result.applied === "no" && !result.elsewhere;
@@ -446,7 +450,10 @@ export class WriteRouter {
   }
 }
 
-/** The error when pinned entries exceed their quota. For a retry, an earlier attempt may have succeeded. */
+/**
+ * The error when pinned entries exceed their quota. A retry reports "maybe": an earlier attempt may have
+ * stored the write.
+ */
 function pinnedFull(member: MemberId, { request }: OwnWrite): WriteResult {
   const message = `Pinned entries fill half of the memory of node ${member}: delete some, or give the nodes more memory`;
   const applied = request.attempt > 1 ? "maybe" : "no";
