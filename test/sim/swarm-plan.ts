@@ -233,9 +233,11 @@ export function runPlan(make: WorldMaker, plan: SwarmPlan): void {
   world.drainWorkloads();
   // Long enough for every active fault to end, and for crashed nodes to restart.
   world.run(9000);
-  // An evicted node rejoins as a new member. That can trigger a recovery from a lost majority, which may
-  // discard entries. The scenario `platform` covers that case. Any other recovery here is a bug.
-  const mayForget = world.eventCounts.has("evicting") && world.eventCounts.has("majorityRecovered");
+    // A new node, or an evicted one that rejoins, can trigger a recovery from a lost majority, which may discard
+  // entries. The scenario `platform` covers that case. A recovery without such a node is a bug.
+  const hasNewNode = world.nodes.size > plan.nodes || world.eventCounts.has("evicting");
+  const mayForget = hasNewNode && world.eventCounts.has("majorityRecovered");
+
   if (mayForget) restoreService(world);
   else finish(world);
 }
