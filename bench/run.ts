@@ -43,7 +43,7 @@ function listBenchmarks(): Benchmark[] {
 }
 
 function firstSentence(source: string): string {
-  const header = source.replaceAll(/\n?^\/\/ ?/gm, " ").replace("Question:", "");
+  const header = source.replaceAll(/\n?^\/\/ ?/gm, " ");
   return /^.*?(?:[.?](?= )|$)/m.exec(header)?.[0].trim() ?? "";
 }
 

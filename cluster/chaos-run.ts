@@ -259,7 +259,7 @@ const KINDS: readonly Kind[] = [
     end: ({ network }, [node]) => network!.narrow(node!, false),
   },
   interrupted("starved", "a quarter of a core for one node", { stopMs: 75, goMs: 25 }),
-  interrupted("pauses", "one node stands still 1 s in 10", { stopMs: 1_000, goMs: 9_000 }),
+  interrupted("pauses", "one node is paused for 1 s in every 10", { stopMs: 1_000, goMs: 9_000 }),
   {
     name: "client-resets",
     title: "links of the clients reset each second",

@@ -121,8 +121,8 @@ export class RegisterStorm {
       history.push({ f: "write", state: value, callMs, returnMs: performance.now() });
     } catch (error) {
       if (this.#failures.length < FAILURES_MAX) this.#failures.push(`${what}: ${describe(error)}`);
-      const isDone = error instanceof CacheError && error.applied === "no";
-      if (what === "read" || isDone) this.#failed++;
+      const isNotApplied = error instanceof CacheError && error.applied === "no";
+      if (what === "read" || isNotApplied) this.#failed++;
       else {
         this.#unknown++;
         history.push({ f: "write", state: value, callMs, returnMs: Number.POSITIVE_INFINITY });

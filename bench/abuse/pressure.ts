@@ -146,7 +146,7 @@ async function peer(): Promise<void> {
       dyingMaxMs: Math.round(dying.times.maxMs),
       withoutP99Ms: without.times.percentileMs(99),
       resumedP99Ms: again.times.percentileMs(99),
-      failed: { ...dying.failed, ...without.failed, ...again.failed },
+      failed: { dying: dying.failed, without: without.failed, resumed: again.failed },
       growthMb: Math.round(growthBytes / MIB),
       safeWithinMs: Math.round(performance.now() - resumedMs),
     });

@@ -8,11 +8,9 @@
 
 import { createRequire } from "node:module";
 import { hasClient } from "../../src/benchmarks/load/clients.ts";
-import {
-  startRedisServers,
-  startRingholdNodes,
-  versionOf,
-} from "../../src/benchmarks/peers/start-servers.ts";
+import { findRedis } from "../../src/benchmarks/peers/find-redis-server.ts";
+
+import { startRedisServers, startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 import { startNode } from "../../src/index.ts";
 import { waitFor } from "../../src/local/wait.ts";
 import { median } from "../lib/median.ts";
@@ -54,7 +52,7 @@ try {
     ["nearest replica", (key) => nearest.get(key)],
   ]);
 
-  if (versionOf("redis-server") !== undefined && hasClient("ioredis")) {
+  if (findRedis() !== undefined && hasClient("ioredis")) {
     const server = await startRedisServers(1);
     stops.push(() => server.stop());
     const { Redis } = createRequire(import.meta.url)("ioredis6") as { Redis: new (url: string) => Ioredis };

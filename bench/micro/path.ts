@@ -154,7 +154,7 @@ class LocalNode {
       self: () => ({ id, generation, genesisId: this.core.genesisId }),
       dial: async (to, path, onLink) => {
         const node = nodes.get(to);
-        if (node === undefined) throw new Error(`nobody at ${to}`);
+        if (node === undefined) throw new Error(`No node at ${to}`);
         await new Promise((resolve) => setImmediate(resolve));
         const ends = [this.handshake(), node.handshake()] as const;
         connectLocally(path, ends, [onLink, (link) => node.peers.accept(link)]);
@@ -236,7 +236,7 @@ export async function openLocalTarget(write: "async" | "quorum" | "all" = "quoru
   });
   const driver = new ClientDriver(options, hashes, async ({ address, onLink }) => {
     const node = nodes.get(address);
-    if (node === undefined) throw new Error(`nobody at ${address}`);
+    if (node === undefined) throw new Error(`No node at ${address}`);
     await new Promise((resolve) => setImmediate(resolve));
     const client = remoteIdentity({
       role: "client",
