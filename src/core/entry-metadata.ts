@@ -15,7 +15,7 @@
 //   19 and 20       length of the header, from byte 0 on
 //   21 to 28        for a loaded value: the key's version when its load began, or 0
 //   29 on           a hash of 4 bytes for each tag; then each tag: its length, its UTF-8; then, to the end of
-//                   the header, the whole key if it is stored shortened; then the value
+//                   the header, the original key if it was too long to be stored as a key; then the value
 //
 // An entry's `expiresAt` is when it may no longer be served at all. It is fresh until `staleMs` before that.
 
@@ -28,7 +28,7 @@ const SINCE_AT = 21;
 const HASHES_AT = 29;
 /** The most tags per value. The limit keeps the metadata header within one memory segment of the store. */
 export const TAGS_MAX = 64;
-/** This many leading bytes of a value hold all its metadata except the tag texts. */
+/** This many leading bytes of a value hold all its metadata except the tag texts and a long key. */
 export const METADATA_BYTES_MAX = HASHES_AT + 4 * TAGS_MAX;
 /** The longest tag, in UTF-8 bytes. */
 export const TAG_BYTES_MAX = 255;
@@ -113,8 +113,8 @@ export function withMetadata(value: Uint8Array, format: ValueFormat, metadata: M
 
 /**
  * Returns the placeholder that is stored under an absent key while a client loads the value. Readers see a
- * miss. Any write or delete replaces the placeholder, which marks the load as outdated. `name` makes the
- * placeholder unique.
+ * miss. Any write or delete replaces the placeholder, which marks the load as outdated. `name` is stored in
+ * the placeholder, so that the writer can tell its own placeholder from another's.
  */
 export function loadPlaceholder(name: number): Uint8Array {
   const bytes = new Uint8Array(8);
@@ -134,8 +134,8 @@ export function isLoadPlaceholder({ format, value }: Pick<Entry, "format" | "val
 }
 
 /**
- * A lock's entry expires this long after the lock's lease, which cleans up after a crashed holder. The margin
- * is large, so that a node with a wrong clock does not expire a lock that is still held.
+ * A lock's entry expires this long after the lock's lease ends, so a crashed holder leaves nothing behind.
+ * The margin is large, so that a node with a wrong clock does not expire a lock that is still held.
  */
 export const LOCK_KEPT_MS = 3_600_000;
 

@@ -42,7 +42,7 @@ export type NodeEvent =
   | { readonly type: "fillStarted"; readonly slots: number }
   | { readonly type: "fillFinished"; readonly slots: number; readonly entries: number; readonly ms: number }
   | { readonly type: "settled"; readonly ringId: RingId }
-  /** This node began to serve hash slots that it could copy from too few replicas. They may lack writes. */
+  /** This node began to serve slots that it copied from too few replicas to be sure of having all writes. */
   | { readonly type: "filledFromFew"; readonly slots: number }
   | { readonly type: "hintStored"; readonly target: MemberId }
   | { readonly type: "hintsReplayed"; readonly target: MemberId; readonly count: number }
@@ -73,14 +73,14 @@ export type NodeEvent =
   /** An outage began (`slots` slots have too few replicas to accept writes) or, if `isAvailable`, ended. */
   | { readonly type: "availability"; readonly isAvailable: boolean; readonly slots: number }
   /**
-   * After losing the majority, this node founded a new cluster without the `missing` members. It kept the
-   * data of `slotsKept` slots and discarded the rest.
+   * After losing the majority, this node founded a new cluster without the `missing` members. It kept only
+   * the slots for which it certainly holds every acknowledged write. `slotsKept` is their number.
    */
   | { readonly type: "majorityRecovered"; readonly missing: readonly MemberId[]; readonly slotsKept: number }
   /**
    * A new cluster has replaced this node's cluster, so this node discards its data and joins the new one.
-   * `hasDiverged`: this node accepted writes that the new cluster never saw. The new cluster's data may then
-   * be stale, and is discarded too.
+   * `hasDiverged`: the old cluster accepted writes that the new one never saw. Those writes may have outdated
+   * any entry in the new cluster, so this node makes the new cluster discard its data too.
    */
   | { readonly type: "clusterSuperseded"; readonly genesisId: string; readonly hasDiverged: boolean }
   | { readonly type: "leaving" }

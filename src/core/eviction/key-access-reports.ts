@@ -2,12 +2,12 @@
 //
 // A report costs each peer a lookup, so reads are reported only when a peer needs it:
 //
-// 1. A read that raises the entry's use count is reported, so the replicas' counts rise together. Once the
-//    count is at its maximum of 3 and the entry is marked as reported, further reads are not.
+// 1. Each entry has a use count (at most 3) and a *reported* flag. Reporting a read sets the flag. Reads are
+//    reported until the count is 3 and the flag is set, so the replicas' counts rise together.
 // 2. When eviction lowers an entry's use count to 0, the replica tells its peers that the entry is *idle*.
-//    They clear the mark, so the next read is reported again. The entry stays for one more pass through the
+//    The peers clear their flags, so they report the next read. The entry stays for one more pass through the
 //    eviction queue, which leaves time for that report.
-// 3. When a link was down, reports may have been lost: all marks are cleared.
+// 3. After a link was down, reports may have been lost, so all flags are cleared.
 // 4. A replica that copies a slot is told the use counts of its entries.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
@@ -42,7 +42,7 @@ export class AccessReports {
     this.#add("used", slot, hash);
   }
 
-  /** Queues a notice to other replicas that the key is close to eviction, if this replica is in sync. */
+  /** Queues a notice to other replicas that the key is close to eviction. Skips slots not in sync here. */
   idle(slot: Slot, hash: number): void {
     if (this.#parts.slots.isInSync(slot)) this.#add("idle", slot, hash);
   }

@@ -10,7 +10,7 @@ import { isPrepared } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 import { isPinning } from "./pinned-write-size.ts";
 
-/** Bytes allowed per edit for overhead: the store's record header, padding and an incremented number. */
+/** Overhead allowed per edit: the store's record header, padding, and the result of an increment. */
 const OVERHEAD_BYTES = 128;
 /** The most keys whose pinned flag is cached. A full cache is emptied. */
 const KEYS_MAX = 256;
@@ -23,7 +23,7 @@ export class PinnedCollections {
     this.#store = store;
   }
 
-  /** An upper bound on the pinned bytes that the edit adds. Removing members adds none. */
+  /** An upper bound on the pinned bytes that the edit adds; 0 if it removes items from the collection. */
   growth(slot: Slot, key: string, edit: CollectionEdit): number {
     if (edit.operation === "remove" || !(isPinning(edit) || this.#isPinned(slot, key))) return 0;
     return OVERHEAD_BYTES + key.length + edit.members.length + (edit.terms?.length ?? 0);

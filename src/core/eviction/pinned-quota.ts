@@ -1,6 +1,6 @@
-// Admission of pinned entries: a coordinator refuses a write that would take any replica of the key past half
-// of its memory. The refusal comes before anything is sent, so the write is certainly not applied. Replicas
-// store what was admitted.
+// Admission of pinned (never evicted) entries. They may use half of a node's memory: the node's *quota*. A
+// coordinator refuses a write that would exceed the quota of any replica of the key. It refuses before
+// sending anything, so the write is certainly not applied. Replicas store what was admitted.
 //
 // Each node tells the others how much of its quota is free. Coordinators admit writes concurrently, so each
 // limits its in-flight pinned writes to a share of that free space, and queues the rest. The quota can then
@@ -23,7 +23,7 @@ const CHANGE_SHARE = 1 / 16;
 /** A node with less than this fraction of its pinned-entry quota free tells its peers so every second. */
 const SHORT_SHARE = 1 / 4;
 const REPEAT_MS = 1_000;
-/** A peer's report of low quota expires after this time. A peer that stays low repeats the report. */
+/** A peer's report of its free pinned-entry quota expires after this long. Low amounts are reported again. */
 const REPORT_LIFE_MS = 5_000;
 
 export interface PinnedQuotaParts {
@@ -38,17 +38,17 @@ export interface PinnedWrite {
   readonly bytes: number;
   /** Called when the write may start. The write must call `release` when it ends. */
   admitted(release: () => void, now: Now): void;
-  /** Called when the write would exceed the member's quota for pinned entries. */
+  /** Called when the write would exceed the pinned-entry quota of the node `member`. */
   refused(member: MemberId, now: Now): void;
 }
 
-/** Admits or refuses writes of pinned entries. Its queue is bounded by the requests in flight. */
+/** Admits or refuses pinned writes. The node's limit on pending client requests bounds the queue. */
 export class PinnedQuota {
   readonly #parts: PinnedQuotaParts;
   readonly #rooms = new Map<MemberId, { readonly bytes: number; readonly atMs: number }>();
   #waiting: PinnedWrite[] = [];
   #inFlightBytes = 0;
-  /** Whether a write was queued or has finished since the last flush. */
+  /** Whether a pinned write was queued or has finished since {@link flush} last ran. */
   #isDue = false;
   #reported: { readonly bytes: number; readonly atMs: number } | undefined;
 
@@ -62,7 +62,7 @@ export class PinnedQuota {
     this.#isDue = true;
   }
 
-  /** Admits or refuses queued pinned writes, after each input. Returns whether it decided any. */
+  /** Admits or refuses queued writes; true if it decided any. Call it after each input to the node. */
   flush(now: Now): boolean {
     if (!this.#isDue) return false;
     this.#isDue = false;
@@ -110,7 +110,7 @@ export class PinnedQuota {
     this.#rooms.set(from, { bytes, atMs: now.monoMs });
   }
 
-  /** Sends this node's free quota to its peers if due. Call it often, and after each pinned write. */
+  /** Tells peers this node's free pinned-entry quota, if due. Call it often, and after each pinned write. */
   maybeReport(now: Now): void {
     const { view, outbox } = this.#parts;
     const { room, quota } = this.#ownQuota();

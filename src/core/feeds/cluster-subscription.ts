@@ -1,17 +1,17 @@
 // The subscriber's side of key events and pub/sub: stays subscribed to one key, prefix or channel through
 // node failures and ring changes. SDK clients and the Redis server both use it.
 //
-// The follower opens a *feed* (a queue that it long-polls) on each relevant node: one node for a channel, the
+// A `Follower` opens a *feed* (a queue that it long-polls) on each relevant node: one node for a channel, the
 // replicas for a key, and all members for a prefix. It skips members that are unhealthy or have failed a
 // poll. Together these feeds are a *session*. If one feed is lost, or the ring or the skipped members change,
-// a new session replaces it. A *gap* tells the application that it may have missed events.
+// a new session replaces the old one. A *gap* tells the application that it may have missed events.
 //
 // Invariants:
 // 1. Every session after the first begins with a gap, reported once all its feeds are open. So if the
 //    application rereads a key after the gap, it gets an event for every later change.
 // 2. No item of a session is reported after the next session has begun.
 // 3. A member may be healthy but unreachable from here, and keep acknowledging writes that the follower never
-//    sees. So each failed probe of such a member also reports a gap.
+//    sees. So the follower keeps probing such a member, and reports a gap each time that a probe fails.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId } from "../../base/ids.ts";
@@ -27,11 +27,11 @@ import type { Ring } from "../ring/ring.ts";
 
 /** How often {@link Follower.tick} must be called. */
 export const FOLLOWER_TICK_MS = 100;
-/** After a poll to a member fails, the follower waits this many ticks before it tests the member. */
+/** Ticks to wait after a poll to a member fails, before checking whether that member answers again. */
 const PROBE_TICKS = 10;
 /** How long a long poll waits for an event. Connection heartbeats detect a dead node sooner. */
 const WAIT_MS = 5_000;
-/** A poll times out if its reply has not arrived this long after the requested waiting time. */
+/** A poll times out if no reply has arrived within the poll's `waitMs` plus this margin. */
 const ANSWER_MS_MAX = 2_000;
 
 export type Poll = Omit<PollRequest, "id">;
@@ -57,7 +57,7 @@ export interface FollowerListener {
   /** Called when the subscription is open, or open again, on all the nodes that it needs. */
   opened(): void;
   items(items: readonly FeedItem[]): void;
-  /** Called when a node refuses the subscription. The follower retries at each tick until stopped. */
+  /** Called when a node refuses the subscription. Each later tick retries, until the subscriber stops. */
   refused(status: "unsupported" | "full"): void;
 }
 
@@ -86,14 +86,14 @@ export class Follower {
   #isGapDue = false;
   #isStopped = false;
 
-  /** Creates the follower. It does not subscribe until the first call of {@link tick}. */
+  /** Does not subscribe until the first call of {@link tick}. */
   constructor(topic: Topic, ports: FollowerPorts, listener: FollowerListener) {
     this.#topic = topic;
     this.#ports = ports;
     this.#listener = listener;
   }
 
-  /** Subscribes, or resubscribes if the cluster has changed. Also tests members whose polls failed. */
+  /** Subscribes, or resubscribes if the cluster has changed. Also checks if failed members answer again. */
   tick(): void {
     this.#review();
     for (const [member, failed] of this.#failed) {
@@ -103,8 +103,8 @@ export class Follower {
   }
 
   /**
-   * Called if the application went ahead without waiting for the subscription to open. The listener is then
-   * told, once it opens, that events may have been missed.
+   * Called if the application went ahead without waiting for the subscription to open. When the subscription
+   * opens, the listener is told that events may have been missed.
    */
   markLate(): void {
     this.#isGapDue = true;

@@ -1,7 +1,8 @@
 // Key events: turns changes in this node's store into items in the subscribers' queues (feeds).
 //
-// For each subscriber, only one replica reports a key: the first replica that the subscriber polls. It is
-// called the *source*. A store accepts a key's versions in ascending order, so a key's events are in order.
+// For each subscriber, only one replica reports a key's changes. That *source* is the first replica in the
+// key's preference list, apart from members that the subscriber skips as unhealthy or unreachable. A store
+// accepts a key's versions in ascending order, so a key's events are in order.
 //
 // A subscriber gets either an event for each acknowledged write, or a *gap* (a notice of missed events):
 // 1. The subscriber polls every replica that it has not skipped. It reports a gap if it loses a feed, or if
@@ -59,8 +60,8 @@ export class KeyChanges implements KeyObserver {
     const { slot, entry, before, isCold } = change;
     const feeds = this.#sourcedHere(slot, entry.key);
     const types = isCold && this.#parts.slots.isWarming(slot) ? (["gap"] as const) : eventsOf(change);
-    // A very long key is stored shortened, with the full key in the value's metadata. A delete has no value,
-    // so take the content from the entry that it replaces.
+    // An event needs the collection type and, for a very long key, the full key. Both are stored in the
+    // value. A delete has no value, so use the value that it replaces.
     const visible = visibleOf(entry);
     const content = hasValue(visible) || before === undefined ? visible : visibleOf(before);
     for (const type of types) this.#parts.feeds.push(feeds, itemOf(type, entry, content));

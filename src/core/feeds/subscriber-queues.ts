@@ -24,8 +24,8 @@ import type { ClientHandle, Now } from "../state-machine.ts";
 import { TopicIndex } from "./topic-index.ts";
 
 /**
- * The most subscriptions per connection; more are refused. At this limit, their long polls take up half of
- * the bytes that a client may have in flight.
+ * The most subscriptions per connection; more are refused. Each keeps one long poll open, which the client
+ * counts as 512 bytes. At this limit the polls use half of the 4 MiB that a connection may have in flight.
  */
 export const FEEDS_MAX = 4_096;
 /** Byte limits for one subscriber's queue and for all queues. An empty queue accepts any one item. */

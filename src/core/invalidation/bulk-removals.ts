@@ -39,8 +39,8 @@ export class BulkRemovals {
       return;
     }
     const { store, view } = this.#context;
-    // Clear only database 0 if all members support numbered databases. An older release would clear all
-    // databases, or none.
+    // If other databases are in use, spare them by clearing only database 0. That needs every member to
+    // support numbered databases: an older release would clear all databases, or none.
     if (store.invalidations.hasDatabases && !request.isEveryDatabase && view.allSupport(DATABASES))
       this.#clearDatabaseZero(request, replyTo, now);
     else this.#run(replyTo, now, timeoutMessage, (...plan) => new ClearTask(this.#context, request, ...plan));
@@ -48,7 +48,8 @@ export class BulkRemovals {
 
   #clearDatabaseZero({ id, notAfter }: ClearRequest, replyTo: ReplyTo, now: Now): void {
     const timeoutMessage = "Not enough nodes cleared the keys in time";
-    // Past the deadline the client may have finished the clear elsewhere. Do not erase its later writes.
+    // After the request's deadline, the client may have retried on another node and then written new values.
+    // Clearing now would erase those values.
     if (isTooLate(notAfter, now)) {
       this.#requestContext.replies.fail(replyTo, "ERR_TIMEOUT", timeoutMessage, { elsewhere: true });
       return;
@@ -68,7 +69,7 @@ export class BulkRemovals {
       return;
     }
     if (request.kind === "invalidateUpTo" && !this.#isPlausible(request.version, now)) {
-      // After this error the client falls back to `invalidateAll`, which lets the node choose the version.
+      // After this error the client retries with `invalidateAll`, for which the node picks a valid version.
       const message = "Cannot invalidate: the request's timestamp is too far ahead of this node's clock";
       this.#requestContext.replies.fail(replyTo, "ERR_UNSUPPORTED", message, { elsewhere: false });
       return;
@@ -77,7 +78,7 @@ export class BulkRemovals {
     this.#run(replyTo, now, timeoutMessage, (...plan) => new InvalidateTask(this.#context, request, ...plan));
   }
 
-  /** Whether the invalidation's version is not in the future, where it would invalidate later writes. */
+  /** Rejects a version too far ahead of this node's clock and data: it would invalidate future writes. */
   #isPlausible(version: number, { wallMs }: Now): boolean {
     const { options, store } = this.#context;
     const limits = { wallMs, skewMsMax: options.clockSkewMsMax };

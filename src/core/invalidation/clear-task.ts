@@ -5,13 +5,13 @@
 //
 // 1. The clear's version must exceed every acknowledged write, even if this node's clock is behind. Asking a
 //    majority is enough, because one of its members has each such write.
-// 2. Every replica that has not acknowledged by the end gets a hint, or it would keep serving cleared
-//    entries. If this node is not a replica, the replicas that cleared also tell the others
-//    (`repair/hinted-handoff.ts`).
-// 3. This node clears its own copy of a slot only after another replica has. Otherwise an attempt that the
-//    others reject could leave a clear that only this node knows, and that hides later writes.
-// 4. A retry reuses the version of an earlier attempt if any replica knows one, so later writes survive. A
-//    replica that has answered the retry's version query rejects earlier attempts.
+// 2. Each replica that has not acknowledged by the end gets the clear later by hinted handoff. Otherwise it
+//    would keep serving cleared entries. If this node is not a replica of a slot, the replicas that cleared
+//    the slot also pass the clear on to its other replicas (`repair/hinted-handoff.ts`).
+// 3. This node clears its own copy of a slot only after another replica has. Otherwise a clear that the other
+//    replicas reject would exist on this node alone and hide later writes here.
+// 4. A client may retry a clear. The retry reuses the earlier attempt's version if any replica knows it, so
+//    later writes survive. A replica that has answered the retry's version query rejects earlier attempts.
 
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { majorityOf, toPeerBegunAt } from "../cluster/cluster-view.ts";
@@ -38,7 +38,7 @@ export class ClearTask implements Task {
   #version = 0;
   /** The newest version that any replica holds in the slots to clear. */
   #newest = 0;
-  /** The version that an earlier attempt of this clear used, if a replica reports one. */
+  /** If the client is retrying: the version that its earlier attempt cleared up to. 0 if none is known. */
   #earlierVersion = 0;
   #acknowledged = new Map<Slot, Set<MemberId>>();
   #byMember = new Map<MemberId, Slot[]>();
@@ -162,12 +162,16 @@ export class ClearTask implements Task {
     }
   }
 
-  /** Starts the next phase or reports success once a quorum has replied. Ends after the last reply. */
+  /**
+   * Acts once a quorum has replied: starts clearing after the version query, or reports success after the
+   * clearing. The task then ends when the remaining replicas have replied.
+   */
   #progress(now: Now): void {
     if (this.#isOver) return;
     if (!this.#isAnswered && this.#hasQuorum() && !this.#waitsForAll(now)) {
       if (this.#version === 0) {
-        // Past the deadline the client may have finished the clear elsewhere. Do not erase its later writes.
+        // After the request's deadline, the client may have retried on another node and then written new
+        // values. Clearing now would erase those values.
         if (this.#earlierVersion === 0 && isTooLate(this.#request.notAfter, now)) {
           this.#giveUp(now);
           return;
@@ -198,7 +202,7 @@ export class ClearTask implements Task {
     return isRepeat && this.#waiting.size > 0 && now.monoMs < this.#sentMs + LAST_REPLICA_WAIT_MS;
   }
 
-  /** Whether to keep waiting for a slot's first replica, which could otherwise serve cleared entries. */
+  /** Whether to wait for a slot's first replica. It serves reads without a quorum, so it should clear too. */
   #waitsForFirst(now: Now): boolean {
     if (this.#waiting.size === 0 || now.monoMs >= this.#sentMs + FIRST_REPLICA_MS) return false;
     const { ring } = this.#context.view;
@@ -250,8 +254,8 @@ export class ClearTask implements Task {
   }
 
   /**
-   * Queues the clear for hinted handoff to every peer that has not acknowledged it. This node is skipped: the
-   * handoff also clears the local copy (`repair/hinted-handoff.ts`).
+   * Stores a hint for every other replica that has not acknowledged the clear. This node needs no hint for
+   * itself: it clears its own copy when a replica accepts one of these hints (`repair/hinted-handoff.ts`).
    */
   #keepHints(): void {
     const { view, hints } = this.#context;

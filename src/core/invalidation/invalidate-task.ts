@@ -1,6 +1,7 @@
 // Cluster-wide invalidation by tag or prefix, at a cost that does not grow with the number of entries.
 //
-//   ask all members for their newest version --> choose a higher one --> send it to all members --> answered
+//   1. Ask all members for their newest version, and choose a higher version.
+//   2. Send the invalidation with that version to all members.
 //
 // The invalidation's version must exceed every acknowledged write, so a majority of each slot's replicas must
 // report its newest version. A majority must also store the invalidation, so that every quorum read sees it.
@@ -8,8 +9,9 @@
 // a quorum. An unreachable member receives the invalidation before it serves such reads again
 // (`invalidation-sync.ts`).
 //
-// Clients request the two steps separately (`invalidateUpTo`). Otherwise an attempt at a slow node could
-// choose its version after the call has returned through another node, and invalidate newer values.
+// A client sends one `invalidateUpTo` request per step, so that all retries of step 2 use the same version.
+// Otherwise a slow node could choose a version after the client's retry had succeeded on another node, and
+// invalidate values that were written since.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
@@ -66,7 +68,7 @@ export class InvalidateTask implements Task {
       : { kind: "written", id, outcome: this.#version };
   }
 
-  /** Sends the current step (the version query or the rules) to each ring member that has not answered it. */
+  /** Sends the version query, or later the invalidation, to each ring member that has not answered it. */
   #sendStep(now: Now): void {
     const { view, outbox, store } = this.#context;
     const id = this.#context.register(this);
@@ -133,8 +135,9 @@ export class InvalidateTask implements Task {
   }
 
   /**
-   * Discards the acknowledgement of a member that restarted, because it has lost the invalidation. No new
-   * reply is awaited: the member receives the invalidation again when it copies data from other replicas.
+   * Discards a restarted member's acknowledgement, because the member has lost the invalidation. If a
+   * majority has still acknowledged, the task can succeed without that member: the member receives the
+   * invalidation again when it copies data from other replicas.
    */
   memberRestarted(member: MemberId): void {
     this.#answered.delete(member);

@@ -1,8 +1,8 @@
-// Sends a peer the tag and prefix invalidations that it missed, before it can serve reads without a quorum.
+// Sends a peer the tag and prefix invalidations that it missed.
 //
 // This node sends them when the peer connects, and before it answers the peer's requests for missed writes or
 // slot copies. So a node that was away, has restarted or has just joined knows the invalidations before it
-// takes part in quorums (`invalidate-task.ts`).
+// serves reads, whether alone or in a quorum (`invalidate-task.ts`).
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -22,7 +22,7 @@ export interface InvalidationSyncParts {
 /** Tracks which invalidations each peer has confirmed, and sends it the rest. */
 export class InvalidationSync {
   readonly #parts: InvalidationSyncParts;
-  /** The sequence number up to which each member has confirmed all invalidations. */
+  /** For each member, the sequence number of the newest local invalidation rule that it has acknowledged. */
   readonly #confirmed = new Map<MemberId, number>();
   readonly #unconfirmed = new Map<number, { readonly member: MemberId; readonly seq: number }>();
 
@@ -47,7 +47,7 @@ export class InvalidationSync {
       this.#unconfirmed.delete(this.#unconfirmed.keys().next().value!);
   }
 
-  /** Records a confirmation. Returns whether it answers a message that {@link sendUnconfirmed} sent. */
+  /** Records the member's ack of message `id`. False unless {@link sendUnconfirmed} awaits that ack. */
   confirmed(member: MemberId, id: number): boolean {
     const told = this.#unconfirmed.get(id);
     if (told?.member !== member) return false;

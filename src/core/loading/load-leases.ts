@@ -1,20 +1,20 @@
 // Stampede protection (single-flight): one client at a time holds the lease to load a key, and the others get
 // the value once it is stored.
 //
-//   claim --> the value is fresh: the value
-//         \-> the lease is free: the lease, and the stale value if any
-//         \-> the lease is held: the stale value at once (stale-while-revalidate), or else wait for the load
+// A client that asks for the lease (a *claim*) gets:
+// - the value, if it is fresh;
+// - otherwise the lease, if it is free, and the stale value if there is one;
+// - otherwise the stale value (stale-while-revalidate). If there is none, the client waits for the load.
 //
 // The loaded value is stored by compare-and-set on the version at the time of the grant: that of the stale
 // value, or of a placeholder written for a missing key (`loadPlaceholder` in `../entry-metadata.ts`). So a
 // write, delete or invalidation during the load wins, whichever node coordinated it.
 //
 // The lease ends when a newer version is stored, when the client releases it, or when its connection closes
-// or is silent for a second. It then passes to the next waiter. If a load fails or finds nothing, all waiters
-// get the lease at once, so that they do not load one after another. Leases are not replicated. If this node
-// fails, another node grants a new lease, which costs an extra load but never a wrong value.
-//
-// Several clients may load for one placeholder. The first to store wins.
+// or is silent for a second. The lease then passes to the next waiter. One exception to the single holder: if
+// a load fails or finds nothing, all waiters get the lease at once, so that they do not load one after
+// another. The first to store a value wins. Leases are not replicated. If this node fails, another node
+// grants a new lease, which costs an extra load but never a wrong value.
 
 import type { Outbox } from "../cluster/outbox.ts";
 import type { ClaimReply } from "../messages/replies.ts";
@@ -24,7 +24,7 @@ import type { Found } from "../read/reads.ts";
 import type { ClientHandle, Now } from "../state-machine.ts";
 import { isFresh as isFreshAt } from "../store/entry.ts";
 
-/** A client that sends nothing for this long (four heartbeats) loses its right to load a missing key. */
+/** A client that sends nothing for this long (four heartbeats) can lose its load lease to another client. */
 const SILENCE_MS_MAX = 1_000;
 /** Bound on keys being loaded. Past it the oldest lease is dropped, so a key may be loaded twice. */
 const LOADS_MAX = 100_000;
@@ -34,8 +34,8 @@ const WAITERS_MAX = 50_000;
 const WAIT_MS_MAX = 10_000;
 
 /**
- * If a client stops waiting for its loader, the key's placeholder is kept for this long. The loader may still
- * finish, and its value can only be stored in place of that placeholder.
+ * If a client stops waiting for its loader, the key's load placeholder is reused for this long instead of
+ * being replaced. The loader may still finish, and its compare-and-set needs that placeholder's version.
  */
 const ABANDONED_MS = 10_000;
 
@@ -46,7 +46,7 @@ export interface LoadLeasesParts {
    * by now, or the write fails.
    */
   writePlaceholder(key: string, now: Now, then: (version: number | undefined, now: Now) => void): void;
-  /** Reads the key in mode `one`, including a stale value. `then` gets `undefined` if the read fails. */
+  /** Reads the key from one replica, even if its value is stale. `then` gets `undefined` on failure. */
   find(key: string, now: Now, then: (found: Found | undefined, now: Now) => void): void;
 }
 
@@ -60,13 +60,14 @@ interface Load {
   /** The lease holder; `undefined` while the lease is free. */
   holder: { readonly client: ClientHandle } | undefined;
   /**
-   * The key's version when the load began. The loaded value is stored by compare-and-set on this version. 0
-   * while the placeholder for a missing key is being written. Kept if the client abandons the load.
+   * The version on which the loaded value is stored by compare-and-set: that of the key's old value, or of
+   * the load placeholder if the key was missing. 0 until that placeholder is written. If the holder abandons
+   * the load, the next holder reuses the placeholder and its version.
    */
   version: number;
   /** Whether the load refreshes an existing value, as opposed to replacing a placeholder. */
   isRefresh: boolean;
-  /** Until this time no client may reload the stale value. Then this record is dropped if it is unused. */
+  /** After a failed refresh, no lease is granted until this time. An unused `Load` is kept until then. */
   backoffUntilMs: number;
   waiters: Waiter[];
 }
@@ -100,15 +101,16 @@ export class LoadLeases {
     const entry = found?.entry;
     const load = this.#loads.get(request.key);
     const isFresh = entry !== undefined && isFreshAt(entry, now.wallMs);
-    // Also grant a new lease if the value being refreshed was deleted: the holder's compare-and-set will
-    // fail.
+    // The lease also counts as free if the value being refreshed was deleted, because the holder's
+    // compare-and-set will fail.
     const isFree = load === undefined || !this.#isHeld(load, now) || (load.isRefresh && entry === undefined);
     const isTakeover = request.isEarly && request.waitMs > 0 && entry === undefined && load?.version !== 0;
     const isBackingOff = entry !== undefined && load !== undefined && now.monoMs < load.backoffUntilMs;
     if (isFresh && !(request.isEarly && isFree && !isBackingOff)) {
       this.#answer(client, request, "fresh", entry);
     } else if (found === undefined) {
-      // The read failed. The reply "taken" lets the client run its loader, but not cache the result.
+      // Reading the key failed, so reply that the lease is taken. The client asks again a few times, and then
+      // runs its loader without a lease.
       this.#answer(client, request, "taken", undefined);
     } else if ((isFree && !isBackingOff) || isTakeover) {
       this.#grant(client, request, entry, now);
@@ -179,7 +181,7 @@ export class LoadLeases {
    */
   stored(key: string, version: number, now: Now): void {
     const load = this.#loads.size === 0 ? undefined : this.#loads.get(key);
-    // Version 0 means that the placeholder is still being written. Its own callback handles the result.
+    // Version 0 means that the load placeholder is still being written. `#grant` handles that write's result.
     if (load === undefined || load.version === 0 || version <= load.version) return;
     load.backoffUntilMs = 0;
     this.#end(key, load, now);

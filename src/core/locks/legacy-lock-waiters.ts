@@ -1,8 +1,9 @@
-// Notifies 0.2.0 clients that wait for a distributed lock. These clients keep the wait queue inside the
-// lock's entry, and mark the next holder with a tag. Later clients use `lock-queues.ts`.
+// Notifies 0.2.0 clients that wait for a distributed lock. Later clients use `lock-queues.ts`. A 0.2.0 client
+// keeps the wait queue inside the lock's cache entry. Each waiter has its own tag, and it is a waiter's turn
+// when the entry's metadata carries that tag.
 //
-// A notification only saves polling. This node's copy may be outdated, so a notified client still checks the
-// lock. The client also polls occasionally, because this node may fail or learn of a write late.
+// Notifications only reduce polling. This node's copy of the entry may be outdated, so a notified client
+// still checks the lock. Clients also poll occasionally, because this node may fail or learn of a write late.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -49,7 +50,7 @@ export class LegacyLockWaiters {
     this.#count++;
   }
 
-  /** Called when a version of the key is stored here. Costs nothing for keys without waiters. */
+  /** Handles a stored write to a lock's key: answers the waiter whose turn it is, or all after a delete. */
   stored(entry: Entry): void {
     if (this.#count === 0 || !this.#waits.has(entry.key)) return;
     const isOver = ({ request }: Wait) => entry.value === undefined || isTagged(entry, request.tag);

@@ -1,8 +1,8 @@
 // In-memory wait queues for distributed locks: when a lock is free, only the first waiter is notified.
 //
 // The queue only provides fairness and saves polling. A waiter takes the lock by compare-and-set, so a wrong
-// or lost queue never gives a lock two holders. Waiters are sorted by the arrival time that they state, so
-// they form the same queue at another node when this one fails.
+// or lost queue never gives a lock two holders. Each request says when its client first asked for the lock,
+// and the queue is sorted by that time. So if this node fails, waiters keep their order on another node.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -23,7 +23,7 @@ interface Waiter {
   readonly arrivedAt: number;
   /** The request to answer; `undefined` once it is answered. */
   requestId: number | undefined;
-  /** When the waiter's request times out. After the reply: when the waiter loses its place in the queue. */
+  /** When the request times out or, once the request is answered, when the waiter leaves the queue. */
   untilMs: number;
   /** Whether the waiter was told that the lock is free. */
   isOffered: boolean;
@@ -56,7 +56,7 @@ export class LockQueues {
     this.#maybeOffer(key, now);
   }
 
-  /** Called when a version of the key is stored here. Costs nothing while no lock has waiters. */
+  /** Handles a stored write to a lock's key: if the lock is now free, notifies the first waiter. */
   stored(key: string, now: Now): void {
     if (this.#count === 0 || !this.#queues.has(key)) return;
     // Drop waiters that were told that the lock is free. One that failed to get it will queue again.
@@ -64,7 +64,7 @@ export class LockQueues {
     this.#maybeOffer(key, now);
   }
 
-  /** Drops the waiters of a disconnected client. The next tick notifies their successors. */
+  /** Drops a disconnected client's waiters. The next tick notifies the first waiter of each free lock. */
   closed(client: ClientHandle): void {
     for (const key of this.#queues.keys()) this.#remove(key, (waiter) => waiter.client === client);
   }

@@ -13,19 +13,20 @@
 // Why there are never two founders. A founder's *midpoint* is the moment between its two rounds: every seed
 // is then running and knows no cluster. Suppose P and Q both founded, each is a seed of the other, and P's
 // midpoint came first.
-// - If P founded before Q's midpoint, P's cluster was gone by then, with all members that had joined it.
+// - If P founded before Q's midpoint, P's cluster must have ended by then, since no seed knew a cluster.
 // - Otherwise Q met P in both rounds, and ranks before P, since Q founded. Q's first round dialled P. If P's
 //   rounds had begun by then, that dial made P start again. If they began later, they met the higher-ranked
 //   Q. Either way P did not found a cluster.
 // Whether a process loaded a snapshot never changes, so all nodes compute the same ranking. The argument
 // needs no clocks and no timely answers. A silent seed is waited for, because it may belong to a cluster that
-// is only partitioned. If it is gone for good, an operator says so (`--bootstrap`, or a list without it).
+// is only partitioned. If a seed is gone for good, an operator removes it from `--join` or uses
+// `--bootstrap`.
 //
 // A seed may be a DNS name, which can list only some of its nodes while they start. But if two nodes both
-// find their own address under the name, the later one sees the earlier. Such a node founds a cluster only
-// after the name has shown the same nodes for `SETTLE_MS`, which also exposes a load balancer that picks a
-// different node each time. A node that the name does not list waits for `UNLISTED_SETTLE_MS`, longer than
-// name servers usually lag.
+// find their own address under the name, the one that looked later also finds the other. A node that the name
+// lists founds a cluster only after the name has shown the same nodes for `SETTLE_MS`. That wait also exposes
+// a load balancer that picks a different node each time. A node that the name does not list waits for
+// `UNLISTED_SETTLE_MS`, longer than name servers usually lag.
 
 import { isIpAddress, isLoopbackHost, parseAddress } from "../../base/address.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
@@ -41,7 +42,7 @@ export type Verdict = "found" | "look again" | "wait";
 export class FounderElection {
   readonly #self: Place;
   readonly #isSingleName: boolean;
-  /** The processes found in the last discovery round; `undefined` if it ruled out a new cluster. */
+  /** The nodes found in the last discovery round; `undefined` if that round failed rule 1, 2 or 5 above. */
   #met: string | undefined;
   #sinceMs = 0;
   /** Whether a higher-ranked node or a cluster member dialled this node since the last discovery round. */

@@ -3,7 +3,7 @@
 // then almost every member has it. Periodic exchanges of the whole member table reach the rest.
 //
 // Invariants:
-// 1. At most one update per member, the newest: an older one would only be merged away.
+// 1. At most one update per member, the newest: receivers would replace an older one anyway.
 // 2. The least-sent update goes first, so fresh updates never starve; among equals the newest goes first.
 // Source: SWIM section 4.1; memberlist queue.go.
 

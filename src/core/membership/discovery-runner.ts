@@ -1,5 +1,5 @@
-// Runs seed discovery and partition healing on the schedule of discovery-schedule.ts. It dials for a cluster
-// while this node has none, and afterwards dials missing seeds and dead members.
+// Runs seed discovery and partition healing on the schedule of discovery-schedule.ts. Until this node has a
+// cluster, it dials all seeds. Afterwards it dials dead members, and seeds at which no live member is known.
 
 import type { MemberRecord } from "../messages/members.ts";
 import type { DiscoverySchedule } from "./discovery-schedule.ts";

@@ -3,8 +3,8 @@
 //
 // 1. Until this node has a cluster's member table: all seeds (`--join`), and the nodes that dialled it.
 // 2. Afterwards: the seeds that match no live member, since a name may resolve to new addresses by then.
-// 3. Every `healIntervalMs`: one dead member (never one that left or was evicted). One successful attempt
-//    heals a partition of any duration, because ring members are never forgotten.
+// 3. Every `healIntervalMs`: one dead member (never one that left or was evicted). Dead ring members stay in
+//    the member table, so even after a long partition the two sides still dial each other.
 //
 // Backoff: the first round starts at once. Each pause is an eighth of the time spent without success, within
 // bounds, so a returning node is found in time proportional to its absence, and an unused address costs
@@ -23,7 +23,7 @@ const ALONE_MS_MAX = 15_000;
 const MISSING_MS_MAX = 60_000;
 /** Backoff: the pause between discovery rounds is this fraction of the time spent searching so far. */
 const PAUSE_SHARE = 1 / 8;
-/** How long to remember a node that dialled this node. Longer than the interval between its redials. */
+/** How long to remember a node that dialled this node. A waiting node dials again well within this time. */
 const CALLER_MS = 30_000;
 /** The most nodes to remember for dialling back. The oldest are dropped; they will dial again. */
 const CALLERS_MAX = 64;
@@ -130,7 +130,10 @@ export class DiscoverySchedule {
     this.#isHurried = this.#isLooking;
   }
 
-  /** Remembers a node that dialled this one, to dial it back. A new or changed node is dialled at once. */
+  /**
+   * Remembers a node that dialled this node, in order to dial it back. The next discovery round starts at
+   * once if the caller is new, has restarted, or reports a different cluster ID.
+   */
   called(by: NodeIdentity, nowMs: number): void {
     const known = this.#callers.get(by.id)?.by;
     const isChanged = known?.generation !== by.generation || known.genesisId !== by.genesisId;
@@ -141,7 +144,7 @@ export class DiscoverySchedule {
     if (isChanged) this.hurry(nowMs);
   }
 
-  /** If a `waitingForSeeds` event is due, the seeds to list: those that did not answer, or else all. */
+  /** If a `waitingForSeeds` event is due, returns its seeds: the silent ones, or all if all answered. */
   waitingFor(nowMs: number): readonly string[] | undefined {
     if (nowMs < this.#waitingAtMs || this.seeds.length === 0) return undefined;
     this.#waitingMs = Math.min(WAITING_MS_MAX, this.#waitingMs * 2);

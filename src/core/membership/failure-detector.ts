@@ -37,7 +37,7 @@ export class FailureDetector {
     this.#members = probeView(parts.table, parts.awareness);
   }
 
-  /** Runs what is due: probe timeouts, suspicion timeouts, then the next probe. The order matters. */
+  /** Runs what is due. The next probe starts last, because timeouts can change its target and interval. */
   tick(step: Step): void {
     const { prober, view } = this.#parts;
     const nowMs = step.now.monoMs;

@@ -95,7 +95,7 @@ export class GossipSender {
     this.#broadcasts.put(update);
   }
 
-  /** Gossips this node's own record again, because a peer has an outdated one. No-op if queued. */
+  /** Queues this node's own record for gossip, unless it is queued already. Used if a peer has an old one. */
   remind(): void {
     const { self } = this.#table;
     if (!this.#broadcasts.has(self.id)) this.spread({ record: self, accuser: "" });
@@ -154,8 +154,8 @@ export class GossipSender {
   }
 
   /**
-   * Replies to a full sync with this node's member table. A sender that has just started (it omits its own
-   * record) also receives the list of members that left long ago.
+   * Replies to a full sync with this node's member table. A node omits its own record from a full sync until
+   * it has a complete table. Such a newly started node also receives the list of members that left long ago.
    */
   answerSync(to: Correspondent, { wantsReply, records }: Sync, step: Step): void {
     if (!wantsReply) return;
@@ -183,7 +183,7 @@ export class GossipSender {
     this.#broadcasts.drop(id);
   }
 
-  /** Moves an overdue gossip round to now, after a stall of this node. */
+  /** Makes an overdue gossip round due now, so that a paused process does not report a past deadline. */
   resume(nowMs: number): void {
     this.#gossipAtMs = Math.max(this.#gossipAtMs, nowMs);
   }

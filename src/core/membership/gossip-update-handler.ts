@@ -2,10 +2,11 @@
 //
 // Invariants:
 // 1. A record is only replaced by a newer one (record-merge.ts), and an update that changes nothing is not
-//    passed on. One exception: a node that learns that it has left or was evicted resets its dead peers to
-//    suspect, because it may have been partitioned and they will no longer send it refutations.
-// 2. Only a member itself raises its incarnation. It refutes every accusation, and its own ring state wins,
-//    except that others may admit it to the ring and remove it.
+//    passed on. One exception: when this node learns that it has left or was evicted, it resets its dead
+//    peers to suspect. Those peers may only have been partitioned, and they send no refutations to a node
+//    outside the ring.
+// 2. Only a member itself raises its incarnation, and it refutes every accusation. A member also overrides
+//    what others gossip about its ring state, unless they admit it to the ring or remove it.
 // 3. `dead` in a full sync is merged as `suspect`, because it may be outdated and the member can refute it.
 //    Views still converge: the suspicion either times out as `dead` or is refuted. A node that has left or
 //    was evicted sends no probes, so it merges `dead` unchanged.
@@ -38,7 +39,7 @@ import { Suspicion, suspicionTimes } from "./suspicion.ts";
 /** The shortest time between two `duplicateId` events about another process with this node's id. */
 const DUPLICATE_SPACING_MS = 10_000;
 
-/** The most new members accepted per time window. High enough for a whole cluster to start at once. */
+/** The most new members accepted in 10 s. High enough for a whole cluster to start at once. */
 const NEW_MEMBERS_MAX = 1_024;
 const NEW_MEMBERS_WINDOW_MS = 10_000;
 
@@ -77,7 +78,7 @@ export class View {
     this.#outGeneration = parts.outGeneration;
   }
 
-  /** Merges membership updates from a gossip message. Ignores any beyond the table's limit of 4,096. */
+  /** Merges the updates of a gossip message. Ignores updates past 4,096, the most members in a table. */
   learnUpdates(sender: Correspondent, received: readonly Update[], step: Step): void {
     this.counters.recordsIgnored += Math.max(0, received.length - MEMBERS_MAX);
     const updates = received.slice(0, MEMBERS_MAX);
@@ -96,8 +97,7 @@ export class View {
     for (const record of records) {
       this.#learn({ record, accuser: sender.id, from: sender.id, isSync: true }, step);
     }
-    // Correct any outdated records that the sender has. Skip that if it gets this node's whole table as a
-    // reply.
+    // Send the sender newer versions of its outdated records, unless the reply will carry the whole table.
     if (!sync.wantsReply) this.#correct(sender, records, step);
   }
 
@@ -141,8 +141,9 @@ export class View {
   accuse(member: Member, step: Step): void {
     const { table, messenger } = this.#parts;
     const self = table.self.id;
-    // If the member is already suspect, this node confirms the suspicion, which shortens its timeout. Send
-    // the confirmation to all peers directly, because the gossip queue keeps only one accuser per member.
+    // If the member is already suspect, this node confirms the suspicion, so the member is declared dead
+    // sooner. Send the confirmation to all peers directly: in the gossip queue, another node's confirmation
+    // about the same member would replace it.
     if (member.suspicion?.confirm(self, step.now.monoMs)) {
       messenger.tellAll([{ record: member.record, accuser: self }], step);
     }
@@ -163,7 +164,10 @@ export class View {
     }
   }
 
-  /** Reports another live process with this node's ID. Only reports: the two must not fight over it. */
+  /**
+   * Reports another live process with this node's ID. This node does not override that process's record,
+   * because the two would then keep overriding each other.
+   */
   reportDuplicate(address: string, step: Step): void {
     if (step.now.monoMs < this.#duplicateAtMs + DUPLICATE_SPACING_MS) return;
     this.#duplicateAtMs = step.now.monoMs;
@@ -284,7 +288,7 @@ export class View {
     const { table, messenger } = this.#parts;
     const { self } = table;
     if (isOut(received.ringState)) this.#outGeneration = Math.max(this.#outGeneration, received.generation);
-    // Ignore delayed gossip about an earlier process of this node that has since left or been evicted.
+    // Ignore delayed gossip from before this node last left the ring or was evicted.
     const isStale = received.generation <= this.#outGeneration;
     if (self.ringState !== "joining" || !isInRing(received.ringState) || isStale) {
       messenger.remind();
@@ -330,8 +334,9 @@ export class View {
 }
 
 /**
- * The zone and weight of a restarted ring member. It keeps its old values for now. If it was started with
- * different values, it requests a change to them. The defaults (no zone, weight 1) request no change.
+ * The zone and weight of a restarted ring member. The member keeps the values from before the restart.
+ * Different startup values become a request (`wanted`), which a later ring change applies. Starting with the
+ * defaults (no zone, weight 1) requests no change.
  */
 export function placeAfterRestart(
   self: MemberRecord,

@@ -22,7 +22,7 @@ export function initialRecord({ self, startsInRing, formerMembers = [] }: Initia
   return { ...own, ...place, ringState: hasOthers ? "warming" : "active" };
 }
 
-/** Builds the record of a member from the snapshot that has not restarted yet: in the ring, but dead. */
+/** Builds the initial record of a member that the snapshot lists: in the ring, but dead until it restarts. */
 export function formerRecord(member: FormerMember): MemberRecord {
   return absentRecord(member, "active");
 }

@@ -15,7 +15,7 @@ const GRACE_MS = 2_000;
 /** The interval between extra full syncs, as a fraction of the normal interval. */
 const INTERVAL_SHARE = 1 / 8;
 
-/** Picks members that may have missed a ring change, to exchange member tables with them sooner. */
+/** Picks members that may have missed a ring change, for an extra exchange of member tables. */
 export class LaggingMembers {
   readonly #table: MemberTable;
   readonly #ringId: () => RingId | "";

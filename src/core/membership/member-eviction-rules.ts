@@ -1,6 +1,6 @@
-// The rules for evicting dead members from the ring. `dead` only reroutes traffic; a member loses its slots
-// when it is evicted. That is guarded, because a wrong eviction copies a share of all data for nothing. A
-// node evicts a member when, in its own view:
+// The rules for evicting dead members from the ring. Marking a member `dead` only reroutes traffic; eviction
+// takes away its slots. The rules are strict, because a wrong eviction copies a share of all data for
+// nothing. A node evicts a member when, in its own view:
 //
 // 1. The member is in the ring and has been dead for `deadGraceMs`, or is being replaced (see below).
 // 2. At least three members (all live ones, if fewer) are *witnesses*: each has itself reported the member
@@ -10,9 +10,9 @@
 // 4. This node has the lowest id among live `active` members, or among all live ones if none is active. The
 //    next in line takes over after 10 s, and so on, in case the first has an incomplete view.
 // 5. Rate limit: the last eviction was at least `evictionSpacingMs` ago, and at most a third of the ring's
-//    weight goes within 10 minutes (one member or one wholly dead zone always may). When more is lost, an
-//    operator should look before the survivors take the load. Replacements of evicted members do not increase
-//    the ring weight that this limit is based on.
+//    weight is evicted within 10 minutes. One member, or one wholly dead zone, may exceed that third. When
+//    more is lost, an operator should look before the survivors take the load. Replacements of evicted
+//    members do not increase the ring weight that this limit is based on.
 //
 // All members that qualify are evicted together. A batch waits up to 5 s while others are suspect or about to
 // qualify, so that the loss of a rack is one ring change and not ten ("almost everywhere agreement").
@@ -21,7 +21,8 @@
 // A process is *gone* when it announced its own shutdown, or another process has its address. It needs no
 // witnesses, is left out when the majority is computed, and is exempt from the rate limit. It also gets no
 // grace period if another member is leaving, or if too few replicas remain for a quorum. Its grace period is
-// short if another gone member has just been evicted: in a deploy with new names, none of them returns.
+// short if another gone member has just been evicted. That suggests a rolling deploy that gives each node a
+// new name, so the old members will not return.
 //
 // Node replacement: when there is a joining node for each dead member, the newcomers take their places in one
 // ring change. The replicas must be rebuilt anyway, so the grace period and the rate limit are skipped.
@@ -97,7 +98,7 @@ export class EvictionGuard {
   #evictions: Eviction[] = [];
   /** A history of the weight that joins and weight changes added to the ring, oldest entry first. */
   #arrivals: WeightChange[] = [];
-  /** When each new member joined, oldest first. Removed once it counts as replacing an evicted one. */
+  /** The join times of new members, oldest first. A time is removed when its member replaces a dead one. */
   #newcomersMs: number[] = [];
   /** Since when the conditions for an eviction (grace period, witnesses, majority) have held continuously. */
   #eligibleSinceMs: number | undefined;
@@ -112,9 +113,9 @@ export class EvictionGuard {
   }
 
   /**
-   * Counts an eviction by any node towards the rate limit, unless a new member replaced the evicted one. The
-   * new member must have joined in the same ring change. If the evicted process has certainly ended
-   * (`isGone`), an earlier join also counts.
+   * Counts an eviction by any node towards the rate limit, unless a new member replaced the evicted one. A
+   * replacement is a member that joined in the same ring change. If the evicted member's process has
+   * certainly ended (`isGone`), a member that joined before that ring change also counts as a replacement.
    */
   note({ weight, zone }: Pick<Candidate, "weight" | "zone">, nowMs: number, isGone = false): void {
     this.#eligibleSinceMs = undefined;
@@ -156,8 +157,8 @@ export class EvictionGuard {
     const missing = (candidate: Candidate) => this.#missingWitnesses(candidate, alive);
     const eligible = dead.filter((candidate) => missing(candidate).length === 0);
     const ask = [...new Set(dead.flatMap(missing))];
-    // When new nodes replace dead members, evict all the dead at once or none. No node can join while any
-    // dead member is still in the ring.
+    // When new nodes replace dead members, evict all the dead at once or none. Evicting only some would not
+    // help: joins wait while a dead member remains in the ring (`rebalance/ring-change.ts`).
     const isEligible = replaceable.length > 0 ? eligible.length === replaceable.length : eligible.length > 0;
     if (!isEligible) return this.#pause({ evict: [], ask });
     this.#eligibleSinceMs ??= nowMs;
@@ -181,8 +182,8 @@ export class EvictionGuard {
         liveness === "dead" || (liveness === "alive" && isActive && isSettled),
     );
     const uncertain = dead.filter(({ isGone }) => !isGone);
-    // Eviction normally waits until the live members have finished copying data. Skip that wait if every dead
-    // member's process has certainly ended, because the copying might never finish.
+    // Eviction normally waits until the live members have finished copying their slots. But they may be
+    // waiting for a dead member's data. So skip that wait if every dead member's process has certainly ended.
     const areAllGone = uncertain.length === 0 && dead.every(this.#isPastLease);
     const mayGo =
       (areOthersInSync || areAllGone) &&

@@ -1,5 +1,5 @@
 // Evicts members from the ring, when the rules of member-eviction-rules.ts allow it or an operator asks. A
-// dead member is normally first marked `condemned`. It is evicted once its replacements have copied its data.
+// dead member is normally first marked `condemned`, and evicted once its slots' new replicas have the data.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";

@@ -7,7 +7,7 @@ import type { Correspondent, GossipSender, Step } from "./gossip-sender.ts";
 import type { LaggingMembers } from "./lagging-members.ts";
 import type { MemberTable } from "./member-table.ts";
 
-/** The shortest time between two full syncs with senders that are not in the member table. */
+/** The shortest time between full syncs with unknown senders. All such senders share this one limit. */
 const UNKNOWN_SPACING_MS = 100;
 
 export interface FullSyncsParts {

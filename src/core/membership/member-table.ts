@@ -13,9 +13,9 @@ import type { Suspicion } from "./suspicion.ts";
 export const MEMBERS_MAX = 4_096;
 
 /**
- * How long the table keeps members that left, were evicted, or died before entering the ring. It outlasts a
- * leaving member's data handover (`node/ring-lifecycle.ts`), but is short enough that repeated deployments
- * with new node names do not fill the table.
+ * How long the table keeps members that left, were evicted, or died before entering the ring. This time
+ * exceeds a leaving member's data handover (`node/ring-lifecycle.ts`), but is short enough that repeated
+ * deployments with new node names do not fill the table.
  */
 const OUT_MS = 900_000;
 
@@ -52,8 +52,8 @@ export function addWitness(member: Member, witness: MemberId): void {
 }
 
 /**
- * Whether the member died while joining, so long ago that its record should no longer be gossiped. If it
- * still were, a node that has dropped the record would get it back from a node that has not.
+ * Whether the member died while joining, so long ago that its record is left out of full syncs. Otherwise a
+ * node that has dropped the record would get it back from a node that has not.
  */
 export function isFading({ record, livenessSinceMs }: Member, nowMs: number): boolean {
   return diedWhileJoining(record) && nowMs - livenessSinceMs >= OUT_MS / 2;
@@ -137,7 +137,7 @@ export class MemberTable {
     return member;
   }
 
-  /** Drops members that left, were evicted or died while joining a long time ago. Returns their IDs. */
+  /** Drops members `OUT_MS` after they left, were evicted, or died while joining. Returns their IDs. */
   sweep(nowMs: number): readonly MemberId[] {
     this.departed.forgetOld(nowMs);
     const forgotten: MemberId[] = [];
@@ -154,8 +154,8 @@ export class MemberTable {
   }
 
   /**
-   * Like {@link get}, but also finds a member that was dropped from the table after it departed. Such a
-   * member is put back as `evicted` until the next cleanup. Used when a message is from or about the member.
+   * Like {@link get}, but also finds a departed member of which only a tombstone remains. That member returns
+   * to the table, marked `evicted`, until the next {@link sweep}. Used for messages from or about a member.
    */
   recall(id: MemberId): Member | undefined {
     const member = this.#members.get(id);

@@ -2,16 +2,16 @@
 // the part that handles it:
 //
 //   record-merge.ts, member-table.ts              member records and their merge order
-//   gossip-update-handler.ts, suspicion.ts              applying updates; suspicion timers
+//   gossip-update-handler.ts, suspicion.ts        applying updates; suspicion timers
 //   gossip-sender.ts, broadcast-queue.ts          dissemination
 //   failure-detector.ts, probe-scheduler.ts       probes; local-health-score.ts: local health
-//   member-table-sync.ts, lagging-members.ts             anti-entropy of the member table
+//   member-table-sync.ts, lagging-members.ts      anti-entropy of the member table
 //   discovery-runner.ts, discovery-schedule.ts    seed discovery and partition healing
 //   member-evictor.ts, member-eviction-rules.ts   removing dead members from the ring
 //
 // A member is *out* when its ring state is `left` or `evicted`.
 //
-// Invariants (those of the view are in gossip-update-handler.ts):
+// Invariants (gossip-update-handler.ts has those for applying updates):
 // 1. A ring member is never forgotten and always retried, so a partition of any duration heals. A member that
 //    is out is soon dropped, except for a tombstone with its generation (`departed-members.ts`).
 // 2. Messages from a member that has left or was evicted are ignored until it restarts. Such a member
@@ -70,7 +70,7 @@ export interface MembershipConfig {
   readonly replicas: number;
   /** Whether a member's data connection answers now. Used only by the eviction rules. @default always */
   isReachable?(member: MemberId): boolean;
-  /** Whether eviction first marks a dead member `condemned`, to copy its data early. @default false */
+  /** Whether a dead member is marked `condemned` until its slots are copied, then evicted. @default false */
   readonly condemns?: boolean;
   /** Returns how soon dead members may be evicted at present. @default always "delayed" */
   evictionPace?(): EvictionPace;
@@ -95,7 +95,7 @@ export interface MembershipCounters {
   readonly recordsIgnored: number;
   /** How many of the refused member records had values that no correct node could have sent. */
   readonly recordsForged: number;
-  /** How many of the ignored records were new members above the rate limit. */
+  /** How many of `recordsIgnored` were ignored because too many new members appeared within 10 s. */
   readonly membersExcess: number;
 }
 
@@ -114,7 +114,7 @@ export class Membership {
   readonly #evictor: Evictor;
   readonly #syncs: FullSyncs;
   #sweepAtMs: number;
-  /** The cached result of {@link deadline}. Every input resets it to `undefined`. */
+  /** The cached result of {@link deadline}. Handling a message, a tick or any other event resets it. */
   #deadlineMs: number | undefined;
   /** The cached result of {@link isClusterDead}, and the member table version that it is valid for. */
   #over = { version: -1, isOver: false };
@@ -273,8 +273,9 @@ export class Membership {
   }
 
   /**
-   * Handles a connection that opened or closed. A lost connection triggers an immediate probe. A new one to a
-   * suspect or dead member triggers an exchange of member tables. `address` is used for unknown members.
+   * Handles a connection that opened or closed. A lost connection triggers an immediate probe. A new
+   * connection to a suspect or dead member triggers an exchange of member tables. If this node has no member
+   * table yet, it requests one from the new peer at `address`.
    */
   link(id: MemberId, isUp: boolean, now: Now, out: Effect[], address = ""): void {
     const step = this.#begin(now, out);
@@ -336,8 +337,9 @@ export class Membership {
   }
 
   /**
-   * Requests a new zone or weight for this node; `undefined` keeps the value. A joining node changes at once,
-   * a ring member after the data has been pre-copied. Does nothing after leaving or eviction.
+   * Requests a new zone or weight for this node; `undefined` keeps the current one. For a joining node the
+   * change applies at once. For a ring member it applies after all members have copied the slots that they
+   * would gain. Does nothing if this node has left or was evicted.
    */
   requestPlacement({ zone, weight }: Pick<PlaceRequest, "zone" | "weight">, now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
@@ -419,8 +421,8 @@ export class Membership {
         return;
       case "sync":
         this.#view.learnSync(sender, message, step);
-        // A node includes its own record only once its member table is complete. So after merging such a
-        // table, this node's table is complete too.
+        // A sender includes its own record in a full sync only once its member table is complete. So after
+        // merging such a sync, this node's table is complete too.
         if (message.records.some(({ id }) => id === sender.id)) this.#messenger.announce(step);
         this.#messenger.answerSync(sender, message, step);
         return;

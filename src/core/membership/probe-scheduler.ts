@@ -1,11 +1,11 @@
-// The failure detector's probe schedule (SWIM section 4; Lifeguard's nacks). The prober knows only ids and
+// The failure detector's probe schedule (SWIM section 4; Lifeguard's nacks). The scheduler knows only ids and
 // times: it returns actions, and failure-detector.ts turns them into messages and suspicions.
 //
-// Each interval one member is probed, round robin over a list that is shuffled at every wrap, so that each is
-// probed within two rounds. Without an ack within the timeout, helpers are asked for indirect probes. Without
-// an ack by the end of the (health-scaled) interval, the verdict is "silent". An urgent probe (the link just
-// broke) goes out directly and indirectly at once, and ends after 1.25 timeouts or as soon as all helpers
-// report failure (a nack).
+// One member is probed per interval, round robin. The order is shuffled after each pass, so a member waits at
+// most two passes for its next probe. Without an ack within the timeout, other members (*helpers*) are asked
+// to probe it indirectly. Without an ack by the end of the interval, the probe's outcome (*verdict*) is
+// "silent". When a connection breaks, an urgent probe goes out directly and indirectly at once. It ends after
+// 1.25 timeouts, or as soon as all helpers report failure (a nack).
 //
 // Invariants:
 // 1. At most one probe per target is in flight; each ends in exactly one verdict, unless the target is
@@ -184,7 +184,10 @@ export class ProbeScheduler {
     }
   }
 
-  /** Starts the next probe if due. Call {@link tick} first: its timeouts can lengthen the interval. */
+  /**
+   * Starts the next probe if due. Call {@link tick} first: a probe that times out there can worsen the local
+   * health score, and that score scales the probe interval.
+   */
   tickRound(view: ProbeView, nowMs: number, out: ProbeAction[]): void {
     if (nowMs < this.#nextMs) return;
     const intervalMs = this.#options.probeIntervalMs * (view.score + 1);
@@ -208,7 +211,7 @@ export class ProbeScheduler {
     for (const relay of this.#relays.values()) relay.nackMs += ms;
   }
 
-  /** Extends each probe that has timed out to `untilMs`, at most once per probe. */
+  /** Gives each timed-out probe a new deadline, `untilMs`. A probe is postponed at most once. */
   postponeDue(nowMs: number, untilMs: number): void {
     for (const probe of this.#probes.values()) {
       if (probe.isPostponed || probe.verdictMs > nowMs) continue;
@@ -217,7 +220,10 @@ export class ProbeScheduler {
     }
   }
 
-  /** Moves an overdue probe time to now, so that a period without targets is not mistaken for a stall. */
+  /**
+   * Makes an overdue probe due now. No probes run while there is no member to probe, and the failure detector
+   * would mistake the old deadline for a pause of this process.
+   */
   #wake(nowMs: number): void {
     this.#nextMs = Math.max(this.#nextMs, nowMs);
   }

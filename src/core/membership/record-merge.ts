@@ -29,7 +29,7 @@ import type { FormerMember } from "../warm-start.ts";
  */
 export const GENERATION_AHEAD_MS_MAX = 86_400_000;
 
-/** Higher incarnations and sequence numbers are refused: a correct member never counts this far. */
+/** The highest incarnation or sequence number that is accepted. A correct member never counts this far. */
 export const SEQUENCE_MAX = 2 ** 31;
 
 const LIVENESS_RANK: Readonly<Record<Liveness, number>> = { alive: 0, suspect: 1, dead: 2 };
@@ -127,8 +127,9 @@ export function isSameLiveness(a: MemberRecord, b: MemberRecord): boolean {
 const STEPS_MAX = 1_000;
 
 /**
- * Whether a received record's counters are implausibly far ahead of those known for the same process. To
- * override such a record, the member would have to count even higher, and could pass `SEQUENCE_MAX`.
+ * Whether a received record's counters are implausibly far ahead of those known for the same process. If such
+ * a record were accepted, the member could only correct it with even higher counters. Those could exceed
+ * `SEQUENCE_MAX`, and peers would then refuse the member's records.
  */
 export function isLeap(known: MemberRecord, received: MemberRecord): boolean {
   if (known.generation !== received.generation) return false;

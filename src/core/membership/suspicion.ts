@@ -77,7 +77,7 @@ export class Suspicion {
     this.#startMs += ms;
   }
 
-  /** Postpones the timeout to `untilMs`. Works only once, so that a slow node cannot delay it forever. */
+  /** Postpones the timeout to `untilMs`. Only once, so that repeated late timers cannot delay it forever. */
   postpone(untilMs: number): void {
     if (this.#isPostponed) return;
     this.#isPostponed = true;
