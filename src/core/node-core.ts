@@ -179,8 +179,8 @@ export class NodeCore implements Machine<Input, Effect> {
     const parts = {
       ...{ options, hashes, prng, heartbeats, slots },
       formerMembers: () => loaded.formerMembers,
-      // Two nodes need no recovery from a lost majority. The survivor has every write, so it can simply
-      // remove the other node from the ring.
+      // In a ring of two, eviction does not wait for recovery. A quorum of two replicas needs both, so the
+      // survivor has every quorum write, and can evict the other node once that process is known to be gone.
       isAwaitingRecovery: () =>
         options.recover !== "never" &&
         this.#cluster.ringMemberIds().length > 2 &&
@@ -393,7 +393,7 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#stop.isDone;
   }
 
-  /** Whether this node would join the cluster with this ID. Used while the node has no cluster yet. */
+  /** Whether this node would join the cluster `genesisId`. Used while the node has no cluster yet. */
   wouldJoin(genesisId: string, now: Now): boolean {
     return this.#bootstrap.wouldJoin(genesisId, now);
   }
@@ -453,7 +453,8 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#coordinator.flush(now);
     this.#cluster.refresh(now);
     this.#bootstrap.review(now);
-    // Client and peer messages are frequent, so skip the check for a ring change unless they affect one.
+    // Client and peer messages are frequent. Advance the ring state after them only if membership or slot
+    // copying has progressed.
     const isDue = isUpkeep(input) || this.#ringLifecycle.hasProgressed;
     if (isDue && !this.#recovery.isForgetPending) this.#ringLifecycle.advance(now);
     this.#feeds.flush(now);
@@ -524,8 +525,9 @@ export class NodeCore implements Machine<Input, Effect> {
   }
 
   /**
-   * Whether this node may discard its possibly stale data after most nodes of the cluster lost theirs. It
-   * keeps the data if writes go to all replicas (`write: "all"`), or if a member has loaded a snapshot.
+   * Whether this node may empty slots that have too few surviving copies, once half of the ring has lost its
+   * data. The remaining copy may hold values that were overwritten or deleted. The copy is kept if writes go
+   * to all replicas (`write: "all"`), or if a member has loaded a snapshot that may restore the slots.
    */
   #mayForget(): boolean {
     const { recover, defaultWrite } = this.#options;
@@ -662,7 +664,7 @@ export class NodeCore implements Machine<Input, Effect> {
 
   #sweep(now: Now): void {
     // Delay expiry until this node has compared its clock with its peers'. A wrong clock could expire the
-    // entries loaded from a snapshot too early.
+    // entries loaded from a snapshot too early. A node without a ring (`isAlone`) cannot compare yet.
     const isAlone = this.#loaded.isKept && this.#cluster.ring === undefined;
     if (isAlone || !this.#clockWatch.isTimeKnown(now)) {
       this.#sweepMs = now.monoMs + HOUSEKEEPING_MS;

@@ -21,7 +21,10 @@ export interface PurgeAck {
   readonly disputed: readonly number[];
 }
 
-/** Asks a replica why it lacks a key that others hold: it missed the write, or the value is stale. */
+/**
+ * Asks a replica why it lacks a key that others hold. The replica may have missed the write. Or it may have
+ * evicted a newer version, in which case the others' value is stale.
+ */
 export interface AbsenceQuery {
   readonly kind: "absenceQuery";
   readonly id: number;

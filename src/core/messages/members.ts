@@ -37,8 +37,9 @@ export interface MemberRecord {
   readonly incarnation: number;
   readonly liveness: Liveness;
   /**
-   * Sequence number that orders changes to `ringState` and the ring IDs; only the member raises it. Other
-   * nodes leave it unchanged when they admit the member to the ring or remove it.
+   * Sequence number that orders the member's own changes to `ringState` and the ring IDs. Other nodes admit
+   * or remove the member without raising it: in a merge, a later phase (joining, in the ring, out) always
+   * wins.
    */
   readonly ringSeq: number;
   readonly ringState: RingState;

@@ -34,13 +34,14 @@ export interface ReadReplicaReply {
   /**
    * Whether this reply counts towards a quorum. False while the replica is still copying the slot's data. A
    * node that lost the slot in a ring change says true if it was in sync from the operation's start until
-   * then.
+   * that ring change.
    */
   readonly counts: boolean;
   /**
-   * Whether this replica is too new to have seen the first attempt of a retried write. There are two cases:
-   * - `counts` is true: it gained the slot after the write began, so the old replicas must be asked too.
-   * - `counts` is false: it has been copying the slot all along, so it was in none of the write's quorums.
+   * Whether this replica is too new to have seen the first attempt of a retried write. If so, the field
+   * `counts` tells two cases apart:
+   * - True: the replica gained the slot after the write began, so the old replicas must be asked too.
+   * - False: the replica has been copying the slot since before the write began, so no quorum included it.
    */
   readonly isNewcomer: boolean;
   /** The replica's entry, which may be a tombstone or expired; `undefined` if it has none. */
@@ -69,9 +70,9 @@ export interface Replicate {
 }
 
 /**
- * A replica's answer to a write. `stored`: it has the version. `newer`: it has a newer one, `heldVersion`.
- * `fenced`: a later attempt of the same operation took over. `late`: the deadline has passed. `clock`: the
- * version is too far in the future. `ring`: the replica uses another ring.
+ * A replica's answer to a write. `stored`: it now holds the write. `newer`: it holds a newer version,
+ * `heldVersion`. `fenced`: a later attempt of the same operation took over. `late`: the deadline has passed.
+ * `clock`: the write's version is too far in the future. `ring`: the replica uses another ring.
  */
 export type ReplicateStatus =
   | "stored"
@@ -93,7 +94,7 @@ export interface ReplicateReply {
 
 /**
  * Paxos prepare: the replica promises to store nothing older than this ballot under the key, and returns its
- * entry. It starts a conditional write that the coordinator cannot decide from its own copy
+ * entry. A coordinator sends the prepare when it cannot decide a conditional write from its own copy
  * (`write/paxos-proposer.ts`). Other fields as in {@link ReadReplica}.
  */
 export interface PromiseRequest extends Omit<ReadReplica, "kind"> {
@@ -127,7 +128,10 @@ export interface PromiseReply extends Omit<ReadReplicaReply, "kind"> {
   readonly floor: number;
   /** If the replica's entry is the result of a batch of writes: the operations in that batch. */
   readonly operations: readonly DecidedOperation[];
-  /** The replica's deduplication record for each retry in the request. Empty if it may lack some. */
+  /**
+   * The replica's deduplication record for each write in {@link PromiseRequest.others}. Empty if the replica
+   * has not been in sync since those writes began, because its records may then be incomplete.
+   */
   readonly others: readonly RememberedOperation[];
   /** Whether the replica's entry came from an unconditional write. */
   readonly isPlain: boolean;
@@ -144,11 +148,12 @@ export interface DecidedOperation extends RepeatedOperation {
 }
 
 /**
- * Paxos accept: stores the result of conditional writes. Answered with {@link ReplicateReply}.
+ * Paxos accept: the coordinator asks a replica to store the result of conditional writes. Answered with
+ * {@link ReplicateReply}.
  *
  * `basis` is one of:
- * - `held`: the sender skipped the prepare phase and used its own entry. A replica accepts only if it holds
- *   the same version as the sender did, or if neither had a value.
+ * - `held`: the coordinator skipped the prepare phase and used its own copy of the key. A replica accepts
+ *   only if its copy has the same version, or if neither copy has a value.
  * - `promised`: a majority of replicas answered the prepare for the entry's version.
  * - `again`: as `promised`, but re-proposes an earlier write that may not have reached a majority.
  */
@@ -163,8 +168,8 @@ export interface Decide {
   readonly baseOrigin: number;
   readonly hadValue: boolean;
   /**
-   * If the entry is the result of a batch of writes: the operations in that batch. Otherwise: the operation
-   * that this write overwrites, if given. Replicas use the list to deduplicate retries.
+   * If the entry is the result of a batch of writes: the operations in that batch. Otherwise empty, or one
+   * retried write to record as applied and then overwritten. Replicas use the list to deduplicate retries.
    */
   readonly operations: readonly DecidedOperation[];
   readonly notAfter: number;
@@ -180,9 +185,9 @@ export interface Settle {
 }
 
 /**
- * Tells one replica to delete all entries up to `version` in the given hash slots. With version 0 it deletes
- * nothing, and reports the slots' newest version and whether this request already ran. From then on it
- * rejects earlier attempts of the same request.
+ * Tells one replica to delete all entries up to `version` in the given hash slots. Version 0 is a query that
+ * deletes nothing. The replica reports the slots' newest version, and whether the client's `clear` call
+ * already ran there. After such a query, the replica rejects earlier attempts of that call.
  */
 export interface ClearReplica {
   readonly kind: "clearReplica";
@@ -193,7 +198,7 @@ export interface ClearReplica {
   readonly opClient: number;
   readonly opSeq: number;
   readonly attempt: number;
-  /** When the client's call began, in the receiver's monotonic clock; 0 if no call is identified. */
+  /** When the client's `clear` call began, in the receiver's monotonic clock; 0 if unknown. */
   readonly begunAt: number;
 }
 
@@ -204,7 +209,7 @@ export interface ClearReplicaReply {
   readonly status: "ok" | "ring" | "fenced";
   /** Per requested slot: whether this reply counts towards the quorum, which needs an in-sync replica. */
   readonly counts: readonly boolean[];
-  /** No entry in the requested slots had a higher version than this before the request. */
+  /** The highest version in the requested slots, before this request deleted anything. */
   readonly newest: number;
   /** If an earlier attempt of this clear already ran on this replica: the version that it used. Else 0. */
   readonly known: number;
@@ -260,8 +265,9 @@ export interface PullReply {
   readonly cleared: readonly number[];
   readonly entitled: readonly boolean[];
   /**
-   * For each completed slot: whether both nodes had the same digest, so that no entry was sent. Exception: if
-   * `entitled` is false for the slot, true means that the sender is still copying the slot itself.
+   * For each completed slot: whether both nodes had the same digest, so that no entry was sent. If the
+   * replying node cannot serve the slot (`entitled` is false), `isSame` instead says whether that node is
+   * still copying the slot itself.
    */
   readonly isSame: readonly boolean[];
   /** If the reply ends in the middle of a slot: the last key sent, to resume after. Otherwise "". */
@@ -271,8 +277,9 @@ export interface PullReply {
 }
 
 /**
- * Sends tag and prefix invalidations to a peer. An empty message only asks for the peer's newest version. It
- * is sent by the coordinator of an invalidation, and by any node to a peer that may have missed one.
+ * Sends tag and prefix invalidations to a peer. The coordinator of an invalidation sends this message, and so
+ * does any node whose peer may have missed one. An empty message only asks for the highest entry version that
+ * the peer stores.
  */
 export interface Invalidate extends InvalidationRules {
   readonly kind: "invalidate";

@@ -31,7 +31,7 @@ export interface ScanReply {
   readonly keys: readonly string[];
   /** How many of the requested slots, from the first, are completely scanned. */
   readonly slotsDone: number;
-  /** The key after which the scan resumes in the next slot; "" to start at that slot's beginning. */
+  /** The scan resumes after this key in the first unfinished slot; "" to start at that slot's beginning. */
   readonly after: string;
 }
 
@@ -49,7 +49,7 @@ export interface ClearReply {
 export interface ClaimReply {
   readonly kind: "claimed";
   readonly id: number;
-  /** The requested key. The client needs it to release a load lease granted after its call has ended. */
+  /** The requested key. If the call has already ended, the client needs the key to release the lease. */
   readonly key: string;
   readonly status: "fresh" | "yours" | "taken";
   readonly found: boolean;
@@ -129,7 +129,7 @@ export interface Overloaded {
   readonly retryAfterMs: number;
 }
 
-/** Answer to {@link Ping}: the receiver's clocks when it answered. */
+/** Answer to {@link Ping}. `monoMs` and `wallMs` are the answering node's clocks when it answered. */
 export interface Pong {
   readonly kind: "pong";
   readonly sentMs: number;

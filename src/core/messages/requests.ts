@@ -55,7 +55,8 @@ export interface ScanRequest {
 
 /**
  * Deletes the entries of database 0 in the given hash slots, if written before the request arrived. Retries
- * are idempotent. Once other databases are in use, it clears all of database 0 (`bulk-removals.ts`).
+ * are idempotent. Once other Redis databases share the slots, the node cannot clear whole slots. It then
+ * invalidates all of database 0 instead (`bulk-removals.ts`).
  */
 export interface ClearRequest {
   readonly kind: "clear";
@@ -153,8 +154,8 @@ export interface ReleaseRequest {
   readonly version: number;
   /**
    * How long to serve the stale value before loading the key again, after a load that failed or found
-   * nothing. Two values are special: 0 means that the client tried to store a value, and
-   * {@link ABANDONED_REST_MS} means that the load is still running but all its callers have given up.
+   * nothing. Two values are special. 0 ends the lease without a pause, as after an attempt to store the
+   * value. {@link ABANDONED_REST_MS} means that the load is still running but all its callers have given up.
    */
   readonly restMs: number;
 }
@@ -203,7 +204,7 @@ export interface AwaitRequest {
   readonly kind: "await";
   readonly id: number;
   readonly key: string;
-  /** The hash of the tag that identifies the waiter in the lock entry's metadata. */
+  /** The hash of the waiter's own tag. The waiter has the lock once the lock's entry carries that tag. */
   readonly tag: number;
   /** The longest time that the node holds this long poll before it replies. */
   readonly waitMs: number;
@@ -225,16 +226,20 @@ export interface QueueRequest {
 }
 
 /**
- * A client's confirmation that its fast-path writes, up to sequence number `upTo`, reached every replica. The
- * node repairs those that did not, which are listed in `lacking`. Needs the capability `direct`.
+ * Reports the outcome of a client's fast-path writes, which the client sends directly to the replicas. The
+ * node repairs the writes listed in `lacking`, which some replica missed. All other writes up to `upTo`
+ * reached every replica. Needs the capability `direct`.
  */
 export interface ConfirmRequest {
   readonly kind: "confirm";
   readonly id: number;
-  /** The highest operation sequence number (`opSeq`) that this request confirms. */
+  /** The request covers the client's writes up to this operation sequence number (`opSeq`). */
   readonly upTo: number;
   readonly lacking: readonly number[];
-  /** How many writes the client has listed in `lacking` before. Lets the node detect a lost request. */
+  /**
+   * How many writes the client listed in `lacking` in all its earlier requests. If the node has counted
+   * fewer, one of those requests was lost.
+   */
   readonly namedBefore: number;
 }
 

@@ -32,8 +32,8 @@ export interface FeedItem {
   /** The version of the entry that was stored or removed; 0 for other items. */
   readonly version: number;
   /**
-   * For a pub/sub message: its encoding, with the bytes in `payload`. For a key change, `payload` holds no
-   * user data: only the collection type, and the full key if it was stored shortened. It may be empty.
+   * The encoding of `payload`. For a pub/sub message, `payload` is the message. For a key change, it holds at
+   * most the collection type and, if `key` is shortened, the full key. It never holds the value.
    */
   readonly format: ValueFormat;
   readonly payload: Uint8Array;

@@ -20,8 +20,8 @@ export type ReadMode = (typeof READ_MODES)[number];
 export type ReadScope = ReadMode | "any";
 
 /**
- * One version of one key. Its order is (`version`, `origin`); equal pairs are the same write.
- * `value` is `undefined` for a tombstone (a remembered delete or expiry).
+ * One version of one key. A key's entries are ordered by (`version`, `origin`); equal pairs are the same
+ * write. `value` is `undefined` for a tombstone (a remembered delete or expiry).
  */
 export interface Entry {
   readonly key: string;
@@ -42,8 +42,8 @@ export interface Entry {
 
 /**
  * The change that a write request makes. A `ttlMs` of 0 means no expiry. `put` stores the given content with
- * an absolute expiry (0 for none), or deletes the key if it has no value. `put` is for compare-and-set by
- * callers that compute the new value. With `integersOnly`, an increment fails unless the counter is a safe
+ * an absolute expiry (0 for none), or deletes the key if `value` is `undefined`. `put` is for compare-and-set
+ * by callers that compute the new value. With `integersOnly`, an increment fails unless the counter is a safe
  * integer.
  */
 export type Change =
@@ -83,7 +83,7 @@ export type Change =
    * `put`, for at most `holdMs`. The reservation begins after earlier writes finish. `holdMs` 0 cancels it.
    */
   | { readonly type: "reserve"; readonly holdMs: number }
-  /** Commits a transaction: changes all its keys or none. Sent to the key that stores its outcome. */
+  /** Commits a transaction: changes all its keys or none. The request's key stores whether it committed. */
   | { readonly type: "commit"; readonly items: readonly TransactionItem[] };
 
 /** A change of a hash, set or sorted set (`collections/collection-edits.ts`). */
@@ -95,7 +95,7 @@ export interface CollectionEdit {
   readonly members: Uint8Array;
   /** The amount to add, for an increment; otherwise 0. */
   readonly by: number;
-  /** Used only if the edit creates the collection: its TTL, and in `terms` its encoded metadata. */
+  /** The collection's TTL. Like `terms` (its encoded metadata), used only if the edit creates it. */
   readonly ttlMs: number;
   readonly terms: Uint8Array | undefined;
 }

@@ -4,12 +4,13 @@
 //
 // As in CoDel, a burst is not overload: delayed frames are admitted as long as some frame now and then is not
 // delayed. The node is overloaded when every frame for {@link STANDING_MS} waited longer than
-// {@link TARGET_MS} (CoDel's standing queue). CoDel's gradual drops would not be enough, because a rejection
-// costs a tenth of an answer. So every frame above the target is rejected until none has been above it for
-// {@link CALM_MS}. Clients retry after a pause (`retryAfterMs`), with fewer calls in flight.
+// {@link TARGET_MS} (CoDel's standing queue). CoDel would then raise its drop rate gradually. That sheds too
+// little here, because rejecting a call still takes a tenth of the work of answering it. So every frame above
+// the target is rejected until none has been above it for {@link CALM_MS}. Clients retry after a pause
+// (`retryAfterMs`), with fewer calls in flight.
 //
 // A new process runs cold code, and its first thousands of calls take tens of times longer. It tolerates a
-// longer burst, since rejecting and retrying would take longer still.
+// longer burst, since a call that is rejected and retried would finish later than one that waits.
 //
 // A CPU quota pauses a process for most of each 100 ms, which delays frames even if the node keeps up. A
 // rejected call would come back, and use the quota twice. So a throttled node has a higher target.
@@ -31,7 +32,7 @@ export const TARGET_MS = 20;
 export const THROTTLED_TARGET_MS = 200;
 /** Load shedding starts only when queueing delay stays above target this long. Short bursts pass. */
 export const STANDING_MS = 100;
-/** A new process tolerates high queueing delay for this long, until it has run {@link COLD_CALLS} calls. */
+/** Replaces {@link STANDING_MS} during JIT warm-up, which lasts for the first {@link COLD_CALLS} calls. */
 export const COLD_STANDING_MS = 500;
 export const COLD_CALLS = 10_000;
 /** Load shedding ends once queueing delay has stayed low for this long. A shorter time would flap. */

@@ -1,5 +1,6 @@
-// Cluster bootstrap: which cluster this node belongs to. The node founds one at startup, learns the ID from
-// the first member that it meets, or founds one when discovery finds none (membership/bootstrap-election.ts).
+// Cluster bootstrap: which cluster this node belongs to. A node without seeds founds a cluster at startup.
+// Otherwise it learns the cluster ID from the first member that it meets. If seed discovery finds no cluster,
+// the nodes elect a founder (membership/bootstrap-election.ts).
 // The cluster ID (`genesisId`) keeps clusters of the same name apart. It changes only when the node abandons
 // a cluster that has died or lost its majority (majority-loss-recovery.ts).
 
@@ -15,12 +16,16 @@ import type { Cluster } from "./cluster.ts";
 import type { SnapshotData } from "./snapshot-restore-state.ts";
 
 /**
- * How long to wait for the members of this node's previous cluster, after a full restart or before founding a
- * new cluster without them. Members that come back later join as new members.
+ * How long to wait for the members of this node's previous cluster. After this time, a cluster that restarted
+ * from snapshots evicts the absent members, and a node without a cluster may found one. Members that come
+ * back later join as new members.
  */
 const FORMER_MS_MAX = 10_000;
 
-/** A joining node abandons a dead cluster at most this often. Older releases may keep advertising it. */
+/**
+ * The shortest time between two restarts of seed discovery because the cluster being joined is dead. Nodes on
+ * older releases may keep directing this node to the same dead cluster.
+ */
 const OVER_SPACING_MS = 1_000;
 
 export interface BootstrapParts {
@@ -32,7 +37,7 @@ export interface BootstrapParts {
   readonly loaded: SnapshotData;
 }
 
-/** The cluster that this node last belonged to, or was joining, before it was left without one. */
+/** The cluster that this node last belonged to or was joining. Used while the node has no cluster. */
 interface FormerCluster {
   readonly id: string;
   readonly ringSize: number;
@@ -85,9 +90,9 @@ export class Bootstrap {
   }
 
   /**
-   * Restarts seed discovery if all members of the cluster that this node is joining seem dead. Their
-   * addresses are dialled too, in case they are only partitioned. Call it whenever member records may have
-   * changed.
+   * Restarts seed discovery if all members of the cluster that this node is joining seem dead. Discovery
+   * dials those members as well as the seeds, in case they are only partitioned. Call this method whenever
+   * member records may have changed.
    */
   review(now: Now): void {
     if (now.monoMs >= this.#restoreUntilMs) this.#giveUpFormerMembers(now);
@@ -142,8 +147,9 @@ export class Bootstrap {
 
   /**
    * Returns a predicate that tells whether this node may found a cluster although an address did not answer.
-   * A configured seed may be ignored in two cases: the `recover` option is "always", or the nodes that did
-   * answer are a majority of the previous ring.
+   * No address is ignored until the wait for this node's previous cluster is over. A configured seed is then
+   * ignored only if the `recover` option is "always", or if the nodes present, this one included, are as many
+   * as a majority of the previous ring.
    */
   #ignorableSilence(results: readonly DiscoveryResult[], now: Now): (result: DiscoveryResult) => boolean {
     const { recover, seeds } = this.#parts.options;

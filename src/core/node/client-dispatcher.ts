@@ -226,7 +226,7 @@ export class ClientDispatcher {
     this.#parts.coordinator.ask(request, { type: "client", client, id: request.id }, to, now);
   }
 
-  /** Returns true if overload rejects this batch of requests. Exempt requests in it still run. */
+  /** If the node is overloaded, runs only the exempt requests, rejects the others, and returns true. */
   refuses(
     { client, waitedMs }: Extract<Input, { kind: "client" | "clientBatch" }>,
     requests: readonly ClientRequest[],

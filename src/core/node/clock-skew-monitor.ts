@@ -1,12 +1,12 @@
-// Clock skew monitor: keeps this node's wall time aligned with the cluster's, and blocks writes when it is
-// too far off to assign versions.
+// Clock skew monitor: keeps this node's wall time aligned with the cluster's, and blocks writes when this
+// node's clock is too far off to assign versions.
 //
 // Heartbeats measure the skew (heartbeats.ts), and each housekeeping round applies the correction
 // (skew-corrected-clock.ts). Small differences are ignored, since the estimates are no more precise.
 //
 // A new process assigns no versions or TTLs, answers no reads and accepts no transfers until it has compared
-// its clock. That takes one heartbeat, or a timeout if there are too few peers. A clock that is hours ahead
-// would expire every entry with a TTL, and would spread those expiries to the other replicas.
+// its clock with its peers'. That takes one heartbeat, or a timeout if there are too few peers. A clock that
+// is hours ahead would expire every entry with a TTL, and would spread those expiries to the other replicas.
 
 import { majorityOf } from "../cluster/cluster-view.ts";
 import type { HybridClock } from "../cluster/hybrid-clock.ts";
@@ -99,11 +99,10 @@ export class ClockSkewMonitor {
   }
 
   /**
-   * The correction for this node's clock in ms; `undefined` if unknown. It is normally the median of three or
-   * more clocks, because two that differ cannot show which is wrong. One peer's clock is enough in two cases:
-   * - It agrees with this node's, and the ring has two members or the wait for a third clock has timed out.
-   * - This node's clock jumped forward, and the peer agrees with the time from either before or after the
-   *   jump.
+   * The correction for this node's clock in ms; `undefined` if unknown. Normally this is the median skew of
+   * three or more clocks, because two clocks cannot show which one is wrong. One peer is enough in two cases:
+   * - The two clocks agree, and either the ring has two members or the wait for a third clock has timed out.
+   * - This node's clock jumped forward, and the peer agrees with the time before or after the jump.
    */
   #measuredMs(): number | undefined {
     const { time, heartbeats, clockSkewMsMax } = this.#parts;
@@ -118,7 +117,7 @@ export class ClockSkewMonitor {
     return skewsMs.find((skewMs) => isNear(skewMs, 0) || isNear(skewMs, time.addedMs));
   }
 
-  /** Whether this node is still waiting for its only peer's time, to check a forward clock jump. */
+  /** Whether a node in a ring of under three still awaits a peer's time, to check a forward clock jump. */
   #awaitsPeerClock(): boolean {
     const { time, heartbeats } = this.#parts;
     this.#unresolvedRounds = time.isLeapUnresolved ? this.#unresolvedRounds + 1 : 0;
@@ -126,8 +125,9 @@ export class ClockSkewMonitor {
   }
 
   /**
-   * Whether the median clock skew can be trusted: it is close to the correction in use, or most nodes' clocks
-   * are near it. A wrong median could move the time far ahead and so expire every entry.
+   * Whether the median clock skew can be trusted. The median must be close to the correction already applied
+   * to this node's clock, or most nodes must agree with the median. A wrong median could move the time far
+   * ahead and so expire every entry.
    */
   #isAgreed(middleMs: number): boolean {
     const { time, heartbeats, clockSkewMsMax } = this.#parts;

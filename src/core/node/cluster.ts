@@ -1,11 +1,11 @@
 // This node's view of the cluster: derives the current ring and the planned next ring from member records.
 //
-//   records --> ring      its members, weights and zones: the same records give the same ring on every node
+//   records --> ring      members, weights and zones: the same records give the same ring on every node
 //   records --> plan      members about to join or leave, and the resulting ring (ring-change.ts)
 //   records --> changes   members that died or restarted
 //
-// This file only notifies a listener, within the step that shows the change. Replication queries the cluster
-// through `ClusterView`.
+// This file does not act on a change. It notifies a listener, in the same step in which the records changed.
+// Replication queries the cluster through `ClusterView`.
 
 import type { Hashes } from "../../base/hash.ts";
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
@@ -25,8 +25,9 @@ import type { FormerMember } from "../warm-start.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 
 /**
- * If too many replicas of a hash slot restart at once, they may empty the slot. This is how long the slot's
- * other replicas may take to learn of that.
+ * If too many replicas of a hash slot restart at once, they may empty the slot, since the surviving copies
+ * may be stale. The other replicas may take this long to learn of that. Meanwhile, their conditional writes
+ * to the slot must not skip the Paxos prepare phase.
  */
 const CLEAR_SPREAD_MS = 10_000;
 
@@ -52,7 +53,7 @@ export interface ClusterListener {
   recordsChanged(): void;
   /** The ring changed. `previous` is `undefined` for this node's first ring. */
   ringChanged(ring: Ring, previous: Ring | undefined, now: Now): void;
-  /** Announces the planned next ring; `undefined` if none is planned or this node is not in it. */
+  /** The planned next ring changed. `planned` is `undefined` if there is none or this node is not in it. */
   ringPlanned(planned: Ring | undefined, now: Now): void;
   /** Another member died or restarted. */
   memberChanged(member: MemberId, change: MemberChange, now: Now): void;
@@ -312,7 +313,7 @@ export class Cluster implements ClusterView {
     this.#noteChanges(records, ringBefore, now);
   }
 
-  /** Records when a ring change completed. Soon after, stops pinging the members that left in it. */
+  /** Records when a ring change completes. `RETRY_WINDOW_MS` later, stops pinging the members that left. */
   review(now: Now): void {
     const { slots, heartbeats } = this.#parts;
     if (this.#isSettled) slots.settledMs = Math.min(slots.settledMs, now.monoMs);

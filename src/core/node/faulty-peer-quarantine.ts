@@ -1,9 +1,9 @@
 // Quarantine: temporarily ignores authenticated members that send what no correct member can.
 //
-// Only messages that a correct member cannot have relayed are offences: numbers beyond every clock and
-// counter, which all members refuse; floods of new members; and writes under this node's own ring for slots
-// that it does not replicate. Messages from a member with a wrong clock or a stale view are refused where
-// necessary, but are no offence.
+// A message is an offence only if no correct member would send or relay it. There are three kinds: versions
+// or sequence numbers too high for any real clock or counter; floods of new members; and writes that name
+// this node's ring but a slot that this node does not replicate. Messages from a member with a wrong clock or
+// a stale view are refused where necessary, but are no offence.
 //
 // Ignoring a member is the same as a link that loses everything, which the system tolerates: its writes are
 // not acknowledged, its probes are not answered, and in time it is declared dead. At most a minority is
@@ -75,8 +75,8 @@ export class Quarantine {
 
   #forgetOld(nowMs: number): void {
     for (const [member, { sinceMs, heldUntilMs }] of this.#records) {
-      // Keep the count for a while after a quarantine ends, so that one more invalid message starts a new
-      // one.
+      // A member's count of invalid messages expires after a minute, but not until a minute after its
+      // quarantine ends. In that time, one more invalid message quarantines the member again.
       if (nowMs - Math.max(sinceMs, heldUntilMs) > OFFENCE_MS) this.#records.delete(member);
     }
   }

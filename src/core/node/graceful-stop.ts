@@ -1,12 +1,12 @@
 // Graceful shutdown: decides whether a node may simply exit, or must first hand its slots to the others.
 //
 // The node tells all members that it is stopping, and each replies whether it is stopping too. Of two nodes
-// that stop together, at least one learns of the other, so at most one concludes that it can be spared.
+// that stop together, at least one learns of the other, so at most one relies on the other staying.
 //
-// - A node that can be spared delivers its hints and exits. It keeps its place in the ring, so a restart
-//   moves no data. It can be spared if keys have three or more replicas and every other member is healthy.
-// - Any other node leaves the ring (`ring-lifecycle.ts`), which transfers its slots.
-// - If no node is staying, or no majority answers, there is nothing to gain, and the node exits.
+// - If keys have three or more replicas and every other member is healthy and staying, the node delivers its
+//   hints and exits. It keeps its place in the ring, so a restart moves no data.
+// - Otherwise the node leaves the ring (`ring-lifecycle.ts`), which transfers its slots.
+// - If no node is staying, or no majority answers, the slots cannot be transferred, and the node exits.
 
 import type { MemberId } from "../../base/ids.ts";
 import { RECOVERY } from "../capabilities.ts";

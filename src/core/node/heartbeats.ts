@@ -5,18 +5,17 @@
 // dropped and redialled. That only affects routing; membership decides whether a member is dead.
 //
 // Every 250 ms this node pings:
-// 1. The next members in round-robin order: sixteen, or as many as it takes to reach all within one lease.
-//    Half of the ring then answers within half a lease (membership-lease.ts). In a small cluster that is all
-//    members.
+// 1. The next members in round-robin order: sixteen, or more if needed to reach all within one lease
+//    (membership-lease.ts). In a small cluster, every member is pinged each time.
 // 2. Members that have been silent since a message was sent to them, owe a pong, or are unreachable. So a
 //    large cluster detects silence nearly as fast as a small one.
-// A member whose turn is near is pinged back when it pings, so that pong and ping share a frame.
+// If a member pings shortly before its own turn, it is pinged early, so that pong and ping share a frame.
 //
-// Pongs carry the peer's clocks. The offset kept for its monotonic clock is the largest (peer time - local
-// time on receipt) over recent pongs. The reply took time to travel, so the true offset is never smaller, and
-// a translated instant is early, never late. A restart may go unnoticed (a host that lost power sends
-// nothing), so a sample that contradicts the known offset is taken to come from a new process. Wall clocks
-// give the skew: the lower median over the cluster, this node included.
+// Pongs carry the peer's clocks. Each pong gives a sample of the monotonic clock offset: peer time - local
+// time on receipt. Travel time makes every sample too small, so the largest recent sample is used. A deadline
+// converted to the peer's clock is thus early, never late. A sample that contradicts the known offset is
+// taken to mean that the peer restarted unnoticed, as after a power loss. The wall clock skew is the lower
+// median of all nodes' offsets from this node's wall clock, its own 0 included.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -30,8 +29,8 @@ export const CLOCKS_MIN = 3;
 /** The fewest members pinged per heartbeat interval, in round-robin order. */
 const TURNS_MIN = 16;
 /**
- * A member counts as responsive for this long after its last message. The eviction rules ask once a second,
- * so a reply to a ping from one check is still recent enough at the next.
+ * A member counts as responsive for this long after its last message. The check for members to evict runs
+ * once a second, and has quiet members pinged. Their replies must still count at the next check.
  */
 const FRESH_MS = 1_500;
 /** If this process was paused for at least this long, it pings all members at once to refresh its view. */
@@ -40,7 +39,7 @@ const LONG_STALL_MS = 1_000;
 const SAMPLE_LIFE_MS = 30_000;
 /** The most that two clocks can drift apart while one offset measurement is in use, plus a margin. */
 const DRIFT_MS_MAX = 20;
-/** A ping with a longer round trip than this is too imprecise to measure clock skew. It only bounds it. */
+/** A ping with a longer round trip than this gives only bounds for the clock skew, not an estimate. */
 const TRIP_MS_MAX = 50;
 /** Shortest time between two redials of an unreachable member. */
 const REDIAL_SPACING_MS = 500;
@@ -120,7 +119,7 @@ export class Heartbeats {
     const peer = this.#peers.get(member);
     if (peer?.isReachable !== true) return false;
     const silentMs = this.#lastTickMs - peer.lastHeardMs;
-    // Ping a quiet member now, so that a caller that checks once a second gets a fresh result.
+    // Have the next tick ping a quiet member, so that the next call of this method sees its reply.
     peer.isWanted = silentMs > HEARTBEAT_MS;
     return silentMs <= FRESH_MS;
   }
@@ -164,7 +163,7 @@ export class Heartbeats {
     peer.answeredMs = Math.max(peer.answeredMs, Math.min(pong.sentMs, now.monoMs));
     const sample = pong.monoMs - now.monoMs;
     const tripMs = Math.max(0, now.monoMs - pong.sentMs);
-    // If the peer's clock is further behind than network delay can explain, the peer has restarted.
+    // If the peer's clock is further behind the known offset than network delay explains, the peer restarted.
     if (largestOf(peer.offset) > sample + tripMs + DRIFT_MS_MAX) peer.offset = noOffset();
     if (now.monoMs - peer.offset.sinceMs > SAMPLE_LIFE_MS / 2) {
       peer.offset = { current: sample, older: peer.offset.current, sinceMs: now.monoMs };

@@ -6,10 +6,10 @@
 //
 // Invariants:
 // 1. The founder keeps only slots of which it holds every acknowledged write: those with one or two replicas,
-//    where each write needs them all. All other slots are forgotten (`replica/clear-after-majority-loss.ts`).
-// 2. A node that leaves a cluster for its rival discards all its data.
-// 3. If its cluster accepted writes that the rival cannot know, any of the rival's entries may have been
-//    overwritten or deleted. So the node has the rival forget everything, and joins only after that.
+//    where each write needs them all. All other slots are emptied (`replica/clear-after-majority-loss.ts`).
+// 2. A node that leaves its old cluster for the new one discards all its data.
+// 3. The old cluster may have accepted writes that the new one never saw, which makes the new cluster's
+//    entries stale. A node that took part in such writes has the new cluster drop all entries before joining.
 
 import { foundedMsOf, isChildOf, outranks } from "../../base/cluster-id.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
@@ -28,7 +28,7 @@ import { type Census, isMajorityLost, recoveryDelayMs } from "./majority-loss-ru
 
 /** The surviving nodes attempt recovery in ID order, each this long after the one before. */
 const TAKEOVER_MS = 3_000;
-/** A longer gap between two checks means that this process was paused. Recovery is delayed by the gap. */
+/** If {@link Recovery.review} did not run for this long, the process was paused, which delays recovery. */
 const STALL_MS = 1_000;
 const FORGET_RESEND_MS = 200;
 
@@ -67,7 +67,7 @@ export class Recovery {
     this.#parts = parts;
   }
 
-  /** Whether this node is waiting for a new cluster to drop possibly stale entries before joining it. */
+  /** Whether this node delays joining a new cluster until that cluster has dropped its stale entries. */
   get isForgetPending(): boolean {
     return this.#forget !== undefined;
   }

@@ -3,16 +3,16 @@
 // A missing member has either died or is behind a partition, and the survivors cannot see which. The
 // `recover` option says what they accept as evidence that it has died:
 // - `replaced`: a new node has come for each missing member. After `deadGraceMs` it is enough that survivors
-//   and new nodes together are a majority. In a ring of two, a refused connection is evidence too: the other
-//   machine answers, and the process is gone.
-// - `always`: silence.
+//   and new nodes together are a majority. In a ring of two, a refused connection is evidence too: it shows
+//   that the missing member's machine is reachable and its process is gone.
+// - `always`: no evidence is needed, except that the member stays silent.
 // - `never`: nothing. Only an operator can order a recovery.
 
 import type { MembershipOptions, RecoverMode } from "../options.ts";
 
 /** The wait before recovery, as a multiple of `leaseMs`. Above 1, so the missing nodes' leases expire. */
 const WAIT_LEASES = 1.6;
-/** The wait before recovery, as a multiple of `leaseMs`, if the only other node refuses connections. */
+/** Replaces {@link WAIT_LEASES} in a ring of two if the other node refuses connections, and so is down. */
 const REFUSED_WAIT_LEASES = 0.6;
 
 /** How many members are reachable, missing or waiting to join, as seen by one surviving node. */

@@ -1,6 +1,6 @@
 // A lease that stops a partitioned node from serving with an outdated ring. The node coordinates quorum
-// operations only while at least half of its ring, itself included, has answered a heartbeat sent within the
-// lease. Operations without a quorum (`async` writes, reads of mode `one`) need no lease.
+// operations only while at least half of its ring, itself included, has answered a heartbeat sent in the last
+// `leaseMs`. Operations without a quorum (`async` writes, reads of mode `one`) need no lease.
 //
 // Why: a strict majority of the ring may evict a member that has been dead for `leaseMs`, and reassign its
 // slots without its knowledge. Members evicted together may be a majority of some slot's replicas. They would
@@ -9,10 +9,10 @@
 // Two rules prevent that:
 // 1. A heartbeat counts from when it was *sent*, so time in a socket or in a paused process never extends a
 //    lease.
-// 2. A heartbeat from a member that is held dead is not answered (`node/peer-dispatcher.ts`), so after a
-//    partition a node learns its status before it regains a lease. A member that has left does answer. But it
-//    announces its departure in the same step, and syncs with each member until it exits, so a member whose
-//    ring still includes it learns of the departure with the answer.
+// 2. Nodes do not answer heartbeats from a member that they consider dead (`node/peer-dispatcher.ts`). After
+//    a partition, that member thus learns that it was declared dead before it regains a lease. A node that
+//    has left the ring still answers. But it announces its departure in the same step, and syncs with each
+//    member until it exits. So other members learn of the departure no later than they get the answer.
 //
 // The bound: a node partitioned at T coordinates no quorum operation from T + `leaseMs` on, whatever its
 // failure detector says. The others cannot evict it earlier: they find it dead after T, and then wait
@@ -54,7 +54,7 @@ export class ViewLease {
     return monoMs < this.#endsMs;
   }
 
-  /** The longest time for which any ring member has answered no heartbeat. */
+  /** Milliseconds since the last answered heartbeat of the ring member that has been silent longest. */
   silenceMs({ monoMs }: Now): number {
     return monoMs - Math.min(monoMs, ...this.#answeredMs(monoMs));
   }

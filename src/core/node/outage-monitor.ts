@@ -43,7 +43,8 @@ export class OutageMonitor {
     if (2 * missing.length > ring.members.length) return SLOT_COUNT;
     const key = `${cluster.viewVersion} ${missing.join()}`;
     if (key !== this.#cached.key) {
-      // Count only in-sync replicas. One that is still copying data cannot finish while another is missing.
+      // Count only in-sync replicas. A replica that is still copying the slot needs the missing replicas as
+      // sources, so it cannot finish.
       const count = countSlots(ring, (list) => {
         const able = list.filter((id) => !missing.includes(id) && cluster.mayBeInSync(id));
         return able.length < majorityOf(list.length) && list.some((id) => missing.includes(id));

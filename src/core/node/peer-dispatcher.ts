@@ -1,8 +1,8 @@
 // The peer-facing side of a node: dispatches messages from other nodes, and handles link changes.
 //
 // Gossip goes to the membership, and other messages to the part that owns them. Each sender is checked
-// against rules that only a broken or hostile node breaks (faulty-peer-quarantine.ts), and every message
-// shows that its link works (heartbeats.ts). A sender with a different ring gets a full sync.
+// against rules that only a broken or hostile node breaks (faulty-peer-quarantine.ts). Any message marks its
+// sender as reachable (heartbeats.ts). If a sender uses another ring, the two nodes exchange member tables.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -321,8 +321,8 @@ export class PeerDispatcher {
     const { cluster, outbox, replica } = this.#parts;
     const reply = replica.replicate(message, from, now);
     outbox.peer(from, reply);
-    // A correct sender with the same ring knows that this node is not a replica of the key. So count such a
-    // write towards quarantining the sender.
+    // A correct sender with the same ring knows the key's replicas. If this node is not one of them, count
+    // the write towards quarantining the sender.
     const isOfRing = message.purpose === "client" && message.ringId === cluster.ring?.id;
     if (isOfRing && reply.status === "notReplica") this.#offend(from, "owner", now);
   }
@@ -362,7 +362,7 @@ export class PeerDispatcher {
       outbox.event(event);
   }
 
-  /** Calls `run`. If this node learns in it that peers suspected it, fetches any writes that it missed. */
+  /** Calls `run`. If this node refutes a suspicion during the call, fetches any writes that it missed. */
   #withRefutations(now: Now, run: () => void): void {
     const { effects } = this.#parts.outbox;
     const before = effects.length;

@@ -1,5 +1,5 @@
 // This node's lifecycle in the ring: joining, becoming active, committing ring changes (if it has the lowest
-// live ID), leaving, and releasing the process.
+// live ID), leaving, and letting the process exit.
 //
 // The rules are in ring-change.ts (state transitions) and join-leave-timeouts.ts (when to abort a change).
 // This file applies them to this node's record whenever their inputs change.
@@ -113,13 +113,13 @@ export class RingLifecycle {
     this.#enter(isInRing(cluster.own.ringState) && !isAlone ? "leaving" : "left", now);
   }
 
-  /** Aborts a ring change that makes no progress, and lets the process exit once it is no longer needed. */
+  /** Aborts a ring change that makes no progress. Lets the process exit once its data is taken over. */
   review(now: Now): void {
     this.#maybeAbortChange(now);
     this.#maybeRelease(now);
   }
 
-  /** If the cluster uses one zone per machine, requests the zone of the machine that this node runs on. */
+  /** Moves this node into its machine's zone, if the cluster uses one zone per machine. */
   #maybeTakeMachineZone(now: Now): void {
     const { cluster, machineZone, outbox } = this.#parts;
     if (machineZone === "" || this.#hasChosenZone || cluster.ring === undefined) return;

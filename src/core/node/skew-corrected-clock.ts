@@ -2,11 +2,11 @@
 // expiry use this time, so a clock jump is not trusted until it has been checked against the peers. A clock
 // that jumped an hour ahead would otherwise expire an hour's worth of entries at once.
 //
-// So a jump of the wall clock against the monotonic clock is ignored for a second. By then the peers' clocks
-// have been measured again, and if all jumped alike, the new time is adopted. Earlier measurements are
-// discarded. A node that cannot compare (it is partitioned, or its peers are down) keeps to its monotonic
-// clock and the last correction until it can. Otherwise a wrong clock would give versions an hour ahead to
-// writes that need no quorum, and no write could replace those for an hour.
+// So a jump of the wall clock against the monotonic clock is ignored for a second. Earlier skew measurements
+// are discarded, and the peers' clocks are measured again. If all jumped alike, the new time is adopted. A
+// node that cannot compare (it is partitioned, or its peers are down) advances its time from before the jump
+// by the monotonic clock. Otherwise a clock that is an hour ahead would assign future versions to writes that
+// need no quorum, and no other write could replace their values for an hour.
 //
 // A forward jump of a second or more is a *leap*: either the clock was set, or the machine was suspended
 // together with its monotonic clock (a virtual machine that was paused, saved or migrated). The node cannot
@@ -14,8 +14,8 @@
 // serves entries that may have expired nor drops entries that may be fresh. A suspended node whose wall clock
 // was not set finds its peers' clocks suddenly ahead, which is also a leap.
 //
-// Before the first comparison there is no trusted time to keep: the jump may be correcting a wrong clock. The
-// time is then unknown for that second.
+// Before the first comparison with the peers, there is no trusted time to keep: a jump may be correcting a
+// wrong clock. The time is then unknown for one second after the jump.
 
 import type { Now } from "../state-machine.ts";
 

@@ -1,13 +1,13 @@
 // Data loaded from this node's snapshot: whether it belongs to the current cluster, and how far it is
 // trusted.
 //
-// A cluster that is founded again after a full restart gets a new ID. That ID shares a prefix (its *family*)
-// with the previous one, so that the other nodes recognise their snapshots as belonging to it. Data of
-// another family is dropped, because that cluster has not seen this one's deletes.
+// A cluster that is founded again after a full restart gets a new ID, with the same prefix as its previous
+// ID. A node keeps its snapshot's data only if the snapshot's cluster ID has that prefix (the ID's *family*).
+// Data from an unrelated cluster is dropped, because it may include keys that the current cluster deleted.
 //
 // Loaded data is kept when the ring assigns its slots to this node. Such a slot takes no part in quorums
-// until it has been compared with enough other replicas (repair/replica-warm-up.ts). Anti-entropy compares it
-// with the rest.
+// until it has been compared with enough other replicas (repair/replica-warm-up.ts). Anti-entropy later
+// compares the slot with the remaining replicas.
 
 import { familyOf, restartedId } from "../../base/cluster-id.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
@@ -21,7 +21,10 @@ const NO_MEMBERS: readonly FormerMember[] = Object.freeze([]);
 export class SnapshotData {
   readonly #store: Store;
   #warm: WarmStart | undefined;
-  /** Keys with an uncommitted transaction write, loaded or copied before this node was in sync. */
+  /**
+   * Keys that hold a write of an unfinished transaction, from the snapshot or copied from a peer. The node
+   * resumes those transactions once it is in sync.
+   */
   readonly preparedKeys: Set<string>;
   /** Whether the store holds snapshot data, and the ring has not yet assigned this node any slots. */
   #isKept: boolean;
