@@ -73,7 +73,7 @@ export interface NodeCoreOptions {
   readonly genesisId: string;
   /** Copies of each key, 1 to 7; the same on all nodes. @default 3 */
   readonly replicas: number;
-  /** When the survivors form a new cluster after most members are lost. @default "replaced" */
+  /** The policy for forming a new cluster after most members are lost. @default "replaced" */
   readonly recover: RecoverMode;
   readonly defaultWrite: WriteMode;
   readonly defaultRead: ReadMode;
@@ -92,9 +92,9 @@ export interface ReplicationOptions {
   readonly pendingMax: number;
   /** A replica rejects a write whose timestamp is more than this far in the future. @default 500 ms */
   readonly clockSkewMsMax: number;
-  /** The most hints kept for one replica. Beyond it, anti-entropy repairs the slot. @default 200000 */
+  /** The most hints kept for one replica. Anti-entropy repairs further missed writes. @default 200000 */
   readonly hintsPerTargetMax: number;
-  /** Size limit of the hinted-handoff queue for one replica; 4 times this for all. @default 64 MiB */
+  /** The most bytes of hints for one replica. All replicas together get 4 times as much. @default 64 MiB */
   readonly hintBytesPerTargetMax: number;
   /** How long a hint is kept. After that, anti-entropy repairs its slot. @default 10 minutes */
   readonly hintWindowMs: number;

@@ -97,7 +97,7 @@ export class PurgeLog {
     return { slot, hash: this.#hashes[at]!, version: this.#versions[at]!, origin: this.#origins[at]! };
   }
 
-  /** Records that the peer has confirmed an eviction. Does nothing if it is no longer in the log. */
+  /** Records that the peer has confirmed an eviction, unless the log has already dropped that eviction. */
   confirm(peer: MemberId, number: number, nowMs: number): void {
     if (number < this.#start) return;
     const at = (number - 1) % PURGES_MAX;

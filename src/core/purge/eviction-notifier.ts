@@ -37,7 +37,7 @@ interface Channel {
   /** The sequence number in the eviction log at which this peer's next batch starts. */
   next: number;
   inFlight: { readonly id: number; readonly numbers: readonly number[]; readonly sentMs: number } | undefined;
-  /** The first eviction notice to resend, because the peer still held an older value of its key. */
+  /** Where resending starts: the first notice whose key the peer still held with an older value. */
   disputed: { readonly number: number; readonly atMs: number } | undefined;
 }
 
@@ -108,7 +108,7 @@ export class PurgeNotices {
     const disputed: number[] = [];
     for (const [index, purged] of unpackVersions(versions).entries()) {
       const result = store.applyPurge(purged, id === 0);
-      // The key is absent here. Reject older versions from now on, so a delayed write cannot bring it back.
+      // The key is absent here. Reject versions older than the purged one, so no delayed write revives it.
       if (result.status === "absent" && !slots.isForeign(purged.slot))
         store.raiseFloor(purged.slot, purged.version);
       if (result.status !== "disputed") continue;

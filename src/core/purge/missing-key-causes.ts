@@ -24,7 +24,7 @@ export type AbsenceQuestion = Omit<AbsenceQuery, "kind" | "id">;
 
 export class PurgeHistory {
   readonly #parts: PurgeHistoryParts;
-  /** Per hash slot: the highest version evicted before this process had the slot. The log lacks those. */
+  /** Per hash slot: the highest version evicted before this process held the slot, and so not in the log. */
   readonly #inheritedMax = new Float64Array(SLOT_COUNT);
   /** Per hash slot: the highest version that this node has written in mode `async` (without a quorum). */
   readonly #asyncMax = new Float64Array(SLOT_COUNT);
@@ -60,7 +60,7 @@ export class PurgeHistory {
     this.#asyncMax[slot] = Math.max(this.#asyncMax[slot]!, version);
   }
 
-  /** Why this node lacks the version, such as an eviction or a missed write. Needs a complete slot copy. */
+  /** Why this node lacks the queried version. Returns "retry" if this node has no full copy of the slot. */
   causeOf(slot: Slot, question: AbsenceQuestion): AbsenceCause {
     const { store, slots, peers } = this.#parts;
     const { key, version } = question;
@@ -68,22 +68,22 @@ export class PurgeHistory {
     if (!slots.isCopySource(slot) || (held !== undefined && compareVersions(held, question) > 0))
       return "retry";
     if (held !== undefined || version > store.floor(slot)) return "aboveFloor";
-    // Of the members that hold the version, consider only replicas: the others get no eviction notices.
+    // Ignore holders of the version that get no eviction notices from this node: the log does not track them.
     const others = peers.of(slot);
     const holders =
       version <= this.inheritedFloor(slot) ? [] : question.holders.filter((id) => others.includes(id));
     return this.loggedCauseOf(slot, { ...question, holders });
   }
 
-  /** Why this node lacks the version, judged by its eviction log alone. Works while it copies the slot. */
+  /** Like {@link causeOf}, but uses only the eviction log, so it works before the slot is fully copied. */
   loggedCauseOf(slot: Slot, question: AbsenceQuestion): AbsenceCause {
     const { log, store } = this.#parts;
     const { key, version, isUnevictable, holders, askedAt } = question;
     const mayBeAsync = version < this.#asyncMax[slot]!;
     const purged = log.newestOf(slot, store.hashOf(key));
     const order = purged === undefined ? -1 : compareVersions(purged, question);
-    // This node evicted exactly this version, so the key is gone. Pinned entries and locks are exempt: they
-    // are never evicted, so a wrong clock on this node may have expired them early.
+    // This node purged exactly this version, so the key is gone. That does not follow for a pinned entry or a
+    // lock. Those are purged only on expiry, which comes too early if this node's clock is wrong.
     if (order === 0 && !isUnevictable) return "gone";
     if (order >= 0) return order > 0 && mayBeAsync ? "gone" : "superseded";
     const hasConfirmed = (holder: MemberId) => log.unconfirmedFloor(holder, slot) < version;

@@ -1,9 +1,9 @@
-// Keys whose value on this node may be stale, because another replica purged a newer version. The node does
-// not answer for them alone until a quorum read has repaired them.
+// Keys whose value on this node may be stale, because another replica purged a newer version. This node does
+// not serve such a key from its local copy until a quorum read has repaired the key.
 
 import type { Now } from "../state-machine.ts";
 
-/** Bound on possibly stale keys. Past it the key's slot is flagged for anti-entropy instead. */
+/** The most keys in the queue. If a further key may be stale, its slot is flagged for anti-entropy. */
 const SUSPECTS_MAX = 65_536;
 /** Maximum number of read repairs in flight. */
 const SUSPECT_REPAIRS_MAX = 64;

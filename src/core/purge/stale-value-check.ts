@@ -93,7 +93,7 @@ export class UnmatchedValues {
     this.#sources.set(slot, sources);
   }
 
-  /** Records that the replicas copied earlier lack this version, which has just arrived from another. */
+  /** Records that a newly received version is missing on the replicas that have already sent the slot. */
   added(slot: Slot, entry: KeyVersion): void {
     for (const { lacked } of this.#sources.get(slot) ?? []) lacked.push(this.#idOf(entry));
   }
@@ -151,7 +151,7 @@ export class UnmatchedValues {
     return replicasLacking >= Math.max(2, sourcesNeeded(list.length)) && !hasHint(key);
   }
 
-  /** Which replicas held the value, and when. This node names itself only if it is in sync for the slot. */
+  /** Who held a queried value, and when: this node if in sync for the slot, otherwise the `holders`. */
   #evidence(
     slot: Slot,
     holders: readonly SourceState[],

@@ -17,8 +17,9 @@ export function newestAlive(answers: readonly Answer[], dead: DeadVersions): Ent
 }
 
 /**
- * Returns the attempt number to use when read repair rewrites `entry`. It is higher than that of any
- * abandoned attempt of the same write, because a replica that holds such an attempt rejects lower numbers.
+ * Returns the attempt number with which read repair rewrites an entry. `dead` may contain abandoned attempts
+ * of the write that produced the entry. The result exceeds their numbers, because a replica that holds such
+ * an attempt rejects lower ones.
  */
 export function attemptAbove({ opClient, opSeq, opAttempt }: Entry, dead: DeadVersions = NO_DEAD): number {
   let above = opAttempt;

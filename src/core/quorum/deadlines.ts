@@ -3,7 +3,7 @@
 
 import type { Now } from "../state-machine.ts";
 
-/** The age assumed for a write without a start time: its client does not know this node's clock yet. */
+/** The age assumed for a write with no start time. Clients send none until they know this node's clock. */
 const BEGUN_MS_MAX = 2_000;
 
 /** How far in the future a request's start time may lie because of ordinary clock drift. */

@@ -1,16 +1,16 @@
 // A quorum read that does not mistake a stale value for a missed write, or the other way round.
 //
-// When one replica holds the newest value and another holds nothing, either the second missed the write or it
-// purged (evicted or dropped) a later version. The replica that lacks the key is asked which
-// (`missing-key-causes.ts`):
+// When one replica holds the newest value and another holds nothing, the empty replica either missed the
+// write, or purged (evicted or dropped) that version or a later one. So the empty replica is asked for the
+// cause (`missing-key-causes.ts`):
 //
-// 1. It missed the write: the value stands.
-// 2. It purged this very version: the key was evicted. The holders are told to remove it.
-// 3. It purged a newer version, or cannot tell. An acknowledged write is on a majority, so if a majority
-//    holds the value, nothing newer was acknowledged and the value stands. Otherwise the holders are told to
-//    remove it, once every replica that can be reached has answered.
-// 4. It cannot tell, and the entry is a lock or otherwise unevictable. If unreachable replicas could complete
-//    a majority of holders, the read waits for them, and fails rather than lose the entry.
+// 1. The replica missed the write: the value stands.
+// 2. The replica purged the value's own version: the key was evicted. The holders are told to remove it.
+// 3. The replica purged a newer version, or cannot tell. An acknowledged write is on a majority, so if a
+//    majority holds the value, nothing newer was acknowledged and the value stands. Otherwise the holders are
+//    told to remove the value, once every reachable replica has answered.
+// 4. The replica cannot tell, and the entry is a lock or otherwise unevictable. If unreachable replicas could
+//    complete a majority of holders, the read waits for them, and fails rather than lose the entry.
 //
 // After a removal the read starts again, so a miss is reported only when the replicas agree on it.
 

@@ -46,6 +46,8 @@ export interface Task {
 /** Listens for the writes that this node coordinates and acknowledges, to publish them as key events. */
 export interface AcknowledgementListener {
   /**
+   * Called when this node acknowledges a write to its client.
+   *
    * @param write The key and its version. For a retry of an already applied write, the version is the key's
    * newest, or `Infinity` if that is unknown.
    * @param round Says which replicas have stored the write; omitted if that is unknown.

@@ -1,15 +1,15 @@
 // The Paxos prepare phase for one key (Lamport's Paxos for a single register: Rystsov's CASPaxos, 2018). A
-// majority promises a version (the ballot) and reports its entries. The newest entry is either the last
-// decided one or an unfinished proposal that cannot be told from an acknowledged one, so it is adopted. If no
-// majority holds it yet, it is written back under the promised version. The same happens if only the first
-// replica lacks it, because that replica serves reads alone.
+// majority promises a version (the ballot) and reports its entries. The newest reported entry may be an
+// acknowledged write or an unfinished proposal. The two look the same, so the proposer always adopts that
+// entry. The proposer writes the entry back under the ballot if no majority holds it yet. It does the same if
+// the key's first replica, which serves reads alone, lacks the entry.
 //
 // Steps: request promises (if outbid, back off and retry with a higher version), look up the retried
 // operations, write back if necessary, and return the result.
 //
-// The next write may be stored under the promised version: every version that the majority did not report is
-// older, and is refused from now on. A caller that asks about an operation learns whether it was applied
-// (`retry-outcome.ts`).
+// The caller may then store its write under the ballot. No unreported proposal can interfere: its version is
+// lower than the ballot, so the majority now rejects it. A caller that asks about an operation learns whether
+// it was applied (`retry-outcome.ts`).
 
 import { mix32 } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
@@ -41,7 +41,7 @@ import { WriteRound, type WriteRoundOwner } from "./write-round.ts";
 const PAUSE_MS = 2;
 const PAUSE_TRIES_MAX = 8;
 
-/** The retried writes to look up in the Paxos prepare phase. The lookup also cancels earlier attempts. */
+/** The retried writes to look up in the prepare phase. Replicas then reject their earlier attempts. */
 export interface RetriedOperations {
   readonly operations: readonly RepeatedOperation[];
   /** When the oldest of the operations began, by this node's monotonic clock. */
@@ -61,13 +61,16 @@ export interface PreparePlan {
   readonly slot: Slot;
   readonly deadlineMs: number;
   readonly asked: RetriedOperations | undefined;
-  /** Whether other writes of the key are queued. If so, a retry of unknown outcome fails without waiting. */
+  /**
+   * Whether other writes of the key are queued. If so, and a majority cannot tell whether a retried write was
+   * applied, the prepare phase fails without waiting for more replicas.
+   */
   readonly hasWaiters?: () => boolean;
   /** Versions left on replicas by abandoned write attempts. The newest valid entry is written over them. */
   readonly dead?: DeadVersions;
   /**
-   * For read repair: a version that one replica refuses to store because it is too old. If the key still has
-   * this version, the round writes the value again with a new version, which that replica will accept.
+   * For read repair: a version that a replica rejects as older than an entry that it evicted. If the key
+   * still has this version, the prepare phase rewrites the value under a new one, which that replica accepts.
    */
   readonly rejectedVersion?: number | undefined;
 }
@@ -79,7 +82,7 @@ export type PrepareResult =
       readonly entry: Entry | undefined;
       /** The client writes that make up the entry, if it is the result of a batch. */
       readonly operations: readonly DecidedOperation[];
-      /** The promised Paxos ballot for the caller's write; 0 if it was spent on repairing the entry. */
+      /** The ballot for the caller's write; 0 if the prepare phase used the ballot to write `entry` back. */
       readonly version: number;
       /** When the replicas' Paxos promises for the ballot expire. */
       readonly untilMs: number;
@@ -96,9 +99,9 @@ export type PrepareSuccess = Extract<PrepareResult, { status: "ok" }>;
  * Finds a key's current entry and reserves a ballot for a write that depends on it. Calls `done` exactly
  * once, by the deadline. All ring members must have the capability `EXACT`.
  *
- * The caller may store one write under the ballot, by a `WriteRound` with the basis `promised` and a deadline
- * of at most `untilMs`. If that round is rejected or late, the write may still have been stored: the caller
- * must run a new prepare round that asks about the operation.
+ * The caller may store one write under the ballot. That takes a `WriteRound` with `basis: "promised"` and a
+ * deadline no later than the result's `untilMs`. A write that is rejected or late may still have been stored.
+ * To find out, the caller must run a new prepare phase with that write in `asked`.
  */
 export class PrepareRound implements Task, WriteRoundOwner {
   registration: Registration | undefined;
@@ -273,7 +276,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
     this.#tryAgain(now);
   }
 
-  /** Restarts the prepare phase without the entry, which a replica reported as an abandoned write attempt. */
+  /** The entry being written back came from an abandoned write attempt. Restarts the phase without it. */
   fenced(now: Now): void {
     const { entry, newest } = this.#again!; // set before the write-back began
     for (const dead of [newest, entry]) this.#dead.set(dead.version, dead);

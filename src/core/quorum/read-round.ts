@@ -9,7 +9,8 @@
 // - `quorum`: for a majority of in-sync replicas. With `wantsAll`, for the other replicas as well, up to the
 //   replica timeout.
 // - `degraded`, for reads of mode `one` with replicas missing: the same, but one in-sync answer is enough
-//   once the replica timeout has passed or no replica is left to wait for, including any on a different ring.
+//   once the replica timeout has passed. It is enough sooner if no request is in flight and no replica has
+//   reported a different ring.
 //
 // If one replica holds an entry and another holds none, a `degraded` read waits briefly for the rest. The
 // empty replica may have evicted a newer version, and no read repair follows to correct the answer.
@@ -17,10 +18,10 @@
 // With `promise` the replicas are also asked for a Paxos promise (`write/paxos-proposer.ts`). The first
 // replica that has promised or holds a newer version ends the round.
 //
-// A slot's new replicas cannot know a write that was stored before the ring changed. So the replicas of the
-// previous ring are asked as well, including those that lost the slot. Once a majority of them has answered,
-// the new replicas' answers count towards the majority of the current ring. Then, if a majority of either
-// ring stored the write, one of the answers reports it.
+// A retried write may have been stored before a ring change, and then the slot's new replicas do not know it.
+// So the round also asks the replicas of the previous ring. The new replicas count towards the quorum only
+// after a majority of the previous replicas has answered. Thus the round finds any write that a majority of
+// either ring stored.
 
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { majorityOf, toPeerBegunAt } from "../cluster/cluster-view.ts";
@@ -63,7 +64,7 @@ export interface ReadRoundRequest {
   readonly except?: ReadonlySet<MemberId>;
   /** Whether to wait for the other replicas too, within the replica timeout, once a majority has answered. */
   readonly wantsAll?: boolean;
-  /** Milliseconds for which the other replicas are waited for. @default the replica timeout */
+  /** With `wantsAll`: the longest wait for all replicas, in milliseconds. @default the replica timeout */
   readonly othersWaitMs?: number;
   /**
    * Whether to fail early when a majority has answered but cannot tell if the retried write was applied.
@@ -333,9 +334,9 @@ export class ReadRound implements Task {
   }
 
   /**
-   * Whether the only answer is this node's own, and this node may have missed writes. The read then keeps
-   * waiting, because the other replicas will answer or be declared dead within seconds. If the key's hash
-   * slot is merely due for anti-entropy, the read waits only for the requests in flight.
+   * Whether the read must keep waiting because only this node has answered, and it may have missed writes. If
+   * this node is catching up, the read waits for another replica, which will answer or be declared dead
+   * within seconds. If the slot only needs anti-entropy, the read waits just for the requests in flight.
    */
   #isOnlyOwnAndOutdated(): boolean {
     const { view, slots } = this.#context;

@@ -1,13 +1,14 @@
 // Retry deduplication: decides from the promise replies whether a retried operation was already applied. The
 // cases, with N replicas and a majority of W:
-// 1. The operation produced the newest version: it is applied once a majority holds that.
-// 2. W replicas of the current or the previous ring know it under one version: it was applied and
-//    overwritten.
-// 3. N - W + 1 replicas can rule out that they stored it: it was never applied, and no longer can be. That
-//    includes a replica that has been copying the slot since before the operation began, because such a
-//    replica was in no majority.
+// 1. The operation produced the newest version: it is applied once a majority holds that version.
+// 2. W replicas of the current or the previous ring recorded the operation with the same version: it was
+//    applied and then overwritten.
+// 3. N - W + 1 replicas can rule out that they stored the operation: it was never applied, and no longer can
+//    be. A replica that has been copying the slot since before the operation began counts among them, because
+//    it was in no majority.
 // 4. The operation and the newest version are both unconditional writes, and the newest took effect after the
-//    call began. The operation can be linearized just before it, applied or not ({@link isReplaced}).
+//    call began. The operation can be linearized just before the newest write, applied or not
+//    ({@link isReplaced}).
 // 5. Otherwise the outcome is unknown. All replicas are asked; if that does not help, the caller gets
 //    "maybe".
 
@@ -85,9 +86,9 @@ function isUnchangedSinceMove(newest: Entry | undefined, formers: readonly Answe
  * Whether a retried unconditional write may be reported as applied and then overwritten by `newest`, another
  * unconditional write. That is correct if `newest` took effect after the retried call began.
  *
- * Two in-sync replicas can prove this by having lacked `newest` at that time: the retried write's
- * coordinator, and a replica that stored the retried write. With up to four replicas, the rest are no
- * majority, so `newest` was not yet acknowledged.
+ * The proof: two in-sync replicas, the retried write's coordinator and a replica that stored that write,
+ * still lacked `newest` after the call began. With up to four replicas, the rest are no majority. So `newest`
+ * had not been acknowledged when the call began.
  *
  * The caller must then store `newest` on a majority again, with the retried write's ID. Otherwise another
  * attempt could hear from other replicas that the write was never applied, and apply it.

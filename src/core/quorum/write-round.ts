@@ -1,9 +1,9 @@
-// A replication round (quorum write): one version is sent to all replicas at once, under one ring, until each
-// has stored it or has a hint.
+// A replication round (quorum write): the coordinator sends one version to all replicas at once, under one
+// ring. It keeps a hint for each replica that does not confirm the version.
 //
-// - Acknowledged: enough in-sync replicas stored it. The round ends when the others have it too, or a hint.
-// - Outdated: too few replicas can accept it, because others hold a newer version. The owner starts a new
-//   round with a higher version.
+// - Acknowledged: enough in-sync replicas stored it. The round ends when the others reply or time out.
+// - Outdated: too few replicas can accept it, because others hold a newer version. The `WriteRoundOwner`
+//   starts a new round with a higher version.
 //
 // A replica that is on another ring or not yet in sync is sent the version again after a pause.
 // Acknowledgements under another ring do not count: when the ring changes, the same version starts again.
@@ -21,8 +21,8 @@ import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
 import { askAgainMs } from "./read-round.ts";
 
 /**
- * Once a quorum has stored a write, the longest extra wait for the key's first replica, which serves most
- * reads. Well below a client's timeout for one attempt.
+ * How long an acknowledgement may wait for the key's first replica, even if a quorum has stored the write.
+ * That replica serves most reads alone, so it should have the write. Well below a client's attempt timeout.
  */
 export const FIRST_REPLICA_MS = 50;
 
@@ -41,8 +41,8 @@ export interface WriteRoundOwner {
 }
 
 /**
- * The condition under which a replica accepts a write. If it is a number, the replica's version of the key
- * must not exceed it. For a Paxos write it is an object that names the entry the write was computed from.
+ * The condition under which a replica accepts a write. A number is the highest version of the key that the
+ * replica may already hold. An object, for a Paxos write, names the entry that the write was computed from.
  */
 export type WriteBasis = number | Omit<Decide, "kind" | "id" | "ringId" | "entry" | "notAfter">;
 
@@ -167,7 +167,7 @@ export class WriteRound implements Task {
   end(now: Now): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    // A peer may hold a version that this node lacks: flag the slot for anti-entropy.
+    // If peers may have stored the write but this node did not, the local slot needs anti-entropy.
     const { view, slots } = this.#context;
     if (this.#mayHold.size > 0 && !this.#mayHold.has(view.self)) slots.flagForRepair(this.#plan.slot);
     for (const member of this.#list) if (!this.hasStored(member)) this.#hint(member, now);
@@ -270,8 +270,7 @@ export class WriteRound implements Task {
       case "newer":
         this.#isRefused = true;
         this.#owner.overtaken(reply.heldVersion, now);
-        // The replica rejected this version. If it is the only version sent, the replica cannot hold the
-        // write.
+        // After a rejection in the first round, the replica holds no version of this write.
         if (this.#count === 1) this.#mayHold.delete(from);
         // The client already has its reply, but this replica holds a newer version: spread it by read repair.
         if (this.#isAcknowledged) this.#repair(now);
@@ -315,8 +314,8 @@ export class WriteRound implements Task {
     // Retry with a higher version only if this version can no longer reach a quorum. If a quorum accepts it,
     // the newer write that one replica reported was merely concurrent, so no retry is needed.
     const own = this.#isOwnDue ? 1 : 0;
-    // Count the replicas that may accept a resend. A Paxos write does not wait for them: restarting is
-    // faster.
+    // Count the replicas that may accept a resend. A Paxos write ignores them, because a new prepare phase is
+    // faster than waiting.
     const stragglers = this.#isPaxos() ? 0 : this.#storedWarming.size + this.#again.size;
     const reachable = own + this.#storedInSync.size + this.#waiting.size + stragglers;
     if (!this.#isAcknowledged && this.#isRefused && reachable < this.#needed()) {
@@ -324,7 +323,7 @@ export class WriteRound implements Task {
       return;
     }
     const { replicaTimeoutMs } = this.#context.options;
-    // Resend early only if the replies still outstanding cannot complete the quorum.
+    // Resend before the replica timeout only if the outstanding replies cannot complete the quorum.
     const hasStragglers = this.#again.size > 0 || this.#storedWarming.size > 0;
     const needsSoon =
       !this.#isAcknowledged &&
@@ -431,7 +430,7 @@ export class WriteRound implements Task {
 
   /**
    * During rebalancing, also sends the write to the members that are about to gain the slot. This happens
-   * only after the write is acknowledged, or a rejected write could become the newest version on a new
+   * only after the write is acknowledged. Otherwise a rejected write could become the newest version on a new
    * replica. Anti-entropy repairs any such message that is lost.
    */
   #tellNewcomers(): void {

@@ -5,11 +5,12 @@
 // A clear is repaired in the same way. A replica that missed it gets a tombstone with the clear's version,
 // which is dropped when the clear arrives.
 //
-// A write-back can fail in four ways:
+// A write-back can fail in four ways (the names are statuses in a replica's reply):
 // - `newer`: a write overtook the read. The coordinator reads again.
 // - A replica cannot store the version. If it is full, the others must form the majority. If it rejects a
 //   valid value as older than its last eviction (`quorum/eviction-aware-read.ts`), the value gets a new
-//   version. Older releases cannot tell whether such a value is valid, so with them it is dropped.
+//   version. A replica on an older release cannot tell whether the value is valid. Then the read reports a
+//   miss, unless the others form a majority.
 // - `ring`, repeatedly: replicas have promised a higher ballot. The coordinator runs a Paxos prepare phase
 //   (`quorum/paxos-prepare-phase.ts`).
 // - `fenced`: the newest version came from an abandoned attempt, whose retry completed under another version.
@@ -56,7 +57,7 @@ export class ReadTask implements Task {
   readonly #dead = new Map<number, Entry>();
   /** Replicas that reported no entry for the key, but then rejected the read repair as too old. */
   readonly #refusedEmpty = new Set<MemberId>();
-  /** Replicas that cannot store the read repair: they are full, or have evicted a newer entry of the slot. */
+  /** Replicas that reject the read repair: they are full, or it is older than an entry that they evicted. */
   readonly #refusing = new Set<MemberId>();
   #isBelowFloor = false;
   #rounds = 0;
@@ -108,8 +109,8 @@ export class ReadTask implements Task {
       const { origin, clock } = this.#context;
       const version = clock.next(now.wallMs, Math.max(...this.#dead.keys()));
       const opAttempt = attemptAbove(hidden, this.#dead);
-      // Replicas accept the rewrite only if they hold nothing newer than its source, so no later write is
-      // lost.
+      // Store `hidden` under a new version. A replica that holds anything newer than `hidden` rejects it, so
+      // no later write is lost.
       this.#settle({ ...hidden, version, origin, opAttempt }, now, hidden.version);
     }
   }
@@ -204,8 +205,9 @@ export class ReadTask implements Task {
   }
 
   /**
-   * Handles a replica that rejected the read repair as too old. If the replica had reported no entry, it has
-   * either evicted a newer entry of the slot or just stored a write. Reading again shows which.
+   * Handles a replica that rejected the read repair as too old, by reading again. If the replica had reported
+   * no entry, it may have just stored a write. Or it has evicted a newer entry of the slot, and rejects every
+   * absent key with an older version.
    */
   #newer(from: MemberId, heldVersion: number, now: Now): void {
     this.#context.clock.observe(heldVersion, now.wallMs);

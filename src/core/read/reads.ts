@@ -1,9 +1,9 @@
 // Entry point for clients' reads, scans and counts, and for background read repair.
 //
-// A read of mode `one` is answered from the local copy only if that keeps the mode's guarantee: this node is
-// first in the key's preference list, is in sync for the slot, is not catching up on missed writes, and the
-// slot does not need anti-entropy. A read of scope `any` is answered locally by any in-sync replica that is
-// not catching up. All other reads ask the replicas (`quorum-read.ts`).
+// A read of mode `one` is answered from the local copy only if this node is first in the key's preference
+// list, is in sync for the slot, is not catching up on missed writes, and the slot does not need
+// anti-entropy. A read of mode `any` is answered locally by any in-sync replica that is not catching up. All
+// other reads ask the replicas (`quorum-read.ts`).
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
@@ -164,8 +164,8 @@ export class Reads {
 
   /**
    * Tells clients' near caches how stale this node's data may be. If this node misses a write, another
-   * replica says so in its next heartbeat reply. The data is therefore no staler than the oldest of the
-   * members' latest heartbeat replies.
+   * replica says so in its next heartbeat reply. So the data's age is at most the longest time that any
+   * member has gone without sending such a reply.
    */
   freshness(now: Now): PollState {
     const { view, slots, transactions } = this.#context;
@@ -199,8 +199,8 @@ export class Reads {
   }
 
   /**
-   * Whether this node has evicted from the hash slot an entry that a fast clock dated in the future. The slot
-   * then rejects new keys as too old, so a key that is missing here may exist on other replicas.
+   * Whether this node has evicted an entry of the slot whose version lies in the future, due to a fast clock.
+   * The store rejects new keys below that version, so a key that is missing here may exist on other replicas.
    */
   #isFloorAhead(slot: Slot, { wallMs }: Now): boolean {
     const { store, options } = this.#context;

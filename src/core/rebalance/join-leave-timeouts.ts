@@ -1,10 +1,10 @@
 // Timeouts for ring changes: how long a member may block a change before it gives up.
 //
 // A change waits until every member of the planned ring has finished its pre-copy. A joining node that makes
-// no progress (it gossips, but receives no data) would block every later change, evictions included. Only
-// that node can tell, so it withdraws: the others plan without it, and it returns later as a new member. It
-// stays out longer each time (exponential backoff), so that the other changes eventually have time to finish.
-// A node that is slow but makes progress does not withdraw.
+// no progress (it gossips, but receives no data) would block every later change, even the removal of dead
+// members. Only the joining node can see that its copy is stuck, so it withdraws: the others plan without it,
+// and it returns later as a new member. It stays out longer each time (exponential backoff), so that the
+// other changes eventually have time to finish. A node that is slow but makes progress does not withdraw.
 //
 // A leaving member waits for a majority to take over its slots. If no majority has answered for long, it
 // exits as if it had been stopped, and the others detect it as dead.

@@ -4,10 +4,10 @@
 // **Plan.** The plan is a function of the member records, so all members compute the same one:
 // - Members are removed if they are condemned (dead for too long), or are alive and asked to leave.
 // - Members that asked for another weight or zone get it.
-// - New members join: at most as many as the ring already has, or any number while it has fewer than N, so
-//   that a new cluster reaches full replication at once.
-// - No member joins or moves while a member is dead and may return: a slot with one dead and one new replica
-//   has no majority.
+// - New members join: at most as many as the ring already has, or any number while the ring is smaller than
+//   the replication factor. So a new cluster reaches full replication at once.
+// - No member joins or changes its weight or zone while a dead member may return: a slot with one dead and
+//   one new replica has no majority.
 //
 // **Pre-copy.** Every member of the planned ring copies the slots that it would gain, and announces
 // completion in its record. Meanwhile writes also go to the planned replicas.
@@ -21,11 +21,11 @@
 // can at worst make two changes. That costs availability for a moment, never data.
 //
 // A change waits for:
-// - Dead members that stay, until they know the current ring or are removed. A member that missed a ring
-//   would consider itself in sync for slots that it lost there, if the next ring gave them back.
-// - Members that are still copying their slots, except before evictions: they may be waiting for the very
-//   members that are to be evicted. (The next ring does not change their sources:
-//   `repair/copy-source-candidates.ts`.)
+// - Dead members that stay, until they know the current ring or are removed. Otherwise a member could lose a
+//   slot in one change and regain it in the next, without noticing that its copy is stale.
+// - Members that are still copying their slots. An eviction does not wait for them, because they may be
+//   waiting for the dead members that it removes. They keep their copy sources
+//   (`repair/copy-source-candidates.ts`).
 //
 // Ring states of a member:
 //   joining --enacted--> warming --all slots in sync--> active
@@ -82,7 +82,7 @@ export interface RingChangeView {
  *
  * @param replicas The replication factor.
  * @param ringId The ID of the current ring.
- * @param isGradual Whether leaving members stay until the others can hold every acknowledged write.
+ * @param isGradual Whether to limit how many members leave in one change ({@link smallestSafeSize}).
  */
 export function planOf(
   records: readonly MemberRecord[],
@@ -111,7 +111,7 @@ export function planOf(
     const place = moving.find(({ id }) => id === record.id)?.place;
     return place === undefined ? record : placed(record, place);
   });
-  // Delay some departures (lowest IDs first) if the ring would otherwise be too small or have no live member.
+  // Keep enough leaving members (lowest IDs first) for the ring to have a safe size and a live member.
   const sizeMin = isGradual ? smallestSafeSize(staying, leaving.length, replicas) : 0;
   const isAnyLive = members.some(({ liveness }) => liveness !== "dead");
   const kept = aliveById(leaving).slice(0, Math.max(isAnyLive ? 0 : 1, sizeMin - members.length));
@@ -136,7 +136,7 @@ export function ownNextState({ self, records, ringId, isFilled }: RingChangeView
   return self.ringState === "leaving" && isAlone ? "left" : undefined;
 }
 
-/** The ring changes to commit now. Empty unless this node has the lowest live ID and all are ready. */
+/** The changes to commit now. Empty unless this node is the arbiter and the members have pre-copied. */
 export function changesToEnact(view: RingChangeView): readonly RingStateChange[] {
   const { self, records, ringId, plan, plannedRingId } = view;
   if (plan === undefined || ringId === "" || arbiterOf(records) !== self.id) return [];

@@ -1,7 +1,7 @@
 // Anti-entropy: compares flagged slots with the other replicas by digest and copies the differences. A slot
-// is flagged when this node may have missed writes, for example because a member that shared it vanished. It
-// is compared with every reachable replica, and with at least N - W (replicas minus write quorum) that are or
-// were in sync: one of these has each missed write.
+// is flagged when this node may have missed writes, for example because a member that shared it vanished. The
+// slot is compared with every reachable replica. The job waits for at least N - W (replicas minus write
+// quorum) that hold a complete copy, because each missed write is on one of those.
 //
 // A replica that is still copying the slot cannot be compared yet, and may hold a write that reached no other
 // replica. So slots compared during a ring change are compared again once all members are in sync.

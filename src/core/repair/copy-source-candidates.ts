@@ -9,7 +9,7 @@ import { othersThan } from "../purge/other-slot-holders.ts";
 import { rememberByLists } from "../ring/memoize-list-pairs.ts";
 import type { Ring } from "../ring/ring.ts";
 
-/** How many earlier rings to remember while ring changes overlap. Older ones supply no data. */
+/** How many earlier rings to remember while ring changes overlap. Older rings are forgotten. */
 const OLDER_RINGS_MAX = 8;
 
 /** A slot's replicas under earlier rings, most recent first, without duplicates. */
@@ -26,7 +26,7 @@ export class FormerReplicas {
   #previous: Ring | undefined;
   /** The rings before the previous one, newest first. Reset once all members are in sync with a ring. */
   #olderRings: readonly Ring[] = [];
-  /** The earlier replicas of each slot that this node is still copying. */
+  /** For each slot that this node is still copying: its replicas under earlier rings. */
   readonly #earlier = new Map<Slot, EarlierLists>();
   /** Merges a slot's current and earlier replicas, omitting this node. Memoized per ring. */
   #others: (list: readonly MemberId[], earlier: readonly MemberId[]) => readonly MemberId[];

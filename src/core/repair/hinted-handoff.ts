@@ -4,15 +4,16 @@
 // its store at replay. That keeps hints small, coalesces all writes of a key, and never replays an old
 // version.
 //
-// Hints never count towards a quorum, and never slow or fail a write. When hints overflow or expire, the slot
-// is marked instead, and the target pulls it by anti-entropy. The same happens when the key is no longer held
-// here at replay: its tombstone may have been dropped early, and the target would keep serving the deleted
-// value.
+// Hints never count towards a quorum, and never slow or fail a write. When hints overflow or expire, the
+// replica that missed the writes (the target) is told to pull the whole slot by anti-entropy. The same
+// happens when the key is no longer held here at replay: its tombstone may have been dropped early, and the
+// target would keep serving the deleted value.
 //
 // A clear is hinted as slots with a version. Any node may coordinate a clear, even of slots it does not hold:
-// - Such a coordinator may die before it has told a replica, and no replica would flag the slots, because it
-//   shared none of them. So every replica that first learns of a clear tells the other replicas.
-// - A retry may have superseded this attempt of the clear. So a coordinator's hint names the attempt.
+// - Such a coordinator may die before it has told all replicas. Its death triggers no anti-entropy for slots
+//   that it did not hold. So every replica that learns of a clear tells the other replicas.
+// - A retry may have superseded this attempt of the clear. So a coordinator's hint names the attempt, and the
+//   target can reject a superseded one.
 // - A coordinator may not have cleared its own copy, because no replica confirmed in time. It does so once
 //   the target has accepted the hint.
 //
@@ -60,15 +61,15 @@ interface Hint {
   sentMs: number;
 }
 
-/** A request to clear slots that a replica missed. Its operation ID is 0 if a replica relays it. */
+/** A `clear` request that a replica missed. The operation ID is 0 unless this node coordinated the clear. */
 export type ClearHint = Pick<ClearReplica, "version" | "opClient" | "opSeq" | "attempt">;
 
 interface Target {
   readonly hints: Map<string, Hint>;
   bytes: number;
   /**
-   * Slots that the returning replica must repair by anti-entropy, because hints cannot cover them: the hints
-   * overflowed or expired, or the entry is gone. The replica is reminded of these slots for `hintWindowMs`.
+   * Slots that the target must repair by anti-entropy, because their hints overflowed or expired, or this
+   * node no longer has a hinted entry. The target is reminded of these slots for `hintWindowMs`.
    */
   readonly slotsToSync: Set<Slot>;
   overflowMs: number;
@@ -120,8 +121,8 @@ export class Hints {
   add(member: MemberId, hint: { readonly key: string; readonly slot: Slot }, now: Now): void {
     const target = this.#target(member);
     if (target.slotsToSync.has(hint.slot)) {
-      // The replica must copy this whole slot anyway. Note the time, so that it is told again after this
-      // write.
+      // The replica must copy this whole slot anyway, so store no hint. Updating `overflowMs` makes this node
+      // remind the replica to copy the slot.
       target.overflowMs = now.monoMs;
       return;
     }
@@ -130,7 +131,7 @@ export class Hints {
     const { hintsPerTargetMax, hintBytesPerTargetMax } = this.#parts.options;
     const isFull = target.hints.size >= hintsPerTargetMax || target.bytes + bytes > hintBytesPerTargetMax;
     const isOver = this.#bytes + bytes > 4 * hintBytesPerTargetMax;
-    // Hints share the store's memory budget. The store evicts entries for them only up to a limit.
+    // Hints share the store's memory budget. `reserve` fails if they would take too large a part of it.
     if (isFull || isOver || !this.#parts.store.reserve(this.#bytes + bytes)) {
       this.#overflow(member, target, hint.slot, "overflow", now);
       return;
@@ -165,8 +166,8 @@ export class Hints {
   }
 
   /**
-   * Queues a `clear` request for the slots' other replicas, in case its coordinator `from` crashes before it
-   * reaches them all. Skips slots of which `from` is a replica: its crash triggers anti-entropy for those.
+   * Queues a `clear` for the slots' other replicas, because its coordinator `from` may crash before telling
+   * them. Skips the slots that `from` is a replica of: a crash of `from` triggers anti-entropy for those.
    */
   keepClears(from: MemberId, slots: readonly Slot[], version: number): void {
     const { ring, self } = this.#parts.view;
@@ -178,7 +179,7 @@ export class Hints {
     }
   }
 
-  /** Whether all hints for the member are delivered, and which slots it must pull by anti-entropy. */
+  /** Reports whether the member has received all its hints, and lists the slots that it must pull. */
   drain(member: MemberId): { readonly isDrained: boolean; readonly slots: readonly Slot[] } {
     const target = this.#targets.get(member);
     if (target === undefined) return { isDrained: true, slots: [] };
@@ -312,8 +313,9 @@ export class Hints {
   }
 
   /**
-   * Called when a replica rejects a replayed `clear` request because a retry has superseded it. Only one such
-   * request is kept per slot, so it may have displaced an earlier, valid one. Queues that earlier one again.
+   * Called when a replica rejects a replayed `clear` because a retry has superseded it. Only one clear is
+   * hinted per slot, so the rejected clear may have displaced a valid one. Queues the last clear that this
+   * node applied to each slot, if that clear is older than the rejected one.
    */
   #rehintOwnClear(member: MemberId, { slots, version }: ClearReplica): void {
     for (const slot of slots) {
@@ -358,7 +360,7 @@ export class Hints {
   }
 
   #expire(member: MemberId, target: Target, now: Now): void {
-    // While the replica is unreachable, keep its list of slots to copy: it may not have received the list.
+    // Do not expire `slotsToSync` while the replica is unreachable: it may not have received that list.
     const isTold = !hasUntoldWrites(target) && this.#parts.view.isUsable(member);
     if (isTold && now.monoMs - target.overflowMs > this.#parts.options.hintWindowMs)
       target.slotsToSync.clear();

@@ -55,7 +55,7 @@ export class PreCopy {
     return ring.id === this.#latestRingId || this.includes(slot);
   }
 
-  /** Starts the pre-copy for the ring, or ends it for `undefined`. Returns whether a new one has begun. */
+  /** Starts the pre-copy for `ring`; `undefined` cancels the current one. Returns whether a new one began. */
   begin(ring: Ring | undefined, now: Now): boolean {
     if (ring?.id === this.#ring?.id) return false;
     this.#ring = ring;

@@ -31,7 +31,7 @@ export function answerPull(
   let bytes = 0;
   let after = "";
   for (const [index, slot] of pull.slots.entries()) {
-    // After a restart with different members, this node's snapshot may hold slots that now belong to others.
+    // While restoring a snapshot, offer every slot that has data, even one that now belongs to other members.
     const isLoaded = slots.isWarming(slot) || (parts.isRestoring === true && store.digest(slot).count > 0);
     if (!slots.isCopySource(slot) && !(isOfLoaded && isLoaded)) {
       done.push({ slot, isEntitled: false, isSame: slots.isFilling(slot) });

@@ -1,13 +1,14 @@
 // The copying node's state for one source: the queue of slots to pull from it, and the pacing.
 //
 // One pull is in flight at a time (stop-and-wait), for ascending slots. Pacing is delay-based congestion
-// control, as in LEDBAT (RFC 6817): any time beyond the fastest reply was spent queued behind client
-// requests. So pauses grow with that delay, and an idle cluster copies at full speed. Pulls shrink only for
-// slots that clients wait for. A reply is bounded whatever was requested, and more pulls are more work.
+// control, as in LEDBAT (RFC 6817): if a reply takes longer than the fastest one, the extra time was spent
+// queued behind client requests. So pauses grow with that delay, and an idle cluster copies at full speed.
+// Delay shrinks a pull only if clients wait for its slots. Otherwise smaller pulls would only add requests:
+// the source limits the size of a reply anyway.
 //
-// While clients are being served, each reply is followed by a rest of a few times its duration. The source
-// rests, and so does the copying node if it serves clients too. Clients keep most of the time, even before
-// any delay is measured. A reply with little data took little work, and is followed by a shorter pause.
+// If the source is serving clients, the next pull from it waits a few times as long as the last one took. If
+// the copying node is serving clients, all its pulls wait. So clients get most of each node's time, even
+// before any delay is measured. A reply with little data took little work, so the pause after it is shorter.
 //
 // A reply without entries is followed by a short pause at most. Delaying anti-entropy would cost more than it
 // saves, because every read of a slot must ask other replicas until that slot has been compared.
@@ -43,7 +44,7 @@ const REST_SHARE_STEP = 0.9;
 const FULL_REPLY_BYTES = 64 * 1024;
 const PAUSE_SCALE_MIN = 0.1;
 
-/** The statuses of a slot at one member that it may be copied from. This one means not requested yet. */
+/** The `SLOT_` constants give a slot's copy status at one source. `SLOT_UNKNOWN`: not requested yet. */
 export const SLOT_UNKNOWN = 0;
 export const SLOT_COPIED = 1;
 export const SLOT_NO_AUTHORITY = 2;
@@ -55,7 +56,7 @@ export const SLOT_LATER = 4;
 /** The properties of a pull reply that determine the size and timing of the next pull. */
 interface Answer {
   readonly slotsDone: number;
-  /** Whether to pause longer before the next pull. True if the peer is busy and the data is not urgent. */
+  /** Whether to pause for `restMs` before the next pull. True if the peer is busy and no slot is urgent. */
   readonly rests: boolean;
   /** The size of the reply's entries. */
   readonly bytes?: number;
@@ -73,7 +74,7 @@ export interface Asked {
 export class CopySource {
   readonly member: MemberId;
   readonly status = new Uint8Array(SLOT_COUNT);
-  /** Whether the member is reachable, and (`isMember`) whether it is worth waiting for if it is not. */
+  /** `isUsable`: the member is reachable. `isMember`: the member may return, so it is worth waiting for. */
   isUsable = false;
   isMember = false;
   asked: Asked | undefined;
@@ -92,7 +93,7 @@ export class CopySource {
   #restShare = REST_SHARE_MAX;
   #todo: Slot[] = [];
   #head = 0;
-  /** How many slots were moved to the front of the queue since the last request was sent. */
+  /** How many slots were moved to the front of the queue since the last pull was sent. */
   #promoted = 0;
   #slotsMax = SLOTS_START;
   /** An estimate of how many slots fit into one reply. Requesting more would compute digests in vain. */
@@ -189,8 +190,8 @@ export class CopySource {
       : Math.max(SLOTS_USEFUL_MIN, 2 * slotsDone);
     this.#quickestMs = Math.min(this.#quickestMs, tookMs);
     const delayMs = tookMs - this.#quickestMs;
-    // A slot that a client needs has to wait for the pull in flight. So shrink urgent pulls when they are
-    // slow.
+    // A client that needs a slot has to wait for the pull in flight. So if a pull of urgent slots was slow,
+    // make the next pull smaller.
     const isSlow = tookMs > URGENT_PULL_MS_MAX && this.#isUrgent(slots[0]!);
     this.#slotsMax = isSlow
       ? Math.max(SLOTS_START, this.#slotsMax >> 1)

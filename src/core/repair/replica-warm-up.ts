@@ -1,14 +1,14 @@
 // Replica warm-up: copies the slots that the ring assigns to this node and that it does not hold, after a
-// join, an eviction or a restart. With N replicas and a write quorum W, a slot is in sync once it was copied
-// from N - W + 1 in-sync members, or no remaining member can add anything.
+// ring change or a restart. With N replicas and a write quorum W, a slot is in sync once it was copied from
+// N - W + 1 in-sync members, or no remaining member can add anything.
 //
-// An unreachable member that left may not know that it left, and may have acknowledged writes together with
-// another one that left. So it is awaited as long as a dead member is.
+// An unreachable member may not know that it has left the ring, and may have acknowledged writes together
+// with another such member. So warm-up waits for it for up to `deadGraceMs`.
 //
 // If too many members were down, no in-sync source has all acknowledged writes. Then nodes with snapshots
 // merge the copies that all reachable replicas loaded from disk, and the newest version of each key wins. No
 // replica is in sync before that merge, so a delete that only some of them know is not lost. If the ring has
-// changed since the start, the copies may be on any member.
+// changed since this node started, the copies may be on any member.
 //
 // Without snapshots, such a slot is emptied if the ring lost its majority: the remaining copy may hold values
 // that were overwritten or deleted. If the ring kept its majority, that copy is used.
@@ -60,7 +60,7 @@ export class Warming {
   #filledFromFew = 0;
   /** Whether the ring lost its majority at any time since this node began copying these slots. */
   #wasMajorityLost = false;
-  /** If the ring lost its majority, possibly stale slots are emptied of all entries up to this version. */
+  /** After a lost majority, stale slots are cleared up to this version: the time at which warm-up began. */
   #forgettingVersion = 0;
   /** Until when to wait for data from unreachable members that left in the last ring change. */
   #leftUntilMs = Number.NEGATIVE_INFINITY;
@@ -105,8 +105,8 @@ export class Warming {
     if (this.copy === undefined) return;
     this.copy.advance(now);
     if (this.copy.isDone && this.#isRefreshing) this.#copyAll(view.ring!, now); // a job has a ring
-    // Also fall back to snapshot data if the copy is stuck after a ring change. This node and the member that
-    // it copies from may be waiting for each other.
+    // Merge the snapshots when the copy is done, or is stuck after a ring change. In the second case, this
+    // node and its source may each be waiting for the other to get in sync.
     const isMergeDue = this.copy.isDone || (this.copy.isStuck && this.#holders.previous !== undefined);
     if (isMergeDue && this.#unsourcedSlots.length > 0) this.#mergeLoaded(view.ring!, now); // a job has a ring
     if (this.copy.isDone) this.#finish(this.copy, now);
@@ -167,7 +167,7 @@ export class Warming {
       waitsForLeft: () => this.#isLeftAwaited,
       isUrgent,
       done: (slot, sources, at, copied) => {
-        // If too few sources had data for the slot, restore it from the replicas' snapshots instead.
+        // If too few in-sync sources had the slot, merge the replicas' snapshots before marking it in sync.
         const mayBeLoaded = copied < owed(slot) && (copied === 0 || (this.#parts.loadedVersion ?? 0) > 0);
         if (this.#hasSnapshots() && (sources < owed(slot) || mayBeLoaded)) {
           this.#unsourcedSlots.push(slot);

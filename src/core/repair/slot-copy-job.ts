@@ -5,12 +5,12 @@
 // first; `pull-queue.ts` paces the pulls. A slot whose digests agree costs a few bytes. A source that has no
 // in-sync copy of a slot says so and is not asked again, unless it is still copying the slot.
 //
-// A slot is done when enough candidates have been copied, or when no remaining candidate can add anything:
-// they lost their memory too, or are gone for good. A candidate that is unreachable or still copying is
-// awaited while fewer than `enough` were copied. It may be the only one with some acknowledged writes.
+// A slot is done when it was copied from `needed` candidates, or when each remaining candidate has no copy or
+// is gone for good. A candidate that is unreachable or still copying may be the only one with some
+// acknowledged writes. So the job waits for it, until the slot was copied from `enough` others.
 //
-// The job also repairs its sources. A source that holds an older version, or lacks an entry that this node
-// holds, gets a hint: two replicas may differ without either having a reason to compare.
+// The job also repairs its sources. If a source holds an older version than this node, or lacks an entry,
+// this node sends it the entry by hinted handoff. The source may never notice the difference by itself.
 
 import { slotOfKey } from "../../base/hash.ts";
 import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
@@ -65,7 +65,7 @@ export interface CopyParts extends UnmatchedValuesParts {
   readonly received: CopyCounts;
 }
 
-/** Entries copied from other members since the start, and the bytes of their keys and values. */
+/** The entries that this process has copied from other members, and the bytes of their keys and values. */
 export interface CopyCounts {
   entriesTotal: number;
   bytesTotal: number;
@@ -93,7 +93,7 @@ export function noCopies(): CopyCounts {
 /** Specifies a copy job: which slots to copy, from which members, and when a slot is complete. */
 export interface CopyJob {
   readonly ringId: RingId;
-  /** Whether this is a pre-copy for a planned ring. */
+  /** Whether the job copies slots in advance, for a planned ring that is not in use yet. */
   readonly isPreCopy?: boolean;
   /** Whether to copy the data that members loaded from snapshots, even from members that are not in sync. */
   readonly isOfLoaded?: boolean;
@@ -113,7 +113,7 @@ export interface CopyJob {
    * with 0, the job waits for at least one reply.
    */
   enough(slot: Slot): number;
-  /** Whether to wait for members that are still copying the slot. They must not wait for this node. */
+  /** Whether to wait for members still copying the slot. If they wait for this node too, both deadlock. */
   waitsForFilling?(slot: Slot): boolean;
   /** Whether to wait for unreachable members that have left the ring, as if they were still members. */
   waitsForLeft?(): boolean;
@@ -146,7 +146,7 @@ interface SlotAnswer {
   /** The keys received from the source, which may include keys of other slots. */
   readonly keys: ReadonlySet<string>;
   readonly askedMs: number;
-  /** The slot's newest local version when the transfer began. Keys written later may not be in it. */
+  /** The slot's newest local version when the transfer began. The transfer may omit keys written later. */
   readonly newest: number;
 }
 
@@ -412,9 +412,9 @@ export class Copy {
       // Accept the version even if it is far ahead of this node's clock. Other replicas hold the entry, so
       // this replica would be incomplete without it.
       clock.observe(entry.version, now.wallMs);
-      // The copied entry comes from a failed write attempt, and must not replace the local entry. Queue a
-      // hinted handoff to the sender instead. That triggers a read repair, which gives the local entry a
-      // higher version.
+      // The copied entry comes from a failed write attempt, and must not replace the local entry. Hand the
+      // local entry off to the source instead. The source rejects it as older, so this node starts a read
+      // repair, which gives the local entry a higher version.
       if (isDead(entry) && store.head(slot, entry.key) !== undefined) {
         this.#hintSource(source, entry.key, slot, now);
         continue;
@@ -451,9 +451,9 @@ export class Copy {
   }
 
   /**
-   * Stores a copied entry. The store normally rejects a new key older than the slot's last evicted entry, as
-   * it may have been evicted. If this node only missed the write, the key is stored anyway. Returns `retry`
-   * if it cannot tell yet.
+   * Stores a copied entry. The store normally rejects an absent key whose version is older than the slot's
+   * last evicted entry, because that key may have been evicted too. If this node only missed the write, the
+   * entry is stored anyway. Returns `retry` if this node cannot tell yet which case applies.
    */
   #store(
     { member }: CopySource,
@@ -506,7 +506,7 @@ export class Copy {
     for (let index = 0; index < reply.slotsDone; index++) {
       const slot = slots[index]!;
       const isEntitled = reply.entitled[index] === true;
-      // For a slot that the sender cannot supply, the `isSame` flag means "I am still copying this slot".
+      // If the source cannot supply the slot, `isSame` means that the source is still copying the slot.
       const isBlank = !isEntitled && reply.isSame[index] === true;
       if (isEntitled) source.status[slot] = SLOT_COPIED;
       else source.status[slot] = isBlank && this.#job.waitsForFilling(slot) ? SLOT_LATER : SLOT_NO_AUTHORITY;
