@@ -8,10 +8,10 @@
 // Rules for a driver:
 // 1. `now.monoMs` never decreases from step to step. `now.wallMs` may jump.
 // 2. Effects of one step are carried out in order, and before the next step.
-// 3. A `tick` is due at `deadline()`. An early tick is harmless; a late one only delays.
-// 4. After an event-loop stall, the driver delivers waiting input, then one `stall` input with the duration,
-//    and only then overdue ticks. Otherwise the node would suspect healthy peers for its own pause. The
-//    `stall` input may also come before the waiting input.
+// 3. A `tick` is due at `deadline()`. An early tick is harmless; a late one only delays timed work.
+// 4. After an event-loop stall, the driver delivers one `stall` input with the duration, and the input that
+//    waited, in either order. Overdue ticks come only after both. Otherwise the node would suspect healthy
+//    peers because of its own pause.
 // 5. Sends may be lost, late, repeated or out of order. The driver delivers a `link` input when a connection
 //    opens or closes.
 
@@ -67,8 +67,8 @@ export type Input =
   | { readonly kind: "clientOpened"; readonly client: ClientHandle }
   | { readonly kind: "clientClosed"; readonly client: ClientHandle }
   /**
-   * A connection to a member opened (`isUp`), or the last connection of that kind closed. `address` is the
-   * remote address, which is needed if the member is not in the membership table yet.
+   * A connection to a member opened (`isUp`), or the member's last connection on this `path` closed.
+   * `address` is the remote address, which is needed if the member is not in the membership table yet.
    */
   | {
       readonly kind: "link";
@@ -79,7 +79,7 @@ export type Input =
       /** The capabilities that both ends of the connection support. @default all that this node supports */
       readonly capabilities?: readonly string[] | "all";
     }
-  /** The result of dialling the seed addresses, with one item per address. Arrives once per `look`. */
+  /** The result of a `look` effect, which dials the seed addresses. `sights` has one item per address. */
   | { readonly kind: "looked"; readonly sights: readonly DiscoveryResult[] }
   /** Another node connected to this node before this node had joined a cluster. */
   | { readonly kind: "called"; readonly by: NodeIdentity }
@@ -97,7 +97,7 @@ export type Input =
   /** Asks all members whether their replicas are in sync. `NodeCore.safety` returns the outcome. */
   | { readonly kind: "checkSafety" };
 
-/** A node's identity from the handshake, in either direction. */
+/** The identity that a node presents in the handshake, whether it opened or accepted the connection. */
 export interface NodeIdentity {
   readonly id: MemberId;
   readonly generation: number;
@@ -115,7 +115,7 @@ export interface NodeIdentity {
 export interface DiscoveryResult {
   /** The dialled `host:port`. A DNS name may resolve to several nodes. */
   readonly at: string;
-  /** The nodes that answered at the address, excluding this node. */
+  /** The other nodes that answered at `at`. There may be several if `at` contains a DNS name. */
   readonly met: readonly NodeIdentity[];
   /** Whether the address also resolves to this node. @default false */
   readonly hasSelf?: boolean;
@@ -145,7 +145,7 @@ export type Effect =
     }
   /** Starts a seed discovery round that dials these addresses. The `looked` input reports the result. */
   | { readonly kind: "look"; readonly at: readonly string[] }
-  /** Replies to a client. With `isPart`, metrics skip the reply, because another node counts the call. */
+  /** Replies to a client. If `isPart` is set, another node counts the call in its metrics, not this node. */
   | {
       readonly kind: "reply";
       readonly client: ClientHandle;
@@ -158,7 +158,7 @@ export type Effect =
   | ({ readonly kind: "message" } & Omit<ChannelMessage, "format">)
   /** The connection to this member is silent: close it at once and dial again. */
   | { readonly kind: "redial"; readonly member: MemberId; readonly path: "peer" | "gossip" }
-  /** This node abandoned its cluster: close all peer connections. With `hasClients`, disconnect clients. */
+  /** This node abandoned its cluster: close all peer connections, and client ones too if `hasClients`. */
   | { readonly kind: "unlink"; readonly hasClients?: boolean }
   | { readonly kind: "event"; readonly event: NodeEvent }
   /** This node has left the ring and handed over all its data, so the process may exit. */

@@ -39,7 +39,7 @@ export interface NodeStatus {
   readonly uptimeMs: number;
   /** Whether this node is in the ring and serves requests. */
   readonly isReady: boolean;
-  /** Whether every slot has all its replicas in this node's view, so that losing one node loses no data. */
+  /** Whether losing one node loses no data: as far as this node knows, every replica is alive and in sync. */
   readonly isSafe: boolean;
   /** A one-line summary for operators. Starts with SAFE, UNSAFE, DEGRADED, WAITING or UNAVAILABLE. */
   readonly verdict: string;
@@ -50,13 +50,13 @@ export interface NodeStatus {
   readonly copied: Readonly<CopyCounts>;
   /** How many of this node's slots are still being copied from other replicas. */
   readonly slotsWarming: number;
-  /** For each feature that needs all members, the members that lack it. Missing in release 0.1.0. */
+  /** For each feature that is off until all members support it, the members that do not. Missing in 0.1.0. */
   readonly lacking?: Readonly<Record<string, readonly MemberId[]>>;
-  /** How many slots lack an in-sync replica, in this node's view. */
+  /** How many slots have at least one replica that is not alive or not in sync, as far as this node knows. */
   readonly slotsUnderReplicated: number;
   /** How many slots cannot be written because too many replicas are missing. Added after 0.2.0. */
   readonly slotsUnavailable?: number;
-  /** The largest failure (zone, machine or process) that leaves all keys writable. Added after 0.2.0. */
+  /** The largest single failure (zone, machine, process) that leaves all keys writable. Added after 0.2.0. */
   readonly tolerates?: Tolerance;
   /** This node's `recover` option. Added after 0.2.0. */
   readonly recover?: RecoverMode;
@@ -68,11 +68,11 @@ export interface NodeStatus {
   readonly largeCollections?: readonly LargeCollection[];
   /** Statistics of the client calls in the last few seconds. Missing in release 0.1.0. */
   readonly traffic?: TrafficStatus;
-  /** Added by the server, only if the node requires a secret for authentication. */
+  /** Fingerprints of the authentication secrets. Missing if the node requires no secret. */
   readonly secrets?: SecretsStatus;
-  /** Added by the server, only if the node has a data folder. Missing in older builds. */
+  /** Snapshot statistics. Missing if the node has no data folder, and in older builds. */
   readonly snapshots?: SnapshotsStatus;
-  /** Added by the server, only if the node runs under a CPU quota. Added after 0.2.0. */
+  /** The node's CPU quota and throttling. Missing if the node has no quota. Added after 0.2.0. */
   readonly cpu?: CpuStatus;
 }
 
@@ -88,7 +88,7 @@ export interface CpuStatus {
 /** A node reports CPU throttling above this share of throttled periods, because p99 latency then rises. */
 export const THROTTLED_SHARE_MAX = 0.1;
 
-/** The share of the periods between two samples in which the node was throttled, from 0 to 1. */
+/** The share of CPU quota periods, 0 to 1, in which the node was throttled between the two samples. */
 export function throttledShare(before: CpuStatus, after: CpuStatus): number {
   const periods = after.periodsTotal - before.periodsTotal;
   return periods > 0 ? (after.throttledPeriodsTotal - before.throttledPeriodsTotal) / periods : 0;
@@ -98,7 +98,7 @@ export function throttledShare(before: CpuStatus, after: CpuStatus): number {
 export interface SnapshotsStatus {
   readonly writtenTotal: number;
   readonly failuresTotal: number;
-  /** Why the last snapshot failed, or that the data folder is gone. Missing if there is no problem. */
+  /** An error message, if the last snapshot failed or another node has taken over the data folder. */
   readonly problem?: string;
 }
 
@@ -111,7 +111,7 @@ export interface TrafficStatus {
   readonly p99Ms?: number;
 }
 
-/** Fingerprints of this node's authentication secrets, and the members that differ from the majority. */
+/** Fingerprints of this node's authentication secrets, and members whose secrets are not the majority's. */
 export interface SecretsStatus {
   readonly inUse: string;
   /** Fingerprints of all accepted secrets, starting with the secret in use. */

@@ -11,8 +11,9 @@ import type { Entry } from "../messages/values.ts";
 import type { Store } from "../store/store.ts";
 
 /**
- * The version with which hash slots are cleared after most nodes lost their data. It is the last version of
- * the millisecond `wallMs`, which tells it apart from a client's clear.
+ * The version with which hash slots are cleared after most nodes lost their data. It is the last of the 4,096
+ * versions of the millisecond `wallMs`. A client's clear is very unlikely to get that version, so the version
+ * itself shows why the slot was cleared.
  */
 export function forgettingVersion(wallMs: number): number {
   return stampOf(wallMs + 1) - 1;
@@ -25,7 +26,8 @@ export function forgetSlot(store: Store, slot: Slot, version: number): void {
 
 /**
  * Whether a lock must not be granted yet. If its hash slot was emptied after most nodes lost their data, an
- * earlier holder may still be running. That holder's lease is assumed to be as long as the requested one.
+ * earlier holder may still be running. That holder's lease is unknown, so the lock is withheld for the length
+ * of the requested lease, counted from when the slot was emptied.
  */
 export function mayBeHeldUnseen(
   clearedVersion: number,

@@ -159,8 +159,8 @@ function increment(
 }
 
 /**
- * The number that an entry holds; `undefined` for any other value. Text qualifies in canonical form only
- * ("10", not "010" or "1e1"), because Redis clients have no number type and set counters as text.
+ * The number that an entry holds; `undefined` for any other value. Text counts too, because Redis clients
+ * have no number type and set counters as text. The text must be canonical: "10", not "010" or "1e1".
  */
 export function numberIn(entry: Pick<Entry, "value" | "format">): number | undefined {
   const { format, value } = bareValue({ format: entry.format, value: entry.value });
@@ -175,8 +175,8 @@ export function numberIn(entry: Pick<Entry, "value" | "format">): number | undef
 export const FOUND_NOTHING: ValueFormat = 1;
 
 /**
- * The number that a replica records to answer retries of the write: the counter's value for an increment,
- * {@link FOUND_NOTHING} for a delete that found no value, and usually 0 otherwise.
+ * The number that a replica records to answer retries of the write. For a numeric value, such as a counter,
+ * it is that value. For a delete that found no value, it is {@link FOUND_NOTHING}. Otherwise it is 0.
  */
 export function rememberedOf(entry: Entry): number {
   return entry.value === undefined ? entry.format : (numberIn(entry) ?? 0);

@@ -3,18 +3,18 @@
 //
 // A client numbers its writes (client, seq) and each try of one write (attempt). A record holds:
 // - the version under which the operation was stored here, and by which attempt;
-// - the fence: once a later attempt has asked about the operation, earlier attempts are refused. This closes
-//   the race between the answer "this write is unknown" and the first attempt's messages still in flight.
+// - the fence: once a retry has asked whether the write was stored, earlier attempts are refused. Otherwise
+//   a delayed first attempt could be stored after the replica has answered "this write is unknown".
 // The table is bounded, and the oldest operations are dropped first. An operation matters only while its
 // caller waits, so the bound must cover the writes of the longest call timeout.
 //
-// Every write passes here on every replica, usually to find nothing and add one record. So records lie in a
+// Every write costs a lookup and usually a new record on every replica. For speed, the records are kept in a
 // circular buffer of typed arrays. Records of one hash are chained from the newest to the oldest, as deflate
 // chains its window (RFC 1951, section 4), so dropping the oldest moves nothing.
 //
 // Invariants:
 // 1. The index points to the newest record of each hash, and each record to the previous one of its hash.
-// 2. A chain ends where it leads to a record that is not older: that position has been reused.
+// 2. A link to a record that is not older ends the chain: the linked position has been reused.
 
 import { mix32 } from "../../base/hash.ts";
 
@@ -43,7 +43,7 @@ const NOTHING: KnownOperation = Object.freeze({
 // write was overwritten by another (`quorum/retry-outcome.ts`).
 /** An unconditional client write, not a copy or repair of one. */
 export const PLAIN = 1;
-/** Flag: a coordinator chose the write's version, above all that it had stored. Unset if a client did. */
+/** Flag: a coordinator chose the version, higher than any it had stored. Unset if a client chose it. */
 export const ABOVE_HELD = 2;
 
 /** The values of the operation ID fields in a message that is not part of a client's write. */
@@ -126,7 +126,7 @@ export class OperationTable {
     this.#raise(record * WORDS + ATTEMPT, stored.attempt);
     this.#doubles[record * DOUBLES + VERSION] = stored.wasInSync ? stored.version : -stored.version;
     this.#marks[record]! |= marks;
-    // Never replace a recorded result with 0, which may only mean that the counter has expired since.
+    // Keep a recorded result if the new one is 0. An expired counter may be resent as a tombstone, giving 0.
     if (stored.number !== 0) this.#doubles[record * DOUBLES + NUMBER] = stored.number;
   }
 

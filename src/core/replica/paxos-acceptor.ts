@@ -1,16 +1,16 @@
-// The Paxos acceptor for conditional writes: it promises versions (ballots) and stores decided entries.
+// The Paxos acceptor for conditional writes: it promises versions (ballots) and stores proposed entries.
 // `write/paxos-proposer.ts` is the proposer.
 //
-// A decided version arrives in one of two ways:
+// A proposed entry arrives in one of two ways:
 // 1. After a prepare phase, in which a majority promised it. It is stored unless a newer version was promised
 //    or stored since.
 // 2. Without a prepare phase: the coordinator computed the write from its own copy. Only an in-sync replica
-//    that holds the same base version stores it; one that is still copying the slot cannot check that.
+//    that holds the same version as that copy stores the entry. A replica still copying the slot refuses.
 //    `write/paxos-proposer.ts` explains why this is safe with up to three replicas.
 //
-// One version may stand for a batch of operations. The batch's list is kept beside the entry for as long as a
-// client may retry one of them, and travels with the version when it is proposed again: without the list a
-// replica cannot tell which operations the version contains.
+// One version may stand for a batch of operations. The list of those operations is kept beside the entry for
+// `LIST_MS_MAX`, to answer retries. The list is sent along when the version is proposed again, because a
+// replica cannot otherwise tell which operations the version contains.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
@@ -45,7 +45,7 @@ import { isSettledFrom } from "./write-intents.ts";
 
 /** The most keys for which a replica keeps the list of writes in the latest batch. The oldest are dropped. */
 const LISTS_MAX = 10_000;
-/** How long a replica keeps the list of writes in a batch: as long as a client may retry one of them. */
+/** How long a replica keeps the list of client writes that were batched into one entry, for retries. */
 const LIST_MS_MAX = 10_000;
 
 interface DecidedList {
@@ -58,7 +58,7 @@ interface DecidedList {
 export class Acceptor {
   readonly #parts: ReplicaParts;
   readonly #replica: Replica;
-  /** For each key, the client writes that make up its latest batch. The oldest batch comes first. */
+  /** For each key, the client writes in its latest batch. Keys are ordered least recently written first. */
   readonly #lists = new Map<string, DecidedList>();
 
   constructor(parts: ReplicaParts, replica: Replica) {
@@ -84,7 +84,7 @@ export class Acceptor {
     const held = read.entry?.version ?? floor;
     const promised = promises.mayStore(slot, key, { version, origin }) ? 0 : promises.of(slot, key);
     const limit = Math.max(held, read.clearedVersion, promised);
-    // Refuse a Paxos ballot dated far in the future. Promising it would block other proposers until then.
+    // Refuse a Paxos ballot dated far in the future. Promising it would block proposers with correct clocks.
     if (isTooFarAhead(version, { wallMs: now.wallMs, skewMsMax, held: limit }))
       return { ...reply, status: "ring", entry: undefined, counts: false };
     clock.observe(version, now.wallMs);
@@ -107,8 +107,8 @@ export class Acceptor {
   }
 
   /**
-   * Looks up the retried writes in `others`, and returns the version and result that this replica recorded
-   * for each. From now on, this replica rejects earlier attempts of those writes.
+   * A prepare request lists in `others` the further retried writes of its batch. Returns the version and
+   * result that this replica recorded for each. From now on, the replica rejects their earlier attempts.
    */
   #rememberedOf({ others, begunAt }: PromiseRequest, slot: Slot): readonly RememberedOperation[] {
     if (others.length === 0) return NONE;
@@ -138,7 +138,7 @@ export class Acceptor {
     this.#parts.promises.make(slot, key, version, now.monoMs);
   }
 
-  /** Accept phase: stores a decided version. */
+  /** Accept phase: stores the proposed entry, unless {@link check} or the store refuses it. */
   decide(message: Decide, from: MemberId, now: Now): ReplicateReply {
     const { entry } = message;
     const slot = slotOfKey(entry.key);
@@ -151,9 +151,9 @@ export class Acceptor {
     const held = message.basis === "held" ? undefined : store.head(slot, entry.key);
     const merged = store.merge(slot, entry, now.wallMs);
     if (merged.status === "full") return { ...reply, status: "full" };
-    // If the store rejected the entry as older than an evicted one, schedule anti-entropy to fetch it if
-    // needed. Not for a tombstone from hinted handoff: anti-entropy would trigger the same handoff again,
-    // endlessly.
+    // The store may reject the entry because it has evicted a newer entry of the same slot. Anti-entropy then
+    // checks whether this node needs the rejected entry. A tombstone from hinted handoff is exempt:
+    // anti-entropy would trigger the same handoff again, endlessly.
     const isMissing = merged.status === "newer" && store.head(slot, entry.key) === undefined;
     const isHintedTombstone = entry.value === undefined && isHint(message, from === this.#parts.view.self);
     if (isMissing && !isHintedTombstone) slots.flagForRepair(slot);
@@ -167,9 +167,9 @@ export class Acceptor {
   }
 
   /**
-   * Forgets that the writes in the local entry were applied, if Paxos has discarded that entry. It has if the
-   * new write builds on an older entry, because then no majority stored the local one. A write that builds on
-   * no entry proves nothing, because the majority may have evicted the key.
+   * Removes the deduplication records of the writes in `held`, if Paxos has discarded that entry. The entry
+   * was discarded if the new write is based on an older entry, because then no majority stored `held`. If the
+   * new write has no base entry, the records stay: a majority may have stored `held` and then evicted it.
    */
   #retract(held: EntryHead, { entry, baseVersion }: Decide): void {
     if (baseVersion === 0 || held.version <= baseVersion || held.version >= entry.version) return;
@@ -214,13 +214,15 @@ export class Acceptor {
     const isCleared = message.hadValue && message.baseVersion <= cleared && !isBaseStillHeld(message, held);
     const isFitting = !isCleared && (basis !== "held" || this.#isBase(message, held, now));
     const isAbove = isNewer && entry.version > cleared;
-    // The key may be locked here by an undecided transaction that the proposer does not know of. A proposal
-    // that only rewrites an older entry must not replace that transaction's write intent.
+    // With basis "again", the proposer re-proposes an earlier write that may have missed a majority. An
+    // undecided transaction may have locked the key here since, unknown to the proposer. The proposal must
+    // not replace that transaction's write intent.
     const isBlind = basis === "again" && held !== undefined && message.baseVersion !== held.version;
     const isKept = isBlind && transactions.blocks(held, entry, now);
     const mayStore = !isKept && promises.mayStore(slot, entry.key, entry);
     if (isAbove && isFitting && mayStore) return reply("stored");
-    // A Paxos round in flight blocks this hinted handoff. The status "ring" makes the sender retry later.
+    // A Paxos round in flight blocks this hinted handoff. The status "ring" normally reports a ring mismatch,
+    // and is reused here because it makes the sender retry later.
     if (isAbove && isFitting && purpose === "hint") return reply("ring");
     if (isKept) return reply("newer", held.version);
     const heldVersion = Math.max(held?.version ?? 0, cleared, promises.of(slot, entry.key));
@@ -228,9 +230,10 @@ export class Acceptor {
   }
 
   /**
-   * Applies only to a Paxos accept message that records a retried write as "applied, then overwritten".
-   * Returns any newer version that this replica has promised, stored or evicted, or else 0. If there is one,
-   * the message must be refused: that version's proposer may have been told that the write was never applied.
+   * Returns a version newer than `entry` that this replica has promised, stored or evicted, or else 0. It
+   * checks only one kind of accept message: an unbatched entry with `operations`, which declares those
+   * retried writes applied and then overwritten. Such a message must be refused if a newer version exists,
+   * because replicas may have told the newer version's proposer that those writes were never applied.
    */
   #supersededBy({ entry, operations }: Decide, slot: Slot, held: EntryHead | undefined): number {
     if (operations.length === 0 || isBatched(entry)) return 0;
@@ -246,7 +249,7 @@ export class Acceptor {
    */
   #isBase(message: Decide, held: EntryHead | undefined, now: Now): boolean {
     const { baseVersion: version, baseOrigin: origin, hadValue, entry } = message;
-    // The key holds a transaction's write intent. The proposer may already know its commit or rollback.
+    // A write intent matches if the proposer's base is the entry that commits or rolls back that intent.
     if (held !== undefined && isPrepared(held)) return isSettledFrom({ version, origin }, held);
     const isSame = held !== undefined && isSameVersion(held, { version, origin });
     if (hadValue) return isSame;
@@ -308,7 +311,8 @@ export class Acceptor {
 
 /**
  * Whether this replica still holds the value that the write replaces. If so, no invalidation has removed that
- * value. Always false for a value from a `getOrSet` loader, which may have begun before an invalidation.
+ * value. Always false for a write from a `getOrSet` loader: the loader may have read its data before an
+ * invalidation, so the data may be stale.
  */
 function isBaseStillHeld({ entry, baseVersion, baseOrigin }: Decide, held: EntryHead | undefined): boolean {
   const base = { version: baseVersion, origin: baseOrigin };
@@ -323,7 +327,10 @@ function isHint({ basis, notAfter }: Decide, isOwn: boolean): boolean {
   return basis === "again" && notAfter === 0 && !isOwn;
 }
 
-/** The number to record for answering retries: the write's result or, for a batch, its attempt number. */
+/**
+ * The number to record for answering retries: the write's result. A batch has many results, so its attempt
+ * number is recorded instead. That number tells the proposer which of its proposals was stored.
+ */
 export function rememberedOfAny(entry: Entry): number {
   return isBatched(entry) ? entry.opAttempt : rememberedOf(entry);
 }

@@ -1,8 +1,8 @@
 // Paxos promises: a replica's commitments to store nothing under a key that is older than a given version.
 //
-// A proposer has a majority promise the write's version (the ballot) before it uses their entries
-// (`write/paxos-proposer.ts`). So an older write that they did not report can never take effect later. A
-// promise ends when the key holds a version at least as new, usually one round trip later.
+// A proposer (`write/paxos-proposer.ts`) asks a majority of replicas to promise the write's version (the
+// ballot) and to report their entries. An older write that none of them reported can then never take effect.
+// A promise ends when the key holds a version at least as new, usually one round trip later.
 //
 // Invariants:
 // 1. A version that a replica stores is above all its promises for the key, or is the promised version
@@ -23,7 +23,7 @@ import { type EntryVersion, isSameVersion } from "../store/entry.ts";
  */
 export const PROMISE_MS = 1_000;
 
-/** The most per-key Paxos promises. Beyond it, the oldest becomes a promise for the key's whole hash slot. */
+/** The limit on per-key Paxos promises. Above it, the oldest promise is widened to its whole hash slot. */
 const PROMISES_MAX = 10_000;
 
 interface Promised extends EntryVersion {
@@ -50,7 +50,7 @@ export class Promises {
     return promised === undefined || entry.version > promised.version || isSameVersion(entry, promised);
   }
 
-  /** Records a Paxos promise to refuse older versions of the key. It must exceed all earlier promises. */
+  /** Records a Paxos promise to refuse older versions of the key. `version` must exceed earlier promises. */
   make(slot: Slot, key: string, { version, origin }: EntryVersion, nowMs: number): void {
     this.#byKey.delete(key);
     this.#byKey.set(key, { slot, version, origin, untilMs: nowMs + PROMISE_MS });

@@ -5,22 +5,23 @@
 //    newer than every write acknowledged before it began, whatever the clocks say.
 // 2. A client write is stored only under this node's ring, so no quorum spans two rings.
 // 3. An operation takes effect under one version only:
-//    a. Fencing: once a later attempt has asked about the operation here, earlier attempts are refused.
+//    a. Fencing: once a retry has asked whether the operation was stored here, earlier attempts are refused.
 //    b. Dead versions: once a later attempt has completed under another version, the earlier attempt's
 //       version is dead.
 //    c. A replica that has ever stored the operation does not store it under another version: read repair may
 //       have brought the first version to a majority and returned it to a reader.
-//    d. Read repair may rewrite the held entry above a dead version that it names. That is not an attempt.
+//    d. Read repair may raise the held entry's version, so that it wins over a dead version. Rules a and c
+//       do not apply to such a repair.
 // 4. A replica can rule out that it stored an operation only if it has been in sync for the slot since before
-//    the operation began, because a slot copy omits overwritten writes. A new replica says that it is new. A
-//    replica that lost the slot with the current ring can still answer for the previous ring, because it
-//    stores nothing under that ring any more.
+//    the operation began, because a slot copy omits overwritten writes. A replica that gained the slot later
+//    sets `isNewcomer` in its reply. A replica that lost the slot in the last ring change can still answer
+//    for the previous ring, because it stores nothing under that ring any more.
 // 5. A new write is refused if its deadline has passed, or if its version comes from a clock too far ahead
 //    and does not follow the held version. A version that other replicas already hold is accepted however far
 //    ahead it is: otherwise the replicas could never converge.
 // 6. A write refused for a reason other than its version (ring, clock, deadline) may still be acknowledged by
-//    the other replicas. So its slot is flagged for anti-entropy: the node that keeps the hint may be gone
-//    before the handoff.
+//    the other replicas. So its slot is flagged for anti-entropy. Hinted handoff is not enough, because the
+//    node that keeps the hint may fail before delivering it.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
@@ -102,7 +103,7 @@ export class Replica {
     const known = operations.find(request.opClient, request.opSeq);
     if (request.opClient > 0) operations.fence(request.opClient, request.opSeq, request.attempt);
     const entry = store.peek(slot, request.key);
-    // Count the read to delay the key's eviction. The other replicas see this read too, so send no report.
+    // Count the read to delay the key's eviction. The other replicas get this read too, so they are not told.
     if (entry?.value !== undefined) store.countUse(slot, store.hashOf(request.key));
     const knowledge = known.version > 0 ? { version: known.version, outcome: known.number } : undefined;
     if (isFormer) {
@@ -126,7 +127,7 @@ export class Replica {
     };
   }
 
-  /** Says why this replica lacks a version that others hold. A missed write schedules anti-entropy. */
+  /** Says why this replica lacks a version that others hold. Schedules anti-entropy if it missed a write. */
   explainAbsence(question: AbsenceQuestion): AbsenceCause {
     const slot = slotOfKey(question.key);
     const cause = this.#parts.purges.causeOf(slot, question);
@@ -144,7 +145,7 @@ export class Replica {
     return this.#parts.operations.find(opClient, opSeq).number;
   }
 
-  /** Whether the entry is left from an abandoned attempt, whose retry completed under another version. */
+  /** Whether the entry comes from an abandoned attempt: a retry stored the write under another version. */
   isDead(entry: Entry): boolean {
     return isDead(entry, this.#parts.operations.find(entry.opClient, entry.opSeq));
   }
@@ -186,8 +187,9 @@ export class Replica {
     if (merged.status === "full") return { ...reply, status: "full" };
     const { version, opClient, opSeq, opAttempt: attempt } = entry;
     if (merged.status === "newer" && !isHeldAsFloor) {
-      // The store refused the write because it has evicted a newer entry of the same hash slot. The other
-      // replicas may still accept the write, so let anti-entropy check whether this node needs it.
+      // The store refuses an absent key if it has evicted a newer entry of the same slot, since that entry
+      // may have had this key. Other replicas may accept the write, so let anti-entropy check whether it is
+      // needed.
       if (store.head(slot, entry.key) === undefined && version > store.clearedVersion(slot))
         slots.flagForRepair(slot);
       // Acknowledge a resent client write that this replica stored earlier, even if it was overwritten since.
@@ -232,8 +234,8 @@ export class Replica {
     const otherVersion = purpose === "client" && !isAgain ? otherVersionOf(request, held, known) : 0;
     if (otherVersion > 0)
       return { ...reply, status: "newer", heldVersion: Math.max(otherVersion, held?.version ?? 0) };
-    // For an absent key, compare with the version of the slot's last clear. Skip that if the writer expects
-    // the key to be absent (`over` is 0).
+    // The write applies only if the key's version is at most `request.over`. An absent key has the version of
+    // its slot's last clear, unless the writer expects an absent key (`over` is 0).
     const heldVersion = held?.version ?? (request.over > 0 ? store.clearedVersion(slot) : 0);
     const isSame = held !== undefined && (isSameWrite(held, entry) || isEarlierRound(held, entry));
     const isKept = wasStored(entry, known, slots.isInSync(slot)) && !isHidden(entry, held);
@@ -245,8 +247,8 @@ export class Replica {
       if (invalidated >= entry.version) return { ...reply, status: "newer", heldVersion: invalidated };
     }
     if (!isKept && (!this.#mayStore(slot, entry, held) || transactions.blocks(held, entry, now))) {
-      // A Paxos promise or a transaction blocks the key. The status "ring" tells the sender of a repair or a
-      // hinted handoff to retry later.
+      // A Paxos promise or a transaction blocks the key. The sender of a repair or hinted handoff must retry
+      // later. The status "ring", which normally reports a ring mismatch, has that effect.
       if (purpose !== "client") return { ...reply, status: "ring" };
       const promised = promises.of(slot, entry.key);
       return { ...reply, status: "newer", heldVersion: Math.max(promised, held?.version ?? 0) };
@@ -261,9 +263,10 @@ export class Replica {
   }
 
   /**
-   * Whether to acknowledge a tombstone although the store rejected it as too old. That is safe if the hash
-   * slot already rejects new keys up to that version, because the key then stays deleted. For a client's
-   * delete the two versions must be equal: a delete must be newer than every write acknowledged before it.
+   * Whether to acknowledge a tombstone although the store rejected it as older than `heldVersion`. That is
+   * safe if the key is absent and its slot rejects all new entries up to `heldVersion`: the key stays
+   * deleted. For a client's delete, the tombstone's version must equal `heldVersion`, because a delete must
+   * be newer than every write acknowledged before it.
    */
   #isHeldAsFloor({ entry, purpose }: Replicate, heldVersion: number): boolean {
     if (entry.value !== undefined) return false;
@@ -284,8 +287,8 @@ export class Replica {
     if (purpose === "client" && request.ringId !== view.ring.id) return "ring";
     if (!view.ring.isReplica(slot, view.self)) return "notReplica";
     if (request.notAfter > 0 && now.monoMs > request.notAfter) return "late";
-    // Reject a version that is dated too far in the future. This node's own writes are exempt: they build on
-    // versions that other nodes accepted, so they seem to be in the future only if the local clock is slow.
+    // Reject a version that is dated too far in the future. This node's own writes are exempt. They take
+    // their versions from the local clock, or from versions that other nodes have already accepted.
     if (from !== view.self && purpose === "client" && this.#isTooFarAhead(slot, entry, now)) {
       const aheadMs = Math.round((entry.version - stampOf(now.wallMs)) / 4096);
       outbox.event({ type: "versionRefused", member: from, aheadMs });
@@ -302,7 +305,7 @@ export class Replica {
     return isTooFarAhead(version, { wallMs, skewMsMax, held });
   }
 
-  /** Handles a clear: version 0 only asks for the newest version, any other removes entries up to it. */
+  /** Removes the slots' entries up to `request.version`. Version 0 only asks for their newest version. */
   clear(request: ClearReplica, now: Now): ClearReplicaReply {
     const { store, view, clock, clockSkewMsMax: skewMsMax, operations, slots: states } = this.#parts;
     const { slots, version, opClient, opSeq, attempt } = request;
@@ -330,8 +333,9 @@ export class Replica {
 
   /**
    * For each hash slot, whether this replica's reply to a clear request counts towards the quorum. The
-   * replica must be in sync for the slot. If it might be unaware of an earlier attempt of the request, it
-   * must have been in sync ever since the client's call began.
+   * replica must be in sync for the slot. A request with version 0 also asks whether the clear already ran. A
+   * replica with no record of the clear may have missed it, if the request is a retry or the slot is newly
+   * gained. That replica counts only if it has been in sync since the client's call began.
    */
   #countsForClear({ slots, version, attempt, begunAt }: ClearReplica, known: number): boolean[] {
     const { slots: states } = this.#parts;
@@ -368,7 +372,7 @@ function isWrittenAgain(
   return known.version > 0 && known.version === over && held?.version === over && entry.version > over;
 }
 
-/** Whether the version is left from an abandoned attempt, whose retry completed under another version. */
+/** Whether the version comes from an abandoned attempt: a retry stored the write under another version. */
 export function isDead(
   { version, opAttempt }: Pick<Entry, "version" | "opAttempt">,
   known: KnownOperation,
@@ -395,16 +399,18 @@ function otherVersionOf(
 
 /**
  * Whether this replica has stored this version before, so the message is a resend after a lost reply.
- * Rejecting the resend would make the coordinator apply the write twice. An in-sync replica ignores versions
- * that it stored while still copying the slot, because it may have lacked newer entries then.
+ * Rejecting the resend would make the coordinator apply the write twice. Returns false if the replica stored
+ * the version while still copying the slot and is in sync now (`countsNow`). Its reply would now count
+ * towards a quorum, but the version was never compared with the entries that were still missing.
  */
 export function wasStored({ version }: Entry, known: KnownOperation, countsNow: boolean): boolean {
   return known.version === version && (known.wasInSync || !countsNow);
 }
 
 /**
- * Whether this replica holds the same client write as `entry` under a newer version, which it may have copied
- * from another replica. Acknowledging `entry` would then wrongly mark the newer version as abandoned.
+ * Whether this replica holds the same client write as `entry` under a newer version, perhaps copied from
+ * another replica. Acknowledging `entry` would record the older version as the one that took effect, so the
+ * newer version could be mistaken for an abandoned attempt.
  */
 function isHidden(entry: Entry, held: EntryHead | undefined): boolean {
   return held !== undefined && isWrittenBy(held, entry) && held.version > entry.version;

@@ -16,7 +16,10 @@ export interface PreparedValues {
   /** The entry, with the transaction's outcome applied if this node knows the outcome. */
   seen(entry: Entry): Entry;
   seen(entry: Entry | undefined): Entry | undefined;
-  /** Finds what a reader sees for a key in a transaction: the old or new value; `undefined` if unknown. */
+  /**
+   * Resolves the write intent `entry` for a reader. Calls `then` with the new value if the transaction
+   * committed, with the old value if it aborted or is undecided, or with `undefined` if its state is unknown.
+   */
   read(entry: Entry, now: Now, then: (found: { readonly entry: Entry } | undefined, now: Now) => void): void;
   /** Calls `then` once the entry's transaction is decided, or at `untilMs`. */
   whenSettled(entry: Entry, untilMs: number, then: (now: Now) => void, now: Now): void;

@@ -4,9 +4,9 @@
 // A prepared entry is an ordinary entry to stores, hints, copies and repairs. It is recognised by a reserved
 // expiry that no ttl reaches, so its bytes need not be read.
 //
-// Once the transaction is decided, each replica replaces the entry with the outcome independently. All arrive
-// at the same entry: the same version with a higher origin. So it is newer than the prepared entry and older
-// than every later write.
+// Once the transaction is decided, each replica replaces the entry with the outcome independently. All reach
+// the same result: the prepared entry's version, with a higher origin (the tie-breaker between equal
+// versions). So the outcome is newer than the prepared entry and older than every later write.
 
 import { asciiText } from "../../base/ascii.ts";
 import {
@@ -23,8 +23,8 @@ import { type EntryVersion, PREPARED_UNTIL, RECORD_PREFIX } from "../store/entry
 export type TransactionOutcome = "lost" | "aborted" | "committed";
 
 /**
- * When a transaction ends, each of its entries keeps its version, and its `origin` (version tie-breaker)
- * rises by this amount. If replicas disagree on the outcome, the one with the highest amount wins.
+ * When a transaction ends, each of its entries keeps its version, and the entry's `origin` (version
+ * tie-breaker) rises by the outcome's step. If replicas disagree, the outcome with the larger step wins.
  */
 const ORIGIN_STEPS: Readonly<Record<TransactionOutcome, number>> = { lost: 1, aborted: 2, committed: 3 };
 /** The highest `origin` (version tie-breaker) of a node. Ending a transaction may add up to 3 to it. */
@@ -45,13 +45,12 @@ export function recordKeyOf(id: string): string {
   return RECORD_PREFIX + id;
 }
 
-// Byte layout: like entry metadata (`entry-metadata.ts`), a msgpack extension that no caller's value uses.
+// A write intent's bytes are a msgpack extension that no caller's value uses, as in `entry-metadata.ts`:
 //   0 to 6     0xc9 (ext 32), the length from byte 6 on, 0x54, layout 2
-//   7          format before, format after (2 bits each); 16: there was a value; 32: there will be one;
-//              64: the key was only read
-//   8 to 39    version and expiry before, expiry after, when it was prepared, 8 bytes each
-//   40 to 47   length of the record's key, and of the value before
-//   48 on      the record's key, the value before, the value after
+//   7          old and new format (2 bits each), then the flags HAD_VALUE, HAS_VALUE and IS_READ
+//   8 to 39    old version, old expiry, new expiry, time of the prepare (8 bytes each)
+//   40 to 47   lengths of the transaction record's key and of the old value (4 bytes each)
+//   48 on      the transaction record's key, the old value, the new value
 
 const HEAD_BYTES = 48;
 const LAYOUT = 2;
@@ -72,7 +71,7 @@ export function prepareChange(
   return { type: "put", ...content, condition, ifVersion };
 }
 
-/** Completes a transaction's write intent by adding the key's current value, which an abort restores. */
+/** Adds the key's current value to a transaction's write intent, so that an abort can restore the value. */
 export function preparedOver(
   prepared: Uint8Array | undefined,
   current: (Content & { readonly version: number }) | undefined,
@@ -156,7 +155,7 @@ export function settledEntry(entry: Entry, outcome: TransactionOutcome): Entry {
   return { ...entry, value, format, expiresAt, origin };
 }
 
-/** Whether this version results from committing `prepared`, and the transaction wrote (not read) the key. */
+/** Whether `origin` shows that the write intent `prepared` committed. False if the key was only read. */
 export function isCommittedWrite({ origin }: EntryVersion, prepared: Entry): boolean {
   const isRead = ((prepared.value?.[7] ?? 0) & IS_READ) !== 0;
   return !isRead && origin - prepared.origin === ORIGIN_STEPS.committed;

@@ -1,4 +1,4 @@
-// Fault domains: the automatic zone of a machine, and the largest failure that a ring survives.
+// Fault domains: a node's default zone (its machine), and the largest failure that a ring survives.
 
 import { parseAddress } from "../../base/address.ts";
 import type { MemberId } from "../../base/ids.ts";

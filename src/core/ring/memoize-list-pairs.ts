@@ -8,8 +8,8 @@ import type { MemberId } from "../../base/ids.ts";
 type List = readonly MemberId[];
 
 /**
- * Memoizes `compute`, which must depend only on the two lists while the result is in use. The cache retains
- * the lists, so drop it together with their rings.
+ * Memoizes `compute`, whose result must depend only on the two lists for as long as the returned function is
+ * used. The returned function retains the lists, so drop it together with their rings.
  */
 export function rememberByLists<T>(compute: (a: List, b: List) => T): (a: List, b: List) => T {
   const memory = new Map<List, Map<List, { readonly value: T }>>();

@@ -2,10 +2,10 @@
 // clockwise, each member once. Replicas are spread over zones, so that losing a zone does not lose a slot.
 //
 // - `distinct`: each replica is in a different zone. Requires at least as many zones as replicas, and no zone
-//   so small that its members would be overloaded (a zone with one of nine members would hold a copy of
-//   everything: 3 times the mean).
-// - `preferred`: otherwise, the second replica is the nearest member outside the owner's zone, and the rest
-//   follow in ring order.
+//   so small that its members would be overloaded (with three zones and nine members, a member that is
+//   alone in its zone would hold a copy of everything: 3 times the mean load).
+// - `preferred`: used when those requirements are not met. The second replica is the nearest member outside
+//   the owner's zone, and the rest follow in ring order.
 //
 // The rule depends only on the members, so nodes and clients agree on it. Source: Dynamo 4.3 and 6.2,
 // Cassandra's NetworkTopologyStrategy, and CASSANDRA-3810 for the danger of a small zone.

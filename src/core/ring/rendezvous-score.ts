@@ -3,12 +3,12 @@
 // Slots form 128 blocks of 128 neighbours. Within a block a member's scores are spread evenly: the top 7 bits
 // are a permutation of 0 to 127, drawn per member and block, and the other 25 bits are a hash. So in every
 // block each member has exactly one score in each 128th of the range, and wins nearly the same number of
-// slots everywhere on the ring. That halves the variance of independent scores. Fewer members exceed their
-// slot limit, and a join moves less (`bench/micro/ring.ts` measures both).
+// slots everywhere on the ring. A member's slot count has half the variance that independent scores would
+// give. Fewer members exceed their slot limit, and a join moves less (`bench/micro/ring.ts` measures both).
 //
-// A member of weight w scores as its best of w copies. (The usual -ln(u)/w needs a logarithm, which engines
-// may round differently; two members must never disagree on a slot.) Source: Thaler and Ravishankar 1998; the
-// blocks are ours.
+// A member of weight w draws w scores per slot and keeps the best. (The usual -ln(u)/w needs a logarithm,
+// which engines may round differently; two members must never disagree on a slot.) Source: Thaler and
+// Ravishankar 1998; the blocks are ours.
 
 import { mix32 } from "../../base/hash.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";

@@ -7,8 +7,8 @@
 // R1. The same members in any order give the same table and id.
 // R2. Every slot has min(replicas, members) distinct replicas, its owner first.
 // R3. No member owns more slots than its cap: 104 % of its share, rounded up.
-// R4. A join or leave moves at most 2 % of the slots between members that are in both rings, up to 100
-//     members (4 % where a weight is over the limit of `weighted-shares.ts`).
+// R4. In a ring of up to 100 members, a join or leave moves at most 2 % of the slots between the other
+//     members. The bound is 4 % if a member is so heavy that its share is capped (`weighted-shares.ts`).
 // R5. Copies are in distinct zones where the zone rule says so (`preference-lists.ts`).
 // R6. Golden tables are committed, so that the function cannot drift.
 
@@ -38,8 +38,8 @@ export interface RingParameters {
   /** The replication factor, at least 1. */
   readonly replicas: number;
   /**
-   * The most slots that a member may own, in percent of its fair share. With 104, the result stays within 105
-   * % after rounding up. A tighter limit such as 102 would move more slots at each join.
+   * The most slots that a member may own, in percent of its fair share. The aim is at most 105 %, and 104
+   * leaves room for rounding up to whole slots. A tighter limit such as 102 would move more slots per join.
    */
   readonly capPercent: number;
 }
@@ -58,7 +58,7 @@ export class Ring {
   /** The ring's members, sorted by id and frozen. */
   readonly members: readonly RingMember[];
   readonly parameters: RingParameters;
-  /** How replicas are spread over zones. With `preferred`, two replicas of a slot may share a zone. */
+  /** `distinct`: each replica of a slot is in its own zone. `preferred`: some may share a zone. */
   readonly zoneRule: ZoneRule;
   readonly #shares: Shares;
   /** The actual number of replicas per slot: the replication factor, or the member count if lower. */

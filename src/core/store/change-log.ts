@@ -14,7 +14,7 @@ import type { StoreWatch } from "./store.ts";
 
 /** Capacity of the log. After this many changes without a poll, logging stops and the buffer is freed. */
 const CHANGES_MAX = 65_536;
-/** The most changed keys in one reply: the wire limit (`FOLLOWED_MAX`). */
+/** The limit on the number of changed keys in one reply. Equals the wire limit `FOLLOWED_MAX`. */
 const REPLY_CHANGES_MAX = 16_384;
 
 /** If this node's data may be staler than this, it answers a near cache's poll with `behind`. */

@@ -40,7 +40,7 @@ export class DatabaseCounts {
       this.#change(slot, database, -this.inSlot(slot, database));
   }
 
-  /** Recounts a database flushed at `version`. `newerIn` counts its newer values in one hash slot. */
+  /** Recounts a database flushed at `version`. `newerIn` counts a slot's values newer than `version`. */
   flush(database: number, version: number, newerIn: (slot: number) => number): void {
     if (version <= this.#flushed[database]!) return;
     this.#flushed[database] = version;

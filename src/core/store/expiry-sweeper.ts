@@ -14,7 +14,7 @@ import { CHUNK, DEAD, dueAt, sizeAt, TOMBSTONE } from "./record-layout.ts";
 import type { RecordTable } from "./record-table.ts";
 import { FIRST_OFFSET, type Log, NONE } from "./segment-log.ts";
 
-/** Before a segment is scanned again, wait this long per record in the store. Keeps scans near 1 % of CPU. */
+/** The pause between scans is this times the store's record count. It keeps scans near 1 % of CPU time. */
 const REST_MS_PER_RECORD = 0.0015;
 /** How many unexpired records can be visited for one unit of sweep budget. */
 const VISITS_PER_UNIT = 32;

@@ -2,8 +2,8 @@
 // A key that returns while its ghost exists was evicted too early, and goes straight to the main queue.
 //
 // It is a hash table with buckets of four 32-bit items: 16 bits of the key's hash, and 16 of a clock that
-// ticks 256 times per window. A full bucket drops its oldest item. A hash collision merely admits a key to
-// the main queue too early.
+// ticks 256 times per window (the number of evictions to remember). A full bucket drops its oldest item. A
+// hash collision merely admits a key to the main queue too early.
 
 import { mix32 } from "../../base/hash.ts";
 
@@ -24,7 +24,7 @@ export class GhostQueue {
     return this.#items.length * BYTES_PER_ITEM;
   }
 
-  /** The table's size in bytes for a store of `entries` entries. The store reserves it in advance. */
+  /** The ghost queue's size in bytes for a store of `entries` entries. The store reserves this memory. */
   static bytesFor(entries: number): number {
     return itemsFor(entries) * BYTES_PER_ITEM;
   }

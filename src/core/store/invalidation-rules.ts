@@ -21,7 +21,7 @@ import { hasMetadata, tagHashesOf } from "../entry-metadata.ts";
 import type { ValueFormat } from "../messages/values.ts";
 import { isRecordKey } from "./entry.ts";
 
-/** The most invalidation rules of each kind (tag, prefix): about 3 MB. Beyond it, the oldest are merged. */
+/** The limit on rules of each kind (tag, prefix), about 3 MB. At the limit, the oldest rules are merged. */
 const RULES_MAX = 32_768;
 /** When the table is full, this share of the tag rules (the oldest) becomes one rule for all tags. */
 const WIDENED_SHARE = 1 / 4;

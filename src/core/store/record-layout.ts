@@ -3,7 +3,7 @@
 // padded to 8 bytes.
 //
 // There are two kinds: an entry (a value or a tombstone), and a chunk, which is a piece of a value that is
-// too large for one record. A header, with the bits of each part:
+// too large for one record. An entry's header, with the width of each field in bits:
 //
 //  word 0   format 2, tombstone 1, dead 1, uses 2, due 1, large 1, chunk 1, wide 1, slot 14, generation 6,
 //           reported 2
@@ -20,6 +20,8 @@
 //
 // A chunk has word 0, its length in word 1, its owner's hash in word 2, its number in word 3, then its bytes.
 //
+// *Uses* counts reads for eviction. *Generation* is the slot's generation, which rises when the slot is
+// dropped. *Origin* breaks ties between equal versions. For *reported*, see `REPORTED_SHIFT`.
 // *Dead*, *uses* and *reported* change in place. A checksum covers the rest of the header, so that a flipped
 // bit fails an assertion instead of producing a wrong answer. Keys and values have no checksum: it would cost
 // as much as the rest of a read.
@@ -43,8 +45,9 @@ const SLOT_SHIFT = 10;
 const GENERATION_SHIFT = 24;
 export const GENERATIONS = 64;
 /**
- * Bit offset of a 2-bit header field: the period in which a read of the entry was last reported to the other
- * replicas, or 0 for never.
+ * Bit offset of the 2-bit field `reported`. Reads are reported to the other replicas, to delay eviction there
+ * too. The field holds the store's report epoch (1 to 3) at the entry's last report, or 0 if a report is due.
+ * Advancing the epoch makes the next read of every entry be reported.
  */
 const REPORTED_SHIFT = 30;
 export const REPORT_EPOCHS = 3;
@@ -74,7 +77,7 @@ const DATABASE_KEY = 0x3a62_6400;
 /** An entry's numeric fields. */
 type Stamp = Omit<Entry, "key" | "value">;
 
-/** The properties of a record that determine its size, together with the entry's operation ID. */
+/** The fields that determine a record's size. A very large attempt or sequence number adds two words. */
 export interface RecordParts {
   readonly keyBytes: number;
   /** When the value expires or the tombstone is dropped, in wall ms; 0 for never. */

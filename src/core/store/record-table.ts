@@ -119,7 +119,10 @@ export class RecordTable {
     return 0;
   }
 
-  /** The address of the record with this key hash and version, else of the hash's oldest record, else 0. */
+  /**
+   * Returns the address of the record with this key hash and version. If there is none, returns the address
+   * of the lowest version among the keys that share the hash, or 0 if no key has the hash.
+   */
   findVersion(wanted: HashedVersion): number {
     const { index } = this;
     let oldest = 0;
@@ -166,8 +169,8 @@ export class RecordTable {
   }
 
   /**
-   * The format and a prefix of the value: at least {@link METADATA_BYTES_MAX} bytes, or all of a shorter
-   * value. Valid until the next change. Not for tombstones.
+   * Returns the value's format and its first bytes: at least {@link METADATA_BYTES_MAX}, or all of a shorter
+   * value. The bytes are valid until the store next changes. Not for tombstones.
    */
   valuePrefixOf(ref: number): Pick<Entry, "format" | "value"> {
     const words = this.log.wordsOf(ref);
@@ -383,7 +386,7 @@ export class RecordTable {
     });
   }
 
-  /** Whether the record can be overwritten in place. That is safe because readers only get copies. */
+  /** Whether the record can be overwritten in place. No reader keeps a view of a record across a write. */
   #canOverwrite(ref: number, queue: Queue, size: number): boolean {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
@@ -445,7 +448,7 @@ export class RecordTable {
     return generationAt(words, at) !== this.ledger.generation(slotAt(words, at));
   }
 
-  /** Returns the address of the entry whose large value includes this live chunk. */
+  /** Given the address of a live chunk (a piece of a large value), returns the address of its entry. */
   ownerOf(chunk: number): number {
     const words = this.log.wordsOf(chunk);
     const at = this.log.wordOf(chunk);
@@ -484,7 +487,10 @@ export class RecordTable {
     return moved;
   }
 
-  /** Drops a hash slot now and frees its records later. Returns false if the caller must free them now. */
+  /**
+   * Drops a hash slot in constant time, and leaves its records for the sweeper to free. Does nothing and
+   * returns false if the slot has no generation number left. The caller must then remove the records itself.
+   */
   maybeOrphanSlot(slot: number): boolean {
     if (!this.ledger.canOrphan(slot)) return false;
     this.ledger.orphan(slot);

@@ -2,8 +2,8 @@
 // oldest first. The queues are those of S3-FIFO, so the log order is the eviction order and costs no bytes
 // per entry.
 //
-// A reference is a record's address in the pool, as a signed 32-bit integer; 0 means none. It changes when
-// the record moves, so only the index and the chunk lists of large values hold references.
+// A reference (`ref`) is a record's address in the segment pool: a signed 32-bit integer, 0 for none. It
+// changes when the record moves, so only the key index and the chunk lists of large values hold references.
 //
 // Invariants:
 // 1. A segment used by the log is in exactly one queue. It is open (takes appends), receiving (takes the
@@ -16,7 +16,7 @@ import { assert } from "../../base/assert.ts";
 import { DEAD, sizeAt } from "./record-layout.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 
-/** IDs of the queues of segments. `SMALL` and `MAIN` are the two queues of the S3-FIFO eviction policy. */
+/** IDs of the segment queues. Eviction (S3-FIFO) uses `SMALL` and `MAIN`. `PINNED` is never evicted. */
 export const PINNED = 1;
 export const SMALL = 2;
 export const MAIN = 3;

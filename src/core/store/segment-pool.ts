@@ -4,9 +4,9 @@
 // Consecutive segments share an arena, which is one ArrayBuffer. With a buffer per segment there would be
 // thousands, and looking up a record's buffer would itself be a CPU cache miss. A 16 MiB arena can also be
 // backed by 2 MiB huge pages where those are enabled, except for the unaligned parts at both ends. The
-// operating system commits an arena's memory page by page, on first write. Idle arenas are kept for reuse up
-// to a share of the budget, and released one at a time beyond it. The lowest segment numbers are taken first,
-// so that the highest arenas become idle.
+// operating system commits an arena's memory page by page, on first write. The store keeps some idle arenas
+// for reuse, and releases the rest one at a time. The lowest segment numbers are taken first, so that the
+// highest arenas become idle.
 
 import { assert } from "../../base/assert.ts";
 

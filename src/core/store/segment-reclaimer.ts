@@ -22,13 +22,13 @@ import type { SegmentPool } from "./segment-pool.ts";
 const SMALL_SHARE = 0.1;
 /** Compaction starts when this share of the log's bytes belongs to deleted or overwritten records. */
 const DEAD_SHARE_MIN = 0.1;
-/** A segment is worth compacting if this share of it is garbage. Less may be just its unused end. */
+/** Compact a segment only if this share of it is reclaimable. A smaller gap may be just its unused tail. */
 const GAIN_MIN = 0.125;
 /** The fixed cost of moving one record, for updating the index, as an equivalent number of bytes copied. */
 const RECORD_COST = 256;
 /**
- * Bounds the search for a value to evict. At first only unread values are evicted, and the others are moved.
- * Each time this many bytes were moved (about a millisecond), values with one more read may be evicted too.
+ * Bounds the search for a value to evict. At first only values with a use count of 0 are evicted, and the
+ * others are moved. Each time this many bytes were moved (about a millisecond), that threshold rises by 1.
  */
 const COST_PER_USE = 2 ** 20;
 /** The most segments compacted in a row before eviction starts, because compaction may free nothing. */
@@ -37,11 +37,14 @@ const COMPACTIONS_MAX = 4;
 export interface ReclaimerHandlers {
   /** Called for an evicted value, before its record is removed. */
   onEvicted(ref: number): void;
-  /** Called when a value's use count falls to 0, so that it will be evicted next time unless it is read. */
+  /** Called when a value's use count falls to 0. Unless read again, the value is evicted with its segment. */
   onIdle(ref: number): void;
   /** Called before an entry's record moves to another segment. */
   onMoving(ref: number): void;
-  /** Drops a tombstone early. To keep the key deleted, the slot then rejects new keys up to that version. */
+  /**
+   * Drops a tombstone early. To keep the key deleted, the slot then rejects new keys up to the tombstone's
+   * version.
+   */
   dropTombstone(ref: number): void;
 }
 
