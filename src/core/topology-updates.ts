@@ -1,8 +1,8 @@
 // Incremental topology updates: how a node computes them, and how a client applies them.
 //
 // Most changes to member records do not affect routing, and clients are not told of those. A client gets the
-// whole topology when it connects, and only differences afterwards. Each update lists all suspect and dead
-// members, replacing the lists that the client got from any other node.
+// whole topology when it connects, and only differences afterwards. A client may get updates from several
+// nodes. So each update lists all suspect and dead members, and the client treats all other members as alive.
 
 import type { MemberId } from "../base/ids.ts";
 import type { Liveness } from "./messages/members.ts";

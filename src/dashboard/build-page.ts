@@ -15,7 +15,7 @@ export interface Page {
 
 const FOLDER = join(dirname(fileURLToPath(import.meta.url)), "page");
 
-/** Returns the dashboard, and its input files for collecting licences. */
+/** Returns the dashboard and its input files, from which the build lists the bundled packages' licences. */
 export async function buildPage(): Promise<{ readonly page: Page; readonly inputs: Metafile["inputs"] }> {
   const { outputFiles, metafile } = await build({
     // Makes the input paths relative to the package root, where the licences are looked up.

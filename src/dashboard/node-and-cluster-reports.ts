@@ -49,7 +49,7 @@ export interface NodeReport {
   readonly uptimeMs: number;
   readonly isSafe: boolean;
   readonly verdict: string;
-  /** When the cluster last changed between safe and not safe, or when an outage last began or ended. */
+  /** When `isSafe` last changed, or an outage of some hash slots began or ended, whichever was latest. */
   readonly safeSinceMs: number;
   readonly keys: number;
   /** Rebalancing progress: how many hash slots the node has copied, out of `slotsTotal`. */

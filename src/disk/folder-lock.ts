@@ -2,8 +2,8 @@
 // machine, a contender checks directly whether the owner's process is alive. Across machines or containers
 // the lock is a lease: the owner touches the file twice a second, and an untouched file is stale.
 //
-// A paused process does not touch its file either, and can lose the lock while still alive. So the owner
-// reads the file before touching it, and before changing anything in the folder.
+// A paused process does not touch its file either, and can lose the lock while still alive. So before the
+// owner touches the file or changes anything in the folder, it checks that the file still names it as owner.
 
 import { randomBytes } from "node:crypto";
 import { readlinkSync } from "node:fs";
@@ -41,11 +41,16 @@ export class FolderLock {
   private constructor(file: string, text: string) {
     this.#file = file;
     this.#text = text;
-    // Refresh the lock file's timestamp. Errors are ignored: the next snapshot reports a deleted folder.
+    // Refresh the lock file's timestamp. Errors, such as a deleted folder, are ignored here: they surface
+    // when the next snapshot is written.
     this.#timer = setInterval(() => void this.#touch().catch(() => {}), TOUCH_MS).unref();
   }
 
-  /** Acquires the lock, which takes seconds if it is stale. @throws {FolderTaken} when its owner is alive */
+  /**
+   * Acquires the lock. A lock file from another machine is watched for `STALE_MS` before it is taken over.
+   *
+   * @throws {FolderTaken} when a live process holds the lock
+   */
   static async take(folder: string, node: string): Promise<FolderLock> {
     const file = join(folder, FILE);
     const startTime = identifyProcess(process.pid)?.startTime ?? "";

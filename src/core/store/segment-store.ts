@@ -106,8 +106,8 @@ const FREE_SHARE = 1 / 64;
 const PACE_MIN = 2;
 const PACE_MAX = 24;
 /**
- * The largest share of memory that is kept free for large values. `LARGE_DECAY` halves the amount kept after
- * a minute without large values.
+ * The largest share of memory that is kept free for large values. Each sweep multiplies the amount kept free
+ * by `LARGE_DECAY`, which halves that amount in about a minute without large values.
  */
 const LARGE_SHARE_MAX = 1 / 16;
 const LARGE_DECAY = 0.9995;
@@ -139,18 +139,19 @@ export interface SegmentStoreOptions {
   readonly bytesMax: number;
   /**
    * The share of `bytesMax` for tombstones, 0 to 0.5; beyond it the oldest are dropped early. A lower share
-   * leaves more room for values, but more delayed writes are then refused as possibly deleted.
+   * leaves more room for values. But a delayed write is then refused more often, because without the
+   * tombstone the store cannot tell whether the key was deleted.
    * @default 0.05
    */
   readonly tombstoneShare?: number;
   /**
-   * How long a tombstone is kept, in ms from 1: from its arrival for a delete, from the expiry for an expired
-   * value. Must exceed the time that hints are kept. @default 15 minutes
+   * How long a tombstone is kept, in ms (at least 1). The time starts when the delete arrives or the value
+   * expires. Must exceed the time that hints are kept. @default 15 minutes
    */
   readonly tombstoneTtlMs?: number;
   /**
-   * Size of a memory segment: a power of two from 512 to 262,144. Larger segments waste less space, but each
-   * takes longer to compact. A key may be at most a third of a segment long.
+   * Size of a memory segment in bytes: a power of two from 512 to 262,144. Larger segments waste less space,
+   * but each takes longer to compact. A key may take at most a third of a segment.
    * @default 1/256 of `bytesMax`, but from 1 KiB to 256 KiB
    */
   readonly segmentBytes?: number;
@@ -183,7 +184,10 @@ export class SegmentStore implements Store {
   readonly #hashes: Hashes;
   #listener = NO_LISTENER;
   #observer: KeyObserver | undefined;
-  /** Period number for read reports. A hot entry's reads are reported to other replicas once per period. */
+  /**
+   * The current epoch, which {@link reportNextReads} advances. Once an entry's use count is at its maximum,
+   * the listener is told of only one read of that entry per epoch.
+   */
   #reportEpoch = 1;
   readonly #pool: SegmentPool;
   readonly #recordTable: RecordTable;
@@ -195,7 +199,10 @@ export class SegmentStore implements Store {
   readonly #sweeper: Sweeper;
   /** A reusable buffer for the encoded key that the store is currently working on. */
   readonly #key: KeyBuffer;
-  /** This and the next two fields cache the last key lookup. Reset to `NO_SLOT` when the store changes. */
+  /**
+   * This and the next two fields cache the last key lookup. When the store changes, this field is set to
+   * `NO_SLOT`, which invalidates the cached lookup.
+   */
   #foundSlot = NO_SLOT;
   #foundKey = "";
   #found = 0;
@@ -215,8 +222,8 @@ export class SegmentStore implements Store {
 
   /**
    * @param watch Notified of every change in the slots that it watches
-   * @param allocate Allocates memory, 64 segments at a time. When it fails, the store evicts even if it is
-   * below its budget
+   * @param allocate Allocates memory, 64 segments at a time. If an allocation fails, the store evicts entries
+   * even though the budget is not used up
    * @throws {CacheError} ERR_INVALID_OPTION when an option is out of range
    */
   constructor(
@@ -250,8 +257,8 @@ export class SegmentStore implements Store {
       },
       dropTombstone: (ref) => this.#dropTombstone(ref),
       onMoving: (ref) => {
-        // A running scan for invalidated values may miss a record that moves. Schedule another scan then, so
-        // that subscribers to key events still hear of the removal.
+        // A running scan for invalidated values may miss a record that moves. If the moving record is
+        // invalidated, schedule another scan, so that subscribers to key events still hear of its removal.
         if (this.#observer === undefined || !this.#sweeper.isScanning) return;
         if (this.#isRecordInvalidated(ref, this.#recordTable.keyOf(ref))) this.#sweeper.invalidated();
       },
@@ -622,8 +629,8 @@ export class SegmentStore implements Store {
 
   /**
    * Chooses the S3-FIFO eviction queue for a value. An existing key stays in its queue. A new key copied from
-   * another replica goes straight to the main queue. If it proves unpopular, that replica evicts it and tells
-   * this node.
+   * another replica skips the small (probation) queue, because that replica already tracks the key's
+   * popularity. If the key is rarely read, that replica evicts it and tells this node to do the same.
    */
   #placeOf(held: number, hash: number, isCold: boolean): Place {
     const heldQueue = held === 0 ? TOMBSTONES : this.#log.queueOf(held);
@@ -642,7 +649,8 @@ export class SegmentStore implements Store {
       bytes <= this.#tombstoneBytesMax && this.#makeRoom(0) && recordTable.index.hasRoom(slot, hash);
     const replaced = this.#log.killed === killed ? held : recordTable.find(slot, hash, key);
     if (!hasRoom) {
-      // No room for the tombstone. To keep the key deleted, make the slot reject new keys up to this version.
+      // No room for the tombstone. Raise the slot's floor instead, so that an older write of the key is still
+      // rejected.
       if (replaced !== 0) recordTable.remove(replaced);
       this.#notePurged({ slot, hash, version: entry.version, origin: entry.origin });
       return;
@@ -651,7 +659,7 @@ export class SegmentStore implements Store {
     this.#dropExcessTombstones();
   }
 
-  /** Drops a tombstone. To keep the key deleted, the slot then rejects new keys up to that version. */
+  /** Drops a tombstone. Raises the slot's floor to its version, so older writes of the key still fail. */
   #dropTombstone(ref: number): void {
     this.#notePurged(this.#hashedVersionOf(ref));
     this.#recordTable.remove(ref);
@@ -706,7 +714,7 @@ export class SegmentStore implements Store {
         PACE_MIN + ((PACE_MAX - PACE_MIN) * Math.min(shortage, this.#freeWanted)) / this.#freeWanted;
       this.#reclaimer.work(Math.min(bytes, pool.segmentBytes) * pace);
     }
-    // Making room for a large value is slow, so keep as many segments free for the next one.
+    // Making room for a large value is slow, so keep enough segments free for another value of this size.
     if (needed > FREE_MIN) {
       this.#largeWanted = Math.min(Math.max(this.#largeWanted, needed), pool.countMax * LARGE_SHARE_MAX);
     }
@@ -785,7 +793,7 @@ function isUnevictablePacked(entry: PackedEntry): boolean {
   return isPrepared(entry) || view.getUint8(keyAt) === 0 || mayBeEvictionExempt(view, valueAt, valueBytes);
 }
 
-/** Fills in the defaults. Throws ERR_INVALID_OPTION, naming the field and the value received. */
+/** Fills in the defaults. @throws {CacheError} ERR_INVALID_OPTION when an option is out of range */
 function resolveSegmentStoreOptions(options: SegmentStoreOptions): Readonly<Required<SegmentStoreOptions>> {
   const { bytesMax, tombstoneShare = 0.05, tombstoneTtlMs = 15 * 60_000 } = options;
   if (!Number.isSafeInteger(bytesMax) || bytesMax < 1 || bytesMax > BYTES_MAX)

@@ -112,12 +112,15 @@ export class SlotCounters {
     return this.#generations[slot]!;
   }
 
-  /** Whether the hash slot can be dropped by raising its generation, which needs an unused number. */
+  /** Whether {@link orphan} may be called: false if unfreed records may still carry the next generation. */
   canOrphan(slot: number): boolean {
     return this.#slots[slot * STRIDE + RAISED]! < GENERATIONS - 1;
   }
 
-  /** Drops a hash slot in O(1) by raising its generation. Its records then count as deleted. */
+  /**
+   * Drops a hash slot in O(1) by raising its generation. Each record carries the generation in which it was
+   * written, and records of earlier generations count as deleted.
+   */
   orphan(slot: number): void {
     const slots = this.#slots;
     const at = slot * STRIDE;

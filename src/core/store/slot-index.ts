@@ -314,7 +314,7 @@ export class SlotIndex {
   #canSplit(table: number): boolean {
     const depth = this.#depths[table]!;
     if (depth >= DEPTH_MAX) return false;
-    // A table is split by the high bits of its hashes, so splitting helps only if those bits differ.
+    // Scan the table's hashes. A split divides them by their high bits, so it helps only if those differ.
     this.#open(table);
     const mask = (-1 << (32 - DEPTH_MAX)) & (depth === 0 ? -1 : (1 << (32 - depth)) - 1);
     let [common, seen] = [-1, 0];
@@ -349,7 +349,10 @@ export class SlotIndex {
     if (table !== slot) this.#freeTables.push(table);
   }
 
-  /** Creates or doubles the slot's extendible-hashing directory to reach `depth`. A new one is unfilled. */
+  /**
+   * Returns the slot's directory of tables, first creating or doubling it if needed to reach `depth`. The
+   * caller must fill in the entries of a newly created directory.
+   */
   #directoryOf(slot: number, depth: number): Directory {
     if (this.#classes[slot] !== IN_DIRECTORY) {
       const directory = { depth, tables: new Int32Array(2 ** depth) };
@@ -395,8 +398,8 @@ export class SlotIndex {
 
   /**
    * Allocates a zeroed hash table of size class `cls` from the slab allocator. Freed tables form a linked
-   * list through their first word. Only the table is zeroed, not its whole page, because a growing slot may
-   * need a page of each size class for only a moment.
+   * list through their first word. A new slab page is not zeroed as a whole. That would often be wasted work:
+   * a growing slot may take a page of each size class in turn, and use only one table in it.
    */
   #allocate(table: number, cls: number): void {
     if (this.#pages[cls] === NONE) this.#addPage(cls);

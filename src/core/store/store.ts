@@ -6,10 +6,11 @@
 //    order of arrival.
 // 2. Dropping a tombstone or evicting a value *purges* the entry: the slot's floor rises to its version, and
 //    an older version of an absent key is refused from then on. So a late write cannot bring back a deleted
-//    value. The floor never removes an entry; `purge/evicted-keys-log.ts` decides what an absent key means.
+//    value. The floor never removes an entry. `purge/evicted-keys-log.ts` helps to tell whether an absent key
+//    was purged or its write was missed.
 // 3. Pinned entries, locks and the entries of running transactions are never evicted.
-// 4. An expired entry is a miss from its instant on. It is kept as a tombstone, without its bytes, because
-//    its version still has to win.
+// 4. A value reads as a miss from the moment it expires. It is kept as a tombstone, without its bytes, so
+//    that older writes of the key are still rejected.
 // 5. Bytes, tombstones included, stay within the budget; tombstones within their share of it.
 // 6. An invalidated entry (invalidation-rules.ts) is treated as expired, even if it arrives after the rule.
 // 7. The store owns its bytes. It copies its input, and a value that it returns stays unchanged for as long
@@ -31,7 +32,10 @@ export const PINNED_SHARE_MAX = 0.5;
 export interface MergeOptions {
   /** The entry comes from another replica, not from a client, so it does not count as a use for eviction. */
   readonly cold?: boolean;
-  /** Stores the entry even if a newer one was evicted from its hash slot. It must be known to be valid. */
+  /**
+   * Stores the entry even if a newer version was evicted from its hash slot. The caller must know that this
+   * node missed the write, rather than evicted or deleted it.
+   */
   readonly belowFloor?: boolean;
 }
 
@@ -65,7 +69,7 @@ export interface StoreListener {
 export type MergeResult =
   /** The entry was stored, or exactly this version was already held. */
   | { readonly status: "stored" }
-  /** Rejected as too old. `heldVersion` is the key's version, or the highest one evicted from its slot. */
+  /** Rejected as too old. `heldVersion` is the key's stored version or, if absent, its slot's floor. */
   | { readonly status: "newer"; readonly heldVersion: number }
   /** The entry alone is larger than the store's budget allows. */
   | { readonly status: "full" };
@@ -157,7 +161,7 @@ export interface StoredChange {
 /** Why the store removed a value without a client's write. `delete`: it was invalidated or was stale. */
 export type RemovalCause = "expire" | "evict" | "delete";
 
-/** Observes single keys, with their previous entries, for key events. Must not call back into the store. */
+/** Is told when chosen keys are stored or removed, to emit key events. Must not call back into the store. */
 export interface KeyObserver {
   /** Whether the key is observed. The store checks this before it copies an entry for a notification. */
   wants(slot: Slot, key: string): boolean;
@@ -197,29 +201,32 @@ export interface Store {
   /** The 32-bit hash, signed, by which replicas name the key to each other. */
   hashOf(key: string): number;
 
-  /** Counts a use of the value with that hash, if there is one, without notifying the listener. */
+  /** Like {@link Store.countRead}, but does not call {@link StoreListener.used}. */
   countUse(slot: Slot, hash: number): void;
 
   /** Counts a read of the value with that key hash, as {@link Store.get} does, to delay its eviction. */
   countRead(slot: Slot, hash: number): void;
 
-  /** Makes the key's next read call {@link StoreListener.used}. Reads of a hot key normally do not. */
+  /**
+   * The next read of this key will call {@link StoreListener.used}, which reads of a hot key usually skip.
+   */
   reportNextRead(slot: Slot, hash: number): void;
 
-  /** Makes the next read of every key call {@link StoreListener.used}. Constant cost. */
+  /** Like {@link Store.reportNextRead}, for all keys. Constant cost. */
   reportNextReads(): void;
 
-  /** The key hashes of the slot's values. Each appears once per recent read, up to three times. */
+  /** The key hashes of the slot's values, each listed as many times as its use count (0 to 3). */
   usedHashes(slot: Slot): readonly number[];
 
   /**
    * Applies an eviction that another replica reported: removes exactly that version of the key. A pinned
-   * entry is removed only if `isFinal`, which a quorum read sets. An older value is kept: it may belong to
-   * another key with the same hash, or the evicted write may never have been acknowledged.
+   * entry is removed only if `isFinal` is set, meaning that a quorum read has confirmed the eviction. A
+   * stored value that is older than `purged` is kept. That value may belong to another key with the same
+   * hash, or may still be current because the evicted write was never acknowledged.
    */
   applyPurge(purged: HashedVersion, isFinal: boolean): PurgeResult;
 
-  /** Removes a stale entry, and rejects its version from now on. Other replicas are not told. */
+  /** Removes an outdated entry, and raises the slot's floor to its version. Other replicas are not told. */
   discard(slot: Slot, key: string): void;
 
   /** The highest version evicted or cleared from the hash slot, or 0. A new key needs a higher version. */
@@ -228,9 +235,12 @@ export interface Store {
   clearedVersion(slot: Slot): number;
   /** An upper bound on the versions in the slot; 0 if the slot never had an entry. Constant cost. */
   newest(slot: Slot): number;
-  /** Makes the slot reject new keys whose version is at most `version`. Never lowers that limit. */
+  /** Raises the slot's floor to at least `version`. A write of an absent key must be newer than the floor. */
   raiseFloor(slot: Slot, version: number): void;
-  /** Removes the slot's entries up to `version` and refuses such versions later. Returns values removed. */
+  /**
+   * Removes the slot's entries up to `version`, and rejects writes up to `version` from now on. Returns the
+   * number of values removed.
+   */
   clear(slot: Slot, version: number): number;
   /** Iterates over the slot's values and tombstones, unordered. The store must not change meanwhile. */
   entries(slot: Slot): Iterable<Entry>;

@@ -1,7 +1,7 @@
 // UTF-8 encoding into 32-bit words and back, without TextEncoder (which the core may not use). The first byte
-// is the lowest of a word on any endianness: keys are only accessed by words. A lone surrogate is encoded as
-// its own three bytes (WTF-8), so that every JavaScript string round-trips and distinct strings stay
-// distinct.
+// goes into a word's lowest 8 bits. The machine's endianness does not matter, because stored keys are only
+// accessed as whole words. A lone surrogate is encoded as its own three bytes (WTF-8), so that every
+// JavaScript string round-trips and distinct strings stay distinct.
 
 /** The number of bytes that {@link writeUtf8} writes. */
 export function utf8Length(text: string): number {
@@ -43,7 +43,10 @@ export function writeUtf8(text: string, words: Int32Array): void {
   }
 }
 
-/** Decodes `length` bytes of UTF-8, starting at word `start`. Only for up to a few thousand bytes. */
+/**
+ * Decodes `length` bytes of UTF-8, starting at word `start`. Use it only for up to a few thousand bytes: each
+ * character becomes an argument of one call, so a long text would overflow the stack.
+ */
 export function readUtf8(words: Int32Array, start: number, length: number): string {
   const units: number[] = [];
   let at = 0;

@@ -4,7 +4,7 @@
 //   prepare all keys --> all prepared: write "committed" to the record --> answered
 //          \-> a condition fails, or a key is unreachable: write "aborted"
 //
-// A transaction never runs twice: a retry only learns the outcome, and aborts it if it is still undecided.
+// A transaction never runs twice: a retry only learns the outcome, or aborts an undecided transaction.
 
 import type { TransactionItem } from "../messages/values.ts";
 import { prepareChange, type TransactionOutcome } from "../replica/write-intents.ts";

@@ -55,7 +55,10 @@ const RECORD_MS = 120_000;
 const LOST_MS = 90_000;
 /** TTL of a transaction's commit record that is loaded from a snapshot, counted from the time of loading. */
 const LOADED_RECORD_MS = 900_000;
-/** For this long after all nodes restart, a transaction without a commit record counts as undecided. */
+/**
+ * For this long after all nodes restart, an interrupted transaction without a commit record counts as
+ * undecided, even if `LOST_MS` has passed.
+ */
 const RESTART_GRACE_MS = 600_000;
 /** The most transaction outcomes cached. Beyond it the oldest is dropped, and looked up again if needed. */
 const OUTCOMES_MAX = 20_000;
@@ -100,13 +103,16 @@ interface Open {
   isAsked: boolean;
 }
 
-/** Tracks prepared values and transaction outcomes on this node, and aborts stalled transactions. */
+/** Tracks this node's write intents and the outcomes of transactions, and aborts stalled transactions. */
 export class Transactions implements PreparedValues {
   readonly #parts: TransactionsParts;
-  /** Decided and undecided transactions by record key. Both maps are ordered oldest first. */
+  /** Decided (`#outcomes`) and undecided (`#open`) transactions by record key, each oldest first. */
   readonly #outcomes = new Map<string, TransactionOutcome>();
   readonly #open = new Map<string, Open>();
-  /** Yields the oldest cached outcome. It is reused because a new Map iterator must skip deleted entries. */
+  /**
+   * Yields the key of the oldest cached outcome. One iterator is kept for speed: each new iterator would
+   * first step over all the entries that were deleted from the Map.
+   */
   readonly #oldestOutcomes = this.#outcomes.keys();
 
   constructor(parts: TransactionsParts) {
@@ -329,7 +335,8 @@ export class Transactions implements PreparedValues {
  * Adjusts an entry that is loaded from a snapshot. A transaction's commit record gets a longer TTL, so that
  * it lasts until all the transaction's keys are committed or rolled back.
  *
- * @param writtenMs When the snapshot was written. Shows whether the TTL was already extended once.
+ * @param writtenMs When the snapshot was written. A record that expires long after this time has already had
+ * its TTL extended, and is left unchanged.
  */
 export function asLoaded(
   entry: Entry,

@@ -21,7 +21,8 @@ export function maybeWriteBlind(context: TaskContext, write: QuorumWrite, now: N
 /**
  * Whether this node can choose the write's version without first reading from other replicas. An in-sync
  * replica can: it has the latest version, or learns of it from a rejection. A replica that is still copying
- * the hash slot cannot, because two such replicas might both accept a version that is too old.
+ * the hash slot may lack the latest version and choose a lower one. A second such replica would not reject
+ * that version, so this node must read first.
  */
 function isInformed({ slots }: TaskContext, { request, plan }: QuorumWrite): boolean {
   return request.write === "async" || slots.isInSync(plan.slot);

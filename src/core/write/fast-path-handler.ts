@@ -14,8 +14,8 @@
 // 2. A client may crash when only some replicas have its write. So each replica remembers a write until the
 //    client confirms that all have it. It stores hints for the other replicas if the client reports the write
 //    as missed, does not confirm it in time, or disconnects.
-// 3. A confirmation is valid only if all earlier reports of missed writes arrived. If one was lost, any
-//    remembered write may have been in it.
+// 3. A confirmation is valid only if all earlier reports of missed writes arrived. If a report was lost, the
+//    replica cannot tell which writes it named, and stores hints for all that it remembers.
 
 import { mix32, slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
@@ -72,7 +72,7 @@ export class DirectWrites {
     } else {
       reply = { kind: "replicated", id, status: obstacle, counts: false, heldVersion: 0 };
       // The write may still succeed on the other replicas, so schedule anti-entropy to fetch it. The key's
-      // first replica need not: the client requires its acknowledgement.
+      // first replica skips this, because a fast-path write cannot succeed without that replica.
       if (!isFirst) slots.flagForRepair(slot);
     }
     if (reply.status === "stored") this.#remember(client, entry, now);

@@ -32,7 +32,7 @@ export interface RunningWrite {
 
 /**
  * In-flight writes by operation ID (client and sequence number). The map's key is only the sequence number.
- * Writes of different clients rarely share one, and then form a linked list.
+ * In the rare case that writes of different clients have the same number, those writes form a linked list.
  */
 export class RunningWrites {
   readonly #bySeq = new NumberMap<RunningWrite>();

@@ -2,9 +2,10 @@
 // the next batch, so each waits for two round trips at most, however many clients change the key. A
 // conditional write without Paxos takes its turn in the same queue, alone.
 //
-// A compare-and-set from another node would never succeed on a key that changes in every round. Its client
-// can therefore reserve the key: when the reservation reaches the front, the queue pauses until that client's
-// `put` arrives. A reservation only affects the order of writes. The version check keeps the `put` safe.
+// On a key that changes in every batch, a compare-and-set would always fail: the version changes between the
+// client's read and its write. The client can therefore reserve the key: when the reservation reaches the
+// front, the queue pauses until that client's `put` arrives. A reservation only affects the order of writes.
+// The version check keeps the `put` safe.
 
 import type { Slot } from "../../base/ids.ts";
 import { isTooLate } from "../quorum/deadlines.ts";
@@ -117,9 +118,9 @@ export class KeyQueues {
   }
 
   /**
-   * Whether the key's queue must wait for the client that reserved the key. When that client's `put` arrives,
-   * it moves to the front and ends the reservation. A transaction's prepare request does the same: it carries
-   * no client ID, so it may come from that client.
+   * Whether the key's queue must wait for the client that reserved the key. That client's `put` moves to the
+   * front of the queue and ends the reservation. So does any transaction's prepare request, because this node
+   * cannot tell which client started the transaction.
    */
   #isReserved(key: string, { waiting }: Queue): boolean {
     const reservation = this.#reservations.get(key);
@@ -182,8 +183,8 @@ export class KeyQueues {
 
   /**
    * Takes the next batch of writes from the queue. They share one write mode, and are all retries or all
-   * first attempts. Writes may be reordered for that. Otherwise retries and first attempts could alternate,
-   * and the batches would be too small to keep up with a busy key.
+   * first attempts. A write may overtake writes of the other kind to join the batch. In strict queue order,
+   * alternating retries and first attempts would make the batches too small to keep up with a busy key.
    */
   #takeNext(queue: Queue): readonly QueuedChange[] | SoloWrite | undefined {
     const { waiting } = queue;

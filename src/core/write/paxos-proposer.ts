@@ -11,12 +11,13 @@
 // 1. Each version that a majority stored builds on all older such versions. After a prepare phase this holds
 //    because the majority that promised has either reported each older version or will reject it from now on.
 // 2. The same holds without a prepare phase for up to three replicas. The proposer promises the ballot to
-//    itself, and stores its own copy only after another replica has. A majority that stored an older version
-//    meanwhile included either this node, which rejects versions below its promise, or all the others, one of
-//    which would have had to accept both. With more replicas, two may be outside that majority, so the
-//    prepare phase is always run.
-// 3. A replica accepts such a version only over the exact version that it is based on. So the base is on a
-//    majority too, whichever node wrote it.
+//    itself, and stores its own copy only after another replica has. Could a majority store an older version
+//    that the proposer has not seen? The proposer rejects versions below its promise, so that majority would
+//    be all the other replicas. But one of those must accept the proposal, and rule 3 forbids that over an
+//    unseen version. With more replicas, a majority can exclude both the proposer and the accepting replica,
+//    so the prepare phase is always run.
+// 3. Without a prepare phase, a replica accepts a proposal only if it holds the proposal's base version. So
+//    the base is on a majority too, whichever node wrote it.
 // 4. A rejected or unanswered proposal is never simply resent: a prepare phase finds out whether it took
 //    effect, and if not, makes replicas reject it.
 // 5. "Nothing to write" is answered only from an entry that a majority holds. If an earlier try may have left
@@ -114,7 +115,9 @@ export class Proposer implements WriteRoundOwner {
   /** Whether replicas rejected the batch because a client has retried one of its writes elsewhere. */
   #isFenced = false;
   #isOver = false;
-  /** Retried writes whose outcome the batch's lookup left unknown. Each is looked up on its own later. */
+  /**
+   * Retried writes for which the prepare phase could not tell if they were applied. Each is retried alone.
+   */
   readonly #alone: (readonly Change[])[] = [];
 
   constructor(
@@ -202,8 +205,8 @@ export class Proposer implements WriteRoundOwner {
   }
 
   /**
-   * Waits for the transaction that has locked the key. If the waiting write belongs to another transaction,
-   * it fails with a conflict instead, which prevents deadlock.
+   * Waits for the transaction that has locked the key. If this batch is the prepare step of a second
+   * transaction, the batch gets a conflict instead of waiting, which prevents deadlock.
    */
   #waitForTransaction(held: Entry, now: Now): void {
     const [first] = this.#changes;
@@ -215,7 +218,7 @@ export class Proposer implements WriteRoundOwner {
     this.#context.transactions.whenSettled(held, this.#plan.deadlineMs, settled, now);
   }
 
-  /** Runs a quorum read when the local copy says that there is nothing to write, as it may be stale. */
+  /** The local copy says that there is nothing to write, but may be stale. Checks with a quorum read. */
   #confirm(now: Now): void {
     const { key, slot, deadlineMs } = this.#plan;
     if (this.#changes.some(({ request }) => request.change.type === "delete")) {
@@ -255,7 +258,7 @@ export class Proposer implements WriteRoundOwner {
     else round.startAfterBackoff(contention, now);
   }
 
-  /** The operation IDs about which to ask the replicas whether they were already applied, if any. */
+  /** The operations that may already be applied, for the prepare phase to look up; `undefined` if none. */
   #asked(now: Now): RetriedOperations | undefined {
     const begunAts = this.#changes.map(({ request }) => knownBegunAt(request.begunAt, now));
     const begunAt = Math.min(now.monoMs, ...begunAts);
@@ -285,16 +288,16 @@ export class Proposer implements WriteRoundOwner {
     if (this.#changes.length === 0) {
       this.#finish([], now);
     } else if (this.#batchOperation !== undefined && this.#ringId !== this.#context.view.ring?.id) {
-      // The batch did not take effect, but a client may have retried one of its writes on another node.
-      // Replicas added by the ring change would not detect that duplicate, so look up each write by its own
-      // ID.
+      // The batch did not take effect, and the ring has changed since it was proposed. A client may have
+      // retried one of the writes on the new replicas, which never saw this batch and so could not reject it.
+      // Look up each write by its own ID, so that none is applied twice.
       this.#batchOperation = undefined;
       this.#sent.length = 0;
       this.#isFenced = false;
       this.#prepareInTime(now);
     } else if (this.#isFenced && this.#changes.length > 1) {
-      // A client is retrying one of these writes on another node, but replicas do not say which. Split the
-      // batch in half to isolate it.
+      // Replicas rejected the batch because a client has retried one of its writes on another node. They do
+      // not say which write, so split the batch in half to isolate that write.
       const half = this.#changes.length >> 1;
       this.#finish([this.#changes.slice(0, half), this.#changes.slice(half)], now);
     } else if (this.#isFenced) {
@@ -325,7 +328,7 @@ export class Proposer implements WriteRoundOwner {
     change.answer({ status: "ok", outcome: outcomeOf(change.request.change, remembered) }, now);
   }
 
-  /** Replies to the batch's writes if the prepare phase found that an earlier proposal succeeded. */
+  /** Replies to the batch's writes, unless the prepare phase found that no earlier proposal took effect. */
   #settleSent(retryOutcome: RetryOutcome, now: Now): void {
     if (retryOutcome === undefined) return;
     const changes = this.#changes;
@@ -343,8 +346,8 @@ export class Proposer implements WriteRoundOwner {
     const { version, untilMs } = promised;
     const entry = this.#context.transactions.seen(promised.entry);
     if (version === 0) {
-      // The prepare phase spent the Paxos ballot on repairing the current entry. Start again with a new
-      // ballot.
+      // The prepare phase used its ballot to copy the current entry to a majority. A ballot can store only
+      // one entry, so start again with a new one.
       this.start(now);
       return;
     }
@@ -354,8 +357,8 @@ export class Proposer implements WriteRoundOwner {
     const decided = this.#decide(entry, now);
     if (decided === undefined) return;
     const { content } = decided;
-    // Do not grant a lock whose state was lost when most nodes failed. Check before anything is stored: a
-    // replica that does not know of that loss would keep the new lock.
+    // If most nodes lost their data, a distributed lock that looks free may still have a holder. Refuse to
+    // grant it before anything is sent, because a replica that is unaware of the loss would store the grant.
     const isTaking = content !== undefined && !baseOf(entry, now).hadValue;
     if (
       isTaking &&
@@ -367,7 +370,7 @@ export class Proposer implements WriteRoundOwner {
     else this.#answerAll(this.#outcomesOf(decided), now);
   }
 
-  /** Whether an earlier attempt of these writes may be stored on a replica that has not replied. */
+  /** Whether an earlier attempt of a write in this batch may be stored on a replica that has not replied. */
   #mayBeLeft(): boolean {
     return this.#mayBeStored || this.#changes.some(({ request }) => request.attempt > 1);
   }
@@ -409,8 +412,9 @@ export class Proposer implements WriteRoundOwner {
 
   /**
    * The operation ID to store with the new entry. A single write keeps its client's ID. A batch gets an ID of
-   * its own, with a new attempt number for each proposal. A collection edit always counts as a batch, because
-   * only a batch carries results that cannot be derived from the entry.
+   * its own, with a new attempt number for each proposal. An edit of a hash, set or sorted set always counts
+   * as a batch. Its result (such as the number of elements added) cannot be derived from the entry, and only
+   * a batch records results for retries.
    */
   #writer(outcomes: Outcomes): Pick<Entry, "opClient" | "opSeq" | "opAttempt"> {
     const [change] = this.#changes;
@@ -432,7 +436,7 @@ export class Proposer implements WriteRoundOwner {
     return new Map(this.#changes.map((change, index) => [change, outcomes[index]!]));
   }
 
-  /** Builds the reply for a lone `set` that asked for its new version; `undefined` for any other batch. */
+  /** The reply for a batch of just one `set` that asked for its new version; otherwise `undefined`. */
   #toldVersion(version: number): Outcomes | undefined {
     const [only] = this.#changes;
     if (only === undefined || this.#changes.length > 1) return undefined;
@@ -464,7 +468,7 @@ export class Proposer implements WriteRoundOwner {
     outbox.event({ type: "writeReissued" });
     this.#round?.abandon();
     // Back off if another proposer is competing. A first rejection usually just means that the local copy was
-    // stale, so it is retried at once.
+    // stale, so in that case the prepare phase starts at once.
     const isPreempted =
       acceptor.promisedOf(this.#plan.slot, this.#plan.key) > (this.#round?.entry?.version ?? 0);
     const isFirst = this.#rejections++ === 0 && !isPreempted;

@@ -2,8 +2,9 @@
 // to a decided write, replicates it until every replica has it or a hint, and reports the result.
 // `blind-write.ts` and `no-paxos/no-paxos-write.ts` decide what to write.
 //
-// If replicas hold a newer version and reject the write, it is sent again with a higher version, unless it is
-// conditional or a replica may have stored it. Such a write moves to Paxos, or reads the replicas first.
+// If replicas hold a newer version and reject the write, it is normally resent with a higher version. If some
+// replica may already have stored the write, Paxos takes over. Where Paxos is not in use, the coordinator
+// reads from the replicas before it resends. It also reads first for any other conditional write.
 //
 // An acknowledgement means that as many in-sync replicas as the mode requires stored the write, under one
 // ring.
@@ -66,7 +67,7 @@ export class QuorumWrite implements WriteRoundOwner {
   #isStoredSomewhere = false;
   /** Whether this attempt only finishes replicating the entry that an earlier attempt of the write made. */
   #isCompletion = false;
-  /** Whether any replica rejected a round because it held a newer version. */
+  /** Whether any replica has rejected this write because that replica held a newer version. */
   #wasOvertaken = false;
   /** The newest version that any replica was found to hold. New versions go above it. */
   #newestHeld = 0;

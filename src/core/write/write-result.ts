@@ -24,7 +24,10 @@ export const REASONS = Object.freeze({
   callerGone: "The write's deadline expired before it could be applied",
 });
 
-/** Builds an error that lets the client retry on another node. With `mayBeStored`, it is `ERR_TIMEOUT`. */
+/**
+ * Builds an error that lets the client retry on another node. If `mayBeStored` is true, the error's code is
+ * `ERR_TIMEOUT` instead of `code`.
+ */
 export function failure(code: ErrorCode, message: string, mayBeStored: boolean): WriteFailure {
   const applied = mayBeStored ? "maybe" : "no";
   return { status: "failed", code: mayBeStored ? "ERR_TIMEOUT" : code, message, applied, elsewhere: true };

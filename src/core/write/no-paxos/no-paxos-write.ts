@@ -1,6 +1,6 @@
 // Conditional writes and retries without Paxos, used in mode `async` or while a 0.1.0 node is in the ring. An
-// unconditional write also comes here if it must read after all: its coordinator is still copying the slot,
-// or it was rejected after a replica may have stored it and cannot move to Paxos.
+// unconditional write normally needs no read, but comes here in two cases. Either the coordinator is still
+// copying the slot, or one replica rejected the write, another may have stored it, and Paxos is not in use.
 //
 // - ask: a retry, or a write that waited through a ring change, first asks a majority whether they know the
 //   operation, which also makes them reject its earlier attempts; `retry-deduplication.ts` interprets the
@@ -88,8 +88,9 @@ export class NoPaxosWrite {
 
   /**
    * Computes the write from the local copy, without a quorum read. Replicas reject the result if that copy
-   * was stale. A quorum read is still used if the write changes nothing, or if another node wrote the copy:
-   * such a copy may come from an abandoned attempt, which would then be applied twice.
+   * was stale. A quorum read is still used if the write changes nothing, or if another node wrote the copy.
+   * That node's write may be unfinished, and its client may retry it. Building on the copy could then apply
+   * that write twice.
    */
   #decideAlone(now: Now): void {
     const held = this.#context.store.peek(this.#slot, this.#request.key);
@@ -159,9 +160,9 @@ export class NoPaxosWrite {
   }
 
   /**
-   * Asks the replicas whether they have already applied this write. The read briefly waits for more than a
-   * majority, because replicas added by a ring change know nothing of earlier writes. `wantsAll` makes it
-   * wait longer, after an inconclusive first read.
+   * Asks the replicas whether they have already applied this write. A majority may miss the write, because
+   * replicas added by a ring change know nothing of earlier writes. So the read also waits briefly for the
+   * remaining replicas. `wantsAll` extends that wait, and is set after an inconclusive first read.
    */
   #ask(now: Now, wantsAll = false): void {
     const { key, opClient, opSeq, attempt, begunAt } = this.#request;
@@ -295,8 +296,9 @@ export class NoPaxosWrite {
 
   /**
    * Whether a delete that found no value must still write a tombstone. It must if another replica may hold a
-   * value, for example one that is unreachable or whose slow clock has not expired the value yet. An `async`
-   * delete asks no other replica, so it writes a tombstone if this node has ever evicted from the hash slot.
+   * value: that replica may be unreachable, or its slow clock may not have expired the value yet. An `async`
+   * delete asks no other replica. It writes a tombstone if this node has ever evicted from the hash slot,
+   * because the key may have been evicted here but not elsewhere.
    */
   #mayBeElsewhere(held: Entry | undefined): boolean {
     if (this.#request.write === "async")
@@ -306,8 +308,9 @@ export class NoPaxosWrite {
 
   /**
    * Whether an earlier attempt of this write may be stored on a replica that does not answer. The write must
-   * then not be reported as "not applied". False if the key has not changed since before the call began:
-   * earlier attempts then saw the same entry, and wrote nothing either.
+   * then not be reported as "not applied". Called only when this attempt has nothing to write. False if the
+   * key has not changed since before the client's call began: earlier attempts then saw the same entry, so
+   * they also had nothing to write.
    */
   #mayResurface(held: Entry | undefined, now: Now): boolean {
     const { attempt, begunAt, write } = this.#request;

@@ -6,10 +6,10 @@
 //    write that this one did not see, finishing would undo it. This write is then recomputed from the newest
 //    of the other entries.
 // 2. A majority knows the write: it is done, and has been overwritten since.
-// 3. A minority stored it, and a newer version has replaced it there. It is also done if it cannot be older
-//    than a write acknowledged before its call (`wasReplaced`).
-// 4. No replica knows the write, or a majority can rule out that it took effect: it is written as a first
-//    attempt. Any version of it left on other replicas is ignored from then on.
+// 3. A minority stored the write, and has since overwritten it. The write counts as done if no newer write
+//    can have been acknowledged before the client's call began (`wasReplaced`).
+// 4. No replica knows the write, or a majority can rule out that it took effect. The write then runs like a
+//    first attempt, and any version that it left on other replicas is ignored.
 // 5. Anything else is ambiguous. The coordinator asks all replicas; if that does not help, the write fails
 //    with `applied: "maybe"`.
 
@@ -35,7 +35,7 @@ export type Verdict =
   | { readonly type: "cannotTell"; readonly message: string }
   /** The write was computed from an outdated entry. Compute it again from `held`. */
   | { readonly type: "decideAnew"; readonly held: Entry | undefined }
-  /** The write has not taken effect. `newest` is the newest entry among the replies. */
+  /** No earlier attempt counts as applied, so the write may run. `newest` is the newest entry read. */
   | { readonly type: "unknown"; readonly newest: Entry | undefined };
 
 export interface AttemptFacts {
@@ -44,7 +44,7 @@ export interface AttemptFacts {
   readonly replicas: number;
   /** Whether the ring is unchanged since this attempt of the write began. */
   readonly isSameRing: boolean;
-  /** Whether the coordinator has already asked all replicas and waited for them. */
+  /** Whether the coordinator has already waited for every replica to say if it applied the write. */
   readonly askedAll: boolean;
   /** The entry that this attempt sent to the replicas last. */
   readonly sent: Entry | undefined;
@@ -83,9 +83,9 @@ export function judgeEarlierAttempts(result: ReadRoundSuccess, facts: AttemptFac
 }
 
 /**
- * Whether the current attempt sent the write under a newer version than `stored`, which a replica may hold.
- * The attempt must then not report success, because the newer version could resurface and undo later writes.
- * Only another retry can cancel that version.
+ * Whether a replica may hold this write under a newer version than `stored`, the copy of this write that a
+ * read found. The current attempt must then not report success, because the newer version could resurface and
+ * undo later writes. Only another retry can cancel that version.
  */
 export function leftNewerBehind(
   stored: Entry,
@@ -104,12 +104,13 @@ function isReliableWitness({ reply }: Answer): boolean {
 }
 
 /**
- * Whether a write that only a minority stored may be reported as applied and then overwritten by `newest`.
- * That is correct unless a newer write was acknowledged before this write's call began.
+ * Whether a write that only a minority stored may be reported as successful, although `newest` has since
+ * overwritten it. Success is correct unless a newer write was acknowledged before the client's call began.
  *
- * Two replicas had no newer write at that time: this write's coordinator, and a replica that accepted it.
- * With up to four replicas, the rest are no majority, so no newer write had been acknowledged. A write that
- * depends on the current value never qualifies: it always needs a majority.
+ * The coordinator never assigns, and a replica never accepts, a version older than its own copy. So when the
+ * call began, the coordinator and one accepting replica both lacked any newer write. With up to four
+ * replicas, the rest are no majority, so no newer write had been acknowledged. A write that depends on the
+ * current value never qualifies: it always needs a majority.
  */
 function wasReplaced(
   inSyncKnownBy: readonly Answer[],
@@ -126,8 +127,8 @@ function cannotTell(message: string): Verdict {
 }
 
 /**
- * Whether the replies prove whether the write was applied. That needs an answer from every replica. It also
- * needs a first attempt, because a restarted replica forgets earlier attempts. Finally the ring must be
+ * Whether the replies give a definite outcome for the write. Every replica must have answered. This must be
+ * the write's first attempt, because a restarted replica forgets earlier attempts. The ring must also be
  * unchanged, or a retry may have run on other replicas.
  */
 function isCertain({ isComplete }: ReadRoundSuccess, { request, isSameRing }: AttemptFacts): boolean {
@@ -135,9 +136,10 @@ function isCertain({ isComplete }: ReadRoundSuccess, { request, isSameRing }: At
 }
 
 /**
- * Whether the write must be recomputed, because it would undo another write that it did not see. If the
- * current attempt wrote `newest`, a rejection by a replica reveals such a write. If an earlier attempt did,
- * the write is recomputed on the other replicas' entry to see whether the result differs from `newest`.
+ * Whether the write must be recomputed, because it would undo another write that it did not see. `newest` is
+ * the newest entry among the replies, and this write produced it. If the current attempt sent `newest`, any
+ * rejection by a replica reveals an unseen write. If an earlier attempt sent it, the test is whether applying
+ * this write to the newest entry of any other write gives a different value.
  */
 function mustDecideAnew(
   { answers }: ReadRoundSuccess,
@@ -157,15 +159,15 @@ function mustDecideAnew(
   return decision.type !== "write" || !isSameValue(decision.value, newest.value);
 }
 
-/** Recomputes the write from the newest entry that it did not itself produce. */
+/** Recomputes the write, based on the newest entry that a different write produced. */
 function decideAnew({ answers, isComplete }: ReadRoundSuccess, facts: AttemptFacts, now: Now): Verdict {
   const { request, base, askedAll, replicas } = facts;
   const other = newestOf(ofOthers(answers, request));
   const isBaseNewest = base !== undefined && (other === undefined || compareVersions(base, other) > 0);
   const held = isBaseNewest ? base : other;
   if (!isBaseNewest && other !== undefined && holdersOf(other, answers).length < majorityOf(replicas)) {
-    // Only a minority holds the other write's entry, so its client may be retrying it on another node.
-    // Building on that entry could apply the other write twice.
+    // `other` comes from a different write that only a minority stored, so that write's client may be
+    // retrying it on another node. Building on `other` could then apply that write twice.
     if (!isComplete && !askedAll) return { type: "askAll" };
     return cannotTell("Write outcome unknown: some replicas stored it, others an unfinished write");
   }
