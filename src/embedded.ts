@@ -31,13 +31,13 @@ export interface EmbeddedNode {
   /** Returns the node's status and its view of the cluster. */
   status(): NodeStatus;
   /**
-   * Transfers the node's slots to the other nodes, leaves the ring permanently, then stops. Idempotent: joins
-   * a leave in progress.
+   * Transfers the node's slots to the other nodes, leaves the ring permanently, then stops. Idempotent: a
+   * second call waits for the first to finish.
    */
   leave(): Promise<void>;
   /**
-   * Closes the caches and stops the node, which can later rejoin under the same name. Idempotent: joins a
-   * stop in progress.
+   * Closes the caches and stops the node, which can later rejoin under the same name. Idempotent: a second
+   * call waits for the first to finish.
    */
   stop(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
@@ -63,7 +63,7 @@ export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode
   await warnIfWorkersSplit(options);
   const { cluster } = options;
   const hashes = await loadHashes();
-  // The client need not keep the process alive (`unref`), because the running node already does.
+  // The client defaults to `unref: true`, because the running node already keeps the process alive.
   const openDriver = (given: NodeCacheOptions) =>
     new ClientDriver(ownClientOptions(server, { unref: true, ...given, cluster }), hashes);
   const driver = openDriver({});
@@ -122,7 +122,7 @@ class Embedded implements EmbeddedNode {
       this.#others.add(other);
       return other;
     }
-    // The application may have closed the shared cache with `await using`, so open a new one.
+    // If the application has closed the default cache (for example with `await using`), open a new one.
     if (this.#driver.isClosed && !this.#isOver) {
       this.#driver = this.#openDriver({});
       this.#cache = new Cache(this.#driver);
@@ -143,7 +143,7 @@ class Embedded implements EmbeddedNode {
     try {
       await this.#server.leave();
     } catch (error) {
-      // The leave timed out; the caller may retry it.
+      // Leaving timed out. Forget the failed promise, so that the next `leave()` tries again.
       this.#leaving = undefined;
       throw error;
     }

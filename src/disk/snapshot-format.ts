@@ -2,14 +2,15 @@
 // snapshots of all earlier releases.
 //
 // - File: "RINGHOLD\r\n", 0x1a, "\n"; the format number; then frames, ending with an `end` frame.
-// - Frame: a 16-byte header with kind (1 byte), flags (1), slot (2), length, payload checksum and a checksum
-//   of these twelve bytes; then the payload, zero-padded to a multiple of 4.
+// - Frame: a 16-byte header with kind (1 byte), flags (1), slot (2), payload length (4), payload checksum (4)
+//   and a checksum of the header's first 12 bytes (4). The payload follows, zero-padded to a multiple of 4
+//   bytes.
 //
 // Frame kinds:
 // - head: JSON that identifies the node and its cluster.
-// - slot: all or part (a piece) of one hash slot. It starts with two versions: the highest one ever evicted
-//   or removed from the slot (`floor`), and the one up to which the slot was cleared. The entries follow. A
-//   damaged piece loses only its own slot.
+// - slot: all or part (a piece) of one hash slot. It starts with two entry versions. `floor` is the highest
+//   version ever evicted or removed from the slot. `cleared` is the version up to which `clear` has removed
+//   the slot's entries. The entries follow. A damaged piece loses only its own slot.
 // - rules: JSON with the invalidation rules, as known after all slots were written.
 // - end: the frame and entry counts, and the offset of the rules.
 //
@@ -41,7 +42,10 @@ const IS_LAST = 1;
 /** The entries of one hash slot that one frame holds. A large slot is split into several such pieces. */
 export interface SlotPiece {
   readonly slot: Slot;
-  /** Whether this is the hash slot's last frame. Earlier frames may have outdated `floor` and `cleared`. */
+  /**
+   * Whether this is the hash slot's last frame. Only the last frame's `floor` and `cleared` are used, because
+   * those versions can rise while the slot is being written.
+   */
   readonly isLast: boolean;
   readonly floor: number;
   readonly cleared: number;
@@ -92,7 +96,7 @@ export function checkPreamble(bytes: Buffer): void {
 /** Encodes consecutive frames into one write buffer, which grows when an entry does not fit. */
 export class FrameBuffer {
   #bytes: Buffer;
-  /** The spare one of two alternating buffers. `take` returned it last, and will start to fill it next. */
+  /** The buffer whose bytes `take` returned last time. The next `take` reuses it for encoding. */
   #taken: Buffer | undefined;
   #view: DataView;
   #at = 0;
@@ -113,7 +117,7 @@ export class FrameBuffer {
     return this.#bytes.subarray(0, this.#at);
   }
 
-  /** Returns the encoded bytes and swaps buffers. The bytes are valid until the next call. */
+  /** Returns the encoded bytes, valid until the next call. Encoding continues in a second buffer. */
   take(): Buffer {
     const { bytes } = this;
     const next = this.#taken ?? Buffer.from(new ArrayBuffer(this.#bytes.length));

@@ -1,7 +1,7 @@
 // Loads a snapshot into a store. The end frame is read first: it shows that the file is complete and locates
-// the invalidation rules, which are applied before any entry. The slots then follow in one pass. A damaged
-// hash slot is skipped entirely, because its lost part may hold tombstones (records of deletes). Without
-// them, deleted values could come back.
+// the invalidation rules, which are applied before any entry. The hash slots are then read in one pass. A
+// damaged hash slot is skipped entirely, because its lost part may hold tombstones (records of deletes).
+// Without those tombstones, deleted values could come back.
 
 import { type FileHandle, open } from "node:fs/promises";
 import type { InvalidationRules } from "../core/store/invalidation-rules.ts";

@@ -12,7 +12,7 @@ import type { SnapshotHead } from "./snapshot-metadata.ts";
 import { StoreEncoder } from "./store-encoder.ts";
 
 const BUFFER_BYTES = 1024 * 1024;
-/** The buffer is written to the file once it holds this much. The spare 256 KiB fit almost any frame. */
+/** A buffer is written to the file at this size. That leaves 256 KiB, so the last frame usually fits too. */
 const FLUSH_BYTES = BUFFER_BYTES - 256 * 1024;
 /** How long the snapshot writer runs before it yields to the event loop. A large value can take longer. */
 export const SLICE_MS = 0.2;
@@ -36,7 +36,7 @@ export interface Written {
   readonly bytes: number;
 }
 
-/** Resolves once the OS has the whole snapshot. Rejects with a system error or the signal's reason. */
+/** Writes a snapshot to the file, which the caller must then fsync. Rejects on an I/O error or an abort. */
 export async function writeSnapshot(
   handle: FileHandle,
   { store, head }: { readonly store: Store; readonly head: SnapshotHead },
@@ -64,7 +64,7 @@ export async function writeSnapshot(
   return { entries: walk.entryCount, bytes: output.bytes };
 }
 
-/** Writes buffers in order, and syncs in the background instead of once at the end. */
+/** Writes buffers to the file in order. Runs fdatasync in the background, so the final fsync is short. */
 class Output {
   readonly #handle: FileHandle;
   #writing: Promise<void> = Promise.resolve();

@@ -1,7 +1,8 @@
 // Encodes a store into snapshot frames, slot by slot, while the node keeps running. A hash slot that fits in
 // one frame is a point-in-time copy. A larger slot spans several frames (pieces), and may change between
-// them. That is safe for two reasons. Each key is written with a version that it really had. And the slot's
-// last frame records the highest version that was removed from the slot meanwhile.
+// them. That is safe, because each key is written with a version that it really had. A key that is evicted
+// meanwhile may be missing, but the slot's last frame records the highest evicted version. After a load, the
+// store therefore rejects older writes of that key.
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Entry } from "../core/messages/values.ts";
@@ -71,7 +72,7 @@ export class StoreEncoder {
     const store = this.#store;
     const count = store.pack?.(slot, this.#taker) ?? this.#writeEntries(slot);
     if (count === store.digest(slot).count) return true;
-    // Remember the keys that did not fit. `heads` lists keys in encoding order, so skip the first `count`.
+    // Remember the keys that did not fit. `heads` lists all keys in encoding order; the first `count` fitted.
     this.#rest = Array.from(store.heads(slot), ({ key }) => key).slice(count);
     return false;
   }

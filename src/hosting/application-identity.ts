@@ -29,7 +29,7 @@ function entryFolder({ argv: [, script], env }: ProcessFacts): string | undefine
   // Under PM2 the script is a wrapper, and `pm_exec_path` names the application's real entry script.
   const entry = basename(script ?? "").startsWith("ProcessContainer") ? env.pm_exec_path : script;
   if (entry === undefined) return undefined;
-  // `node app` runs app.js, and `node .` runs a folder.
+  // The path may not exist: `node app` runs app.js. It may also be a folder, as with `node .`.
   const existing = [entry, dirname(entry)].find((path) => existsSync(path));
   if (existing === undefined) return undefined;
   const real = realpathSync(existing);

@@ -1,9 +1,10 @@
 // Spawns a background process that outlives this one, to run the cache shared by an application's processes.
 //
 // The process manager PM2 kills all descendants of a worker. So a short-lived launcher starts the background
-// process and exits at once (a double fork). The background process inherits no environment variables except
-// LD_LIBRARY_PATH. With NODE_OPTIONS, NODE_UNIQUE_ID or the variables of `node --watch`, it would act as a
-// part of the application.
+// process and exits at once (a double fork). The background process is then no longer a descendant.
+//
+// The background process inherits no environment variables except LD_LIBRARY_PATH. NODE_OPTIONS,
+// NODE_UNIQUE_ID or the variables of `node --watch` would make it act as a part of the application.
 
 import { spawn } from "node:child_process";
 import type { Socket } from "node:net";
@@ -12,8 +13,9 @@ import { ignoreError } from "../io/ignore-socket-error.ts";
 import { type HostPlan, readLine, type StartReport } from "./local-cache-messages.ts";
 
 /**
- * The script of a short-lived launcher, which spawns the cache process and exits. It passes its file
- * descriptor 3 on as stdin and stdout, because the launcher's own stdin is closed when the launcher exits.
+ * The script of a short-lived launcher, which spawns the cache process and exits. The launcher's file
+ * descriptor 3 is a pipe to this process, and becomes the cache process's stdin and stdout. The launcher's
+ * stdin cannot serve as that pipe, because Node.js closes a child's stdin when the child exits.
  */
 const LAUNCHER = `require("node:child_process")
   .spawn(process.execPath, ["-", process.argv[1]], { detached: true, stdio: [3, 3, "ignore"] })

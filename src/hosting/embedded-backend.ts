@@ -15,7 +15,8 @@ const READY_TIMEOUT_MS_DEFAULT = 10_000;
 const POLL_MS = 50;
 
 /**
- * Starts the node, and resolves once it has joined or after `readyTimeout`. It keeps trying to join.
+ * Starts the node, and resolves once it has joined the cluster or `readyTimeout` has passed. After a timeout,
+ * the node keeps trying to join in the background.
  *
  * @throws {CacheError} ERR_INVALID_OPTION; ERR_UNAUTHORIZED or ERR_PROTOCOL when every seed refuses the node
  */
@@ -51,8 +52,9 @@ async function joinCluster(plan: JoinPlan, deadlineMs: number): Promise<RunningS
     await sleep(POLL_MS, settled.signal);
     const errors = server.seedErrors();
     const refusal = refusalOf([...errors.values()]);
-    // The extra seeds are nodes of other workers on this machine. If one of those workers has exited, restart
-    // this node without that seed, because a new cluster forms only when all seeds answer.
+    // The extra seeds are nodes of other workers on this machine. A new cluster forms only when all seeds
+    // answer, so this node is stuck if such a worker has exited. A stuck node is restarted below, without the
+    // seed of that worker.
     const isStuck = extraSeeds.some((seed) => errors.has(seed) && !siblings.addresses().includes(seed));
     if (refusal === undefined && !isStuck) continue;
     await server.stop();

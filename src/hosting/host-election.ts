@@ -25,7 +25,7 @@ const DEAD = ["ECONNREFUSED", "ECONNRESET", "ENOENT"];
 
 /** The symbolic link and socket that mark this process as the elected host of the local cache. */
 export interface Claim {
-  /** Whether this host's symbolic link and socket still exist. If not, another process may become host. */
+  /** Whether the claim's files still exist. If one was deleted, another process may become the host. */
   isHeld(): boolean;
   /** Updates the timestamps of the election's files, so that temp file cleaners do not delete them. */
   touch(): void;
@@ -82,7 +82,7 @@ function claimsIn(folder: string): number[] {
   return readdirSync(folder).map(Number).filter(Number.isInteger);
 }
 
-/** Deletes an earlier cache host's numbered symbolic link, and its socket file if that was left behind. */
+/** Deletes an earlier host's claim (a symbolic link), and the socket file that the link points to. */
 function removeClaim(folder: string, claim: number): void {
   for (const name of [targetOf(join(folder, String(claim))), String(claim)])
     if (name !== undefined) rmSync(join(folder, name), { force: true });

@@ -20,7 +20,7 @@ const START_MS_MAX = 10_000;
 /** A placeholder seed address, used until the local cache reports its real one. It is never dialled. */
 const NO_ADDRESS = "local-cache";
 
-/** @throws {CacheError} ERR_INVALID_OPTION naming the option */
+/** Connects to the local cache. @throws {CacheError} ERR_INVALID_OPTION if an option is invalid */
 export async function openLocalBackend({ client, node: options, waits }: BackendPlan): Promise<Backend> {
   const node = applicableOptions(options);
   let application: string;
@@ -44,8 +44,8 @@ export async function openLocalBackend({ client, node: options, waits }: Backend
 const ADVICE = "set TMPDIR to a writable folder, or set RINGHOLD_URL or RINGHOLD_JOIN";
 
 /**
- * Picks the options that apply to a local cache. Also validates the others, so that a mistake in the
- * production settings already shows in development.
+ * Returns the node options that apply to a local cache. The unused options, such as `listen`, are validated
+ * too. They take effect only with an embedded node, but a mistake in them should show in development.
  */
 function applicableOptions(options: NodeOptions): HostPlan["node"] {
   // Add a dummy secret for the validation, which otherwise rejects a non-loopback `listen` address.

@@ -17,7 +17,7 @@ const STOP_MS_MAX = 10_000;
 
 export class HostAttachment {
   readonly #plan: Omit<HostPlan, "folder">;
-  /** The local cache's address and secret; set while connecting or connected to its process. */
+  /** The cached result of {@link greeting}. Cleared when connecting fails or the connection closes. */
   #greeting: Promise<Greeting> | undefined;
   #socket: Socket | undefined;
   #isGreeted = false;

@@ -15,7 +15,7 @@ export interface HostPlan {
   >;
 }
 
-/** What the local cache's background process prints after startup: empty, or why its node did not start. */
+/** The JSON object that the background process prints after startup. `error` is set if its node failed. */
 export interface StartReport {
   readonly error?: Pick<CacheError, "code" | "message" | "details">;
 }

@@ -24,7 +24,7 @@ export class LocalHost {
   #node: RunningServer | undefined;
   /** The node's address and secret, encoded for clients; `undefined` while the node starts or stops. */
   #greeting: string | undefined;
-  /** The cache runs until this time even without clients. Set when a client exits without `close()`. */
+  /** The cache runs until this time even without clients, so that a crashed client can restart and return. */
   #lingerUntilMs = 0;
   #ended = Promise.resolve();
 
@@ -32,7 +32,7 @@ export class LocalHost {
    * Tries to become the one process that hosts the local cache, and then starts the cache node. Resolves to
    * `undefined` if another process is the host.
    *
-   * @throws {CacheError} ERR_INVALID_OPTION naming the option
+   * @throws {CacheError} ERR_INVALID_OPTION if a node option in `plan` is invalid
    */
   static async maybeStart(plan: HostPlan): Promise<LocalHost | undefined> {
     const host = new LocalHost();

@@ -1,8 +1,9 @@
 // A registry of the embedded nodes on this machine that have the same seeds: one file each in a temp folder.
 //
-// A starting worker process uses the registered nodes as extra seeds. This matters after a rolling restart,
-// when all running workers may listen on random ports. The configured seed port is then free, and the next
-// worker takes it. Without the registry, that worker would find only itself and start a second cluster.
+// A starting worker process uses the registered nodes as extra seeds. This matters in a rolling restart. A
+// new worker that finds the configured seed port taken listens on a random port. When the port's old owner
+// exits, no node is left at the seed address, and the next worker takes that port. Without the registry, that
+// worker would find only itself and start a second cluster.
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -21,7 +22,7 @@ export class Siblings {
     this.#topic = `nodes of ${cluster} at ${[...seeds].sort().join()}`;
   }
 
-  /** Returns the addresses of the nodes whose processes exist, and removes the files of the others. */
+  /** Returns the addresses of the registered nodes. Unregisters and omits those whose process has exited. */
   addresses(): readonly string[] {
     const files = attempt(() => {
       const folder = rendezvousFolder(this.#topic);
@@ -48,7 +49,7 @@ function liveAddressIn(file: string): string | undefined {
   return undefined;
 }
 
-/** Returns `undefined` instead of throwing: another process may be writing or removing the same file. */
+/** Runs `action`; returns `undefined` if it throws. Other processes may change registry files at any time. */
 function attempt<T>(action: () => T): T | undefined {
   try {
     return action();

@@ -1,5 +1,6 @@
-// Starts an embedded node when several worker processes share one configuration. Only one worker can have the
-// configured address, name, data folder or Redis port. The others use a free port and omit those options.
+// Starts an embedded node when several worker processes share one configuration. If another worker has taken
+// the configured address, this node listens on a free port and drops the configured name. If the data folder
+// or Redis port is taken, this node runs without snapshots or without a Redis server.
 
 import { type Address, formatAddress, isLoopbackHost } from "../base/address.ts";
 import { CacheError } from "../base/errors.ts";
@@ -8,11 +9,15 @@ import { isWildcardHost, type NodeOptions, type ResolvedNodeOptions } from "../s
 import { ownAddresses } from "./listen-address-discovery.ts";
 import { warn } from "./warn.ts";
 
-/** Starts the node, avoiding ports and folders in use. @throws {CacheError} ERR_INVALID_OPTION */
+/**
+ * Starts the node, working around ports and folders that are already in use.
+ *
+ * @throws {CacheError} ERR_INVALID_OPTION if an option is invalid
+ */
 export async function placeNode(given: NodeOptions, resolved: ResolvedNodeOptions): Promise<RunningServer> {
   const places = await placesOf(given, resolved);
   let options = given;
-  // Retry without the address, Redis port or data folder that is in use. Each retry drops one, so this ends.
+  // Each retry gives up the address, Redis port or data folder that was in use, so the loop is finite.
   for (;;) {
     try {
       return await openServer({ ...options, ...places[0] });

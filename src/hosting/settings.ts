@@ -7,7 +7,7 @@ import type { TlsOptions } from "../io/link.ts";
 import type { NodeOptions } from "../server/options.ts";
 import { readTextFile, secretLines } from "../server/security/secret.ts";
 
-/** Node options that `createCache` rejects in `options.node`, because they are configured elsewhere. */
+/** Options not allowed in `options.node`. They come from RINGHOLD_* variables or top-level options. */
 const RESERVED = ["join", "bootstrap", "cluster", "secret", "secretFile"] as const;
 
 /** Node options that an environment variable can set as text: `logLevel` is RINGHOLD_LOG_LEVEL. */

@@ -1,5 +1,5 @@
-// Rendezvous folders: temp folders in which the processes of one user on one machine find each other. Their
-// only access control is the parent folder, which only that user can open.
+// Rendezvous folders: temp folders in which the processes of one user on one machine find each other. They
+// are all inside the temp folder `ringhold-<uid>`, whose mode 700 is their only access control.
 
 import { createHash } from "node:crypto";
 import { lstatSync, mkdirSync, readlinkSync } from "node:fs";
@@ -10,7 +10,8 @@ import { join } from "node:path";
 const TEMP_PATH_BYTES_MAX = 50;
 
 /**
- * Returns the path of the folder for `topic`, and creates the folder if it is missing.
+ * Returns the path of a rendezvous folder, and creates the folder if it is missing. Processes that pass the
+ * same `topic`, which can be any text, get the same folder.
  *
  * @throws {Error} when the folder cannot be created, or another user could open it
  */

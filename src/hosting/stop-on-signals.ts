@@ -1,6 +1,7 @@
-// Graceful shutdown for an application without signal handlers: on SIGTERM or SIGINT its embedded nodes stop,
-// handing over their keys if needed, and then the signal ends the process. The caches stay open meanwhile and
-// fail over to other nodes. An application that handles the signal must call `cache.close()` itself.
+// Graceful shutdown for an application without signal handlers. On SIGTERM or SIGINT, each embedded node
+// transfers its slots if the other nodes need its replicas, and stops. Then the signal ends the process. The
+// caches stay open meanwhile and fail over to other nodes. An application that handles the signal must call
+// `cache.close()` itself.
 
 import { constants } from "node:os";
 import { setTimeout } from "../io/real-timers.ts";
@@ -18,12 +19,12 @@ export function stopOnSignals(server: RunningServer): () => void {
   shared[NODES] ??= new Set();
   const nodes = shared[NODES].add(server);
   const onSignal = (signal: NodeJS.Signals): void => {
-    // Leave the shutdown to the application if it has its own handler for this signal. Each embedded node
-    // registers this handler too, so the last one to run stops all nodes.
+    // This listener has already been removed. A remaining listener is the application's, or that of another
+    // embedded node. Leave the shutdown to that listener. The last node's listener stops all nodes.
     if (process.listenerCount(signal) === 0) void stopAndExit([...nodes], signal);
   };
-  // Run before the other listeners, and unregister at once. Some libraries handle a signal only if theirs is
-  // the sole remaining listener.
+  // Some libraries handle a signal only if no other listener is registered. So this listener runs first and
+  // is removed at once, before those libraries count the listeners.
   for (const signal of SIGNALS) process.prependOnceListener(signal, onSignal);
   return () => {
     nodes.delete(server);
@@ -37,6 +38,6 @@ async function stopAndExit(nodes: readonly RunningServer[], signal: NodeJS.Signa
   setTimeout(() => process.off(signal, ignore), ECHO_MS);
   await Promise.allSettled(nodes.map((node) => node.stop()));
   process.off(signal, ignore).kill(process.pid, signal);
-  // Exit explicitly, because PID 1 in a container ignores signals for which it has no handler.
+  // The signal just sent normally ends the process. But PID 1 in a container ignores it, so exit explicitly.
   process.exit(128 + constants.signals[signal]);
 }

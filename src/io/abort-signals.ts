@@ -3,7 +3,7 @@
 
 import { setMaxListeners } from "node:events";
 
-/** Lifts the signal's listener limit and returns it. Other implementations, such as jsdom's, have none. */
+/** Returns `signal` with its listener limit removed. Only Node's own signals have one; jsdom's do not. */
 export function allowManyListeners(signal: AbortSignal): AbortSignal {
   if (signal instanceof EventTarget) setMaxListeners(0, signal);
   return signal;

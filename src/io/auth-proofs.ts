@@ -6,15 +6,16 @@
 //
 // A node never sees a user's secret. It stores only two keys derived from the secret, `stored` and `server`:
 //
-// - salted = HMAC(secret, "ringhold user 1" name)
+// - salted = HMAC(secret, "ringhold user 1\0" + user name)
 // - client = HMAC(salted, "client")
 // - stored = SHA-256(client)
 // - server = HMAC(salted, "server")
 // - proof = client XOR HMAC(stored, transcript)
 // - answer = HMAC(server, transcript)
 //
-// This is SCRAM (RFC 5802) without its slow hash: secrets are long and random, and one unauthenticated packet
-// must not cost a node 30 ms. An attacker who reads the users file can impersonate a node, but not the user.
+// This is SCRAM (RFC 5802) without its slow password hash, which long, random secrets do not need. With that
+// hash, one unauthenticated packet could cost a node 30 ms of CPU time. An attacker who reads the users file
+// can impersonate a node, but not the user.
 //
 // Invariants:
 // 1. Every comparison is constant-time.
@@ -84,7 +85,7 @@ export function proveSecrets(ring: SecretList, input: Uint8Array): Uint8Array {
   return Buffer.concat(ring.slice(0, SECRETS_MAX).map((secret) => hmac(secret, input)));
 }
 
-/** Returns the secrets in `ring` that the peer's HMAC proof matches, in order; none for a wrong proof. */
+/** Filters the secrets to those that the peer's HMAC proof matches. Empty if the proof is wrong. */
 export function secretsProved(ring: SecretList, input: Uint8Array, proof: Uint8Array): SecretList {
   const parts = partsOf(proof);
   return ring.filter((secret) => {
@@ -143,7 +144,7 @@ export function userKeyOf(user: User | undefined, name: string, secret: Uint8Arr
   return found;
 }
 
-/** Returns the secret in `ring` that equals the plaintext password, as a list; empty if none does. */
+/** Filters the secrets to those that equal the plaintext password `secret`. Empty if none does. */
 export function matchingSecrets(ring: SecretList, secret: Uint8Array): SecretList {
   return ring.filter((own) => isEqual(Buffer.from(own), secret));
 }

@@ -1,5 +1,6 @@
-// The real clocks. The deterministic layers never read a clock; they receive times that were read here. These
-// functions ignore a test's fake timers, under which a client or an embedded node would hang.
+// The real clocks. The code in `base/`, `core/` and `wire/` never reads a clock; it receives times that were
+// read here. These functions ignore a test's fake timers, under which a client or an embedded node would
+// hang.
 
 import { uptime } from "node:os";
 import { performance } from "node:perf_hooks";
@@ -62,7 +63,10 @@ export function wallMs(): number {
   return readWall();
 }
 
-/** Unix time with fractions of a millisecond. Uses whole milliseconds if the system clock was changed. */
+/**
+ * Unix time with fractions of a millisecond: the process's start time plus the monotonic clock. That sum
+ * misses changes of the system clock, so if it is over 2 ms off, this returns {@link wallMs} instead.
+ */
 export function preciseWallMs(): number {
   const now = readNow();
   const preciseMs = performance.timeOrigin + now.monoMs;

@@ -1,5 +1,5 @@
 // Loads the xxHash WebAssembly module, asynchronously and once per process. After that, hashing is
-// synchronous and the core never sees a promise. Text is hashed as UTF-8, with lone surrogates as U+FFFD;
+// synchronous, as the code in `core/` requires. Text is hashed as UTF-8, with lone surrogates as U+FFFD;
 // clients in other languages must do the same.
 
 import xxhash from "xxhash-wasm";

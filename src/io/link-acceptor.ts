@@ -43,8 +43,8 @@ export interface AcceptorOptions {
   readonly findUser?: FindUser | undefined;
   readonly limits?: LinkLimits | undefined;
   /**
-   * For mutual TLS: returns the trusted CAs, in PEM. A connecting node must present a certificate from one of
-   * them that covers its advertised address. The server needs `requestCert`.
+   * For mutual TLS: returns the trusted CAs, in PEM. A connecting node must present a certificate that one of
+   * these CAs issued for the node's advertised address. The HTTPS server must have `requestCert` set.
    * @default no certificate needed
    */
   readonly nodeAuthorities?: (() => string | Uint8Array) | undefined;

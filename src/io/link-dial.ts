@@ -18,14 +18,14 @@ import { tlsChannelBinding } from "./tls-channel-binding.ts";
 import { WebSocketLink, webSocketLimits } from "./websocket-link.ts";
 
 /**
- * TCP connect timeout per IP address. It is short because the kernel resends a lost SYN only after a second,
- * so a new attempt finds a recovered host sooner. If a DNS name has several addresses, they are tried in
- * turn, and all but the last get only 250 ms.
+ * TCP connect timeout per IP address. The kernel resends a lost SYN only after a second. Giving up earlier
+ * and dialling again reaches a recovered host sooner than that resend would. If a DNS name has several
+ * addresses, they are tried in turn, and all but the last get only 250 ms.
  */
 const CONNECT_MS_MAX = 500;
 /**
- * How long to try one IP address of a DNS name before trying the next. Node.js 26 defaults to 500 ms, but by
- * then `CONNECT_MS_MAX` has already failed the whole connection attempt.
+ * How long to try one IP address of a DNS name before trying the next. Must be below `CONNECT_MS_MAX`, whose
+ * timer fails the whole dial. Node.js 26's default of 500 ms is therefore too long.
  */
 const NEXT_ADDRESS_MS = 250;
 /** The most IP addresses that one dial tries. If a name has more, each dial picks a random subset. */
@@ -108,7 +108,7 @@ class Dial {
     });
     webSocket.on("unexpected-response", (_request, response) => {
       const status = response.statusCode ?? 0;
-      // A node at its connection limit answers 503; so does a proxy whose node is down.
+      // A node at its connection limit answers 503. A proxy whose node is down answers 502, 503 or 504.
       const isUnavailable = status >= 502 && status <= 504;
       if (status === 401) this.#fail("ERR_UNAUTHORIZED", certificateFaultOf(response.headers[FAULT_HEADER]));
       else if (status === 101) this.#fail("ERR_PROTOCOL", NO_UPGRADES);
@@ -127,7 +127,7 @@ class Dial {
     const begin = () => {
       clearTimeout(this.#connectTimer);
       if (this.#isSettled) return;
-      // On timeout, let pending I/O run first: the socket may have connected while this process was paused.
+      // On timeout, let pending I/O run first: the socket may have connected while the event loop stalled.
       this.#connectTimer = setTimeout(() => setImmediate(check), CONNECT_MS_MAX);
       if (this.#options.unref === true) this.#connectTimer.unref();
     };

@@ -263,8 +263,8 @@ export class AcceptorHandshake {
     const mismatch = checkHello(this.#mine, hello, this.#path);
     if (mismatch !== undefined) {
       const { code, reason } = mismatch;
-      // If this node has a secret, send the peer a vaguer reason that omits this cluster's name and ID. Two
-      // clusters that share a secret should not learn about each other.
+      // The peer is incompatible. If this node has a secret, the refusal omits this cluster's name and ID:
+      // the peer may belong to another cluster that happens to use the same secret.
       return refusal(code, reason, this.#isSecured() ? mismatch.told : undefined);
     }
     const protocol = commonProtocol(this.#mine, hello);
@@ -326,7 +326,7 @@ function remoteIdentity(
   return Object.freeze({ ...rest, replicas: ring.replicas, protocol, capabilities, access });
 }
 
-/** Refuses with a reply. The peer receives `peerReason`, and the local log `reason`. */
+/** Refuses the link, and sends `peerReason` to the peer. `reason` is for the local log. */
 function refusal(code: ErrorCode, reason: string, peerReason = reason): HandshakeStep {
   return {
     kind: "refused",

@@ -92,7 +92,10 @@ export interface Link {
 
 /** A link's callbacks. None of them may throw. */
 export interface LinkHandlers {
-  /** Receives one frame's validated messages, in order. To keep a message's bytes for long, copy them. */
+  /**
+   * Receives one frame's validated messages, in order. Their byte arrays are views of the frame. Copy bytes
+   * that you store, or the whole frame stays in memory.
+   */
   onMessages(messages: readonly Message[]): void;
   /**
    * Called exactly once, with this side's reason ("closed", "terminated", "protocol: ...", "slow reader") or
@@ -101,7 +104,7 @@ export interface LinkHandlers {
   onClose(reason: string): void;
   /** Called for a message that was not sent because it exceeds the frame size limit by itself. */
   onOversized?(message: Message, reason: string): void;
-  /** Called once these messages have been copied into a large frame. The caller may reuse their buffers. */
+  /** Called with the messages just copied into a large outgoing frame. Their buffers may now be reused. */
   onLargeWritten?(messages: readonly Message[]): void;
 }
 
@@ -130,7 +133,7 @@ export interface DialOptions {
   readonly tls?: TlsOptions | undefined;
   /** One timeout for DNS lookup, connection and handshake together. */
   readonly timeoutMs: number;
-  /** Aborting rejects with ERR_CLOSED. */
+  /** Aborting cancels the dial, which then rejects with ERR_CLOSED. */
   readonly signal?: AbortSignal | undefined;
   readonly limits?: LinkLimits | undefined;
   /** Lets the process exit while the dial or the link is open. @default false */

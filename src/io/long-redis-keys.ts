@@ -15,7 +15,7 @@ export const LONG_KEY_BYTES_MAX = 60 * 1024;
 
 type Value = Pick<Entry, "format" | "value">;
 
-/** Whether a key must be shortened for storage: it is too long, or it already looks like a shortened key. */
+/** Whether a key must be shortened for storage: it is too long, or it could collide with a shortened key. */
 export function isLongKey(qualified: string): boolean {
   if (qualified.length < SHORTENED_LENGTH_MIN) return false;
   return Buffer.byteLength(qualified) > KEY_BYTES_MAX || isShortenedKey(qualified);
@@ -52,7 +52,7 @@ export function storedChangeOf(qualified: string, change: Change): Change | unde
   return computesValue && isLongKey(qualified) ? undefined : change;
 }
 
-/** If the key is too long for the store, returns the write with the full key in its value's metadata. */
+/** Adds the full key to the value's metadata if the key must be shortened. Other writes are unchanged. */
 function withKey<Write extends Value>(qualified: string, write: Write): Write {
   if (write.value === undefined || !isLongKey(qualified)) return write;
   const metadata = { staleMs: 0, loadMs: 0, tags: [], longKey: Buffer.from(qualified) };

@@ -1,12 +1,12 @@
 // Mutual TLS between nodes. A node's certificate must be signed by the nodes' CA, currently valid, usable for
-// servers, and issued for the node's advertised address. So a client certificate from the same CA cannot act
-// as a node, and a node's certificate is useless at another address.
+// servers, and issued for the node's advertised address. So a certificate that the same CA issued only for
+// clients cannot act as a node, and a node's certificate is useless at another address.
 //
 // A dialling node presents its server certificate as its client certificate. OpenSSL then reports an error,
 // because server certificates usually lack the `clientAuth` usage. This file ignores that error. But OpenSSL
 // reports only its last error, so an earlier "untrusted CA" error could be hidden. This file therefore
-// verifies the chain itself. OpenSSL checks signatures, dates, weak algorithms and name constraints after the
-// usage, so those errors are never hidden.
+// verifies the chain itself. Errors in signatures, dates, weak algorithms and name constraints are never
+// hidden, because OpenSSL checks those after it has checked the usage.
 
 import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
@@ -73,7 +73,7 @@ function isTrusted(
   if (leaf === undefined) return false;
   if (authorities.some((authority) => authority.raw.equals(leaf.raw) || hasSigned(authority, leaf)))
     return true;
-  // This code cannot verify X.509 name constraints, so it rejects chains with intermediates that use them.
+  // This code cannot verify X.509 name constraints. So with intermediates, no CA in the chain may use them.
   const unconstrained = authorities.filter(hasNoNameConstraints);
   let current = leaf;
   for (const issuer of intermediates) {

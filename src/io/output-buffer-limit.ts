@@ -7,7 +7,7 @@
 // The server learns that a connection gets large replies only from the first one. So each connection can
 // overshoot the limit by one reply.
 
-/** While buffered replies exceed the memory limit, a client that reads nothing for this long is closed. */
+/** While a server's buffered replies exceed their limit, a client that reads nothing this long is closed. */
 const GRACE_MS = 2_000;
 
 export interface Reader {

@@ -20,7 +20,7 @@ export interface Writer {
 /** Tracks connections with a partly received frame, and closes the slowest while the limit is exceeded. */
 export class PartialFrameLimit {
   readonly #bytesMax: number;
-  /** The connections that have a partial frame, oldest frame first. */
+  /** Connections with a partial frame, oldest first, with the frame's stream offset and when it was seen. */
   #writers = new Map<Writer, { readonly since: number; readonly seenMs: number }>();
 
   constructor(bytesMax: number) {

@@ -1,5 +1,5 @@
 // Normalises PEM text for OpenSSL, which needs unindented lines that end in "\n". Otherwise OpenSSL silently
-// finds no certificate in the CA file, and every node is rejected with an error that blames the node.
+// finds no certificate in the CA file, and every peer's valid certificate is rejected as untrusted.
 
 import { decodeText } from "./text-file.ts";
 

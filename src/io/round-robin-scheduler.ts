@@ -1,8 +1,8 @@
 // Round-robin scheduling for connections with large replies, a few of which could starve the event loop.
 //
 // In each loop turn, waiting connections run in FIFO order until a byte budget is spent; the rest run in the
-// next turn. So a hundred readers of large values delay other clients no more than one does. While memory is
-// short all of them are blocked, and the condition is polled.
+// next turn. So a hundred readers of large values delay other clients no more than one does. While the
+// server's buffered replies exceed their memory limit, no waiting connection runs.
 
 import { setImmediate, setTimeout } from "./real-timers.ts";
 
@@ -14,7 +14,7 @@ const TURN_BYTES = 256 * 1024;
  */
 const TURN_STEPS_MAX = 64;
 
-/** Poll interval while all connections are blocked. */
+/** While `isBlocked` returns true, the scheduler calls it again at this interval. */
 const BLOCKED_POLL_MS = 25;
 
 /** A queued callback: handles some of one connection's requests, and returns the size of the replies. */

@@ -1,5 +1,5 @@
-// Encodes a short binary WebSocket message (RFC 6455, section 5.2) with header and payload in one buffer. ws
-// writes the two separately, which measurably slows a single call.
+// Encodes a short binary WebSocket message (RFC 6455, section 5.2) with header and payload in one buffer. The
+// `ws` library writes header and payload separately, which measurably adds to a request's latency.
 
 /** FIN bit and binary opcode. */
 const WHOLE_AND_BINARY = 0x82;
@@ -8,7 +8,7 @@ const MASK_BYTES = 4;
 /** Length marker: a 16-bit length follows. */
 const LONGER = 126;
 
-/** The largest payload sent as one buffer. It is below 4 KiB, so Node's buffer pool can provide it. */
+/** The largest payload sent as one buffer. Node allocates buffers below 4 KiB cheaply, from a pool. */
 export const SHORT_FRAME_BYTES_MAX = 4_000;
 
 /**

@@ -16,14 +16,15 @@ export function readText(file: string): string {
 
 /**
  * Decodes text, removes a byte order mark, and normalises line endings to "\n". Undecodable bytes become
- * {@link UNREADABLE}: only the caller knows whether they are in a comment or in a password.
+ * {@link UNREADABLE}. The caller decides whether to reject them: they are harmless in a comment, but not in a
+ * password.
  */
 export function decodeText(bytes: Uint8Array): string {
   const text = new TextDecoder(encodingOf(bytes)).decode(bytes);
   return (text.endsWith(CTRL_Z) ? text.slice(0, -1) : text).replaceAll(/\r+\n|\r/g, "\n");
 }
 
-/** Detects the encoding by the byte order mark, or else by a zero byte, as ASCII has in UTF-16. */
+/** Detects the encoding by the byte order mark. Without one, a zero in the first two bytes means UTF-16. */
 export function encodingOf([first, second]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";
   if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0 && second !== undefined))

@@ -16,7 +16,7 @@ export interface TickSchedulerPorts {
   nowMs(): number;
   /** The monotonic time at which the state machine needs its next tick. */
   deadline(): number;
-  /** Runs the state machine's due timers. `lateMs` is how late this call is, or 0 after a process pause. */
+  /** Runs the due timers. `lateMs` is the time past the deadline; 0 for the tick that ends a `hold`. */
   tick(lateMs: number): void;
 }
 
@@ -37,7 +37,7 @@ export class TickScheduler {
     this.#ports = ports;
   }
 
-  /** Whether timer ticks are suspended because the process has just stalled. A tick runs when they resume. */
+  /** Whether ticks are suspended by {@link hold}. A tick runs as soon as they resume. */
   get isHolding(): boolean {
     return this.#isHolding;
   }
@@ -52,11 +52,14 @@ export class TickScheduler {
   #release(hold: number): void {
     if (this.#isStopped || hold !== this.#holds) return;
     this.#isHolding = false;
-    // Run the timers even if no deadline has passed. After a pause one usually has, and an early run is safe.
+    // Tick without checking the deadline. It has usually passed during the stall, and an early tick is safe.
     this.#ports.tick(0);
   }
 
-  /** Sets the timer to the state machine's next deadline, unless it is set earlier. Call after each input. */
+  /**
+   * Sets the timer to the state machine's next deadline, unless the timer will fire sooner anyway. Call this
+   * after the state machine has handled an event.
+   */
   arm(nowMs: number): void {
     if (this.#isStopped || this.#isHolding) return;
     const deadlineMs = this.#ports.deadline();
@@ -89,7 +92,7 @@ export class TickScheduler {
     clearTimeout(this.#timer);
   }
 
-  /** Call for every input, to measure event loop lag. */
+  /** Measures event loop lag. Call this whenever the state machine is about to handle an event. */
   enterTurn(nowMs: number): void {
     if (this.#turns.enter(nowMs)) setImmediate(this.#onTurnEnd);
   }

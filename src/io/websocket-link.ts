@@ -3,10 +3,10 @@
 //
 // When a frame is sent:
 // - Client requests: at the end of the event loop turn, so that concurrent calls share a frame. While the
-//   previous frame is unanswered, a small batch waits up to 1 ms for the reply (like Nagle's algorithm);
-//   otherwise replies that trickle in would cause requests that trickle out. A full batch is sent at once, to
-//   keep the node busy.
-// - Replies to a client: as soon as its frame has been handled, since no more replies will join them.
+//   previous frame is unanswered, a small batch waits up to 1 ms for the reply (like Nagle's algorithm).
+//   Without that wait, each small frame of replies would trigger another small frame of requests. A full
+//   batch is sent at once, to keep the node busy.
+// - Replies to a client: as soon as all requests in the client's frame have been handled.
 // - Between nodes: at the end of the turn, since much of a turn's work goes to the same few links.
 //
 // The end of a turn is its check phase (`setImmediate`), after all callbacks and promise continuations and
@@ -40,7 +40,7 @@ export const CLOSE_CODES = { normal: 1000, protocolError: 1002, notBinary: 1003,
 /** Milliseconds after `close()` until the socket is destroyed, if the peer does not close too. */
 const CLOSE_TIMEOUT_MS = 1_000;
 
-/** Maximum encoding overhead of a frame: the array of messages and the protocol version. */
+/** A frame's maximum overhead, in bytes and msgpack items, for its message array and protocol version. */
 const FRAME_COST: FrameCost = { bytes: 16, items: 2 };
 
 /** After a frame of at least this size is sent, its buffer is returned to the encoder's pool. */
@@ -62,7 +62,7 @@ const REPLY_PEAK_DECAY = 0.95;
 
 /** With this many requests queued, a client sends them without waiting for replies to its last frame. */
 const BATCH_MESSAGES = 64;
-/** A client sends its queued messages as soon as there are this many, without waiting to batch more. */
+/** With this many requests queued, a client sends them at once, even before the event loop turn ends. */
 const FULL_FRAME_MESSAGES = 128;
 /** The longest that a client delays a small batch of requests while its previous frame is unanswered. */
 const BATCH_DELAY_MS = 1;
@@ -73,8 +73,9 @@ const CHECK_MESSAGES = 64;
 const CHECK_BYTES = 16 * 1024;
 
 /**
- * The ws options of both ends: no compression (decompression bombs), and frames of at most `maxPayload` bytes
- * in few fragments. The types of ws lack `maxFragments`, `maxBufferedChunks` and `closeTimeout`.
+ * Returns the `ws` options for both ends of a link. Frames are limited in size and number of fragments, and
+ * compression is off to prevent decompression bombs. The return type is inferred, because the type
+ * declarations of `ws` lack `maxFragments`, `maxBufferedChunks` and `closeTimeout`.
  */
 export function webSocketLimits(maxPayload: number) {
   return {
@@ -94,7 +95,7 @@ export interface LinkParts {
   readonly path: Path;
   readonly remote: RemoteIdentity;
   readonly limits: LinkLimits;
-  /** The scheduler and send buffer limit that a node's client connections share. Only those have it. */
+  /** The scheduler and send buffer limit shared by a node's links to clients; `undefined` on other links. */
   readonly sharing: { readonly turns: RoundRobinScheduler; readonly unread: OutputBufferLimit } | undefined;
   /** Whether this side has opened the connection. */
   readonly isDialler: boolean;
@@ -114,7 +115,7 @@ export class WebSocketLink implements Link, Writer {
   #state: "open" | "closing" | "closed" = "open";
   /** The first close reason that this side recorded, which `onClose` reports. */
   #reason: string | undefined;
-  /** Outgoing messages not yet sent. `#queuedBytes` and `#queuedItems` bound their encoded size. */
+  /** Unsent messages. Encoded, they take at most `#queuedBytes` bytes and `#queuedItems` msgpack items. */
   #queue: Message[] = [];
   #queuedBytes = 0;
   #queuedItems = 0;
@@ -127,7 +128,7 @@ export class WebSocketLink implements Link, Writer {
   #unanswered = 0;
   #batchTimer: NodeJS.Timeout | undefined;
   #portion = 1;
-  /** The size in bytes of the largest recent reply to a read. It decays with each smaller reply. */
+  /** The size of the largest recent reply to a read, used to predict reply sizes. Decays with each read. */
   #replyBytesPeak = 0;
   /** Client requests that were received but not yet handled, because the send buffer is full. */
   #inbox: readonly Message[] = [];
@@ -191,7 +192,10 @@ export class WebSocketLink implements Link, Writer {
     }
   }
 
-  /** Schedules sending for the end of this event loop turn. A busy client waits up to 1 ms to batch more. */
+  /**
+   * Schedules sending for the end of this event loop turn. If a client still awaits replies to several
+   * requests, it delays a small batch by up to 1 ms instead.
+   */
   #scheduleFlush(): void {
     const isBusy = this.#isClient && this.#unanswered > FEW_MESSAGES;
     if (isBusy && this.#queue.length < BATCH_MESSAGES && this.#queuedBytes < CHECK_BYTES) {
@@ -324,7 +328,7 @@ export class WebSocketLink implements Link, Writer {
     this.#isReceiving = false;
     if (this.#queue.length === 0) return;
     if (this.#parts.sharing !== undefined) this.#flush();
-    // Otherwise send later: the messages just received may trigger more, which can share one frame.
+    // Except on a node's link to a client, send later, so that further outgoing messages can share the frame.
     else if (!this.#isFlushDue) this.#scheduleFlush();
   }
 
@@ -349,7 +353,7 @@ export class WebSocketLink implements Link, Writer {
     return this.#replyBytesPeak > LARGE_REPLY_BYTES;
   }
 
-  /** Handles the received requests now. A connection with large replies must first wait for its turn. */
+  /** Handles the received requests: at once, or in this link's round-robin turn if its replies are large. */
   #scheduleDelivery(): void {
     const { sharing } = this.#parts;
     if (sharing === undefined || !this.#hasLargeReplies()) {

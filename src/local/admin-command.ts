@@ -10,8 +10,8 @@ import { dialLink } from "../io/link-dial.ts";
 import { clearTimeout, setTimeout } from "../io/real-timers.ts";
 
 /**
- * An admin command for a node. For `evict`, `member` names the node to remove; for `leave`, it names the
- * receiving node. For `place`, an `undefined` zone or weight keeps the current value.
+ * An admin command for a node. For `evict`, `member` names the node to remove. For `leave`, it names the node
+ * that the command is sent to. For `place`, an `undefined` zone or weight keeps the current value.
  */
 export type NodeCommand =
   | { readonly command: "leave" | "evict"; readonly member: string }

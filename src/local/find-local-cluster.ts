@@ -15,7 +15,7 @@ export interface LocalServer {
 /** Returns how to connect to the current folder's local cluster, or `undefined` if none is running. */
 export function localServer(path = STATE_DIRECTORY): LocalServer | undefined {
   try {
-    // Secrets are sent to the addresses in the file, so do not trust a directory that another user owns.
+    // Commands send secrets to the addresses in `cluster.json`, so do not trust another user's directory.
     if (statSync(path).uid !== (process.getuid?.() ?? 0)) return undefined;
     const state = new StateDirectory(path).read();
     const running = (state?.nodes ?? []).filter(

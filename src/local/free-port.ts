@@ -19,9 +19,9 @@ export async function isPortFree(port: number): Promise<boolean> {
 }
 
 /**
- * Returns `count` distinct, random free ports that are not in `besides`. All are below the ephemeral port
- * range (from 32768 on Linux, 49152 elsewhere). So the OS cannot give a stopped node's port to an outgoing
- * connection before the node restarts.
+ * Returns `count` distinct, random free ports that are not in `besides`. The OS takes ports for outgoing
+ * connections from 32768 up (49152 outside Linux). The returned ports are lower, so no outgoing connection
+ * can take a node's port while that node restarts.
  */
 export async function findFreePorts(count: number, besides: readonly number[] = []): Promise<number[]> {
   const servers: Server[] = [];

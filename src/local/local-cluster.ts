@@ -1,9 +1,9 @@
 // A cluster of real node processes on this machine. Nodes are started, killed, paused and restarted by name
 // (node-1, node-2, ...). The demo, the resilience tests and `ringhold cluster` all use this class.
 //
-// 1. The state directory is the source of truth (see state-directory.ts). The object holds only the cluster's
-//    id, so a command in another terminal can kill or add a node. If another cluster has replaced this one in
-//    the directory, the object does not act on it.
+// 1. The state directory is the source of truth (see state-directory.ts). A `LocalCluster` object caches no
+//    node state, so a command in another terminal can kill or add a node. The object checks the cluster's id,
+//    so it never acts on a later cluster in the same directory.
 // 2. A process is signalled only if its start time matches the recorded one, which guards against pid reuse.
 // 3. A cluster that is not detached has an owner, the process that started it. Its nodes watch the owner and
 //    stop when it exits for any reason.
@@ -85,7 +85,7 @@ export interface LocalNode {
 const READY_TIMEOUT_MS = 30_000;
 /** In clusters with more nodes than this, timeouts grow with the node count, because nodes share the CPUs. */
 const TIMEOUT_SCALE_NODES = 5;
-/** Time limit for a join. It may wait until a dead node is removed, which takes 60 s by default. */
+/** Time limit for a join. A dead member blocks joins until it is evicted, which takes 60 s by default. */
 const JOIN_TIMEOUT_MS = 90_000;
 /** How long a restart waits for the OS to release the port of a killed process. */
 const PORT_TIMEOUT_MS = 1_000;
@@ -346,7 +346,7 @@ export class LocalCluster {
 
   /**
    * Restarts the node with the same name and port, and waits until it is ready. Pass `command` to run another
-   * release's script. The wait is as long as for a join, because the cluster may have removed the node.
+   * release's script. Uses the longer timeout of a join, because a node that was evicted must join again.
    */
   async restart(name: string, options: JoinOptions & { readonly command?: string } = {}): Promise<void> {
     await this.stopNode(name);
@@ -433,9 +433,9 @@ export class LocalCluster {
   }
 
   /**
-   * Starts all nodes. Normally the first node creates the cluster, and the others join it. With snapshots
-   * enabled, every node gets all nodes as seeds instead. If the first node had lost its snapshot, it would
-   * otherwise create a new, empty cluster.
+   * Starts all nodes. Without snapshots, the first node creates the cluster, and the others join it. With
+   * snapshots, every node gets all nodes as seeds. That way, a first node that has lost its snapshot does not
+   * create a new, empty cluster.
    */
   async #startAll(waitOptions: {
     readonly timeoutMs: number | undefined;

@@ -153,7 +153,7 @@ export function livingNodes(state: ClusterState): NodeEntry[] {
   return state.nodes.filter((node) => node.process !== undefined && processState(node.process) !== "gone");
 }
 
-/** Creates a directory and its parents. `mkdirSync` with `recursive` is avoided: it hangs under `/proc`. */
+/** Creates a directory and its parents. A recursive `mkdirSync` would hang on a path inside `/proc`. */
 function makeDirectory(path: string): void {
   try {
     mkdirSync(path);

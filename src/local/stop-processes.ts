@@ -39,7 +39,7 @@ export async function stopProcesses(processes: readonly ProcessIdentity[], timeo
   }
 }
 
-/** Sends a signal without checking again that the pid was not reused. That check is slow outside Linux. */
+/** Sends a signal. Relies on the caller's check for pid reuse, because that check is slow outside Linux. */
 function send(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);
