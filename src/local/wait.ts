@@ -4,7 +4,7 @@ import { monotonicMs } from "../io/clock.ts";
 import { sleep } from "../io/real-timers.ts";
 
 export interface WaitOptions {
-  /** Describes the condition in the timeout error, such as "node-3 to be ready". */
+  /** What is awaited, such as "node-3 to be ready". The timeout error quotes this text. */
   readonly what: string;
   /** How long to wait for the condition, in milliseconds. @default 30000 */
   readonly timeoutMs?: number;

@@ -35,7 +35,7 @@ const KEY_CLASSES: Readonly<Record<string, readonly CommandClass[]>> = {
     ].map((name) => [name, ["read", "write"] as const]),
   ),
   watch: ["read"],
-  // Each command inside a script is checked separately.
+  // Running a script needs no permission on its keys: each command inside the script is checked separately.
   ...{ eval: [], evalsha: [], eval_ro: [], evalsha_ro: [] },
 };
 
@@ -96,7 +96,7 @@ function classesOf(spec: CommandSpec, args: readonly Uint8Array[]): readonly Com
   return isWrite(spec) ? ["write"] : ["read"];
 }
 
-/** The names to authorize: keys, channels, or the literal prefix of each channel pattern. */
+/** The keys or channels that a request needs access to. For a pattern, its text before any wildcard. */
 function keysIn(spec: CommandSpec, request: Request): readonly string[] {
   const args = request.all;
   if (spec.name === "publish" || spec.name === "spublish") return [text(args[1])];
@@ -106,8 +106,8 @@ function keysIn(spec: CommandSpec, request: Request): readonly string[] {
 }
 
 /**
- * Whether the user may read every key for which the connection would get invalidations. Without BCAST it gets
- * them only for keys that it has read.
+ * Whether the user may run this CLIENT TRACKING command. BCAST reveals the names of changed keys, so it needs
+ * `read` on every requested prefix. Other modes report only keys that the client has already read.
  */
 function mayTrack(args: readonly Uint8Array[], grants: Grants): boolean {
   const words = args.slice(2).map(text);

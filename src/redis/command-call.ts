@@ -26,9 +26,9 @@ export class Call implements Waiter {
   readonly spec: CommandSpec;
   readonly request: Request;
   readonly keyspace: Keyspace;
-  /** Whether this call has locked its keys within its connection, so that later calls on them must wait. */
+  /** Whether the call has marked its keys as busy. The connection's later calls on those keys must wait. */
   isOnKeys = false;
-  /** Size of the value that the call read, even if the reply does not contain it. */
+  /** Size of the values read, which may exceed the reply's size. Used to adapt the concurrency limit. */
   valueBytes = 0;
   readonly #listener: CallListener;
   #reply: Reply | undefined;
@@ -99,8 +99,8 @@ export class Call implements Waiter {
   }
 
   /**
-   * Whether one of the call's keys is in `busy`. Keys are compared as Latin-1 text ({@link Request.text}),
-   * which is as exact as decoding them as UTF-8, and cheaper.
+   * Whether one of the call's keys is in `busy`. Keys are compared as Latin-1 text ({@link Request.text}): it
+   * is cheaper to decode than UTF-8, and different bytes still give different strings.
    */
   sharesKey(busy: ReadonlySet<string>): boolean {
     if (this.spec.hasOneKey) return busy.has(this.request.firstKeyText);

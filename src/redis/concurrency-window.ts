@@ -1,6 +1,6 @@
 // Adaptive concurrency limit for one request or one connection, based on the size of recent answers. A short
 // MGET can ask for a hundred 1 MB values. Fetching them all at once would hold them all in this node's
-// memory, and could overflow the send buffer of the node that has them, which closes the connection.
+// memory. It could also overflow a replica's send buffer, and the replica would then disconnect this node.
 //
 // The limit starts small, doubles with each small answer and shrinks immediately on a large one.
 
@@ -8,7 +8,7 @@
 const BYTES_MAX = 8 * 1024 * 1024;
 /** The initial limit on in-flight operations, large enough that a typical pipeline does not wait. */
 const COUNT_FIRST = 32;
-/** Decay of the estimated reply size per reply, so that the effect of one large reply fades gradually. */
+/** Each answer multiplies the estimated answer size by this factor, so a large answer's effect fades. */
 const DECAY = 0.95;
 
 /** Limits in-flight operations so that their answers total about `BYTES_MAX`. */

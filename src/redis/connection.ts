@@ -8,8 +8,8 @@
 // 3. Backpressure on input: at most `RUNNING_MAX` requests run, fewer if replies are large. The next request
 //    is parsed only when there is room, and the socket is paused while unparsed input waits. A connection's
 //    memory is therefore bounded, whatever the client sends.
-// 4. Backpressure on output: no request starts while the client is not reading its replies. Pushes to a
-//    client that does not read close the connection.
+// 4. Backpressure on output: no request starts while the client is not reading its replies. If push messages
+//    pile up beyond `OUTPUT_BYTES_MAX`, the connection is closed.
 
 import type { Socket } from "node:net";
 import { ignoreError } from "../io/ignore-socket-error.ts";
@@ -66,7 +66,7 @@ export interface ConnectionPorts {
   commandOf(request: Request): Command | undefined;
   /** Schedules {@link Connection.resume} and {@link Connection.flush} for the end of the event loop turn. */
   wake(connection: Connection): void;
-  /** Pauses the connection until the node has fewer operations in flight, then calls its `wake`. */
+  /** Calls {@link Connection.wake} on a paused connection once the node has fewer operations in flight. */
   hold(connection: Connection): void;
   onClose(connection: Connection): void;
 }
@@ -103,11 +103,11 @@ export class Connection implements Session, CallListener {
   readonly #running: Call[] = [];
   readonly #window = new ReadWindow(RUNNING_MAX);
   readonly #busyKeys = new Set<string>();
-  /** Number of running commands that operate on keys. Any other command always runs alone. */
+  /** Number of running calls that have `isOnKeys` set. A call without that flag always runs alone. */
   #runningOnKeys = 0;
   /** The next parsed request, which waits until the in-flight requests that it conflicts with have ended. */
   #next: { readonly command: Command; readonly call: Call } | undefined;
-  /** The call whose handler is executing now. If it ends synchronously, it can skip the `#running` queue. */
+  /** The call whose handler is executing now. A call that ends synchronously can skip `#running`. */
   #starting: Call | undefined;
   #access: Access | undefined;
   #isAwake = false;
@@ -230,7 +230,7 @@ export class Connection implements Session, CallListener {
       return false;
     }
     if (this.#isOutputBackedUp()) {
-      // Flush first: the client can only drain bytes that have reached the socket.
+      // The client cannot read replies that are still in `#writer`, so flush them before waiting for it.
       this.flush();
       if (this.#socket.writableLength > OUTPUT_BYTES_HIGH) return false;
     }
@@ -297,8 +297,8 @@ export class Connection implements Session, CallListener {
   #validate(command: Command | undefined, request: Request): Reply | undefined {
     const access = this.#access;
     if (access === undefined && !command?.spec.flags.includes("no_auth")) {
-      // Close after the first NOAUTH: unread replies to an unauthenticated client would fill this node's
-      // memory (CVE-2025-21605).
+      // Close the connection after this reply. If it stayed open, an unauthenticated client could fill this
+      // node's memory with NOAUTH replies that it never reads (CVE-2025-21605).
       this.#isEnding = true;
       return NO_AUTH;
     }
@@ -358,7 +358,7 @@ export class Connection implements Session, CallListener {
   #start(command: Command, call: Call): void {
     const isAlone = this.#running.length === 0;
     if (!call.isDone) {
-      // Set the database now, not at parse time: an earlier EXEC with a SELECT may have changed it since.
+      // Set the request's database only now: an earlier EXEC may have run a SELECT since it was parsed.
       call.request.database = this.database;
       this.#starting = call;
       runHandler(command.handler, call, this.#context);

@@ -66,7 +66,7 @@ export class Databases {
 
   /** Deletes the database's keys that existed when the call began. */
   async flush(database: number): Promise<void> {
-    // Database 0 has no key prefix to invalidate, so use a clear request, which skips the other databases.
+    // Other databases are flushed by invalidating their key prefix. Database 0 has none, so clear its slots.
     if (database === 0) return this.#scan.clear({ isEveryDatabase: false });
     this.check(database);
     const upTo = (version: number): Promise<Answer> =>
@@ -76,7 +76,7 @@ export class Databases {
     if (answer.kind === "failed") throw new CommandError(errorOf(answer, true).text);
   }
 
-  /** Keeps the keys of one database, and restores very long keys from their shortened, stored form. */
+  /** Drops the keys of other databases from `stored`, and expands shortened long keys to their full form. */
   async #qualified(database: number, stored: readonly string[]): Promise<readonly string[]> {
     // Filter by database here, because a node that runs an older release returns the keys of all databases.
     const keys = stored.filter((key) => databaseOf(key) === database);

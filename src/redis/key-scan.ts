@@ -1,13 +1,14 @@
 // Cluster-wide key iteration for SCAN, KEYS, RANDOMKEY, DBSIZE and FLUSHALL. The cursor is a single number
 // that is valid on any node.
 //
-// A cursor encodes a slot and the hash of the last key returned from it: lower slots are done, and so are the
-// slot's keys up to that one, in key order. A key that exists throughout the scan is therefore returned,
-// whichever node serves the next page and however membership changes. A key may be returned twice. A bounded
-// cache maps cursors to keys, so only a node that did not issue the cursor has to search for the hash.
+// A cursor encodes a slot and the hash of the last key returned. Slots and their keys are scanned in order,
+// so everything up to that key is done. A key that exists throughout the scan is therefore returned,
+// whichever node serves the next page and however membership changes. A key may be returned twice. Each node
+// caches the keys of its recent cursors. On a cache miss, it searches the slot for a key with that hash.
 //
-// If keys of a slot share a hash, the cursor refers to the first of them, so that no key is skipped. A page
-// never ends at a later one of those keys: the next page would restart at the first, and the scan would loop.
+// If several keys of a slot share a hash, the cursor refers to the first of them, so that no key is skipped.
+// A page must not end at any of the others: the next page would restart at the first, and the scan would
+// loop.
 
 import { batchesOf } from "../base/batch-by-destination.ts";
 import { type Hashes, slotOfKey } from "../base/hash.ts";
@@ -70,7 +71,8 @@ export class KeyScan {
     const slots = this.#scope();
     const keys: string[] = [];
     // A cursor holds the hash of the page's last key. If an earlier key has the same hash, read on until the
-    // cursor is unambiguous. The store limits hash collisions, so the loop ends.
+    // cursor is unambiguous. The store's index holds only a limited number of keys per hash, so the loop
+    // ends.
     while (position.slot < SLOT_COUNT && (keys.length < count || this.#isAmbiguous(position))) {
       const limit = Math.min(SCAN_KEYS_MAX, Math.max(10, count - keys.length));
       position = await this.#advance(position, { slots, limit, prefix }, keys);
@@ -144,7 +146,7 @@ export class KeyScan {
     const { after } = position;
     if (after === "") return cursor;
     const known = this.#positions.get(cursor);
-    // Two keys can hash to the same cursor. Keep the earlier one: the scan may repeat keys, but skips none.
+    // If two keys give the same cursor, remember the one that sorts first. Keys may repeat, but none is lost.
     if (known === undefined || after < known) {
       this.#positions.delete(cursor);
       this.#positions.set(cursor, after);
@@ -236,7 +238,7 @@ export class KeyScan {
     }
   }
 
-  /** Picks the slot's replica to query: preferably this node, and one in `avoided` only as a last resort. */
+  /** Picks a replica of the slot, preferably this node. Replicas in `avoided` are the last resort. */
   #replicaOf(slot: Slot, avoided: Set<MemberId>): MemberId {
     const { view } = this.#keyspace;
     const list = view.ring?.preferenceList(slot) ?? [];

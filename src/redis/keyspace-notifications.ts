@@ -29,7 +29,7 @@ export interface NotificationPorts {
   readonly pubSub: PubSub;
   /** Sends a poll for key changes to a node, which may be this one. Returns false if it cannot be sent. */
   send(member: MemberId, request: PollRequest): boolean;
-  /** Where the IDs of this node's change streams start. Must exceed all IDs used before the last restart. */
+  /** This node numbers its subscriptions to key changes from here. Must exceed all IDs before a restart. */
   readonly firstFeed: number;
 }
 
@@ -88,7 +88,7 @@ export class KeyspaceNotifications {
     if (asked?.member === member) asked.end(reply);
   }
 
-  /** Fails the pending requests for key changes that were sent to a node that has disconnected. */
+  /** Called when `member` disconnects. Fails the pending polls that this node sent to it. */
   linkDown(member: MemberId): void {
     for (const asked of [...this.#asked.values()]) if (asked.member === member) asked.end(undefined);
   }

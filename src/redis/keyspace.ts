@@ -89,7 +89,7 @@ const SWEEP_MS = 50;
 const RETRY_MS_MIN = 5;
 const RETRY_MS_MAX = 100;
 
-/** Maximum attempts while a node reports overload. The client then gets the error, after about 30 ms. */
+/** An operation is not retried on ERR_OVERLOADED after this many attempts, which take about 30 ms in all. */
 const OVERLOADED_ATTEMPTS_MAX = 3;
 
 /** The failure for an increment or collection edit of a key over 1,024 bytes (see `storedChangeOf`). */
@@ -119,7 +119,7 @@ export class CoreKeyspace implements Keyspace {
   #asked: Operation[] = [];
   readonly #backingOff = new Map<Operation, NodeJS.Timeout>();
   #arrived: Answer[] = [];
-  /** Writes that wait while this node tells the others that databases other than 0 are in use. */
+  /** Writes that wait for `#announce` to finish; `undefined` if no announcement is in flight. */
   #awaitingDatabases: Waiter[] | undefined;
   #opSeq = 0;
   #isFlushing = false;
@@ -158,7 +158,7 @@ export class CoreKeyspace implements Keyspace {
     else waiter.settle(failure);
   }
 
-  /** Reads an entry with its metadata. `key` must be in its stored form: already prefixed and shortened. */
+  /** Reads an entry with its metadata. `key` must include its database prefix, and be shortened if long. */
   getStored(key: string, waiter: Waiter): void {
     const { read } = this.#ports;
     this.#start({ kind: "get", id: 0, key, read, want: "value", notAfter: 0 }, waiter, undefined, true);
@@ -272,7 +272,10 @@ export class CoreKeyspace implements Keyspace {
     else this.#start({ kind: "countDatabase", id: 0, slots, database }, waiter, to);
   }
 
-  /** Invalidates the keys with this prefix, up to `version`. Pass 0 first to learn which version to pass. */
+  /**
+   * Invalidates the entries that have this key prefix and a version up to `version`. With `version` 0, only
+   * returns a version above every acknowledged write, to be passed in a second call.
+   */
   invalidate(prefix: string, version: number, waiter: Waiter): void {
     this.#start(
       { kind: "invalidateUpTo", id: 0, tags: [], prefixes: [prefix], version, notAfter: 0 },

@@ -8,7 +8,7 @@ export const GAP_CHANNEL = "__ringhold__:gap";
 
 const CHANNEL_PREFIXES = ["__keyspace@", "__keyevent@"];
 
-/** The flags of `notify-keyspace-events` in Redis' order: those that the flag `A` includes, then the rest. */
+/** The `notify-keyspace-events` flags that `A` stands for. Both lists are in Redis' order. */
 const CLASSES_OF_A = "g$lshzxetd";
 const OTHER_FLAGS = "nKEm";
 
@@ -19,7 +19,8 @@ export function isNotificationChannel(name: string): boolean {
 
 /**
  * Whether a PSUBSCRIBE pattern explicitly asks for keyspace notifications, as `__key*__:*` does. A catch-all
- * pattern such as `*` does not count. Otherwise it would make this node poll for every change in the cluster.
+ * pattern such as `*` does not count, so that it does not make this node poll for every change in the
+ * cluster.
  */
 export function isNotificationPattern(pattern: string): boolean {
   const start = globPrefix(pattern);

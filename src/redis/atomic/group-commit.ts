@@ -65,7 +65,7 @@ class GroupCommit {
     this.#jobs = jobs;
   }
 
-  /** Commits batches until the queue is empty. Then calls `done` synchronously, so that no job is missed. */
+  /** Commits batches until no job is left. Calls `done` in the same tick, before a new job can be queued. */
   async drain(done: () => void): Promise<void> {
     const { edits } = this.#jobs[0]!.atomic.context.services;
     while (this.#jobs.length > 0) {
@@ -113,7 +113,7 @@ class GroupCommit {
       endMs = Math.min(endMs, monotonicMs() + BATCH_MS_MAX);
       if (monotonicMs() > endMs) break;
     }
-    // If a read failed, fail all jobs of the batch now. Otherwise each would wait for the same failure.
+    // After a failed read, fail the whole batch now, so that its other jobs do not each repeat that read.
     if (view.failure !== undefined) this.#count = jobs.length;
     this.#written = [...view.writeSet.keys()];
     return results;

@@ -1,7 +1,8 @@
 // Key reservations: short locks on frequently written keys. An optimistic write fails if its key changes
-// between the read and the commit, so on such a key it might never succeed. After a conflict, the writer
+// between the read and the commit, so a write to a busy key might never succeed. After a conflict, the writer
 // therefore reserves its keys. The node that coordinates each key then delays other writes until the commit
-// arrives (`core/write/key-queues.ts`). Reserving is only an optimization, so a failure is ignored.
+// arrives (`core/write/key-queues.ts`). Reserving is only an optimization, so a failed reservation is
+// ignored.
 
 import { RESERVATION_MS_MAX } from "../../core/write/key-queues.ts";
 import { ask } from "../command-call.ts";
@@ -10,7 +11,10 @@ import type { Keyspace } from "../keyspace.ts";
 /** Maximum keys reserved for one commit. With more, the first reservation could expire before the commit. */
 const RESERVED_KEYS_MAX = 8;
 
-/** Reserves keys in sorted order, which avoids deadlock. Returns the keys that it reserved. */
+/**
+ * Reserves keys against other writers, in sorted order to avoid deadlock. Stops at the first failure or after
+ * `RESERVED_KEYS_MAX` keys, and returns the keys reserved so far.
+ */
 export async function reserve(keyspace: Keyspace, keys: readonly string[]): Promise<readonly string[]> {
   const reserved: string[] = [];
   for (const key of keys.toSorted().slice(0, RESERVED_KEYS_MAX)) {

@@ -3,8 +3,8 @@
 // read. Otherwise `group-commit.ts` runs the commands again.
 //
 // The commit covers the written keys and the keys under WATCH. Keys that were only read are checked just
-// before the commit, so that a popular key does not force transactions to run one at a time. A commit is
-// limited to one key if some node lacks transaction support, or if there are too many keys.
+// before the commit, not as part of it, so that transactions that read the same key can commit concurrently.
+// If some node lacks transaction support, or there are too many keys, only single-key writes can commit.
 //
 // A read-only transaction reads the versions of its keys a second time. If no version has changed, the values
 // are a consistent snapshot.
@@ -22,8 +22,8 @@ import { NO_BYTES } from "../protocol/values.ts";
 import { KeyView, type PendingWrite } from "./transaction-view.ts";
 
 /**
- * Retries after which a read-only transaction no longer checks that its keys are unchanged. It then returns
- * values that were read a few milliseconds apart, instead of retrying forever.
+ * A read-only transaction is retried if a key changes while the transaction runs. After this many retries, it
+ * accepts values that were read a few milliseconds apart, instead of retrying forever.
  */
 const READ_ROUNDS_MAX = 16;
 
@@ -33,8 +33,8 @@ export interface AtomicRun<T> {
   /** The version of each key at the time of WATCH; 0 for a key that was absent. */
   readonly watched: ReadonlyMap<string, number>;
   /**
-   * Keys that the transaction or script may write. This node locks them while it runs, so only writes that
-   * bypass this node's lock can conflict and cause a retry.
+   * Keys that the transaction or script may write. They are locked during the run, but the lock is local to
+   * this node and plain writes such as SET ignore it. Conflicts are therefore still possible.
    */
   readonly writes: readonly string[];
   /** Runs the commands on `view`. Called again for each retry, so it must have no other side effects. */
@@ -63,7 +63,8 @@ export async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<O
   const view = new KeyView({
     nowMs,
     valueBytesMax: services.valueBytesMax,
-    // Retries and keys under WATCH use quorum reads. Reading one stale replica would cause endless conflicts.
+    // A default read may keep returning a stale version, which would make every attempt conflict. So retries
+    // and keys under WATCH use quorum reads.
     fetch: (key, waiter) =>
       keyspace.get(key, "entry", waiter, round === 0 && !watched.has(key) ? undefined : "quorum"),
   });
@@ -95,8 +96,8 @@ export async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<O
     view.done();
     return { kind: "done", result };
   }
-  // The commit found a newer version of a key. Abort if this was a single-key commit of a key under WATCH.
-  // Otherwise retry, which checks the keys under WATCH again.
+  // A key has changed. In a single-key commit it must be the written key, so abort if that key is under
+  // WATCH. In all other cases retry: the next attempt checks the keys under WATCH again.
   if (committed === "changed")
     return !isMultiKey && [...writeSet.keys()].some((key) => watched.has(key))
       ? { kind: "changed" }

@@ -2,8 +2,8 @@
 // set. Time is frozen, so no key expires during the run. Other clients see the writes only after the commit
 // (`optimistic-commit.ts`).
 //
-// Bounds: the view caches `HELD_BYTES_MAX` of values read. A value beyond that is read again when needed, and
-// must still have the same version.
+// Bounds: the view caches up to `HELD_BYTES_MAX` of the values that it reads. A value that does not fit is
+// read again when needed, and must still have the same version.
 
 import type { Failure, GetReply } from "../../core/messages/replies.ts";
 import type { Want } from "../../core/messages/requests.ts";
@@ -35,7 +35,7 @@ export class KeyView implements Keyspace {
   readonly isPrivateView = true;
   readonly isSynchronous: boolean;
   readonly #ports: KeyViewPorts;
-  /** The entries that the transaction has read. `value` is `undefined` if it exceeded the memory limit. */
+  /** The entries read so far. `value` is `undefined` if caching it would have exceeded `heldBytesMax`. */
   readonly #read = new Map<string, Omit<GetReply, "value"> & { readonly value: Uint8Array | undefined }>();
   readonly #written = new Map<string, GetReply>();
   readonly #whenDone: (() => void)[] = [];

@@ -2,10 +2,10 @@
 //
 // Before a caching client reads a key, this node subscribes to the key's hash slot on every reachable replica
 // (slot-change-notifications.ts). At least one replica then reports any later write. Notifications are
-// numbered, and a heartbeat detects missing numbers. If one is missing, a node goes silent, or the cluster
-// changes, then all cached keys are invalidated (`onLost`) and the subscriptions are created again.
+// numbered, and a heartbeat detects gaps. All cached keys are invalidated (`onLost`), and the subscriptions
+// are created again, after a gap, after a replica goes silent, or after the cluster changes.
 //
-// Bounds: 2 KiB of state per node. Subscription requests time out after `ANSWER_MS_MAX`.
+// Bounds: 2 KiB of state for each member. Subscription requests time out after `ANSWER_MS_MAX`.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { SlotSet } from "../../base/slot-set.ts";
@@ -17,15 +17,21 @@ import { clearInterval, setInterval } from "../../io/real-timers.ts";
 const HEARTBEAT_MS = 250;
 /** A member that is silent for this long may have stopped reporting changes. */
 const SILENCE_MS_MAX = 1_000;
-/** Timeout for subscribing to a hash slot. On timeout the client gets its value, then an invalidation. */
+/**
+ * How long a client's read waits for this node to subscribe to the key's slot. On timeout the read runs
+ * anyway, and an invalidation follows the reply, so that the client does not keep the value.
+ */
 const ANSWER_MS_MAX = 300;
 
 export interface SlotWatchPorts {
   readonly view: ClusterView;
-  /** Sends to a member or to this node. Returns false if the member has no link or runs an older version. */
+  /** Sends to a member, which may be this node. Returns false if it is disconnected or lacks this feature. */
   send(member: MemberId, message: Watch): boolean;
   nowMs(): number;
-  /** The initial epoch of the subscriptions. It rises with each reset and restart, to expose old messages. */
+  /**
+   * The first round number; must exceed those used before a restart. Each reset of the subscriptions starts a
+   * new round, and messages from other rounds are ignored.
+   */
   readonly firstRound: number;
   onChanged(items: readonly ChangedKey[]): void;
   /** Called when changes may have been missed: all earlier reads must be invalidated. */

@@ -1,12 +1,12 @@
 // The tracking table for client-side caching: which client has read which version of each key. When a key
-// changes, its readers are invalidated and removed until they read it again.
+// changes, each of its readers gets one invalidation, and is then not tracked until it reads the key again.
 //
 // Invariants:
-// 1. A reader is notified of every version newer than the one it read, and of no version that its read
-//    already included. Replicas report changes late and independently.
-// 2. An in-flight read has an unknown version. Changes that arrive meanwhile are compared when it ends.
-// 3. The table holds at most `READS_MAX` reads and `KEY_UNITS_MAX` of keys. Beyond that, the oldest key is
-//    invalidated as if it had changed.
+// 1. A reader is notified only of versions newer than the one it read. The comparison is needed because each
+//    replica reports a change separately, possibly after the client has read the new version.
+// 2. A change that arrives during a read is remembered, and compared with the version that the read returns.
+// 3. The table holds at most `READS_MAX` reads, and keys of total length `KEY_UNITS_MAX`. Beyond either
+//    limit, the oldest key is invalidated as if it had changed.
 
 /** Limit on the (client, key) pairs in the tracking table, over all clients. */
 export const READS_MAX = 250_000;
@@ -15,7 +15,7 @@ const KEY_UNITS_MAX = 16 * 1024 * 1024;
 
 /** The tracking state of one key for one client. Only `ReadTable` changes these fields. */
 export interface Read {
-  /** The key's version that the client read. With overlapping reads, the lowest version returned so far. */
+  /** The key's version that the client read. If its reads overlap, the lowest of their versions. */
   version: number;
   inFlight: number;
   /** The key's newest version that a change notification reported while the client's reads were in flight. */

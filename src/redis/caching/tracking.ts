@@ -1,11 +1,11 @@
-// Client-side caching (CLIENT TRACKING): sends invalidation messages when a cached key changes, through any
-// client on any node. `slot-subscriptions.ts` receives the changes, `tracking-table.ts` records which client
-// read which key, and this file notifies the clients.
+// Client-side caching (CLIENT TRACKING): sends invalidation messages when any client, on any node, changes a
+// cached key. `slot-subscriptions.ts` receives the changes, `tracking-table.ts` records which client read
+// which key, and this file notifies the clients.
 //
-// Guarantee: a client never keeps a stale value indefinitely. An invalidation always follows the reply that
-// the client may have cached. A read whose changes cannot be watched is invalidated immediately. If changes
-// may have been missed, the client is told to flush its cache (`null` in place of keys). Spurious
-// invalidations are possible.
+// Guarantee: a client never keeps a stale value indefinitely. An invalidation never overtakes the reply that
+// it invalidates. If this node cannot subscribe to a key's changes, it invalidates the key right after the
+// read. If changes may have been missed, the client is told to flush its cache (`null` in place of keys).
+// Spurious invalidations are possible.
 //
 // A client tracks either the keys it has read, or (BCAST) every key that begins with one of its prefixes. As
 // in Redis, BCAST covers all databases: the tracking connection is often not the one that reads.
@@ -49,7 +49,7 @@ export interface TrackerPorts {
 
 /** Keeps the tracking connections and sends them invalidation messages. */
 export class Tracker {
-  /** This node's subscriptions to key changes. The Redis server forwards notifications to this object. */
+  /** This node's subscriptions to key changes. Public, so that `redis-server.ts` can pass it messages. */
   readonly watch: SlotWatch;
   readonly #ports: TrackerPorts;
   readonly #sessions = new Map<number, Session>();
@@ -62,7 +62,7 @@ export class Tracker {
   #isFlushDue = false;
   #broadcastTimer: NodeJS.Timeout | undefined;
 
-  /** @param watchWith Creates the source of change notifications. */
+  /** @param watchWith Creates the `SlotWatch`, which must report key changes to `listener`. */
   constructor(
     ports: TrackerPorts,
     watchWith: (listener: { onChanged(items: readonly ChangedKey[]): void; onLost(): void }) => SlotWatch,
@@ -117,7 +117,7 @@ export class Tracker {
       : this.#ports.keyspace;
   }
 
-  /** Runs a read for a client that caches the result, and records it so that later changes invalidate it. */
+  /** Runs a client's read and records the key, so that the client gets an invalidation when it changes. */
   read(session: Session, qualified: string, read: (ended: (version: number) => void) => void): void {
     const key = storedKeyOf(qualified);
     const slot = slotOfKey(key);
@@ -129,7 +129,7 @@ export class Tracker {
     else void this.watch.watch(slot).then(begin);
   }
 
-  /** Records a write of a NOLOOP connection, so that the connection is not notified of it. */
+  /** Records which NOLOOP connection made a write, so that it gets no invalidation for its own write. */
   noteOwnWrite(session: Session, opSeq: number): void {
     this.#ownWrites.set(opSeq, session.id);
     if (this.#ownWrites.size > OWN_WRITES_MAX) this.#ownWrites.delete(this.#ownWrites.keys().next().value!);
@@ -146,7 +146,7 @@ export class Tracker {
   #broadcast(key: string, except: number | undefined): void {
     const parsed = parseStoredKey(key);
     const text = byteText(parsed.key);
-    // A very long key is reported by its beginning only. Assume a match if the prefix extends beyond that.
+    // Only the start of a very long key is known here. If `prefix` begins with that start, assume a match.
     const matches = (prefix: string): boolean =>
       text.startsWith(prefix) || (parsed.isShortened && prefix.startsWith(text));
     for (const session of this.#broadcasts) {
@@ -168,7 +168,7 @@ export class Tracker {
     for (const [id, keys] of stale) {
       const session = this.#sessions.get(id);
       if (session === undefined) continue;
-      // Very long keys are reported in shortened form and cannot be named. Flush the client's whole cache.
+      // An invalidation must name the full key. If only a shortened form is known, flush the client's cache.
       if ([...keys].some(isShortenedKey)) {
         this.#push(session, null);
         continue;
@@ -214,7 +214,7 @@ export class Tracker {
     }, BROADCAST_RETRY_MS);
   }
 
-  /** Sends an invalidation after all pending replies, so that a stale reply cannot arrive after it. */
+  /** Sends an invalidation after all pending replies. If it overtook one, the client could cache old data. */
   #push(session: Session, keys: readonly Uint8Array[] | null): void {
     session.afterRunning(() => {
       const { tracking } = session;

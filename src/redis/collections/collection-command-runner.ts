@@ -2,8 +2,8 @@
 // and writes back those that the command changed. A command runs in one of three ways:
 // 1. A read-only command on one key is a plain read.
 // 2. A simple change, such as HSET, is sent in one request to the node that coordinates the key's writes.
-// 3. Any other command runs as a transaction, as it would in MULTI or a script. So does any change to a key
-//    over 1,024 bytes.
+// 3. Any other command runs as a transaction, as if inside MULTI. A change to a key that is longer than 1,024
+//    bytes always runs this way.
 
 import { Collection } from "../../core/collections/collection.ts";
 import { applyEdit, excessOf } from "../../core/collections/collection-edits.ts";
@@ -140,7 +140,7 @@ export function reading(
   return { run: (call, keys) => read(keys.open(1, kind), call) };
 }
 
-/** Builds a command, such as HDEL, that can always be sent as a single write request on one key. */
+/** Builds a command, such as HDEL, whose every form can be expressed as one write request on one key. */
 export function editing(kind: CollectionKind, native: (call: Call) => NativeEdit): CollectionCommand {
   const run = (call: Call, keys: CommandKeys): Reply => {
     const { edit, reply } = native(call);

@@ -20,8 +20,8 @@ export const COLLECTION_HANDLERS: Readonly<Record<string, Handler>> = Object.fro
 function handlerOf(command: CollectionCommand): Handler {
   const onKeyspace = keyHandlerOf(command);
   const write = async (call: Call, context: Context): Promise<Reply> => {
-    // A key over 1,024 bytes needs a transaction. Its full text is stored in the value's metadata, which the
-    // single-request path would not write.
+    // A key over 1,024 bytes needs a transaction. Such a key is stored shortened, with the full key in the
+    // entry's metadata, and a `native` edit (a single write request) would not write that metadata.
     const native = call.spec.hasOneKey && isLongKey(call.key(1)) ? undefined : command.native?.(call);
     if (native !== undefined) {
       const key = call.key(1);
@@ -38,8 +38,8 @@ function handlerOf(command: CollectionCommand): Handler {
 }
 
 /**
- * Whether a rejected collection write should be retried as a transaction. That helps if a number was too
- * large for the single-request path, or if some node runs a release without that path.
+ * Whether a `NativeEdit` that failed should be retried as a transaction. That helps if a number was too large
+ * for such an edit, or if some node runs a release that does not support such edits.
  */
 function needsTransaction({ code, applied }: Failure): boolean {
   return code === "ERR_NOT_A_NUMBER" || (code === "ERR_UNSUPPORTED" && applied === "no");
@@ -52,7 +52,7 @@ function writeError(failure: Failure): ErrorReply {
 async function runAsTransaction(handler: Handler, call: Call, context: Context): Promise<Reply> {
   const { keyspace, spec, request } = call;
   const keys = keyIndexes(spec, request).map((index) => call.key(index));
-  // A command such as SUNIONSTORE writes only its first key.
+  // Commands named *STORE, such as SUNIONSTORE, write only their first key and read the others.
   const writes = !isWrite(spec) ? [] : spec.name.endsWith("store") ? keys.slice(0, 1) : keys;
   const outcome = await runAtomically({
     ...{ keyspace, context, watched: new Map(), writes },

@@ -1,5 +1,6 @@
-// The hash commands. Each field's value is stored with its format, such as text or number. An SDK client
-// therefore reads text from a Redis client as a string, and a Redis client reads an SDK number as digits.
+// The hash commands. Each field's value is stored with its format, such as text or number. Text that a Redis
+// client wrote is a string to an SDK client, and a number that an SDK client wrote is digits to a Redis
+// client.
 
 import { asciiBytes } from "../../base/ascii.ts";
 import { type Collection, textOf } from "../../core/collections/collection.ts";

@@ -30,7 +30,7 @@ interface Scored {
 interface Options {
   aggregate: Aggregate;
   withScores: boolean;
-  /** The count at which SINTERCARD and ZINTERCARD stop; 0 for none. */
+  /** The LIMIT option: SINTERCARD and ZINTERCARD stop counting at this number. 0 means no limit. */
   limit: number;
 }
 

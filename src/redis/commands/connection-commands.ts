@@ -216,9 +216,9 @@ const ping: Handler = (call, { session }) => {
 };
 
 /**
- * SELECT. The connection remembers even an index that is refused, and then refuses key commands. Otherwise a
- * client that ignores the error would stay on database 0, where its FLUSHDB would delete every other client's
- * keys.
+ * SELECT. If the index is refused, the connection still switches to it, and its key commands then fail.
+ * Staying on database 0 would be dangerous: a client that ignores the error could send FLUSHDB, and delete
+ * the keys that other clients keep there.
  */
 const select: Handler = (call, { session, services }) => {
   const index = call.integer(1);

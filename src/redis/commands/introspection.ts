@@ -77,7 +77,10 @@ function infoOf(command: CommandSpec): Reply {
   return [name, arity, words(flags), firstKey, lastKey, keyStep, ...sets];
 }
 
-/** Builds a key specification for COMMAND INFO: for all keys, or for key `index` if their flags differ. */
+/**
+ * Builds a key specification for COMMAND INFO. It covers all of the command's keys, unless `keyAccess` has
+ * one entry per key. In that case it covers the key of entry `index`.
+ */
 function keySpec(spec: CommandSpec, access: string, index: number): Reply {
   const { firstKey, lastKey, keyStep, keyAccess } = spec;
   const isLast = index === keyAccess.length - 1;

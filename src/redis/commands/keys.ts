@@ -54,7 +54,10 @@ function allowsExpiry({ nx, xx, gt, lt }: ExpireFlags, stored: StoredEntry, expi
   return !(gt && expiresAt <= current) && !(lt && expiresAt >= current);
 }
 
-/** Longest TTL that EXPIRE sends as a duration. A longer one could overflow, so it is sent as a time. */
+/**
+ * Longest TTL that EXPIRE sends as a `touch` write. A longer TTL could overflow, so EXPIRE then rewrites the
+ * entry with an absolute expiry time.
+ */
 const TOUCH_MS_MAX = 2 ** 48;
 
 function expire(unit: ExpiryUnit, name: string): KeyHandler {
@@ -105,7 +108,10 @@ const type: KeyHandler = (call) => {
   return undefined;
 };
 
-/** Finds a key's Redis type. Fetches the value only if it is stored as msgpack, which several types use. */
+/**
+ * Finds a key's Redis type from its storage format. Several types share the msgpack format, so in that case
+ * the value is fetched too.
+ */
 export function readType(keyspace: Keyspace, key: string, done: (name: string | Failure) => void): void {
   const settle = (answer: Answer): void =>
     done(answer.kind === "got" ? typeName(answer) : (answer as Failure));

@@ -1,9 +1,10 @@
 // Read-modify-write by compare-and-set, for commands with no built-in cache operation (APPEND, SETRANGE,
-// GETEX, ...). It reads the entry, computes the new value, writes it if the version is unchanged, and retries
-// on conflict. This node runs such edits one at a time per key, so they never conflict with each other.
+// GETEX, ...). An edit reads the entry, computes the new value, writes it if the version is unchanged, and
+// retries on conflict. This node runs its edits one at a time per key, so they never conflict with each
+// other.
 //
-// The alternative was to build each command into the node's state machine. That would save one read per
-// command, but make the state machine larger. Here, resending a write is also safe: its value is fixed.
+// Building each command into the node's state machine would save one read, but make the state machine larger.
+// A compare-and-set is also safe to resend, because it carries the final value rather than an operation.
 
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Change, Entry } from "../../core/messages/values.ts";
@@ -93,10 +94,10 @@ interface EditPlan {
 class EditTask {
   readonly #call: Call;
   readonly #plan: EditPlan;
-  /** The per-key lock; `undefined` in a transaction's private view, where no write can conflict. */
+  /** Runs this node's edits of a key one at a time. `undefined` inside a transaction, which needs no lock. */
   readonly #queue: EditQueue | undefined;
   #rounds = 0;
-  /** Holds the key while this edit has it reserved (locked against other writers); otherwise empty. */
+  /** `[key]` while this edit has reserved its key, which delays other writers; otherwise `[]`. */
   #reserved: readonly string[] = [];
 
   constructor(call: Call, { services }: EditContext, plan: EditPlan) {
@@ -115,7 +116,7 @@ class EditTask {
       if (answer.kind === "failed") this.#end(errorOf(answer, true));
       else if (answer.kind === "got") this.#modify(answer);
     };
-    // Retries use a quorum read. Reading one stale replica again would make every compare-and-set fail.
+    // Retries use a quorum read: a default read may keep returning a stale version, which never matches.
     this.#call.keyspace.get(this.#plan.key, "entry", { settle }, this.#rounds === 0 ? undefined : "quorum");
   }
 

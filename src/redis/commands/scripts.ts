@@ -14,7 +14,7 @@ import type { Script } from "../scripts/script-cache.ts";
 import { errorLine } from "../scripts/status-and-error-replies.ts";
 import { parseReceiversKey, type ScriptRun } from "../scripts/worker-messages.ts";
 
-/** Maximum reruns of a script. A script is rerun whenever it reads a key that is not declared in KEYS. */
+/** Maximum runs of a script. A script that needs a key not in KEYS is run again once that key is fetched. */
 const DISCOVERIES_MAX = 100;
 /** Limit on the total size of the values that one script reads. */
 const ENTRIES_BYTES_MAX = 32 * 1024 * 1024;
@@ -64,7 +64,7 @@ function keyCountOf(call: Call): number {
   return Number(count);
 }
 
-/** Redis' flags, and `allow-key-locking`, which Upstash's libraries set. Only `no-writes` has an effect. */
+/** Accepted shebang flags: Redis' own, and Upstash's `allow-key-locking`. Only `no-writes` has an effect. */
 const FLAGS = new Set([
   "no-writes",
   "allow-oom",

@@ -87,7 +87,7 @@ function keyspaceSection(services: Services): Section {
   );
 }
 
-/** The INFO sections for non-admin users: what clients need to connect, and no cluster or client details. */
+/** The parts of INFO that non-admin users see: only what client libraries need in order to connect. */
 const PUBLIC_SECTIONS = new Set(["persistence", "replication", "cluster"]);
 const PUBLIC_FIELDS = new Set(["redis_version", "redis_mode", "tcp_port"]);
 

@@ -124,7 +124,7 @@ const getset: KeyHandler = (call, context) => {
   }));
 };
 
-/** GETDEL. Writes a delete even for an absent key, so that a cache load in progress cannot fill it later. */
+/** GETDEL. Deletes even an absent key, so that an SDK client that is loading it cannot store an old value. */
 const getdel: KeyHandler = (call, context) =>
   edit(call, context, call.key(1), (stored) => ({
     reply: stored?.value ?? null,
@@ -279,7 +279,7 @@ const getrange: KeyHandler = (call) => {
   return call.get(call.key(1), "value", (reply) => {
     const value = stringOf(reply) ?? NO_BYTES;
     const from = Math.max(0, start < 0 ? value.length + start : start);
-    // An end before the start of the string selects its first byte, as in Redis.
+    // As in Redis, a negative `end` that points before the first byte is treated as 0.
     const to = Math.min(value.length - 1, Math.max(0, end < 0 ? value.length + end : end));
     const isBackwards = start < 0 && end < 0 && start > end;
     return isBackwards || from > to ? NO_BYTES : value.subarray(from, to + 1);

@@ -2,9 +2,9 @@
 // - A transaction is atomic (`atomic/optimistic-commit.ts`). WATCH gives Redis' optimistic locking, across
 //   the cluster. Side effects (PUBLISH, ...) run once, after the commit, because an attempt may be retried or
 //   abandoned.
-// - A transaction that writes more keys than the core can commit together, or flushes all keys, is not
-//   atomic. Its commands run in order with no other command of the connection in between, and other clients
-//   may see partial results. If it watches keys, it is refused.
+// - A transaction is not atomic if it flushes a database, or has more keys than the cluster can commit
+//   together. Its commands then run in order with no other command of the connection in between, and other
+//   clients may see partial results. Such a transaction is refused if the connection uses WATCH.
 // - In cluster mode, keys in different slots are refused, as in Redis Cluster. Standalone mode accepts them,
 //   because tools written for a single server send such transactions to save round trips.
 
@@ -102,7 +102,7 @@ function assignDatabases(queue: readonly Queued[], first: number): void {
 /** Multi-key commands that must change all their keys or none. */
 export const ATOMIC_COMMANDS: readonly string[] = ["move", "msetnx", "rename", "renamenx"];
 
-/** Wraps a handler in a transaction, if the cluster can commit its keys atomically. */
+/** Wraps a handler in a transaction. If the cluster cannot commit that many keys, runs it without one. */
 export function inTransaction(handler: Handler): Handler {
   return async (call, context) => {
     const { keyspace, spec, request } = call;
@@ -188,7 +188,7 @@ function slotCount({ queue, watched }: Transaction): number {
   return new Set(keys.map(slotOfKey)).size;
 }
 
-/** Runs the commands on keys atomically. After the commit, runs the other commands, such as PUBLISH. */
+/** Runs the queued key commands as one atomic commit, and then the remaining commands, such as PUBLISH. */
 async function runAtomic(transaction: Transaction, writes: readonly string[]): Promise<Reply> {
   const { keyspace, context, watched } = transaction;
   const outcome = await runAtomically({

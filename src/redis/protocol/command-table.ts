@@ -13,7 +13,10 @@ export interface CommandSpec {
   /** The exact number of arguments, including the name; if negative, the minimum. */
   readonly arity: number;
   readonly flags: readonly string[];
-  /** Key positions as in COMMAND INFO: the name is argument 0, -1 the last argument; all 0 without keys. */
+  /**
+   * Argument indexes of the keys, as in COMMAND INFO. The command name has index 0, and -1 means the last
+   * argument. All three fields are 0 for a command without keys at fixed positions.
+   */
   readonly firstKey: number;
   readonly lastKey: number;
   readonly keyStep: number;

@@ -18,7 +18,7 @@ export function deadlineOf(text: string, unit: ExpiryUnit, nowMs: number, comman
   return instant(value, unit, nowMs, command);
 }
 
-/** Parses the expiry of EXPIRE into Unix milliseconds. Zero and negative values mean a time in the past. */
+/** Parses the argument of EXPIRE or its variants into Unix milliseconds. Accepts 0 and negative numbers. */
 export function instantOf(text: string, unit: ExpiryUnit, nowMs: number, command: string): number {
   return instant(requireInt64(text), unit, nowMs, command);
 }

@@ -1,7 +1,7 @@
 // Redis' glob patterns: `*`, `?`, `[a-c]`, `[^a]`, `\x`. Matching backtracks only to the last star, so it
-// costs at most pattern length times text length. (Redis' recursive matcher blew up twice on patterns with
-// many stars: CVE-2022-36021, CVE-2024-31228.) Class membership is memoized per character, because rescanning
-// a class of thousands of characters would stall a node for seconds.
+// costs at most pattern length times text length. (Redis' recursive matcher allowed denial of service through
+// crafted patterns: CVE-2022-36021, CVE-2024-31228.) Class membership is memoized per character, because
+// rescanning a class of thousands of characters would stall a node for seconds.
 
 import { CommandError } from "./errors.ts";
 
@@ -87,7 +87,7 @@ function tokensOf(pattern: string): readonly Token[] {
 }
 
 class CharacterClass {
-  /** Index of the class's closing bracket in the pattern, or the pattern's length if it is missing. */
+  /** Index of the class's closing bracket in the pattern; the pattern's length if the bracket is missing. */
   readonly end: number;
   readonly #isNegated: boolean;
   /** The class's ranges as a flat list: first character, last character, first, last, ... */

@@ -1,5 +1,5 @@
-// A size-limited array reply. It is refused as soon as an element exceeds the limit, before the whole reply
-// is in memory or serialized.
+// A size-limited array reply. It is refused as soon as the total size of its elements exceeds the limit,
+// before the whole reply is in memory or serialized.
 
 import { CommandError } from "./errors.ts";
 import { bytesOf, REPLY_BYTES_MAX, type Reply } from "./reply.ts";

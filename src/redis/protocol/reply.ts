@@ -1,7 +1,7 @@
 // Reply values and their serialization as RESP2 or RESP3. A reply is independent of the protocol version. The
 // writer gets the version with each reply, because HELLO may change it between two pipelined replies.
 
-/** A RESP simple string, such as OK. The text must not contain CR or LF; scripts use `statusLine`. */
+/** A RESP simple string, such as OK. The text must not contain CR or LF; `statusLine` replaces them. */
 export class Simple {
   readonly text: string;
   constructor(text: string) {

@@ -3,9 +3,9 @@
 // them.
 //
 // Invariants:
-// 1. Any split of the same bytes gives the same requests, then the same error.
-// 2. An announced length allocates nothing. Memory grows only with the bytes received, up to
-//    `requestBytesMax` per request. The caller bounds the complete requests that it has not taken yet.
+// 1. The requests and errors do not depend on how the input is split into chunks.
+// 2. A length header allocates nothing. Memory grows only with the bytes received, up to `requestBytesMax`
+//    per request. The caller must stop pushing input while too many bytes are unparsed (`pendingBytes`).
 // 3. A byte is copied at most twice (fragments accumulate in a buffer that doubles) and examined once: the
 //    parsed part of an incomplete request is not parsed again.
 // 4. An error is final: every further call returns it.
@@ -20,8 +20,8 @@ export interface RequestLimits {
   readonly argumentBytesMax: number;
   readonly requestBytesMax: number;
   /**
-   * The largest argument that the parser will skip over. An oversized request within this limit is discarded,
-   * and the connection stays open. With the default, 0, every oversized request is a protocol error.
+   * If a request is too large but no argument exceeds this size, the parser discards the request and the
+   * connection stays open. With the default, 0, every oversized request is a protocol error.
    */
   readonly skippedBytesMax?: number;
 }
