@@ -1,9 +1,9 @@
-// Cluster-wide PUBSUB queries (scatter-gather). A client that sees a standalone Redis server expects PUBSUB
-// to cover all subscribers: socket.io, for example, waits for as many answers as NUMSUB reports. So this node
-// queries the other nodes and adds up their answers.
+// Cluster-wide PUBSUB queries (scatter-gather). Outside cluster mode, a client takes the whole cluster for
+// one Redis server, and expects PUBSUB to cover all subscribers. For example, socket.io waits for a response
+// from each subscriber that NUMSUB counts. So this node queries the other nodes and adds up their counts.
 //
-// A node that does not answer within `ANSWER_MS_MAX`, or runs an earlier version, is treated as having no
-// subscribers.
+// A node counts as having no subscribers if it does not answer within `ANSWER_MS_MAX`, or if its release is
+// too old to support the query.
 
 import type { MemberId } from "../base/ids.ts";
 import type { ListenedTo, Listeners, Listening, ShardListeners } from "../core/messages/redis-server.ts";
@@ -27,7 +27,7 @@ export interface ListenerPorts {
 type Question = Listeners | ShardListeners;
 type Query = Pick<Question, "kind" | "of" | "names">;
 
-/** Collects channel and subscriber counts from all nodes, and answers the same queries from them. */
+/** Collects channel and subscriber counts from all nodes, and answers other nodes' queries for them. */
 export class PubSubQueries {
   readonly #ports: ListenerPorts;
   /** Pending queries by ID. Each times out after `ANSWER_MS_MAX`. */
@@ -61,7 +61,7 @@ export class PubSubQueries {
     else this.#ports.tell(member, this.#answerTo(message));
   }
 
-  /** Sums the subscriber counts of all nodes. @throws {CommandError} if a node's answer was truncated */
+  /** Sums all nodes' subscriber counts. @throws {CommandError} if a node has too many channels to list */
   async #queryAll(query: Query): Promise<ReadonlyMap<string, number>> {
     if (query.names.length > LISTENED_MAX)
       throw new CommandError(

@@ -44,15 +44,16 @@ export class PubSub {
   /** The compiled matcher of each pattern. */
   readonly #globs = new Map<string, Glob>();
   readonly #shardChannels = new Map<string, Set<Session>>();
-  /** The subscribed channels and patterns that ask for keyspace notifications. */
+  /** The subscribed channels that carry keyspace notifications. */
   readonly #notifiedChannels = new Set<string>();
+  /** The subscribed patterns that ask for keyspace notifications. */
   readonly #notifiedPatterns = new Set<string>();
   readonly #broadcast: (message: Publish | ShardPublish) => void;
   readonly #sdk: Subscribers | undefined;
 
   /**
    * @param broadcast Sends a message to all other nodes and to this node's SDK clients, best effort.
-   * @param sdk The subscriptions of this node's SDK clients, which the counts include.
+   * @param sdk The subscriptions of this node's SDK clients. PUBLISH and PUBSUB count them too.
    */
   constructor(broadcast: (message: Publish | ShardPublish) => void, sdk?: Subscribers) {
     this.#broadcast = broadcast;
@@ -98,7 +99,7 @@ export class PubSub {
     return isComplete;
   }
 
-  /** Delivers a message to this node's Redis clients, and returns their number. */
+  /** Delivers a message to this node's subscribed Redis clients. Returns the number of deliveries. */
   deliver(channel: Uint8Array, payload: Uint8Array): number {
     const name = channelText(channel);
     let receivers = 0;

@@ -1,5 +1,5 @@
 // The Redis (RESP) server of a node. It accepts connections and passes their commands to the node's state
-// machine, the core (keyspace.ts). It stores no data itself.
+// machine (the core), through keyspace.ts. The server stores no data itself.
 //
 // Work is batched per event loop turn: the requests of all connections go to the core in one step, and each
 // connection's replies leave in one write. While the core is saturated, requests wait in their sockets,
@@ -66,12 +66,13 @@ import type { ConnectionGate, Credentials, Logger, RequestMetrics } from "./serv
  * million keys blocked a node for 2 s, and one of 250,000 keys for 0.3 s.
  */
 const ARGUMENTS_MAX = 256 * 1024;
-/** Timeouts for the TLS handshake and for authentication after it. A late connection is closed. */
+/** Timeout for the TLS handshake of a new connection. */
 const TLS_MS_MAX = 2_000;
+/** A connection that does not authenticate in this time, counted after any TLS handshake, is closed. */
 const AUTH_MS_MAX = 2_500;
-/** Time for a rejected client to read its error. */
+/** How long a refused connection stays open, so that the client can read the error reply. */
 const REJECTED_MS_MAX = 1_000;
-/** Maximum rounds of running key operations and resuming connections within one event loop turn. */
+/** Maximum rounds per event loop turn. Each runs queued key operations, then connections' next requests. */
 const ROUNDS_MAX = 64;
 /** Time budget per event loop turn. Remaining work yields to other I/O. */
 const TURN_MS_MAX = 5;
@@ -185,7 +186,7 @@ export class RedisServerHandle {
         argumentsMax: ARGUMENTS_MAX,
         argumentBytesMax: valueBytesMax,
         requestBytesMax: 2 * valueBytesMax + 1024 * 1024,
-        // Arguments up to Redis' own 512 MiB limit get an error reply instead of closing the connection.
+        // An argument that is too large is skipped with an error reply. Above 512 MiB, the connection closes.
         skippedBytesMax: 512 * 1024 * 1024,
       },
       commandOf: commandOf(commandTable()),
@@ -329,9 +330,9 @@ export class RedisServerHandle {
   }
 
   /**
-   * Does one event loop turn's work: runs queued key operations and resumes connections in a loop, then
-   * writes the replies. Work beyond `ROUNDS_MAX` or `TURN_MS_MAX` waits for the next turn, so that other I/O
-   * is served.
+   * Does one event loop turn's work in rounds. A round runs the queued key operations, and then lets the
+   * woken connections process their next requests. The replies are written after the last round. Work beyond
+   * `ROUNDS_MAX` or `TURN_MS_MAX` waits for the next turn, so that other I/O is served.
    */
   #turn(): void {
     this.#isTurnDue = false;

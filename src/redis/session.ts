@@ -34,7 +34,7 @@ export interface Session {
   readonly address: string;
   readonly localAddress: string;
   readonly sinceMs: number;
-  /** Time and name of the last request. */
+  /** When the last request ran. */
   lastMs: number;
   lastCommand: string;
   protocol: Protocol;

@@ -3,7 +3,7 @@
 import { readNow } from "../io/clock.ts";
 import { clearTimeout, setTimeout, sleep } from "../io/real-timers.ts";
 
-/** Interval at which `until` checks its condition. Only shutdown uses it, so the cost is negligible. */
+/** How often `until` checks its condition. Only shutdown calls `until`, so the cost is negligible. */
 const POLL_MS = 5;
 
 /** Returns a promise with its `resolve` and `reject` functions, like `Promise.withResolvers`. */

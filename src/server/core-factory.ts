@@ -22,7 +22,7 @@ import type { Snapshots } from "./snapshots.ts";
 export interface NodeMachine extends Machine<Input, Effect> {
   readonly genesisId: string;
   readonly isReady: boolean;
-  /** The current members and ring. This is a live object, which changes as the core processes inputs. */
+  /** The current members and ring. This object changes in place as the state machine processes inputs. */
   readonly view: ClusterView;
   status(now: Now): NodeStatus;
   /** Returns the time in Unix ms, corrected for this node's clock skew against the other nodes. */

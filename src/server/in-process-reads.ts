@@ -26,7 +26,10 @@ export class InProcessReads {
     this.#metrics = metrics;
   }
 
-  /** Reads a key from this node's store. Returns `undefined` if the client must send a normal request. */
+  /**
+   * Reads a key from this node's store. Returns `undefined` if the client must send a request instead, for
+   * example because other replicas must be asked, or this event loop turn's time budget is spent.
+   */
   read(key: string, want: Want): GetReply | undefined {
     const now = this.#driver.look();
     if (now === undefined) return undefined;

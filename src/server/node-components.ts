@@ -37,7 +37,7 @@ import { SlotWatchers } from "./slot-change-notifications.ts";
 import type { Snapshots } from "./snapshots.ts";
 import { Driver } from "./state-machine-driver.ts";
 
-/** How often the `/safez` endpoint checks for the other nodes' answers to "is it safe to stop a node?". */
+/** How often a `/safez` request checks whether the other nodes have said if a node can stop safely. */
 const SAFETY_POLL_MS = 5;
 
 /** The settings and resources of a node whose ports are already bound. */
@@ -49,7 +49,7 @@ export interface ShellSetup extends CoreSetup, LinkEndpointSetup {
   readonly redis: ListeningRedisServer | undefined;
 }
 
-/** Callbacks from the running node to its lifecycle (node.ts). */
+/** Callbacks from the node's components to node.ts, which starts and stops the node. */
 export interface ShellListener {
   /** Called when the node's status may have changed, and at least every 100 ms. */
   onChange(): void;
@@ -150,7 +150,7 @@ export class NodeComponents {
   }
 
   /**
-   * Tells the core to begin a graceful shutdown. {@link NodeComponents.mayExit} says when that is complete.
+   * Makes the state machine begin a graceful shutdown. {@link NodeComponents.mayExit} says when it is done.
    */
   prepareStop(): void {
     this.#driver.feed({ kind: "stop" });
@@ -187,7 +187,7 @@ export class NodeComponents {
     return this.#core.isReady;
   }
 
-  /** The cluster ID; "" until a seed has answered. */
+  /** The cluster ID; "" until this node has joined or created a cluster. */
   get genesisId(): string {
     return this.#core.genesisId;
   }

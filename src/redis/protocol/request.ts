@@ -38,7 +38,7 @@ export class Request {
     return new Request(Buffer.concat(args, length), 0, bounds);
   }
 
-  /** Total size of the arguments. */
+  /** Total size of the arguments in bytes. */
   get bytes(): number {
     let bytes = 0;
     for (let index = 0; index < this.#bounds.length; index += 2)
@@ -114,7 +114,7 @@ export class Request {
 const CASE = 0x20;
 /** Upper bound on the length of a command name. Longer names are not hashed. */
 const NAME_MAX = 32;
-/** An ASCII key up to this length needs no further validation. */
+/** An ASCII key up to this many bytes takes the fast path in {@link Request.key}. */
 const PLAIN_MAX = 256;
 
 /** Hashes a command name in the same way as {@link Request.nameHash}. */

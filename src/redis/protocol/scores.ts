@@ -1,5 +1,5 @@
-// The scores of sorted sets as Redis parses and prints them. Since 7.2, Redis prints the shortest text that
-// parses to the same number; earlier versions print 17 digits.
+// Parses and prints the scores of sorted sets as Redis 7.2 and later do. A score is printed as the shortest
+// text that parses to the same number. (Earlier Redis versions print 17 digits.)
 
 import { CommandError, NOT_A_FLOAT } from "./errors.ts";
 import { DoubleReply } from "./reply.ts";

@@ -1,4 +1,4 @@
-// Conversion between the bytes of Redis clients and the core's keys and values. A key is UTF-8 text of
+// Conversion between the bytes of Redis clients and the cache's keys and values. A key is UTF-8 text of
 // 1 byte to 60 KiB; other keys are refused, never altered. A value may be any bytes. It is stored as text if
 // it is valid UTF-8, so that SDK clients read a string, and as bytes otherwise. A number stored by an SDK
 // client reads as its decimal text.
@@ -25,7 +25,7 @@ export const NOT_FOUND: GetReply = Object.freeze({
 });
 
 /**
- * Decodes a key sent by a client, and adds the internal prefix of its database. Commands use `Call.key`.
+ * Decodes a key sent by a client, and adds the internal prefix of its database.
  * @throws {CommandError} if the key is empty, too long, not UTF-8 or reserved
  */
 export function keyOfClient(bytes: Buffer, database: number): string {
@@ -60,7 +60,10 @@ export function formatOf(bytes: Uint8Array): ValueFormat {
   return isUtf8(bytes) ? VALUE_FORMAT.text : VALUE_FORMAT.bytes;
 }
 
-/** Returns a stored value, or `undefined` for a miss. @throws {CommandError} WRONGTYPE for an object */
+/**
+ * Returns a stored value, or `undefined` for a miss.
+ * @throws {CommandError} WRONGTYPE if the value is stored as MessagePack, such as an SDK client's object
+ */
 export function stringOf(reply: GetReply): Uint8Array | undefined {
   if (!reply.found) return undefined;
   if (reply.format === VALUE_FORMAT.msgpack) throw new CommandError(WRONG_TYPE);

@@ -1,5 +1,5 @@
-// Conversions of a Lua number to C's integer types, with the results that Redis has on x86-64. C leaves the
-// conversion of a number that is out of range undefined; other processors give other results there.
+// Conversions of a Lua number to C's integer types. In C, the result for an out-of-range number is undefined
+// and depends on the processor. These functions give the results that Redis has on x86-64.
 
 const INT64_MIN = -(2n ** 63n);
 

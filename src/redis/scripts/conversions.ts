@@ -94,7 +94,7 @@ function verbatimReply(fields: LuaTable, protocol: Protocol): Reply | undefined 
   return new RawReply(Buffer.from(`=${body.length}\r\n${body}\r\n`, "latin1"));
 }
 
-/** The reply of `{map = …}`, or of `{set = …}`, whose members are that table's keys. */
+/** Converts `{map = t}` to a map reply, and `{set = t}` to a set reply of the keys of `t`. */
 function collectionReply(table: LuaTable, protocols: Protocols): Reply | undefined {
   const [map, set] = [table.get("map"), table.get("set")];
   const convert = (item: LuaValue): Reply => replyOf(item, protocols);

@@ -56,7 +56,7 @@ export const WIDE_INTEGERS: Libraries = {
   },
 };
 
-/** Wraps a C function, so that the arguments at `indexes` are converted if they exceed 32 bits. */
+/** Wraps a C function. Each argument at `indexes` that exceeds 32 bits first goes through `convert`. */
 function narrowing(convert: (value: number) => number, indexes: readonly number[]): Native {
   return (stack, original) => {
     for (const index of indexes) narrow(stack, index, convert);
@@ -69,7 +69,7 @@ function narrow(stack: LuaStack, index: number, convert: (value: number) => numb
   if (!(Math.abs(value) <= INT32_MAX)) stack.replace(index, convert(value));
 }
 
-/** Clamps a string index that exceeds 32 bits. The result is the same, since no string reaches 2 GiB. */
+/** Clamps a string index to 32 bits. No string reaches 2 GiB, so the clamped index is still outside it. */
 function toPosition(value: number): number {
   return toInt64(value) < 0n ? -INT32_MAX : INT32_MAX;
 }
@@ -94,7 +94,7 @@ function parseNumber(stack: LuaStack, original: () => number): number {
   if (stack.type(-1) !== TYPE.number) return 1;
   if (base <= 16 && stack.number(-1) === 0 && BARE_PREFIX.test(stack.checkText(1)))
     stack.lua.lua_pushnil(stack.state);
-  // The built-in `tonumber` may have truncated the value to 32 bits, so parse the text again with 64.
+  // The built-in `tonumber` may have truncated the value to 32 bits, so reparse it as a 64-bit integer.
   else if (base !== 10) stack.pushNumber(parseUnsigned(stack.checkText(1), base));
   return 1;
 }
@@ -135,8 +135,8 @@ function hasWideArgument(stack: LuaStack): boolean {
 }
 
 /**
- * Whether an integer argument needs 64-bit formatting: it is above 2^31 - 1 or negative. Negative numbers
- * count because Redis prints them with 16 hex digits for `%x`.
+ * Whether an integer argument needs 64-bit formatting: it is above 2^31 - 1 or negative. For `%x`, Redis
+ * prints a negative number with 16 hex digits, but the 32-bit C function would print only 8.
  */
 function isWide(stack: LuaStack, index: number): boolean {
   if (index > stack.count) return false;

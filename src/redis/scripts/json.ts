@@ -1,5 +1,5 @@
-// `cjson`: converts Lua values to and from JSON, formatted as that library does. Strings are bytes, so
-// invalid UTF-8 survives a round trip.
+// Converts Lua values to and from JSON, with the same formatting as the `cjson` library in Redis. Strings are
+// bytes, so invalid UTF-8 survives a round trip.
 
 import { LUA_NULL, LuaError, type LuaTable, type LuaValue, TOO_DEEP } from "./lua.ts";
 import { formatNumber } from "./number-format.ts";
@@ -55,7 +55,7 @@ function escapeOf(character: string): string {
 
 /** Implements `cjson.decode`. @throws {LuaError} for invalid JSON */
 export function fromJson(json: string): LuaValue {
-  // Convert Unicode escapes to UTF-8 bytes, like the rest of the text.
+  // `json` holds one UTF-8 byte per character. Convert non-ASCII `\uXXXX` escapes to that form too.
   const bytes = json.replace(/\\(?:u[0-9a-fA-F]{4}(?:\\u[dD][c-fC-F][0-9a-fA-F]{2})?|.)/g, (escaped) => {
     if (escaped[1] !== "u") return escaped;
     const text = String(JSON.parse(`"${escaped}"`));

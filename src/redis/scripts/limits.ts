@@ -4,8 +4,9 @@
 export const SCRIPT_BYTES_MAX = 64 * 1024 * 1024;
 /** Limit on the Lua instructions of one script. Reaching it takes a few tenths of a second. */
 export const SCRIPT_STEPS_MAX = 50_000_000;
-/** Maximum `redis.log` messages per script run, and maximum bytes per message. The excess is dropped. */
+/** Maximum `redis.log` messages per script run. Further messages are dropped. */
 export const LOGGED_MAX = 16;
+/** A longer `redis.log` message is truncated. */
 export const LOGGED_BYTES_MAX = 1_000;
 
 /** Redis' error text for a killed script. Also used when a script is stopped for exceeding a limit. */

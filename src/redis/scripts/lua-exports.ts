@@ -1,5 +1,5 @@
-// Types for the exports of the Lua WebAssembly module, and adapter modules that wrap JavaScript functions,
-// because its function table accepts only WebAssembly functions.
+// Types for the exports of the Lua WebAssembly module, and adapter modules. An adapter wraps a JavaScript
+// function as a WebAssembly function, the only kind that a WebAssembly function table accepts.
 
 /** The parts of the WebAssembly API that this module uses. Node's type definitions do not declare them. */
 interface WebAssemblyApi {

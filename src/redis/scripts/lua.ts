@@ -2,8 +2,8 @@
 // package `wasmoon-lua5.1`, compiled from the official sources. The VM has no files, clock or environment, so
 // a script can reach only the `host` functions, and its memory is limited.
 //
-// Rejected: `wasmoon` is Lua 5.4 and `fengari` 5.3, where 10/2 prints as "5.0" and integers overflow;
-// `lua-wasm-bindings` has 5.1 but no callbacks into the host.
+// Other packages do not fit. `wasmoon` is Lua 5.4 and `fengari` is 5.3: both print 10/2 as "5.0", and their
+// integers overflow. `lua-wasm-bindings` is Lua 5.1, but cannot call back into JavaScript.
 //
 // Values cross the boundary as the types below. Strings are bytes, held as Latin-1 text.
 
@@ -61,8 +61,9 @@ export class LuaError extends Error {
 /** A call reached the instruction limit. The VM remains usable. */
 export class LuaStopped extends Error {}
 
-/** Limits on table nesting and on table entries read per call. Exceeding them is a script error. */
+/** Maximum nesting of a Lua table that is converted to JavaScript. Deeper tables become {@link TOO_DEEP}. */
 const DEPTH_MAX = 100;
+/** Maximum table entries converted to JavaScript during one {@link Lua.call}. */
 const VALUES_MAX = 1_000_000;
 const PAGE_BYTES = 65_536;
 /** Instructions between two checks of the instruction limit. */
@@ -72,7 +73,7 @@ const MULTRET = -1;
 /** Lua C API index of a closure's first upvalue, which holds the name of the JavaScript function to call. */
 const FIRST_UPVALUE = -10_003;
 const GLOBALS = -10_002;
-/** LUA_ERRRUN, a runtime error. Any other status is treated as a memory error. */
+/** Lua's status for a runtime error (LUA_ERRRUN). Any other failure is treated as a memory error. */
 const ERROR_RUN = 2;
 
 type CFunction = (state: Pointer) => number;
@@ -191,7 +192,7 @@ export class Lua {
     return 1;
   }
 
-  /** Enforces the instruction limit. Beyond it every instruction fails, so `pcall` cannot bypass it. */
+  /** Once the instruction limit is reached, fails every instruction, so that `pcall` cannot keep running. */
   #checkSteps(state: Pointer): undefined {
     this.#steps += HOOK_STEPS;
     if (this.#steps < this.#limits.stepsMax) return;

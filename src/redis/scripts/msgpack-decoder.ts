@@ -1,5 +1,5 @@
 // `cmsgpack.unpack`, `unpack_one` and `unpack_limit`: MessagePack as Lua values. As in Redis, the types `bin`
-// and `ext` are refused. Tables are built on Lua's stack without recursion, and its limit bounds their depth.
+// and `ext` are refused. Tables are built without recursion on Lua's stack, whose size limits their depth.
 
 import { toInt32 } from "./c-integers.ts";
 import type { LuaStack } from "./lua-stack.ts";
@@ -32,7 +32,7 @@ export function unpackLimit(stack: LuaStack): number {
 function unpackPart(stack: LuaStack, part: { readonly limit: number; readonly offset: number }): number {
   const { limit, offset } = part;
   const bytes = stack.checkBytes(1);
-  // Printing the input's length as the "limit" is deliberate: Redis' error message has the same mistake.
+  // The error below gives the input's length as the "limit". That is deliberate: Redis does the same.
   if (offset < 0 || limit < 0)
     stack.fail(`Invalid request to unpack with offset of ${offset} and limit of ${bytes.length}.`);
   if (offset > bytes.length) stack.fail(`Start offset ${offset} greater than input length ${bytes.length}.`);
@@ -72,7 +72,7 @@ class Decoder {
     } while (open.length > 0);
   }
 
-  /** Moves the value just decoded into its enclosing table. If that completes the table, repeats for it. */
+  /** Moves the value just decoded into its table. Each table that becomes full moves into its parent. */
   #store(open: OpenTable[]): void {
     const { lua, state } = this.#stack;
     for (let table = open.at(-1); table !== undefined; table = open.at(-1)) {

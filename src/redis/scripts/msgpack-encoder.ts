@@ -1,14 +1,13 @@
-// `cmsgpack.pack`: Lua values as MessagePack, in the encodings that Redis chooses, so that stored values are
-// the same bytes.
+// `cmsgpack.pack`: encodes Lua values as MessagePack, byte for byte as Redis does.
 //
-// `msgpackr` does not fit: a Lua string is any bytes and must still have the type `str`, which that library
-// reads and writes as UTF-8 only.
+// The `msgpackr` package does not fit. A Lua string may hold any bytes and must be encoded as the MessagePack
+// type `str`, but `msgpackr` reads and writes `str` only as UTF-8.
 
 import { ByteWriter } from "./byte-writer.ts";
 import { TYPE } from "./lua-exports.ts";
 import type { LuaStack } from "./lua-stack.ts";
 
-/** Maximum table nesting. Deeper tables are encoded as nil, as in Redis, which also breaks cycles. */
+/** Maximum table nesting. As in Redis, deeper tables are encoded as nil, so even a cyclic table ends. */
 const NESTING_MAX = 16;
 
 const [NIL, FALSE, TRUE, FLOAT32, FLOAT64, UINT8, INT8] = [0xc0, 0xc2, 0xc3, 0xca, 0xcb, 0xcc, 0xd0];

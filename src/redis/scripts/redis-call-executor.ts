@@ -1,4 +1,5 @@
-// Executes the `redis.call` commands of one Lua script run, with the normal handlers and prefetched keys.
+// Executes the `redis.call` commands of one Lua script run, with the same handlers as clients' commands. The
+// handlers work on cache entries that the main thread fetched before the run.
 
 import { KeyView } from "../atomic/transaction-view.ts";
 import { checkAccess } from "../authorization.ts";

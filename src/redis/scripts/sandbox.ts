@@ -5,8 +5,8 @@
 
 /**
  * Lua source that sets up the sandbox. Its argument `bind` turns a function of `worker-job-handler.ts` into a
- * Lua function. It returns `run(sha, source, keys, args, random)`, which runs one script and returns either
- * "done" and the script's value, or an error's kind, text and line.
+ * Lua function. The source returns `run(sha, source, keys, args, random)`, which runs one script. `run`
+ * returns either "done" and the script's value, or an error's kind, text and line.
  */
 export const BOOT = `
 local bind = ...

@@ -1,9 +1,9 @@
-// The script cache for EVALSHA: sources by SHA-1. It is local to this node, since a client that gets NOSCRIPT
-// sends the source again.
+// The script cache for EVALSHA: sources by SHA-1. The cache need not be replicated: a node that lacks a
+// script replies NOSCRIPT, and the client then sends the source.
 
 import { createHash } from "node:crypto";
 
-/** Limits on the number and total size of scripts. The least recently used one is evicted first. */
+/** Maximum cached scripts. Above this or `SOURCES_BYTES_MAX`, the least recently used script is evicted. */
 const SOURCES_MAX = 10_000;
 const SOURCES_BYTES_MAX = 16 * 1024 * 1024;
 

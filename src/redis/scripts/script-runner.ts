@@ -84,8 +84,8 @@ export class ScriptRunner {
   }
 
   /**
-   * Starts the time limit of the running script, as two timers in a row. If the whole process is paused, only
-   * one of them can expire meanwhile, so the script still gets half of its time.
+   * Starts the running script's timeout, as two consecutive timers of half the limit each. A pause of the
+   * whole process could use up a single timer. With two, a pause uses up at most one of them.
    */
   #abortAfter(limitMs: number): NodeJS.Timeout {
     return setTimeout(() => {
@@ -115,7 +115,7 @@ export class ScriptRunner {
     this.#post();
   }
 
-  /** Fails the first job, terminates its thread, and starts a new thread for later scripts. */
+  /** Terminates the worker thread, fails its running script, and starts a new thread for later scripts. */
   #replace(text: string): void {
     this.#end(text);
     this.#thread ??= this.#start();

@@ -24,7 +24,7 @@ function pack(stack: LuaStack): number {
     else if (isInteger(field)) output.integer(toUint64(stack.checkNumber(index++)), field.size);
     else {
       const bytes = stack.checkText(index++);
-      // `index` already points at the next argument. That is deliberate: Redis' error is off by one too.
+      // This error names the argument after the short string. That is deliberate: Redis does the same.
       if (bytes.length < field.size) stack.failArgument(index, "string too short");
       output.chars(bytes.slice(0, field.size || bytes.length));
       if (field.kind === "zero-terminated") output.byte(0);

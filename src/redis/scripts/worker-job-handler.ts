@@ -20,7 +20,7 @@ import type { Logged, ScriptJob, ScriptResult } from "./worker-messages.ts";
 
 /** A Lua VM whose memory has grown beyond this is replaced, because WebAssembly memory never shrinks. */
 const VM_BYTES_MAX = 32 * 1024 * 1024;
-/** Levels of `redis.log`. */
+/** The numbers that scripts pass to `redis.log` for the levels "notice" and "warning". */
 const LOG_NOTICE = 2;
 const LOG_WARNING = 3;
 

@@ -1,6 +1,6 @@
-// Messages to and from the script worker thread. A script reads only the entries that its job message
-// contains, and returns its writes with its reply. If it needs another entry, its result is discarded and it
-// runs again with that entry.
+// Messages to and from the script worker thread. A script can read only the cache entries that its job
+// message contains, and returns its writes with its reply. If the script needs another entry, the run is
+// discarded. The main thread then fetches that entry, and runs the script again.
 
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Access } from "../../io/link.ts";
@@ -22,7 +22,7 @@ export interface ScriptRun {
   readonly args: readonly string[];
   /** The entries fetched for the script so far. */
   readonly entries: ReadonlyMap<string, GetReply>;
-  /** Number of subscribers on this node for each channel looked up so far, by {@link receiversKey}. */
+  /** This node's subscriber counts for the channels that the script has used, by {@link receiversKey}. */
   readonly receivers: ReadonlyMap<string, number>;
   readonly nowMs: number;
   /** Random seed, so that a repeated run draws the same numbers. */

@@ -1,7 +1,7 @@
 // Collects the dashboard's cluster report by polling the other nodes. One polling round serves all open
 // dashboards (single-flight), and none runs while no dashboard is open. The results of each round are kept,
 // so a browser is sent only the rounds that it has not seen. If nothing is new, the browser's request is held
-// open (long polling): an empty HTTP response would cost more than another round.
+// open (long polling): polling the nodes again is cheaper than an empty response and a new HTTP request.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
@@ -64,7 +64,7 @@ export class ClusterReports {
   #round = 0;
   /** The number of the oldest polling round whose results are still cached. */
   #firstRound = 1;
-  /** The number of the last poll of the nodes that found a change. `#summary` is used to detect changes. */
+  /** The number of the last poll of the nodes that found something new to show. */
   #changedRound = 0;
   #summary = "";
   #endedMs = 0;
@@ -152,7 +152,7 @@ export class ClusterReports {
     return this.#inFlight;
   }
 
-  /** Records whether the latest poll of the nodes found a change. Ignores uptime and similar values. */
+  /** Records whether the latest poll found a new status, sample or event. A change of uptime is ignored. */
   #noteChanges(): void {
     const { members, change } = this.#ports.status();
     const nodes = [...this.#reports.values()].map(({ last, round }) => [

@@ -68,7 +68,7 @@ function about(member: string, what: string, degree: Line["degree"]): Line {
   return { member, what, degree };
 }
 
-/** The most nodes for which the log remembers past events. Beyond that, it may skip a node's event. */
+/** The most members that the log tracks. If one is forgotten, its next status event is not logged. */
 const MEMBERS_MAX = 2_048;
 
 /** A bounded log of human-readable cluster events. */

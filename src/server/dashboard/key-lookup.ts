@@ -12,7 +12,7 @@ import type { Input } from "../../core/state-machine.ts";
 import type { KeyReport } from "../../dashboard/node-and-cluster-reports.ts";
 import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 
-/** The ID that routes replies to the dashboard. Client connections use 1 and up, the Redis server 0. */
+/** The dashboard's client ID, which routes replies to it. Connections use 1 and up, the Redis server 0. */
 export const DASHBOARD_HANDLE = -1;
 
 const LOOKUP_MS_MAX = 2_000;

@@ -6,7 +6,7 @@ import { describeKey } from "../../base/redis-key-encoding.ts";
 import type { Store } from "../../core/store/store.ts";
 import type { PrefixShare } from "../../dashboard/node-and-cluster-reports.ts";
 
-/** Sampling stops after this many keys (about 1 ms of work). It is also the most keys read from one slot. */
+/** The most keys read from one slot (about 1 ms of work). No further slot is sampled after this many keys. */
 const KEYS_MAX = 2_000;
 const SLOTS_MAX = 256;
 const SHOWN = 10;
@@ -19,7 +19,7 @@ export interface KeyStats {
   readonly largest: readonly (readonly [key: string, bytes: number])[];
 }
 
-/** Samples the owned slots, and returns the largest prefixes and keys. `random` returns 0 to 1. */
+/** Samples the `owned` slots, and returns the prefixes and keys that use the most bytes. */
 export function sampleKeyStats(
   owned: readonly Slot[],
   store: Pick<Store, "heads" | "count">,

@@ -55,7 +55,7 @@ export class OwnReport {
     if (event.type === "ringChanged") this.#census = undefined;
   }
 
-  /** Logs a message that has no corresponding event. */
+  /** Adds a message about this node to the dashboard's event log. Use it where no `NodeEvent` exists. */
   say(what: string, degree: "good" | "news" | "bad"): void {
     this.#journal.say(what, degree, this.nowMs);
   }

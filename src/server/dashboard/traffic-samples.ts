@@ -46,7 +46,7 @@ export class Samples {
     if (this.#samples.length > SAMPLES_MAX) this.#samples.shift();
   }
 
-  /** The samples that ended after `ms`. */
+  /** The samples that ended after the Unix time `ms`. */
   since(ms: number): readonly Sample[] {
     return this.#samples.filter(({ atMs }) => atMs > ms);
   }

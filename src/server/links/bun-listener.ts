@@ -1,16 +1,17 @@
 // Makes a node's HTTP server work on Bun. Bun's `http.Server` parses accepted connections in native code.
 // When `connection-limiter.ts` holds a connection until its first bytes arrive, that native parser also reads
 // the WebSocket frames, and answers "400 Bad Request". So a plain `net.Server` accepts the connections
-// instead and passes them on, which bypasses the native parser.
+// instead and passes them to the HTTP server, which bypasses the native parser.
 
 import type { Server } from "node:http";
 import { createServer } from "node:net";
 import { CacheError } from "../../base/errors.ts";
 
 /**
- * Replaces the server's `listen`, `address` and `close` with those of a TCP server that feeds it.
+ * Makes a plain TCP server accept connections and pass them to the HTTP server `server`. Replaces the
+ * `listen`, `address` and `close` methods of `server`.
  *
- * @throws {CacheError} ERR_UNSUPPORTED on a version of Bun whose HTTP server cannot take such connections
+ * @throws {CacheError} ERR_UNSUPPORTED on a version of Bun whose HTTP server cannot be passed a connection
  */
 export function listenThroughTcpServer(server: Server): void {
   if (server.listenerCount("connection") === 0) {

@@ -17,7 +17,7 @@ import { downgradeFor, downgradeScan } from "./message-downgrade.ts";
 import { failuresOf, notApplied } from "./rejection-replies.ts";
 
 export interface ClientLinksPorts {
-  /** Passes an input to the node's state machine: synchronously, unless that is processing another input. */
+  /** Passes an input to the node's state machine at once, or queues it while another is being processed. */
   feed(input: Input): void;
   nowMs(): number;
   /** Estimates how long the message now being handled was delayed by a busy event loop. */
@@ -46,7 +46,7 @@ interface Client {
   readonly link: Link;
   /** In-flight requests by ID, allocated lazily. If a client wrongly reuses an ID, the latest is kept. */
   inFlight: NumberMap<Arrival> | undefined;
-  /** All in-flight requests, including those with a reused ID. */
+  /** The number of in-flight requests. It exceeds the size of `inFlight` if the client has reused an ID. */
   inFlightCount: number;
 }
 
@@ -57,13 +57,13 @@ interface CurrentBatch {
   readonly requests: readonly ClientRequest[];
   /** The IDs of the requests in this batch that the node has already answered. */
   readonly answered: number[];
-  /** Maps request IDs to request kinds, for metrics. Built only if a reply's type does not show the kind. */
+  /** Request kinds by ID, for metrics. Built on the first reply that could answer several request kinds. */
   kinds: ReadonlyMap<number, RequestKind> | undefined;
 }
 
 /**
  * The most in-flight requests on one connection, so that one client cannot use up the node's capacity. A
- * batch of requests that would exceed it is rejected. It is twice the client library's own limit.
+ * batch of requests that would exceed this limit is rejected. The client library's own limit is half of this.
  */
 export const CONNECTION_PENDING_MAX = 16_384;
 /** The retry delay sent to a client that exceeds {@link CONNECTION_PENDING_MAX}. */
@@ -109,7 +109,7 @@ export class ClientLinks {
     };
   }
 
-  /** Sends a reply if the client is still connected. Updates the call metrics unless `isPart` is set. */
+  /** Sends a reply if the client is still connected. With `isPart`, another node records the metrics. */
   reply(handle: ClientHandle, message: ClientReply, nowMs: number, isPart = false): void {
     const client = this.#clients.get(handle);
     if (client === undefined) return;
@@ -130,7 +130,7 @@ export class ClientLinks {
     }
   }
 
-  /** Tells all clients that the cluster topology changed. Older clients get all of it instead of a delta. */
+  /** Tells all clients how the cluster topology changed. Older clients get the whole topology instead. */
   publish({ topology, news }: PublishEffect): void {
     for (const { link } of this.#clients.values())
       link.send(link.remote.capabilities.includes(TOPOLOGY_NEWS) ? news : topology);

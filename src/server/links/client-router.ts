@@ -32,7 +32,7 @@ export class ClientRouter {
     this.#ports = ports;
   }
 
-  /** Passes an input to the node's state machine, except a request to write a snapshot, which runs here. */
+  /** Passes an input to the node's state machine. The router itself handles requests to write a snapshot. */
   feed(input: Input): void {
     const { snapshots, driver } = this.#ports;
     const isForDisk = input.kind === "client" && input.request.kind === "snapshot";

@@ -27,7 +27,7 @@ const UNAUTHENTICATED_MS_MAX = 4_500;
 const SWEEP_INTERVAL_MS = 250;
 /** Timed-out connections to close per event loop turn. Closing this many takes half a millisecond. */
 const CLOSES_MAX = 8;
-/** The scheduler cost of a new connection. It is infinite, so only one is handled per event loop turn. */
+/** A new connection's cost for `RoundRobinScheduler`. It uses up the budget of a whole event loop turn. */
 const WHOLE_TURN = Number.POSITIVE_INFINITY;
 /** Unauthenticated connections per address: enough for many clients reconnecting from behind one NAT. */
 const UNAUTHENTICATED_PER_ADDRESS_MAX = 512;
@@ -68,7 +68,7 @@ interface Unauthenticated {
 export class ConnectionGate {
   readonly #options: GateOptions;
   readonly #sources = new Map<string, Source>();
-  /** Connections that have not authenticated yet, oldest first, by server index and remote `host:port`. */
+  /** Unauthenticated connections, oldest first. Key: the server's number (in `attach` order), `host:port`. */
   readonly #unauthenticated = new Map<string, Unauthenticated>();
   #servers = 0;
   /** Queues connections that have sent data, and passes one to the server per event loop turn. */
@@ -111,7 +111,7 @@ export class ConnectionGate {
     });
   }
 
-  /** Marks the connections from `host:port` as authenticated. */
+  /** Marks the connection from `host:port` as authenticated, whichever attached server accepted it. */
   markAuthenticated(remoteAddress: string): void {
     for (let number = 0; number < this.#servers; number++) this.#forget(`${number} ${remoteAddress}`);
   }

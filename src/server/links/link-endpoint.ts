@@ -134,7 +134,7 @@ export class LinkEndpoint {
     return { ...resolveLinkLimits(valueBytesMax), connectionsMax };
   }
 
-  /** Closes a link whose credentials were revoked during its handshake. */
+  /** Wraps `onLink`, so that a new link is closed instead if its secret was revoked during the handshake. */
   #whileValid(onLink: (link: Link) => LinkHandlers): (link: Link) => LinkHandlers {
     return (link) => {
       if (this.#credentials.isValid(link.remote.access)) return onLink(link);

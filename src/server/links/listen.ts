@@ -54,15 +54,16 @@ export async function listen(server: Server, address: Address, option = "listen"
  */
 export function bindAddress(given: Address, advertisedHost: string): Address {
   if (given.host !== "0.0.0.0" || isIP(advertisedHost) !== 6) return given;
-  // Keep `0.0.0.0` if this machine has no IPv6: the advertised address must then be a proxy's.
+  // Without IPv6, this machine cannot bind `::`. The advertised IPv6 address must then belong to a proxy.
   const hasIpv6 = Object.values(networkInterfaces()).some((list) => list?.some((at) => at.family === "IPv6"));
   return hasIpv6 ? { host: "::", port: given.port } : given;
 }
 
 /**
- * Queues incoming connections while the node is starting. Call it before `listen`. Release them in two steps:
- * `const emit = restore()` puts the server's listeners back, and `emit()` hands them the queued connections.
- * `restore` is the returned function. More listeners may be added between the two steps.
+ * Queues incoming connections while the node is starting. Call it before `listen`.
+ *
+ * @returns A function that puts the server's listeners back and returns a second function. The second one
+ * hands the queued connections to the listeners. More listeners may be added between the two calls.
  */
 export function holdConnections(server: Server): () => () => void {
   const listeners = server.listeners("connection") as ((socket: Socket) => void)[];
@@ -81,7 +82,7 @@ export function holdConnections(server: Server): () => () => void {
 
 /**
  * The address that other nodes and clients dial: the `advertise` option (port 0 means the bound port), or
- * else the bound address. For a wildcard, it is the machine's first non-loopback address.
+ * else the bound address. A bound wildcard is replaced by the machine's first non-loopback address.
  *
  * @throws {CacheError} ERR_INVALID_OPTION when bound to a wildcard on a machine with only loopback addresses
  */
@@ -92,7 +93,7 @@ export function advertisedAddress(bound: Address, option: Address | undefined): 
   const external = Object.values(networkInterfaces())
     .flatMap((addresses) => addresses ?? [])
     .filter((address) => !address.internal && !address.address.startsWith("fe80:"));
-  // A socket bound to `::` also accepts IPv4, so fall back to the other address family.
+  // Prefer the IP version of the bound address, but take any: a socket bound to `::` also accepts IPv4.
   const host = (external.find((address) => address.family === family) ?? external[0])?.address;
   if (host !== undefined) return { host, port: bound.port };
   throw new CacheError(

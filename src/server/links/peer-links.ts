@@ -4,8 +4,8 @@
 // 1. A link belongs to the member authenticated in its handshake. Everything received on it is from that
 //    member, whatever a message claims, and nothing for another member is sent on it.
 // 2. The node's state machine (the core) gets `isUp: true` whenever a link opens, and `isUp: false` when a
-//    member's last link on that path closes. When a restarted member connects, the core gets both, because
-//    messages in flight to the old process are lost.
+//    member's last link on that path closes. When a restarted member connects, the core gets `false` and
+//    then `true`, because messages in flight to the old process are lost.
 // 3. A link authenticated with a revoked secret is replaced. The new link opens first, if the peer has a
 //    valid secret.
 // 4. No message crosses a link whose ends have different cluster IDs. A node without a cluster ID adopts one
@@ -39,25 +39,25 @@ import { notApplied } from "./rejection-replies.ts";
 /** The two kinds of link between nodes: `peer` carries data, and `gossip` carries membership messages. */
 export type NodePath = "peer" | "gossip";
 
-/** The most peers to keep a send queue for, separately for data and gossip. Idle queues are then dropped. */
+/** The most data (or gossip) send queues, one per peer. At this limit, the idle queues are dropped. */
 const CHANNELS_MAX = 1_024;
-/** The most connections to one member, separately for data and gossip. Beyond it, the oldest is closed. */
+/** The most data (or gossip) connections to one member. One more connection closes the oldest. */
 const LINKS_MAX = 4;
 
 /** How long a connection with a revoked secret stays open, so that its replacement can connect first. */
 const RENEW_MS = 3_000;
 
-/** Gossip shares the data connection to a node only while its send buffer holds less than this. */
+/** Gossip uses a node's data connection only while fewer bytes than this wait to be sent on it. */
 const SHARED_BUFFERED_BYTES_MAX = 64 * 1024;
 
 export interface PeerLinksPorts {
   /** Returns this node's ID, generation and cluster ID ("" while unknown). */
   self(): { readonly id: MemberId; readonly generation: number; readonly genesisId: string };
-  /** Whether this node would join the cluster with this ID. Asked only before it has one. @default always */
+  /** Whether this node, which has no cluster yet, would join the cluster with this ID. If omitted: yes. */
   wouldJoin?(genesisId: string): boolean;
   /** Connects to `address`, at `ip` if that is given. Calls `onLink` once, before any message arrives. */
   dial(address: string, path: NodePath, onLink: (link: Link) => LinkHandlers, ip?: string): Promise<unknown>;
-  /** Passes an input to the node's state machine: synchronously, unless that is processing another input. */
+  /** Passes an input to the node's state machine at once, or queues it while another is being processed. */
   feed(input: Input): void;
   onEvent(event: NodeEvent): void;
   nowMs(): number;
@@ -73,7 +73,7 @@ export interface PeerLinksPorts {
 /** Manages the connections to all other nodes, and passes their messages to the node's state machine. */
 export class PeerLinks {
   readonly #ports: PeerLinksPorts;
-  /** The outgoing channels, by path and then by member. */
+  /** Each member's connections and send queue, separately for data (`peer`) and gossip. */
   readonly #members: Record<NodePath, Map<MemberId, Channel>> = { peer: new Map(), gossip: new Map() };
   #isDraining = false;
   #isClosed = false;
@@ -99,7 +99,7 @@ export class PeerLinks {
       : undefined;
   }
 
-  /** Sends over an open connection. Returns false if there is none, or the member's release is too old. */
+  /** Sends over an open connection. Returns false if there is none or the member cannot decode `message`. */
   tell(
     member: MemberId,
     message: RedisServerMessage | PollRequest | ReportMessage | Secrets | About,
@@ -126,7 +126,7 @@ export class PeerLinks {
     channel.dialNow();
   }
 
-  /** Closes all peer connections and drops queued messages. Called when this node gives up its cluster. */
+  /** Closes all links and drops queued messages. Called when this node abandons its cluster for a new one. */
   unlink(): void {
     const links = this.#allLinks();
     for (const channel of this.#allChannels()) channel.close();
@@ -158,8 +158,9 @@ export class PeerLinks {
   /** Validates and registers a link that another node opened, and returns its handlers. */
   accept(link: Link): LinkHandlers {
     const rejection = this.#rejectionOf(link, false);
-    // If this node has no cluster yet, tell its state machine who connected. That must happen before the peer
-    // gets the handshake reply: nodes that start together rely on this order to elect the cluster's creator.
+    // If this node has no cluster yet, tell its state machine who connected, before the peer gets the
+    // handshake reply. Otherwise two nodes that start together could both create a cluster (see
+    // bootstrap-election.ts).
     if (rejection === TOO_EARLY) this.#ports.feed({ kind: "called", by: introductionOf(link) });
     return rejection === undefined ? this.#open(link) : this.#reject(link, rejection);
   }
@@ -169,12 +170,12 @@ export class PeerLinks {
     this.#isDraining = true;
   }
 
-  /** Sends the fingerprints of this node's secrets to every connected member whose release supports that. */
+  /** Tells every connected member which secrets this node has, as fingerprints. Skips older releases. */
   tellAll(message: Secrets): void {
     for (const member of this.#members.peer.keys()) this.tell(member, message);
   }
 
-  /** Reconnects the peer connections whose secret has been revoked, and closes them after a grace period. */
+  /** Dials replacements for links whose secret was revoked. Closes the old links after `RENEW_MS`. */
   renew(isValid: (access: Access) => boolean): void {
     const stale = this.#allLinks().filter(({ remote }) => !isValid(remote.access));
     for (const { path, remote } of stale) {
@@ -229,8 +230,8 @@ export class PeerLinks {
   }
 
   /**
-   * Fails a client request that could not be forwarded because the target node's release is too old. The
-   * error tells the caller to try another node.
+   * Fails a client request that this node could not forward, because the target node's release does not
+   * support that request. The error says that the request may succeed on another node.
    */
   #failUnsupportedForward(member: MemberId, message: NodeMessage): void {
     if (message.kind !== "forward") return;
@@ -245,7 +246,7 @@ export class PeerLinks {
     const onLink = (link: Link): LinkHandlers => {
       rejection = this.#rejectionOf(link, true);
       if (rejection !== undefined) return this.#reject(link, rejection);
-      // If another node now has this address, keep the connection, but report that `member` was not reached.
+      // A different node answered at `address`. Keep the link to that node, but fail the dial to `member`.
       if (link.remote.id !== member) rejection = temporary(`is member ${link.remote.id} now`);
       return this.#open(link);
     };
@@ -358,8 +359,8 @@ export class PeerLinks {
     );
     if (!isTable || genesisId === "") return false;
     this.#ports.feed({ kind: "genesis", genesisId });
-    // This node has just joined a cluster. Close its connections to nodes of other clusters: their handshake
-    // said that this node had no cluster, so they would still accept its gossip.
+    // This node has just joined a cluster, so close its links to nodes of other clusters. This node gave them
+    // no cluster ID in the handshake, so they would wrongly accept its gossip.
     for (const other of this.#allLinks())
       if (other.remote.genesisId !== genesisId) this.#terminate(other, "it belongs to another cluster");
     return true;
@@ -391,7 +392,7 @@ export class PeerLinks {
   }
 }
 
-/** Whether a received message is delivered singly: gossip, and all that bypasses the state machine. */
+/** Whether a received message is kept out of batches: gossip, and messages not for the state machine. */
 function isUnbatched(message: Message): boolean {
   const { kind } = message;
   const isForShell = kind === "secrets" || kind === "about" || isReport(message);

@@ -1,5 +1,5 @@
-// Routes messages from other nodes. Those for the Redis server, the dashboard and credential rotation go to
-// these components, build names are recorded here, and the rest goes to the core.
+// Routes messages from other nodes to the Redis server, the dashboard, credential rotation or the node's
+// state machine. The router itself records which release and commit (build name) each node runs.
 
 import { isUtf8 } from "node:buffer";
 import type { MemberId } from "../../base/ids.ts";
@@ -33,7 +33,7 @@ export interface PeerRouterPorts {
 export class PeerRouter {
   readonly #self: MemberId;
   readonly #ports: PeerRouterPorts;
-  /** The build names of this node and of the connected members. */
+  /** The release and commit that this node and each connected member run. */
   readonly #builds = new Map<MemberId, string>();
 
   constructor(self: MemberId, ports: PeerRouterPorts) {
@@ -42,7 +42,7 @@ export class PeerRouter {
     this.#builds.set(self, BUILD);
   }
 
-  /** Routes an input from another node to the component that handles it, by default the state machine. */
+  /** Routes an input from another node. The state machine gets all inputs that no other component handles. */
   feed(input: Input): void {
     const { driver, rotation, dashboard } = this.#ports;
     if (input.kind === "peer") {
@@ -69,7 +69,7 @@ export class PeerRouter {
     return true;
   }
 
-  /** Returns the members, each with its build name if that is known. */
+  /** Returns the members, each with the release and commit that it runs, if known. */
   withBuilds(members: readonly MemberStatus[]): MemberStatus[] {
     return members.map((member) => {
       const build = this.#builds.get(member.id);
@@ -96,8 +96,8 @@ export class PeerRouter {
   }
 
   /**
-   * Delivers a message that a Redis client published to this node's Redis and SDK subscribers. If it was
-   * published on this node, the Redis subscribers have it already.
+   * Delivers a Redis client's PUBLISH message to this node's Redis and SDK subscribers. If the client is
+   * connected to this node, the Redis subscribers have the message already.
    */
   #onPublish(from: MemberId, message: Publish): void {
     const { driver, redis, subscribers } = this.#ports;

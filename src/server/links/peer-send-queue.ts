@@ -2,9 +2,9 @@
 // connection attempt in flight, and the messages that wait for a connection.
 //
 // A link is dialled on demand. Failed dials use exponential backoff from 50 ms to 1 s, with jitter so that a
-// cluster does not redial in lockstep. A link lost right after opening is a failure too: the peer may have
-// rejected it. Queued messages may be dropped, because the core times out and retries: they are kept for at
-// most two seconds, and the oldest go first when the queue is full.
+// cluster does not redial in lockstep. A link lost right after opening counts as a failed dial, because the
+// peer may have rejected the link. A message is queued for at most two seconds, and a full queue drops its
+// oldest. That is safe, because the node's state machine retries requests that time out.
 
 import type { GossipMessage } from "../../core/messages/members.ts";
 import type { Message, PeerMessage } from "../../core/messages/message.ts";
@@ -23,7 +23,7 @@ export interface ChannelLimits {
   readonly bytesMax: number;
   /** A queued message is dropped at this age, because the request that it belongs to has timed out. */
   readonly ageMsMax: number;
-  /** Initial and maximum backoff between dials. */
+  /** The backoff after the first failed dial. It grows with each further failure, up to `backoffMsMax`. */
   readonly backoffMsMin: number;
   readonly backoffMsMax: number;
   /** A link that closes before this age counts as a failed dial. */
@@ -40,7 +40,7 @@ export const CHANNEL_LIMITS: ChannelLimits = Object.freeze({
 });
 
 export interface ChannelPorts {
-  /** Opens a connection, which reaches this channel through `add`. Rejects with the reason on failure. */
+  /** Opens a connection and passes it to {@link Channel.add}. Rejects with the reason on failure. */
   dial(address: string): Promise<unknown>;
   nowMs(): number;
   /** Returns a random number in [0, 1), for jitter. */
@@ -90,7 +90,7 @@ export class Channel {
     return this.#links;
   }
 
-  /** Whether the channel has no connection, connection attempt or queued message, and so may be discarded. */
+  /** Whether there is no connection, connection attempt or queued message, so this object may be dropped. */
   get isIdle(): boolean {
     return this.#links.length === 0 && this.#queue.length === 0 && !this.#isDialing;
   }
@@ -114,7 +114,7 @@ export class Channel {
     this.#openedMs = this.#ports.nowMs();
   }
 
-  /** Sends the queued messages. Call it once an added link is ready. */
+  /** Sends the queued messages. Call it after {@link Channel.add}, once the state machine knows the link. */
   flush(): void {
     const link = this.link;
     if (link === undefined) return;

@@ -1,9 +1,10 @@
-// Seed discovery (`--join`): dials the addresses that the core asks for, and reports which nodes answered.
+// Seed discovery (`--join`): dials seed addresses for the node's state machine, and reports which nodes
+// answered.
 //
-// A name may resolve to several nodes, so it is resolved each time and every address is dialled. If it has
-// both IPv4 and IPv6 addresses, answers from all addresses of one family suffice: nodes often listen on only
-// one. Live members are not dialled again. This node recognises itself under any name: by its address, by its
-// host name, or by the identity that answers.
+// A seed name may resolve to several nodes, so it is resolved each time and every address is dialled. A seed
+// counts as fully reached once all its IPv4 addresses, or all its IPv6 addresses, have answered: nodes often
+// listen on only one IP version. Live members are not dialled again. This node recognises itself under any
+// name: by its address, by its host name, or by the identity that answers.
 
 import { hostname, networkInterfaces } from "node:os";
 import {
@@ -40,7 +41,7 @@ export interface SeedDiscoveryPorts {
   readonly lookUp?: (host: string) => Promise<readonly string[]>;
 }
 
-/** The result for one IP address; `who` is `undefined` for this node itself. */
+/** The outcome of dialling one IP address of a seed; `who` is `undefined` for this node itself. */
 interface Answer {
   readonly ip: string;
   readonly who: NodeIdentity | Error | undefined;
@@ -49,7 +50,7 @@ interface Answer {
 interface Round {
   readonly live: ReadonlyMap<string, NodeIdentity>;
   readonly hadCluster: boolean;
-  /** This attempt's connections by IP address and port, so that seed names with one address share one. */
+  /** This round's dials by IP address and port, so that an address behind several names is dialled once. */
   readonly calls: Map<string, Promise<Answer>>;
 }
 
