@@ -3,7 +3,7 @@
 // which does not wait for a cluster.
 //
 // A node ends in one of three ways:
-// - stop: graceful shutdown. If the other nodes need this node's replicas, it first transfers its slots. New
+// - stop: graceful shutdown. The node first transfers its slots if needed (see `stopTimeout`). New
 //   requests are rejected so that clients fail over, in-flight requests are answered (up to a timeout), and
 //   then the links close. Clients that still wait retry on another node, and retried writes are deduplicated.
 // - leave: transfers its slots first, then stops.
@@ -35,7 +35,7 @@ import type { Snapshots } from "./snapshots.ts";
 
 /** How long a stop waits for requests in flight. Most end within a replica's timeout (150 ms). */
 const DRAIN_MS_MAX = 2_000;
-/** How long shutdown waits for connections to close. Each one force-closes its socket after a second. */
+/** How long shutdown waits for connections to close. A connection destroys its socket after a second. */
 const CLOSE_MS_MAX = 1_500;
 /** Default timeout for `leave` to transfer the node's slots. */
 const LEAVE_MS_DEFAULT = 300_000;
@@ -76,8 +76,8 @@ export interface RunningServer {
    */
   leave(options?: { readonly timeoutMs?: number }): Promise<void>;
   /**
-   * Stops the node, first transferring its slots if `leaveOnStop` is set or other nodes need its replicas.
-   * Idempotent.
+   * Stops the node. Idempotent. The node first transfers its slots if `leaveOnStop` is set, or if the cluster
+   * cannot spare it: keys have fewer than three replicas, or another member is unhealthy.
    */
   stop(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
@@ -88,7 +88,7 @@ export interface RunningServer {
  * cluster. The node keeps retrying the seeds in `join` for as long as it runs.
  *
  * @param createCore Replaces the core, for tests.
- * @throws {CacheError} ERR_INVALID_OPTION naming the option (`listen` also when the address cannot be bound)
+ * @throws {CacheError} ERR_INVALID_OPTION for an invalid option, or an address that cannot be bound
  */
 export async function openServer(options: NodeOptions = {}, createCore?: CreateCore): Promise<RunningServer> {
   return NodeServer.open(resolveNodeOptions(options, nameByAddress), createCore);
@@ -99,7 +99,7 @@ export async function openServer(options: NodeOptions = {}, createCore?: CreateC
  * resolves, with a warning, if the node is still copying data or the cluster is unavailable.
  *
  * @param createCore Replaces the core, for tests.
- * @throws {CacheError} ERR_INVALID_OPTION naming the option (`listen` also when the address cannot be bound);
+ * @throws {CacheError} ERR_INVALID_OPTION for an invalid option, or an address that cannot be bound;
  * ERR_UNAUTHORIZED or ERR_PROTOCOL when every seed refuses this node; ERR_UNREACHABLE when no cluster was
  * found within `readyTimeout`; ERR_TIMEOUT when the cluster answered but did not admit the node in that time
  */
@@ -132,7 +132,7 @@ class NodeServer implements RunningServer {
   readonly #ready = deferred<void>();
   readonly #released = deferred<void>();
   readonly #ended = deferred<Error | undefined>();
-  /** Rejects the pending `readyWithin` call when the start cannot succeed; otherwise `undefined`. */
+  /** Makes the pending `readyWithin` call reject. It is `undefined` while no such call is pending. */
   #failStart: ((error: CacheError) => void) | undefined;
   #isReady = false;
   #bug: Error | undefined;
@@ -247,7 +247,7 @@ class NodeServer implements RunningServer {
     return this.#shell.genesisId === "" ? this.#shell.seedErrors() : new Map();
   }
 
-  /** Waits until the node is ready. Rejects after the timeout (0 for none), or if every seed refuses it. */
+  /** Waits until the node is ready. Rejects on timeout (0 for none), or if all seeds refuse the node. */
   async readyWithin(timeoutMs: number): Promise<void> {
     const failed = deferred<never>();
     this.#failStart = failed.reject;
@@ -288,15 +288,15 @@ class NodeServer implements RunningServer {
   }
 
   /**
-   * Whether startup should succeed although the node is not ready. Failing would make a supervisor restart
-   * the process, which is harmful in two cases. During an outage, this node may be the replacement that ends
-   * it. And a node that is copying data would have to start the copy again.
+   * Whether startup should succeed although the node is not ready. A failed startup makes a supervisor
+   * restart the process. That would prolong an outage if the cluster needs this node to replace a lost one.
+   * It would also make a node that is copying data start the copy again.
    */
   #mayStartUnready(): boolean {
     const { id, change, members, slotsWarming, slotsUnavailable = 0 } = this.status();
     if (slotsUnavailable > 0) return this.#options.recover !== "never";
-    // A node cannot finish joining while a member is down. A new node first sees dead members only as
-    // suspected, so it may still list itself as joining. Check for such members here.
+    // A joining node is blocked while any ring member is down. Count suspected members too, because a new
+    // node at first sees dead members only as suspected.
     const isBlocked = members.some(
       ({ ringState, liveness, isReachable }) => isInRing(ringState) && liveness !== "alive" && !isReachable,
     );
@@ -368,7 +368,7 @@ class NodeServer implements RunningServer {
     this.#ready.resolve();
   }
 
-  /** Shuts the node down once it has left the cluster, whether the `leave` came from here or from the CLI. */
+  /** Shuts the node down once it has left the cluster, whether this process or the CLI asked it to leave. */
   #onReleased(): void {
     this.#released.resolve();
     void this.close();
@@ -438,7 +438,7 @@ class NodeServer implements RunningServer {
   }
 }
 
-/** Binds the Redis server's port. Returns its advertised address, with the node's host for a wildcard. */
+/** Binds the Redis port. Returns the address to advertise, in which `node.host` replaces a wildcard host. */
 async function listenForRedis(server: NetServer, redis: Address, node: Address): Promise<Address> {
   const bound = await listen(server, bindAddress(redis, node.host), "redis");
   return { host: isWildcardHost(bound.host) ? node.host : bound.host, port: bound.port };

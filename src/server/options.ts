@@ -1,7 +1,6 @@
-// Node options, for `startNode` and the command line alike, and the only place that validates them. Options
-// are checked singly, then in combination. An unknown name is an error, because a mistyped safety option that
-// is silently ignored is worse than a node that does not start. The secret is wrapped so that no log, status
-// or error can show it.
+// Node options, for both `startNode` and the command line. Only this file validates them: first singly, then
+// in combination. An unknown name is an error, because silently ignoring a mistyped safety option is worse
+// than not starting. The secret is held in a `Secret` object, so that no log, status or error can show it.
 
 import { types } from "node:util";
 import {
@@ -35,7 +34,7 @@ import { type NodeTls, type NodeTlsFiles, withHiddenKey } from "./security/tls.t
 
 const MEMORY_BYTES_DEFAULT = 256 * 1024 * 1024;
 const MEMORY_BYTES_MIN = 1024 * 1024;
-/** A value's maximum size as a fraction of `memory`. Value and key together must fit in half of it. */
+/** A value's maximum size as a fraction of `memory`. A value plus its key must fit in half of `memory`. */
 const VALUE_SHARE_MAX = 0.49;
 /** The most memory that the store can address. A node uses one core, so larger machines run several nodes. */
 export const MEMORY_BYTES_MAX = 32 * 1024 ** 3;
@@ -49,8 +48,8 @@ const REDIS_PORT = 6379;
 /** A node's options. Everything has a default: `{}` is a new cluster of one node on loopback. */
 export interface NodeOptions {
   /**
-   * The node's ID, which must survive restarts: characters of `[A-Za-z0-9._-]`. A name or zone of more than
-   * 64 characters is shortened to 64, with a hash that keeps it distinct.
+   * The node's ID, made of `[A-Za-z0-9._-]`. Keep it the same across restarts, or the node counts as a new
+   * member. A name over 64 characters is shortened to 64, with a hash that keeps it distinct.
    * @default derived from its address, such as "node-127.0.0.1-7400"
    */
   readonly name?: string | undefined;
@@ -118,7 +117,7 @@ export interface NodeOptions {
   /** TLS certificates, or their files, which are reloaded when they change. @default none: no TLS */
   readonly tls?: NodeTls | NodeTlsFiles | undefined;
   /**
-   * Largest value, in bytes or as `"8mb"`, at most 256 MiB and about half of `memory`.
+   * Maximum size of a value, in bytes or as `"8mb"`; at most 256 MiB. It is capped at about half of `memory`.
    * @default 8 MiB, or a quarter of `memory` when that is less
    */
   readonly valueBytesMax?: number | string | undefined;
@@ -134,8 +133,9 @@ export interface NodeOptions {
   /** Whether stopping transfers the node's slots and removes it from the ring permanently. @default false */
   readonly leaveOnStop?: boolean | undefined;
   /**
-   * Time limit for a stopping node to transfer its slots, if the other nodes need its replicas; in ms or as
-   * `"20s"`. After that the node stops anyway. 0 skips the transfer.
+   * Time limit for a stopping node to transfer its slots, in ms or as `"20s"`; 0 skips the transfer. After
+   * the limit the node stops anyway. No transfer is needed if keys have three or more replicas and all other
+   * members are healthy.
    * @default "20s", which leaves time to drain within the 30 s that Kubernetes and ECS allow
    */
   readonly stopTimeout?: number | string | undefined;
@@ -148,17 +148,17 @@ export interface NodeOptions {
    */
   readonly recover?: RecoverMode | undefined;
   /**
-   * How long to wait for the node to become ready, in ms or as `"30s"`; 0 waits forever. A new node normally
-   * replaces a dead one within seconds. If there are more dead nodes than new ones, it must wait until the
-   * cluster removes the dead ones, which takes `deadGrace`.
+   * How long to wait for the node to become ready, in ms or as `"30s"`; 0 waits forever. A node that replaces
+   * a dead member is normally ready within seconds. If dead members outnumber new nodes, joining is blocked
+   * until the cluster removes the dead members, which takes `deadGrace`.
    * @default 30000
    */
   readonly readyTimeout?: number | string | undefined;
   /** Maximum open connections, including HTTP; further ones are dropped. 16 to 65,536. @default 10000 */
   readonly connectionsMax?: number | undefined;
   /**
-   * Connections per address (per /64 for IPv6), so that one host cannot take them all. 1 to `connectionsMax`.
-   * @default half of `connectionsMax`
+   * Maximum connections from one IP address (one /64 for IPv6), from 1 to `connectionsMax`.
+   * @default half of `connectionsMax`, so that one host cannot use up all connections
    */
   readonly connectionsPerAddressMax?: number | undefined;
   /** The level of the log, which is written to stderr as JSON lines. @default "silent" */
@@ -401,7 +401,7 @@ function part<T extends object>(name: string, input: Partial<T> | undefined, def
   return Object.fromEntries(Object.entries(input).filter(([, value]) => value !== undefined)) as Partial<T>;
 }
 
-/** Returns the membership options, with `deadGrace`, the top-level shortcut for `membership.deadGraceMs`. */
+/** Returns the `membership` options, with `deadGraceMs` set from the `deadGrace` option if that is given. */
 function membershipPart({ membership, deadGrace }: NodeOptions): Partial<MembershipOptions> {
   const given = part("membership", membership, MEMBERSHIP_DEFAULTS);
   if (deadGrace === undefined) return given;

@@ -1,5 +1,5 @@
-// Connects the Redis (RESP) server to a node's core. Only types are imported from the server itself, whose
-// code is loaded only when it is enabled.
+// Connects the Redis (RESP) server to a node's core. This file imports only the server's types, so that a
+// node without the `redis` option never loads the server's code.
 
 import type { Server } from "node:net";
 import type { Address } from "../base/address.ts";
@@ -17,7 +17,7 @@ import type { Credentials } from "./security/credentials.ts";
 import { secureContext } from "./security/tls.ts";
 import type { Driver } from "./state-machine-driver.ts";
 
-/** The Redis listener and the class that serves it, which is loaded only when the Redis server is enabled. */
+/** The bound Redis port, and the dynamically imported class that will serve its connections. */
 export interface ListeningRedisServer {
   readonly server: Server;
   readonly address: Address;
@@ -63,9 +63,9 @@ export function newRedisServer(
   });
 }
 
-/** Returns the Redis server's fast path for reading the local replica. It reads the clock once per batch. */
+/** Returns the Redis server's fast path for reading a key from this node's own replica. */
 function localReader(core: NodeMachine, driver: Driver): RedisServerPorts["getAlone"] {
-  // Read the clock once for a run of consecutive reads. A microtask then clears the cached time.
+  // Consecutive key lookups share one clock reading. A microtask then clears the cached time.
   let cachedNow: Now | undefined;
   const clearCachedNow = (): void => {
     cachedNow = undefined;

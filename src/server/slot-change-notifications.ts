@@ -1,10 +1,10 @@
 // Change notifications for client-side caching: tells Redis servers (this node's or other nodes') about
 // changes in this node's store.
 //
-// A Redis server (the watcher) subscribes to slots. It is then notified of every write, expiry and eviction
-// in those slots, and when they are cleared. The changes of one event loop turn are batched. Lost messages
-// are not sent again. Instead, messages have sequence numbers, which start at random for each subscription. A
-// watcher that sees a gap subscribes again, with a higher `round` number.
+// A Redis server (the watcher) subscribes to slots. It is then notified of every write, expiry, eviction and
+// clear in those slots. The changes of one event loop turn are batched. Lost messages are not sent again.
+// Instead, messages have sequence numbers, which start at random for each subscription. A watcher that sees a
+// gap subscribes again. It increments `round`, so that the new subscription replaces the old one.
 //
 // Bounds: 2 KiB per watcher, and one watcher per member. Above `CHANGES_MAX` changes in one batch, the
 // message invalidates everything.
@@ -60,7 +60,7 @@ export class SlotWatchers implements StoreWatch {
     return this.#watchers.size;
   }
 
-  /** Subscribes a node to key changes in some hash slots and returns the reply. Ignores stale requests. */
+  /** Handles a subscription to slots. `round` 0 unsubscribes; a `round` below the current one is ignored. */
   take(member: MemberId, { id, round, isAll, slots }: Watch): Watching {
     const known = this.#watchers.get(member);
     if (round === 0) this.forget(member);

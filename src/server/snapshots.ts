@@ -205,7 +205,7 @@ async function load(
     const facts = { file: reader.file, entries, bytes, ms };
     if (slotsDamaged === 0) logger.info(facts, "snapshot loaded");
     else logger.error({ ...facts, slotsDamaged }, "snapshot loaded, except for damaged slots");
-    // The node may have been renamed since the snapshot: replace its old name in the saved member list.
+    // The next lines put the node's current name in the saved member list, in case the node was renamed.
     const id = owner.node as MemberId; // checked with the options
     const members = head.members.filter((member) => member.id !== id || head.node === id);
     const renamed = members.map((member) => (member.id === head.node ? { ...member, id } : member));

@@ -35,9 +35,9 @@ export interface DriverPorts {
   send(effect: SendEffect): void;
   redial(member: MemberId, path: "peer" | "gossip"): void;
   unlink(hasClients: boolean): void;
-  /** Connects to these seed addresses to find a cluster. Must report back with one `looked` input. */
+  /** Dials these seed addresses to find a cluster. Must then feed the driver exactly one `looked` input. */
   look(at: readonly string[]): void;
-  /** Sends a reply to a client. `isPart` is true if another node records the metrics for this call. */
+  /** Replies to a client. With `isPart`, metrics skip the reply, because another node counts the request. */
   reply(client: ClientHandle, message: ClientReply, nowMs: number, isPart?: boolean): void;
   publish(effect: PublishEffect): void;
   /** Delivers a message that was published through Ringhold's SDK to this node's Redis subscribers. */
@@ -104,7 +104,8 @@ export class Driver {
     this.#scheduler.enterTurn(now.monoMs);
     const stallMs = this.#watch.enter(now.monoMs);
     if (stallMs > 0) this.#stalled(stallMs, now);
-    // After an event loop stall, skip timer ticks until waiting messages are read. A new tick follows then.
+    // After a stall, drop ticks so that no timeout fires while its reply is still unread in a socket. The
+    // scheduler sends a new tick once the sockets have been read.
     if (input.kind === "tick" && this.#scheduler.isHolding) return;
     this.#run(input, now);
     this.#scheduler.arm(now.monoMs);

@@ -1,10 +1,10 @@
 // Frame encoding and decoding. A frame is one WebSocket message and batches the messages of one event-loop
-// turn: `[FRAME_VERSION, group, group, ...]` in msgpack. A group is one message, or a run of messages of one
-// frequent kind in columnar form.
+// turn: `[FRAME_VERSION, group, group, ...]` in msgpack. A group is either one message or a run: consecutive
+// messages of one kind, encoded as columns.
 //
-// Encoding trusts its input. Decoding validates everything and never throws: first the header scan
-// (`msgpack-validation.ts`), then msgpackr, then each field's type and range, and whether the sender may send
-// that kind. Values are decoded without copying. Unknown kinds are skipped, for forward compatibility.
+// Encoding trusts its input. Decoding validates everything and never throws: first the msgpack headers
+// (`msgpack-validation.ts`), then each field's type and range, and whether the sender may send that kind.
+// Byte arrays are decoded without copying. Unknown kinds are skipped, for forward compatibility.
 
 import { Packr, Unpackr } from "msgpackr";
 import type { Message } from "../core/messages/message.ts";
@@ -33,10 +33,10 @@ const INT_8 = 0xd0;
 const FIXINT_CODE_MAX = 32;
 /** Bytes at the start of a frame: the msgpack array header and the frame version. */
 const HEAD_BYTES = 6;
-/** Header bytes of a column-encoded message group: its array header, the message kind and the bin header. */
+/** Header bytes of a run (column-encoded messages of one kind): array header, kind and bin header. */
 const RUN_HEAD_BYTES = 7;
 
-/** The result of {@link decodeFrame}. `reason` says what was wrong and never contains a value. */
+/** The result of {@link decodeFrame}. `reason` says what was wrong, and never quotes a cached value. */
 export type Decoded =
   | { readonly ok: true; readonly messages: readonly Message[] }
   | { readonly ok: false; readonly reason: string };
@@ -81,7 +81,7 @@ function encode(messages: readonly Message[]): Uint8Array {
       end++;
     writer.byte(ARRAY_OF_2);
     const code = codeOf(first.kind);
-    // A msgpack negative fixint takes one byte; larger codes need an int8 header.
+    // A negated kind number marks column-encoded messages. In msgpack, numbers below -32 need a type byte.
     if (code > FIXINT_CODE_MAX) writer.byte(INT_8);
     writer.byte(0x100 - code);
     writer.byte(BYTES_32);
@@ -94,7 +94,7 @@ function encode(messages: readonly Message[]): Uint8Array {
   return writer.finish();
 }
 
-/** Allows reuse of the memory of an {@link encodeFrame} result that is no longer referenced. Optional. */
+/** Lets later frames reuse the memory of `frame`, which must not be used again. The call is optional. */
 export function releaseFrame(frame: Uint8Array): void {
   if (!areShared.has(frame)) writer.release(frame);
 }
@@ -118,7 +118,7 @@ export function decodeFrame(frame: Uint8Array, source: Source, limits?: Partial<
   }
 }
 
-/** Fast path: extracts the data of a frame that has only one column-encoded batch; else `undefined`. */
+/** Fast path for a frame whose messages are all in one set of columns; `undefined` for any other frame. */
 function onlyRun(frame: Uint8Array): { readonly code: number; readonly bytes: Uint8Array } | undefined {
   const start = HEAD_BYTES + RUN_HEAD_BYTES;
   if (frame.length < start || frame[0] !== ARRAY_32 || readUint32(frame, 1) !== 2) return undefined;
@@ -153,7 +153,7 @@ function parseFrame(frame: unknown, allowed: ReadonlySet<string>): readonly Mess
   return messages;
 }
 
-/** Decodes a columnar run of messages. Skips a run of an unknown kind. @throws {InvalidField} */
+/** Decodes column-encoded messages of one kind; none if the kind is unknown. @throws {InvalidField} */
 function parseRun(
   code: number,
   bytes: Uint8Array,
@@ -178,7 +178,7 @@ function plain(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-/** Scans and decodes one msgpack value: only arrays, scalars, text and views of `bytes`. Never throws. */
+/** Validates and decodes one msgpack value. Byte arrays in the result are views of `bytes`. Never throws. */
 export function unpackValue(
   bytes: Uint8Array,
   limits?: Partial<ScanLimits>,

@@ -2,12 +2,12 @@
 // access per message and no object, whereas msgpack spends a header and a branch on every value.
 //
 // A column of numbers uses frame-of-reference encoding:
-// - a head byte, `16 * base + width`;
-// - a base of `base` bytes: 1 or 4 for an unsigned integer, 8 for a double;
+// - a head byte, `16 * baseSize + width`;
+// - a base value of `baseSize` bytes: 1 or 4 for an unsigned integer, 8 for a double;
 // - for each message an unsigned integer of `width` bytes (0, 1, 2 or 4) that is added to the base.
 //
-// With `base` 0 and `width` 8 there is a double for each message. Times, versions and sequence numbers in one
-// batch differ little, and flags usually not at all.
+// With `baseSize` 0 and `width` 8, each message has a double instead. Usually `width` is small, because the
+// times, versions and sequence numbers in one batch differ little, and flags often not at all.
 //
 // A column of texts: their lengths in bytes as numbers, then all of them as one UTF-8 text. Bytes likewise.
 // Numbers of several bytes are little-endian.
@@ -18,15 +18,15 @@
 import { check, InvalidField } from "./field-codecs.ts";
 
 /**
- * Size of the buffers (blocks) into which small frames are encoded, one after another. It is larger than most
- * frames, yet small enough that a buffer is soon full and can be garbage-collected.
+ * Size of the buffers (blocks) into which small frames are encoded, one after another. A block is larger than
+ * most frames. It is not larger still, because one frame in use keeps its whole block in memory.
  */
 const BLOCK_BYTES = 64 * 1024;
 /** With less free space than this, a new frame starts in a new buffer, to avoid being copied midway. */
 const ROOM_BYTES_MIN = 4 * 1024;
 /**
- * Maximum number and size of the buffers that are kept for reuse after a large frame was sent. Allocating
- * off-heap memory for each large frame would keep the garbage collector busy.
+ * The two limits of the pool that keeps the buffers of large frames for reuse: buffer count and buffer size.
+ * Allocating off-heap memory for each large frame would keep the garbage collector busy.
  */
 const SPARES_MAX = 4;
 const SPARE_BYTES_MAX = 4 * 1024 * 1024;
@@ -71,7 +71,7 @@ export class PackedWriter {
     return frame;
   }
 
-  /** Returns a large frame's buffer to the pool, once the frame is no longer referenced. */
+  /** Returns a large frame's buffer to the pool. The caller must not use `frame` afterwards. */
   release(frame: Uint8Array): void {
     const { buffer } = frame;
     const isSpare = buffer.byteLength > BLOCK_BYTES && buffer.byteLength <= SPARE_BYTES_MAX;
@@ -126,7 +126,7 @@ export class PackedWriter {
     this.#copy(bytes);
   }
 
-  /** Writes a column of `count` numbers. Equal numbers take no bytes each, unless `widthMin` is 1. */
+  /** Writes a column of `count` numbers. Each takes at least `widthMin` bytes, even if all are equal. */
   numbers(values: Scratch, count: number, widthMin: 0 | 1 = 0): void {
     this.#ensure(9 + 8 * count);
     let least = values[0]!;
@@ -245,19 +245,20 @@ export class PackedWriter {
 
   #ensure(count: number): void {
     if (this.#bytes.length - this.#end < count)
-      // Grow geometrically, but by the bytes written so far: doubling a huge `count` would waste memory.
+      // Add spare room equal to the bytes already written. Doubling the total would waste memory when one
+      // huge value is added.
       this.#replace(Math.max(BLOCK_BYTES, this.length + count + Math.max(this.length, ROOM_BYTES_MIN)));
   }
 
   /**
-   * Moves the unfinished frame to a new buffer; finished frames stay in the old one. If the frame is too
-   * large for a shared buffer, it gets its own, and later frames continue in the old one.
+   * Moves the unfinished frame to a new buffer; finished frames stay where they are. A large frame gets a
+   * buffer to itself, and the frames after it go into the previous shared buffer again.
    */
   #replace(bytesMin: number): void {
     const written = this.#bytes.subarray(this.#start, this.#end);
     const isOwnBlock = bytesMin > BLOCK_BYTES;
     if (isOwnBlock) this.#shared ??= { bytes: this.#bytes, end: this.#start };
-    // Only large frames use pooled buffers. Small frames share a buffer, so it could not be reused safely.
+    // Only large frames use the pool. A shared buffer is never reused: any of its frames may still be in use.
     this.#use((isOwnBlock ? this.#takeSpare(bytesMin) : undefined) ?? new Uint8Array(bytesMin));
     this.#bytes.set(written);
     this.#start = 0;
@@ -322,7 +323,7 @@ export class PackedReader {
     return this.#bytes[this.#take(1)]!;
   }
 
-  /** Reads a column of `count` numbers within `range` into `out`, and returns it. Allows fractions. */
+  /** Reads a column of `count` numbers within `range` into `out`, and returns `out`. Allows fractions. */
   numbers(out: Scratch, count: number, range: NumberRange): Scratch {
     this.#column(out, count, range);
     return out;
@@ -429,8 +430,8 @@ export class PackedReader {
 }
 
 /**
- * Decodes strict UTF-8. Lenient decoding would turn each invalid byte into three, and the next receiver would
- * reject the text.
+ * Decodes strict UTF-8. Lenient decoding would replace each invalid byte with the three-byte U+FFFD. The text
+ * could then exceed its size limit, and a node that it is forwarded to would reject it.
  *
  * @throws {InvalidField}
  */
@@ -446,6 +447,6 @@ function textOf(bytes: Uint8Array): string {
 export interface NumberRange {
   readonly min: number;
   readonly max: number;
-  /** Describes the range in error messages. */
+  /** The description of a valid number that error messages show, such as "a known constant". */
   readonly expected: string;
 }

@@ -1,6 +1,6 @@
 // Building blocks of the columnar encoding (`columnar-messages.ts`): field ranges, and the columns that
-// several message kinds share. A writer encodes one field of a run of messages. A reader returns one scratch
-// array per column, which the next frame overwrites.
+// several message kinds share. A column holds one field of a run (consecutive messages of one kind). Decoding
+// a column fills a scratch array, which the next run overwrites.
 
 import type { RingId } from "../base/ids.ts";
 import { interned } from "../base/string-interning.ts";
@@ -38,7 +38,7 @@ export function below(count: number): NumberRange {
   return range(0, count - 1, "a known constant");
 }
 
-/** An enumeration as a column of its wire numbers. */
+/** Returns what an enumeration's column needs: value-to-number and number-to-value tables, and the range. */
 export function choice<T extends string>({ numbers, values }: Constant<T>) {
   return { numbers, values, range: below(values.length) };
 }
@@ -102,7 +102,7 @@ export function writeNotAfters(run: readonly { readonly notAfter: number }[], ou
   out.numbers(scratch, run.length);
 }
 
-/** Writes a numeric column: the result of `read` for each message of the run. */
+/** Writes a numeric column: the result of `read` for each message in `run`. */
 export function write<M>(run: readonly M[], out: PackedWriter, read: (message: M) => number): void {
   const scratch = out.scratch(run.length);
   for (let index = 0; index < run.length; index++) scratch[index] = read(run[index]!);

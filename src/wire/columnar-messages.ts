@@ -1,12 +1,12 @@
-// Columnar encoding of the frequent message kinds. Consecutive messages of one kind form a group, encoded as
-// `[-kind number, bytes]`. The bytes hold the message count, then one column per field (`column-packing.ts`).
-// This is smaller and faster to decode than a msgpack array per message: values need no headers, and a field
-// that is equal in all messages is stored once.
+// Columnar encoding of the frequent message kinds. Consecutive messages of one kind form a run, encoded as
+// `[negated kind number, bytes]`. The bytes hold the message count, then one column per field.
+// Columns (`column-packing.ts`) are smaller and faster to decode than a msgpack array per message: values
+// need no headers, and a field that is equal in all messages is stored once.
 //
 // Invariants:
-// 1. Every message takes at least one byte (its id), so a group cannot announce more messages than it has
-//    bytes; and a frame holds at most FRAME_ITEMS_MAX messages.
-// 2. The fields, their order and their ranges are those of the single message (`schema.ts`), with nested
+// 1. Every message takes at least one byte (its id), so a run cannot announce more messages than it has
+//    bytes. A frame holds at most FRAME_ITEMS_MAX messages.
+// 2. The fields, their order and their ranges are those that `schema.ts` defines for the kind, with nested
 //    fields flattened.
 
 import type { Message } from "../core/messages/message.ts";
@@ -151,11 +151,11 @@ function setOf(message: WriteRequest) {
   return change;
 }
 
-/** Added to a `set`'s condition code to flag that the reply must include the new version. */
+/** Added to the number of a `set`'s condition (such as `absent`) to ask for the new version in reply. */
 const WANTS_VERSION = CONDITION.values.length;
 const CONDITION_AND_WANT = below(2 * WANTS_VERSION);
 
-/** Columnar codec for `set` requests. Other writes, and sets that forbid forwarding, use plain msgpack. */
+/** Columnar codec for `set` requests. Other writes, and sets with `isDecidedHere`, use plain msgpack. */
 const writeColumns: Columns<WriteRequest> = {
   takes: ({ change, isDecidedHere }) => change.type === "set" && !isDecidedHere,
   write(run, out) {
@@ -281,7 +281,7 @@ const read: Columns<ReadReplica> = {
   },
 };
 
-/** Columns for a replica's usual read reply: one with an entry. Other replies are encoded one by one. */
+/** Columnar codec for ordinary read replies, which contain an entry. Other replies use plain msgpack. */
 const readReply: Columns<ReadReplicaReply> = {
   takes: (message) => message.entry !== undefined && message.known === undefined && !message.isNewcomer,
   write(run, out) {
@@ -452,7 +452,7 @@ export function writeRun(columns: Columns<Message>, run: readonly Message[], out
 }
 
 /**
- * Decodes a column-encoded group of messages of one kind.
+ * Decodes a run: consecutive messages of one kind, encoded as columns.
  *
  * @param countMax How many more messages the frame may contain before it exceeds its limit.
  * @throws {InvalidField}

@@ -1,11 +1,11 @@
 // Field codecs: convert one field of a message to a msgpack value and back. `pack` trusts its input, which
-// comes from this process. `parse` validates type and range and throws `InvalidField`, which `codec.ts` turns
-// into a failure.
+// comes from this process. `parse` validates type and range. It throws `InvalidField`, upon which `codec.ts`
+// rejects the frame.
 //
 // Invariants:
 // 1. `parse` returns exactly what `pack` was given (text with lone surrogates excepted), or throws.
 // 2. A packed field is a scalar, text or bytes, unless its comment says that it is an array.
-// 3. `pack` never yields `undefined`: msgpackr would write an extension type, which the header scan rejects.
+// 3. `pack` never yields `undefined`: msgpackr would encode it as an extension type, which receivers reject.
 
 import { isMemberId, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import { interned } from "../base/string-interning.ts";
@@ -151,8 +151,8 @@ const BYTE_ORDER_MARK = 0xfeff;
 
 /**
  * The codec of a text of at most `bytesMax` bytes in UTF-8. Text that begins with a byte order mark is sent
- * as raw bytes, because msgpackr would sometimes drop the mark and so alter a key. (It does so for texts over
- * 64 bytes, when its native add-on is not installed.)
+ * as raw bytes. Otherwise a key could change: without its native add-on, msgpackr drops the mark from texts
+ * over 64 bytes.
  */
 export function text(bytesMax: number, bytesMin = 0): Field<string> {
   const expected = `text of ${bytesMin} to ${bytesMax} bytes`;
@@ -188,7 +188,7 @@ export function hasUtf8LengthWithin(value: string, bytesMax: number): boolean {
   let length = 0;
   for (let index = 0; index < value.length; index++) {
     const unit = value.charCodeAt(index);
-    // Each half of a surrogate pair counts 2: together the 4 bytes of the character.
+    // A surrogate pair takes 4 bytes in UTF-8, so the second branch adds 2 bytes for each half.
     if (unit < 0x80) length += 1;
     else if (unit < 0x800 || isPaired(value, index)) length += 2;
     else length += 3;
@@ -207,7 +207,7 @@ export const key: Field<string> = text(KEY_BYTES_MAX, 1);
 /** A key, a key prefix or a scan cursor, which may be empty. */
 export const keyPart: Field<string> = text(KEY_BYTES_MAX);
 
-/** The codec of an ASCII name that matches `pattern`. `bytesMax`, if given, is a fixed size estimate. */
+/** The codec of an ASCII name that matches `pattern`. Size estimates use `bytesMax`, if it is given. */
 function matching<T extends string>(pattern: RegExp, expected: string, bytesMax?: number): Field<T> {
   return {
     ...(bytesMax === undefined ? { weigh: weighText } : { bytesMax }),
@@ -241,7 +241,7 @@ export const ringIdOrNone: Field<RingId | ""> = matching(
 export const shortName: Field<string> = matching(/^[A-Za-z0-9._-]{0,64}$/, "a short name");
 /** The codec of a node's software version: its release number and source revision. */
 export const buildName: Field<string> = matching(/^[A-Za-z0-9.+_-]{1,64}$/, "the name of a build");
-/** `host:port`, or "" where there is none. No spaces and no control characters: it ends up in logs. */
+/** `host:port`, or "" for no address. Spaces and control characters are rejected, as addresses are logged. */
 export const address: Field<string> = matching(/^[\x21-\x7e]{0,300}$/, "an address");
 
 /** An array of at most `lengthMax` items. */

@@ -1,17 +1,17 @@
 // The connection handshake: version and capability negotiation, and mutual authentication.
 //
-//   dialer                                acceptor
+//   dialer (connects)                     acceptor
 //   hello (who I am, nonce)          ->
 //                                    <-   challenge (nonce)            only with a secret
 //   proof                            ->                                only with a secret
 //                                    <-   ready (who I am, proof)      or refused (why)
 //
-// Authentication is by challenge-response. A proof is HMAC-SHA256 over the transcript so far: the proving
-// side, the path, the hello (role, cluster name, id), both nonces, and for the acceptor its own reply. So a
+// Authentication is by challenge-response. A proof is an HMAC-SHA256 of the handshake so far: which side is
+// proving, the URL path, the hello and both nonces. The acceptor's proof also covers its own reply. So a
 // proof cannot be replayed or reflected, and no name can be substituted. The acceptor reveals nothing about
 // itself or the cluster until the dialer has proved that it knows the secret. If neither side has a secret,
-// the middle steps are skipped: one round trip. Under TLS the transcript includes a channel binding (RFC
-// 9266), so that a man in the middle cannot relay a proof to another connection.
+// the middle steps are skipped: one round trip. Under TLS a proof also covers a channel binding (RFC 9266),
+// so that a man in the middle cannot relay the proof to another connection.
 //
 // A client may authenticate as a user instead of with the cluster secret. Then the hello names the user, the
 // proofs use that user's keys, and `ready` carries its permissions.
@@ -93,7 +93,7 @@ const SECRETS = "secrets";
 /** Capability: two nodes with little traffic may send gossip over their data connection, saving a socket. */
 export const ONE_LINK = "one-link";
 
-/** Capability: nodes send status reports for the dashboard. */
+/** Capability: a node can ask another node for a status report to show on the dashboard. */
 const REPORTS = "reports";
 
 /** The node can bootstrap a new cluster jointly with other nodes (core/membership/bootstrap-election.ts). */
@@ -246,7 +246,10 @@ export interface Refused {
 
 export type HandshakeMessage = Hello | Challenge | Proof | Ready | Refused;
 
-/** The codec of the capability list. Keep the list within 32 names of 32 bytes: the first release's limit. */
+/**
+ * The codec of the capability list. It accepts more than may be sent: the first release rejects over 32
+ * names, or a name over 32 bytes.
+ */
 const capabilities = list(text(64, 1), 128);
 const version = integer(1, 0xffff);
 const identity: Field<Identity> = struct<Identity>({
@@ -355,7 +358,7 @@ export interface Transcript {
   readonly path: Path;
   readonly hello: Uint8Array;
   readonly challenge: Uint8Array;
-  /** The encoded reply of the side that accepts the connection. Empty in the other side's HMAC input. */
+  /** The acceptor's encoded {@link Welcome}. Empty for the dialer's proof, which is sent before it. */
   readonly welcome: Uint8Array;
   /** The TLS channel binding (RFC 9266); empty without TLS. */
   readonly binding?: Uint8Array | undefined;
@@ -377,12 +380,12 @@ export interface Mismatch {
   readonly told?: string;
 }
 
-/** The fields that {@link checkHello} compares, taken from a hello or a welcome. */
+/** The fields that {@link checkHello} compares, taken from a {@link Hello} or a {@link Welcome}. */
 export type Introduction = Pick<Hello, "protocolMin" | "protocolMax" | "identity">;
 
 /**
- * Checks that this process and a peer are compatible, and that the peer may use the URL path `path`. Returns
- * `undefined` if so. Otherwise returns a reason that is worded to make sense in the logs of both sides.
+ * Checks that this process and a peer are compatible, and that a client is not using an endpoint (`path`)
+ * meant for nodes. Returns `undefined` if all is well, or else a reason that makes sense in both sides' logs.
  */
 export function checkHello(mine: Introduction, theirs: Introduction, path: Path): Mismatch | undefined {
   const foreign = clusterMismatch(mine.identity, theirs.identity);

@@ -1,6 +1,5 @@
-// Resource limits for connections and frames. Each says why it has its value and what happens when it is
-// exceeded. Two principles: an unauthenticated connection gets almost no resources, and a frame may be only
-// as large as the largest legitimate message.
+// Resource limits for connections and frames. Two principles apply: an unauthenticated connection gets almost
+// no resources, and a frame may be only as large as the largest legitimate message.
 
 import type { Path } from "../core/messages/message.ts";
 
@@ -14,14 +13,14 @@ export const KEY_BYTES_MAX = 1_024;
 export const FRAME_DEPTH_MAX = 16;
 
 /**
- * Maximum msgpack values in one frame. Decoding a value costs up to 100 bytes and 50 ns, so this many cost 6
- * MB and a few milliseconds. Senders split larger batches; a frame with more values is invalid.
+ * Maximum msgpack values in one frame. Decoding a value costs up to 100 bytes and 50 ns, so a full frame
+ * costs 6 MB and a few milliseconds. Senders split larger batches; a frame with more values is invalid.
  */
 export const FRAME_ITEMS_MAX = 65_536;
 
 /**
- * Frame size before authentication. The longest handshake message has about 1 KiB; a frame over the limit
- * closes the connection.
+ * Maximum frame size before authentication. The longest handshake message has about 1 KiB; a frame over the
+ * limit closes the connection.
  */
 export const HANDSHAKE_BYTES_MAX = 4 * 1024;
 
@@ -47,8 +46,8 @@ export const FOLLOWED_MAX = 16_384;
 /** Maximum key change events or pub/sub messages in one reply to a subscriber's poll. */
 export const FEED_ITEMS_MAX = 1_000;
 /**
- * A client that writes directly to all replicas later reports which writes failed to reach one of them. This
- * is the maximum number of such writes in one report.
+ * A client that sends its writes directly to all replicas later reports the writes that some replica missed.
+ * This is the maximum number of writes in one such report.
  */
 export const LACKING_MAX = 1_024;
 /** Maximum pub/sub channels or patterns in one message between Redis servers. */
@@ -81,9 +80,9 @@ export interface LinkLimits {
   /** Maximum unsent bytes per connection, by connection type. A peer that exceeds it is disconnected. */
   readonly outputBytesMax: Readonly<Record<Path, number>>;
   /**
-   * Backpressure: maximum bytes of unsent replies, summed over all clients of a node. Above it, the node
-   * holds back large replies, and all replies to clients that already have unsent ones. Until it is below the
-   * limit, it also disconnects clients that have not read a whole reply for two seconds.
+   * Backpressure: maximum bytes of unsent replies, summed over all clients of a node. While the sum is over
+   * this limit, the node holds back large replies, and all replies to clients that already have unsent ones.
+   * The node then also disconnects clients that have not read a whole reply for two seconds.
    */
   readonly unreadBytesMax: number;
   /** How long a client may leave replies unread while its requests are paused, before it is disconnected. */

@@ -1,5 +1,5 @@
-// Codecs of the values inside messages: enumerations with their wire numbers, entries, changes, members. A
-// constant's number and the order of fields are the protocol, as in `schema.ts`.
+// Codecs of the values inside messages: enumerations, entries, write operations and members. The numbers of
+// enumeration values and the order of fields are part of the protocol, as in `schema.ts`.
 
 import type { ErrorCode } from "../base/errors.ts";
 import type { AbsenceCause } from "../core/messages/eviction-notices.ts";
@@ -120,7 +120,7 @@ const knownErrorCode = oneOf<ErrorCode>({
   ERR_FULL: 15,
   ERR_WRONG_TYPE: 16,
 });
-/** An unknown code from a later version decodes as ERR_PROTOCOL; the message still says what went wrong. */
+/** The codec of an error code. A code that only a later release knows decodes as ERR_PROTOCOL. */
 export const errorCode: Constant<ErrorCode> = {
   ...knownErrorCode,
   parse: (raw) =>
@@ -220,7 +220,7 @@ export const change: Field<Change> = {
     else if (value.type === "commit") transactionItems.weigh?.(value.items, cost);
     else if (value.type === "edit") changeEdit.weigh?.(value, cost);
     else if (value.type === "increment" && value.terms !== undefined) bytes.weigh?.(value.terms, cost);
-    // Other kinds of write have no variable-size fields, so a message's fixed size estimate covers them.
+    // Other kinds of write have only fixed-size fields, which `costOf` in `schema.ts` already allows for.
   },
 };
 
@@ -257,8 +257,8 @@ const placeChange = struct<Pick<MemberRecord, "placeSeq" | "wanted">>({
 });
 
 /**
- * The codec of a cluster member's gossip record. The fields for a changed zone or weight are appended only
- * after such a change, because older releases reject a record that has them.
+ * The codec of a cluster member's gossip record. Older releases reject the extra field that describes a
+ * change of zone or weight. It is therefore omitted unless the member has requested such a change.
  */
 export const memberRecord: Field<MemberRecord> = {
   pack(record) {

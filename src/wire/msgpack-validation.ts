@@ -20,7 +20,7 @@ const pending = new Float64Array(FRAME_DEPTH_MAX + 1);
 
 // The tables below classify msgpack type bytes 0xc0 to 0xdf. This value marks a type that is not allowed.
 const REFUSED = -1;
-// `SIZES` holds the payload size of a scalar, and the size of the length field for bytes and arrays.
+// The values of `KINDS`. `SIZES` has a scalar's size, or the size of the length field of bytes and arrays.
 const KIND_SCALAR = 0;
 const KIND_BYTES = 1;
 const KIND_ARRAY = 2;

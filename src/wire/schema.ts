@@ -5,9 +5,9 @@
 // Numbers and field order are the protocol. Changing either needs a new PROTOCOL_MAX, and a number is never
 // reused. `test/wire/golden.test.ts` pins the bytes.
 //
-// Forward compatibility: a later version may add kinds and append fields, which this one skips
-// (`test/wire/later-builds.test.ts`). The first release does not skip them, and no version accepts a new enum
-// value in an existing field. Such changes must be negotiated as a capability (`handshake.ts`).
+// Forward compatibility: this release skips unknown message kinds and extra fields at the end of a message
+// (`test/wire/later-builds.test.ts`). Ringhold's first release rejects both, and every release rejects a new
+// enum value in an existing field. So negotiate any such addition as a capability (`handshake.ts`).
 
 import { SLOT_COUNT } from "../base/ids.ts";
 import { DATABASE_COUNT } from "../base/redis-key-encoding.ts";
@@ -108,7 +108,7 @@ function nested<M extends Message>(kinds: readonly M["kind"][]): Field<M> {
   };
 }
 
-/** The codec of an invalidation rule: entries with this tag or key prefix are invalid up to this version. */
+/** The codec of `[tag or key prefix, version]`, which invalidates matching entries up to that version. */
 function rule<T>(what: Field<T>): Field<readonly [T, number]> {
   const pair = struct<{ name: T; version: number }>({ name: what, version: positive });
   return {
@@ -538,12 +538,12 @@ function parseWrite(raw: readonly unknown[]): WriteRequest {
   };
 }
 
-/** Size bound of any message without its variable-size fields: a header and up to 17 eight-byte numbers. */
+/** A size bound for the fixed-size part of any message: enough for a header and 17 numbers. */
 const MESSAGE: Readonly<FrameCost> = { bytes: 192, items: 20 };
 
 /**
- * An upper bound on the size that the message adds to a frame, by which senders split batches. It is computed
- * for the single-message encoding; the columnar encoding is never larger.
+ * Returns an upper bound on the size that the message adds to a frame. Senders use it to split batches. It is
+ * computed for the single-message encoding; the columnar encoding is never larger.
  */
 export function costOf(message: Message): Readonly<FrameCost> {
   const cost = { bytes: 0, items: 0 };

@@ -1,8 +1,8 @@
 // Hot key detection: finds the most read keys by sampling.
 //
-// Uses Space-Saving (Metwally, Agrawal and El Abbadi): a fixed number of counters, where a new key takes over
-// the smallest. With k counters, a key with more than 1/k of the samples is always tracked, and no count is
-// too low.
+// Uses Space-Saving (Metwally, Agrawal and El Abbadi), which keeps k counters. A new key replaces the key
+// with the lowest count, and inherits that count. So counts can only be overestimates, and a key with more
+// than 1/k of the samples is always tracked.
 
 import { describeKey } from "../../base/redis-key-encoding.ts";
 import type { MetricWriter } from "./prometheus.ts";

@@ -1,7 +1,7 @@
 // A node's HTTP endpoints: health probes, status, metrics and the dashboard. Hardened for untrusted networks:
-// short timeouts, small headers, a connection limit and no request bodies. With a secret set, endpoints that
-// reveal cluster state require it (`Authorization: Bearer`), or a user of class `admin` (`Authorization:
-// Basic`).
+// short timeouts, small headers, a connection limit and no request bodies. If the cluster has a secret,
+// endpoints that reveal cluster state require either that secret (`Authorization: Bearer`) or a user with the
+// `admin` permission (`Authorization: Basic`).
 
 import {
   createServer,
@@ -117,7 +117,7 @@ export interface HttpGuard {
   onAuthenticated?(remoteAddress: string): void;
 }
 
-/** Serves the HTTP endpoints, with authentication if a secret is set. Keep-alive requires a login. */
+/** Serves the HTTP endpoints. If a secret is set, only authenticated connections are kept alive. */
 export function servePages(server: Server, pages: HttpPages, guard: HttpGuard): void {
   const ending = new WeakSet<object>();
   server.on("request", (request: IncomingMessage, response: ServerResponse) => {
@@ -179,7 +179,7 @@ function answerTo(
   if (path === "/readyz") return verdict(pages.ready());
   if (path === "/safez") return pages.safe().then(verdict);
   // DNS rebinding protection: a malicious web page can reach this port under its own domain name, without an
-  // Origin header. A node without a secret listens on loopback only, so reject any other Host header.
+  // Origin header. A node without a secret listens on loopback only, so Host must name a loopback host.
   if (!guard.isSecured && !isLocalHostHeader(host))
     return {
       status: 403,
@@ -219,7 +219,8 @@ function verdict({ isGood, line }: Verdict): Answer {
 
 function accessIn(header: string | undefined, guard: HttpGuard): Access | undefined {
   const [, scheme = "", given = ""] = /^(Bearer|Basic) +(.+)$/i.exec(header ?? "") ?? [];
-  // Treat all but Basic as a Bearer token, which may be empty. Node.js decoded its bytes as Latin-1.
+  // Without Basic credentials, check the Bearer token ("" if absent) against the cluster's secret. Node.js
+  // decodes headers as Latin-1, so encoding as Latin-1 restores the token's bytes.
   if (scheme.toLowerCase() !== "basic") return guard.accessOf(DEFAULT_USER, Buffer.from(given, "latin1"));
   const pair = Buffer.from(given, "base64");
   const colon = pair.indexOf(":");

@@ -74,10 +74,9 @@ export class LogSink {
 /**
  * Returns a non-blocking writer for standard error.
  *
- * Writes to a pipe or terminal block unless the descriptor is non-blocking, and that flag would affect every
- * program that shares it. On Linux each write therefore reopens the pipe or terminal. Elsewhere, or if that
- * is denied, pipes are made non-blocking by accessing `process.stderr`, and a stopped terminal blocks the
- * node.
+ * Writes to a pipe or terminal block unless the descriptor has O_NONBLOCK. Setting that flag would affect
+ * every program that shares the descriptor, so on Linux each write opens a private descriptor instead. Where
+ * that is impossible, accessing `process.stderr` sets the flag on a pipe, but a terminal can still block.
  */
 export function stderrWriter(): WriteSome {
   const writeStderr: WriteSome = (bytes) => writeSync(STDERR, bytes);
@@ -94,7 +93,7 @@ function canReopen(): boolean {
     closeSync(reopen());
     return true;
   } catch {
-    // Standard error cannot be reopened: it is a socket, or a pipe that belongs to another user.
+    // Linux cannot open a second descriptor for a socket, or for a pipe that belongs to another user.
     return false;
   }
 }

@@ -48,7 +48,7 @@ export interface RequestTotals {
   readonly errors: number;
   readonly hits: number;
   readonly misses: number;
-  /** Request counts per latency bucket ({@link BUCKETS_MS}). Omits requests that wait for another client. */
+  /** Request counts per latency bucket ({@link BUCKETS_MS}). Omits waits for a lock or a loading value. */
   readonly times: readonly number[];
 }
 

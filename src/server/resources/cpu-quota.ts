@@ -22,7 +22,7 @@ export function cpuQuota(read: ReadText = readSystemFile): CpuQuota | undefined 
   const version1 = foldersUpTo("/sys/fs/cgroup/cpu", /^\d+:(?:\w+,)*cpu(?:,\w+)*:(.*)$/m.exec(own)?.[1]).map(
     (folder) => quotaOf(folder, [read(`${folder}/cpu.cfs_quota_us`), read(`${folder}/cpu.cfs_period_us`)]),
   );
-  // The cgroup files give an unlimited CPU quota as "max" (v2) or -1 (v1).
+  // The filter drops unlimited quotas: "max" (cgroup v2) parses as NaN, and -1 (v1) is negative.
   return [...version2, ...version1].filter(({ cores }) => cores > 0).sort((a, b) => a.cores - b.cores)[0];
 }
 

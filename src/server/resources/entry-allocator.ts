@@ -8,10 +8,10 @@ import { type MemoryLimit, memoryLimits, tightestLimit } from "./memory-limits.t
 
 /** Memory that the store leaves free for Node.js itself, such as its network buffers and garbage. */
 const SPARE_BYTES = 64 * 2 ** 20;
-/** Minimum interval between warnings; the store retries a refused allocation about every second. */
+/** Minimum interval between low-memory warnings. Without it, the store's retries would log every second. */
 const WARN_INTERVAL_MS = 10 * 60_000;
 
-/** Memory that a node needs on top of its `memory` option: 128 MiB for the process, plus a free reserve. */
+/** Memory that a node needs on top of its `memory` option: 128 MiB for the process, plus `SPARE_BYTES`. */
 const OVERHEAD_BYTES = 128 * 2 ** 20 + SPARE_BYTES;
 
 /** Warns when a system memory limit is too low for the node's `memory` option. */

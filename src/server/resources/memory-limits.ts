@@ -24,7 +24,7 @@ export function memoryLimits(read: ReadText = readSystemFile): readonly MemoryLi
   return [...containerLimits(read), ...processLimits(read), ...machineLimits(read)];
 }
 
-/** The limit with the least free memory. */
+/** Returns the limit that the current usage is closest to, in bytes. */
 export function tightestLimit(limits: readonly MemoryLimit[]): MemoryLimit | undefined {
   const room = ({ bytes, usedBytes }: MemoryLimit) => bytes - usedBytes;
   return [...limits].sort((a, b) => room(a) - room(b))[0];

@@ -29,7 +29,7 @@ export class StallDetector {
     this.#lastBeatMs = nowMs;
   }
 
-  /** Call before each input. Returns the duration of a stall that has just ended; 0 for none. */
+  /** Call before each state machine input. Returns how long the event loop just stalled, in ms, or 0. */
   enter(nowMs: number): number {
     const gapMs = nowMs - this.#lastSeenMs;
     this.#lastSeenMs = nowMs;
@@ -38,7 +38,7 @@ export class StallDetector {
     return gapMs;
   }
 
-  /** Call on each heartbeat. Returns its lag, and any stall time that {@link enter} has not reported. */
+  /** Call every {@link HEARTBEAT_MS}. Returns the timer's lag, and stall time that {@link enter} missed. */
   beat(nowMs: number): { readonly lateMs: number; readonly stallMs: number } {
     const lateMs = Math.max(0, nowMs - this.#lastBeatMs - HEARTBEAT_MS);
     const unreportedMs = lateMs - this.#reportedMs;

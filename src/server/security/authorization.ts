@@ -32,7 +32,8 @@ export function denialReason(request: ClientRequest, access: Access): string | u
     case "write": {
       const { change, key } = request;
       if (change.type !== "commit") return onKey(classOf(change), key, access);
-      // Check every key that the transaction writes. `request.key` is internal, and needs no permission.
+      // Check every key that the transaction writes. `request.key` needs no permission: it is the internal
+      // key that stores the transaction's outcome.
       const objections = change.items.map((item) => onKey(classOfItem(item), item.key, access));
       return objections.find((objection) => objection !== undefined);
     }
@@ -42,8 +43,7 @@ export function denialReason(request: ClientRequest, access: Access): string | u
       if (mayUse(grants, "read") && hasGrantedPrefix(grants, request.prefix)) return undefined;
       return denied(access, `list keys that begin with ${show(request.prefix)}`);
     case "follow":
-      // Following all key changes reveals hashes of the changed keys, so it needs read permission on all
-      // keys.
+      // The reply contains hashes of all changed keys, so the user must be allowed to read every key.
       return mayUseAllKeys(grants, "read") ? undefined : denied(access, "follow the changes of all keys");
     case "post":
       return onKey("write", request.channel, access);

@@ -57,7 +57,7 @@ export class CredentialRotation {
     if (this.#credentials.isSecured) this.#ports.peers.tell(member, this.#secretsMessage());
   }
 
-  /** Logs the members whose secrets differ from the majority's, when that set changes. */
+  /** Records a member's fingerprints. Logs which members differ from the majority, if that has changed. */
   noteSecrets(member: MemberId, fingerprints: readonly string[]): void {
     this.#tracker.record(member, fingerprints);
     const behind = this.#ports.status().secrets?.behind ?? [];

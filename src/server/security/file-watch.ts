@@ -1,9 +1,9 @@
 // Watches files by polling once a second. File system notifications miss files that are replaced through
 // symlinks, as mounted secrets are, and do not work at all on some file systems.
 //
-// Changes are debounced: one is reported only after two polls in a row agree, so that a half-written file, or
-// a certificate whose key comes a moment later, is not loaded. It is reported again at each poll until the
-// files could be read.
+// A change is reported only after two polls in a row agree. This avoids loading a half-written file, or a
+// certificate whose key comes a moment later. If the callback cannot read the files, it is called again at
+// the next poll.
 
 import { type Stats, statSync } from "node:fs";
 import { stat } from "node:fs/promises";

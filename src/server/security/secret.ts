@@ -1,8 +1,8 @@
 // Holds and loads the cluster's secrets: the active one, and any others that are accepted during rotation.
 //
-// Secret rotation happens in three steps, each done on every node before the next: install (the new one is
-// accepted beside the old one), use (the new one becomes active), remove (the old one is no longer accepted).
-// In a secret file that is: append a line, move it to the top, delete the other.
+// Secret rotation has three steps, each done on every node before the next: accept the new secret too, make
+// it active, and stop accepting the old secret. In a secret file: append the new secret, move it to the top,
+// and delete the old secret.
 
 import { CacheError } from "../../base/errors.ts";
 import { fingerprint, SECRETS_MAX, type SecretList } from "../../io/auth-proofs.ts";

@@ -32,7 +32,7 @@ export function secureContext({ cert, key, ca }: NodeTls): SecureContextOptions 
   return { cert: pemText(cert), key: pemText(key), ca: pemText(ca), minVersion: "TLSv1.2" };
 }
 
-/** Options of a TLS server that requests a client certificate but accepts connections without a valid one. */
+/** TLS server options. A client certificate is optional here, because only nodes must present one. */
 export function tlsServerOptions(tls: NodeTls): TlsOptions {
   const policy = { requestCert: true, rejectUnauthorized: false, handshakeTimeout: HANDSHAKE_MS_MAX };
   return { ...secureContext(tls), ...policy };

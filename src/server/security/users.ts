@@ -1,13 +1,13 @@
-// The users file (ACL): the users that may connect without the cluster's secret, their keys and their
+// The users file (ACL): the users that may connect without the cluster's secret, with their credentials and
 // permissions. JSON:
 //
 // {"users": [{"name": "api", "keys": ["ringhold-1:..."], "classes": ["read", "write"], "prefixes":
 // ["api:"]}]}
 //
-// `keys` are derived one-way from the user's secret (`ringhold user`; see `io/auth-proofs.ts`). A user has
-// two during rotation. `prefixes` limit the cache keys that it may use, "" for all. Unknown fields are
-// errors, so that a mistyped restriction is not silently ignored. A file with any error is rejected as a
-// whole.
+// `keys` holds authentication keys, derived one-way from the user's secret (`ringhold user`; see
+// `io/auth-proofs.ts`). It has two items while that secret is rotated. `prefixes` limits the cache keys that
+// the user may access; "" allows all. Unknown fields are errors, so that a mistyped restriction is not
+// silently ignored. A file with any error is rejected as a whole.
 
 import {
   COMMAND_CLASSES,
@@ -136,7 +136,7 @@ function parsedJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    // Report only the line number, because the parser's message quotes the file's content.
+    // Report only the line number: the parser's message quotes the file, which contains credentials.
     const position = /position (\d+)/.exec(String(error))?.[1];
     const line = text.slice(0, Number(position ?? text.length)).split("\n").length;
     throw new BadUsers(`it is not valid JSON (line ${line})`);
