@@ -199,7 +199,7 @@ export class NoPaxosWrite {
       base: this.#base,
     };
     const verdict = judgeEarlierAttempts(result, facts, now);
-    if (verdict.type !== "unknown" && verdict.type !== "done") this.#write.noteStored();
+    if (verdict.type !== "notApplied" && verdict.type !== "done") this.#write.noteStored();
     switch (verdict.type) {
       case "complete":
         this.#context.outbox.event({ type: "writeDeduplicated" });
@@ -225,7 +225,7 @@ export class NoPaxosWrite {
       case "decideAnew":
         this.#decide(verdict.held, now);
         break;
-      case "unknown":
+      case "notApplied":
         if (needsCurrent(this.#request.change)) {
           this.#mayBeLeft = this.#isAnySilent(result);
           this.#readCurrent(now);

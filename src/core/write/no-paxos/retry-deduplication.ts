@@ -36,7 +36,7 @@ export type Verdict =
   /** The write was computed from an outdated entry. Compute it again from `held`. */
   | { readonly type: "decideAnew"; readonly held: Entry | undefined }
   /** No earlier attempt counts as applied, so the write may run. `newest` is the newest entry read. */
-  | { readonly type: "unknown"; readonly newest: Entry | undefined };
+  | { readonly type: "notApplied"; readonly newest: Entry | undefined };
 
 export interface AttemptFacts {
   readonly request: WriteRequest;
@@ -74,12 +74,12 @@ export function judgeEarlierAttempts(result: ReadRoundSuccess, facts: AttemptFac
   if (newest !== undefined && wasReplaced(inSyncKnownBy, newest, facts))
     return { type: "replaced", by: newest, outcome: outcome() };
   const deniedBy = answers.filter((answer) => isReliableWitness(answer) && !isKnowing(answer));
-  if (!dependsOnValue(request) && deniedBy.length >= enough) return { type: "unknown", newest };
+  if (!dependsOnValue(request) && deniedBy.length >= enough) return { type: "notApplied", newest };
   if (knownBy.length > 0 && !isComplete && !askedAll) return { type: "askAll" };
   if (knownBy.length > 0 && !isCertain(result, facts)) {
     return cannotTell("Write outcome unknown: some replicas stored it, and the others cannot confirm it");
   }
-  return { type: "unknown", newest };
+  return { type: "notApplied", newest };
 }
 
 /**

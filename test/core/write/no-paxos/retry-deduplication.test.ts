@@ -80,7 +80,7 @@ describe("judgeEarlierAttempts", () => {
   it("takes a write that nobody knows as a new one", () => {
     const held = other(3);
 
-    expect(judge([answer("a", { entry: held }), answer("b")])).toEqual({ type: "unknown", newest: held });
+    expect(judge([answer("a", { entry: held }), answer("b")])).toEqual({ type: "notApplied", newest: held });
   });
 
   it("completes what is the newest anywhere, with the number that it made", () => {
@@ -145,7 +145,7 @@ describe("judgeEarlierAttempts", () => {
     const answers = [filled, answer("b", { entry: other(6) }), answer("c", { entry: other(6) })];
 
     expect(judge(answers, { request: request({ change: set }) })).toEqual({
-      type: "unknown",
+      type: "notApplied",
       newest: other(6),
     });
     expect(judge(answers).type).toBe("cannotTell");
