@@ -233,8 +233,8 @@ export function runPlan(make: WorldMaker, plan: SwarmPlan): void {
   world.drainWorkloads();
   // Long enough for every active fault to end, and for crashed nodes to restart.
   world.run(9000);
-    // A new node, or an evicted one that rejoins, can trigger a recovery from a lost majority, which may discard
-  // entries. The scenario `platform` covers that case. A recovery without such a node is a bug.
+  // A new node, or an evicted one that rejoins, can trigger a recovery from a lost majority, which may
+  // discard entries. The scenario `platform` covers that case. A recovery without such a node is a bug.
   const hasNewNode = world.nodes.size > plan.nodes || world.eventCounts.has("evicting");
   const mayForget = hasNewNode && world.eventCounts.has("majorityRecovered");
 
