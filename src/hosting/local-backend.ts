@@ -44,8 +44,8 @@ export async function openLocalBackend({ client, node: options, waits }: Backend
 const ADVICE = "set TMPDIR to a writable folder, or set RINGHOLD_URL or RINGHOLD_JOIN";
 
 /**
- * Returns the node options that apply to a local cache. The unused options, such as `listen`, are validated
- * too. They take effect only with an embedded node, but a mistake in them should show in development.
+ * Picks the options that a single-machine cache uses. Cluster options such as `listen` are ignored but still
+ * validated, so that a mistake in them shows during development, before the application joins a cluster.
  */
 function applicableOptions(options: NodeOptions): HostPlan["node"] {
   // Add a dummy secret for the validation, which otherwise rejects a non-loopback `listen` address.

@@ -9,7 +9,7 @@
 //
 // The caller may then store its write under the ballot. No unreported proposal can interfere: its version is
 // lower than the ballot, so the majority now rejects it. A caller that asks about an operation learns whether
-// it was applied (`retry-outcome.ts`).
+// it was applied (`detect-applied-retry.ts`).
 
 import { mix32 } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
@@ -22,6 +22,7 @@ import { PROMISE_MS } from "../replica/paxos-promises.ts";
 import type { Now } from "../state-machine.ts";
 import { isKept, isSameVersion } from "../store/entry.ts";
 import { attemptAbove, type DeadVersions, newestAlive } from "./abandoned-write-versions.ts";
+import { isReplaced, type RetryOutcome, retryOutcomeOf } from "./detect-applied-retry.ts";
 import { PurgeAwareRead } from "./eviction-aware-read.ts";
 import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
 import {
@@ -31,7 +32,6 @@ import {
   type ReadRoundResult,
   type ReadRoundSuccess,
 } from "./read-round.ts";
-import { isReplaced, type RetryOutcome, retryOutcomeOf } from "./retry-outcome.ts";
 import { WriteRound, type WriteRoundOwner } from "./write-round.ts";
 
 /**

@@ -40,7 +40,7 @@ const NOTHING: KnownOperation = Object.freeze({
 });
 
 // Flags that record how a write reached this replica. A retry uses them to tell whether its unconditional
-// write was overwritten by another (`quorum/retry-outcome.ts`).
+// write was overwritten by another (`quorum/detect-applied-retry.ts`).
 /** An unconditional client write, not a copy or repair of one. */
 export const PLAIN = 1;
 /** Flag: a coordinator chose the version, higher than any it had stored. Unset if a client chose it. */

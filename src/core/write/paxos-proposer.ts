@@ -31,6 +31,7 @@ import type { Decide } from "../messages/replicas.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { Entry, WriteMode } from "../messages/values.ts";
 import { isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
+import type { RetryOutcome } from "../quorum/detect-applied-retry.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import {
   baseOf,
@@ -40,7 +41,6 @@ import {
   type PrepareSuccess,
   type RetriedOperations,
 } from "../quorum/paxos-prepare-phase.ts";
-import type { RetryOutcome } from "../quorum/retry-outcome.ts";
 import { type WriteBasis, WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
 import { ReadTask } from "../read/quorum-read.ts";
 import { mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
