@@ -169,7 +169,7 @@ export function checkLookersAtRest(world: World): void {
 
 function settle(world: World, client: ClientProcess, operation: Operation): Settled {
   const settled: Settled[] = [];
-    // The SDK's timeout applies to each page of a scan. Here it covers hundreds of small pages, read in turn.
+  // The SDK's timeout applies to each page of a scan. Here it covers hundreds of small pages, read in turn.
   const timeoutMs = operation.f === "scan" ? 30_000 : 5_000;
   client.call(operation, timeoutMs, (result) => settled.push(result));
   world.await(`the last ${operation.f}`, () => settled.length > 0, timeoutMs + 1_000);
