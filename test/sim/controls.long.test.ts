@@ -13,19 +13,24 @@ const SEEDS_MAX = 40;
  * makes that seed miss, the test only takes longer.
  */
 const CATCHING_SEEDS: Readonly<Record<string, number>> = {
-  "early-ack": 3,
+  "early-ack": 2,
   "hasty-copies": 12,
-  "no-clear-ids": 6,
-  "no-news": 10,
-  "two-decisions": 4,
+  "no-clear-ids": 18,
+  "no-news": 3,
+  "two-decisions": 3,
   "private-uses": 5,
-  "sure-teller": 14,
+  "sure-teller": 27,
   "unasked-safez": 4,
   "forgets-leases": 2,
-  "merge-keeps": 3,
+  "merge-keeps": 15,
   "repeated-edits": 3,
   "forgotten-counts": 3,
   "silent-bypass": 5,
+  "hasty-replica": 3,
+  "empty-copies": 3,
+  "no-barrier": 12,
+  "no-lease": 3,
+  "hasty-founder": 5,
   "silent-expiry": 2,
 };
 
@@ -38,8 +43,9 @@ beforeAll(async () => {
 describe("the checkers", () => {
   test.each(CONTROLS)("catch $name: $title", ({ name, scenario, overrides, catches, firstSeed = 1 }) => {
     const seeds = Array.from({ length: SEEDS_MAX }, (_, index) => firstSeed + index);
-    // Full stores are slow to simulate, so they are off unless the mutant asks for them.
-    const options = { hashes, overrides: { isFull: false, ...overrides } };
+    // Full stores are slow to simulate, so they are off unless the mutant asks for them. Encoding every frame
+    // would take a quarter of the time and change no event.
+    const options = { hashes, overrides: { isFull: false, codecEvery: 64, ...overrides } };
 
     let caught: RunResult | undefined;
     for (const seed of new Set([CATCHING_SEEDS[name] ?? firstSeed, ...seeds])) {
