@@ -3,8 +3,8 @@
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { isIPv4 } from "node:net";
-import { networkInterfaces } from "node:os";
 import { type Address, DEFAULT_PORT, isIpAddress, isLoopbackHost, parseAddress } from "../base/address.ts";
+import { localAddresses } from "../io/local-addresses.ts";
 import { lookUp } from "../server/links/dns.ts";
 
 /**
@@ -18,7 +18,7 @@ export async function ownAddresses(seeds: readonly string[]): Promise<readonly A
   // Prefer non-loopback addresses. A machine's own name often resolves to loopback, which other machines
   // cannot reach.
   const targets = preferring(all, ({ host }) => !isLoopbackHost(host));
-  const interfaces = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+  const interfaces = localAddresses();
   const own = targets.filter(
     ({ host }) => isLoopbackHost(host) || interfaces.some((at) => at.address === host),
   );

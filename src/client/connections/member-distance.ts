@@ -1,8 +1,9 @@
 // How far a node is from this client, for `readFrom: "nearest"`: in this process, on this machine, in this
 // zone, or elsewhere.
 
-import { hostname, networkInterfaces } from "node:os";
+import { hostname } from "node:os";
 import { isLoopbackHost, parseAddress } from "../../base/address.ts";
+import { localAddresses } from "../../io/local-addresses.ts";
 import type { DistanceOf } from "../requests/router.ts";
 
 const DISTANCES = { process: 0, machine: 1, zone: 2, elsewhere: 3 } as const;
@@ -34,7 +35,7 @@ export function distancesFrom(place: ClientPlace, readHosts: () => readonly stri
 
 function ownHosts(): readonly string[] {
   try {
-    const interfaces = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+    const interfaces = localAddresses();
     return [hostname(), ...interfaces.map(({ address }) => address)];
   } catch {
     // Some sandboxes deny access to the interfaces.

@@ -2,10 +2,10 @@
 
 import cluster from "node:cluster";
 import { isIP, type Server, type Socket } from "node:net";
-import { networkInterfaces } from "node:os";
 import { type Address, formatAddress } from "../../base/address.ts";
 import { CacheError } from "../../base/errors.ts";
 import { ignoreError } from "../../io/ignore-socket-error.ts";
+import { localAddresses } from "../../io/local-addresses.ts";
 import { isWildcardHost } from "../options.ts";
 
 /** Advice for common bind errors. */
@@ -55,7 +55,7 @@ export async function listen(server: Server, address: Address, option = "listen"
 export function bindAddress(given: Address, advertisedHost: string): Address {
   if (given.host !== "0.0.0.0" || isIP(advertisedHost) !== 6) return given;
   // Without IPv6, this machine cannot bind `::`. The advertised IPv6 address must then belong to a proxy.
-  const hasIpv6 = Object.values(networkInterfaces()).some((list) => list?.some((at) => at.family === "IPv6"));
+  const hasIpv6 = localAddresses().some((at) => at.family === "IPv6");
   return hasIpv6 ? { host: "::", port: given.port } : given;
 }
 
@@ -90,9 +90,9 @@ export function advertisedAddress(bound: Address, option: Address | undefined): 
   if (option !== undefined) return { host: option.host, port: option.port === 0 ? bound.port : option.port };
   if (!isWildcardHost(bound.host)) return bound;
   const family = isIP(bound.host) === 6 ? "IPv6" : "IPv4";
-  const external = Object.values(networkInterfaces())
-    .flatMap((addresses) => addresses ?? [])
-    .filter((address) => !address.internal && !address.address.startsWith("fe80:"));
+  const external = localAddresses().filter(
+    (address) => !address.internal && !address.address.startsWith("fe80:"),
+  );
   // Prefer the IP version of the bound address, but take any: a socket bound to `::` also accepts IPv4.
   const host = (external.find((address) => address.family === family) ?? external[0])?.address;
   if (host !== undefined) return { host, port: bound.port };

@@ -6,7 +6,7 @@
 // listen on only one IP version. Live members are not dialled again. This node recognises itself under any
 // name: by its address, by its host name, or by the identity that answers.
 
-import { hostname, networkInterfaces } from "node:os";
+import { hostname } from "node:os";
 import {
   type Address,
   formatAddress,
@@ -17,6 +17,7 @@ import {
 import { CacheError } from "../../base/errors.ts";
 import type { DiscoveryResult, Input, NodeIdentity } from "../../core/state-machine.ts";
 import type { NodeStatus } from "../../core/status.ts";
+import { localAddresses } from "../../io/local-addresses.ts";
 import { lookUp } from "./dns.ts";
 
 /** Maximum concurrent dials to seeds. */
@@ -165,7 +166,7 @@ export function liveMembers(genesisId: string, { members }: NodeStatus): Readonl
 
 function isOfThisMachine(ip: string): boolean {
   if (isLoopbackHost(ip)) return true;
-  return Object.values(networkInterfaces()).some((list) => list?.some(({ address }) => address === ip));
+  return localAddresses().some(({ address }) => address === ip);
 }
 
 function isRefusal(error: Error): error is CacheError {
