@@ -63,6 +63,17 @@ export function isLoopbackHost(host: string): boolean {
   return match?.slice(1).every((part) => Number(part) <= 255) ?? false;
 }
 
+/** The host of a `host:port`; "" if the address is invalid. */
+export function hostOf(address: string): string {
+  return parseAddress(address)?.host.toLowerCase() ?? "";
+}
+
+/** Whether two `host:port` addresses have the same host, or are both loopback addresses. */
+export function isSameMachine(one: string, other: string): boolean {
+  const hosts = [hostOf(one), hostOf(other)];
+  return hosts[0] === hosts[1] || hosts.every(isLoopbackHost);
+}
+
 const LOGIN = /^(\s*ringholds?:\/\/)([^:@/]*):([^@/]+)@(.*)$/s;
 
 /**

@@ -51,9 +51,12 @@ export const INVALIDATE_UP_TO = "invalidate-up-to";
 
 /**
  * The node takes part in graceful shutdown and in recovery from a lost majority
- * (`node/majority-loss-recovery.ts`).
+ * (`recovery/majority-loss-recovery.ts`).
  */
 export const RECOVERY = "recovery";
+
+/** The node merges clusters slot by slot (`recovery/cluster-merge.ts`), and knows new nodes' probation. */
+export const MERGE = "merge";
 
 /**
  * The node supports Redis databases 1 to 15 and very long Redis keys. Both are stored under specially encoded
@@ -80,6 +83,7 @@ export const CLUSTER_CAPABILITIES: readonly string[] = [
   TRANSACTIONS,
   PURGES,
   RECOVERY,
+  MERGE,
   DATABASES,
   COLLECTIONS,
   EVENTS,

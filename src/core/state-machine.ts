@@ -78,6 +78,8 @@ export type Input =
       readonly address?: string;
       /** The capabilities that both ends of the connection support. @default all that this node supports */
       readonly capabilities?: readonly string[] | "all";
+      /** The age of this node's cluster, if the member stated it in the handshake. */
+      readonly clusterAgeMs?: number | undefined;
     }
   /** The result of a `look` effect, which dials the seed addresses. `sights` has one item per address. */
   | { readonly kind: "looked"; readonly sights: readonly DiscoveryResult[] }
@@ -85,7 +87,7 @@ export type Input =
   | { readonly kind: "called"; readonly by: NodeIdentity }
   /** The cluster ID from the first peer to send its member list. A node with no cluster adopts it. */
   | { readonly kind: "genesis"; readonly genesisId: string }
-  /** Split brain: the cluster has split in two, and a handshake showed that `node` is in the other part. */
+  /** A handshake showed that `node` is in another cluster with the same name and secret. */
   | { readonly kind: "rival"; readonly node: NodeIdentity }
   /** The member's machine refused a connection: it is up, but no process listens on the port. */
   | { readonly kind: "refused"; readonly member: MemberId }
@@ -109,6 +111,28 @@ export interface NodeIdentity {
   readonly founds: boolean;
   /** Whether the node loaded a snapshot, which gives it priority to bootstrap a cluster. @default false */
   readonly isWarm?: boolean;
+  /** `undefined` for releases up to 0.3.0. */
+  readonly standing?: ClusterStanding | undefined;
+}
+
+/** The facts that decide which of two clusters gives way (`recovery/merge-rules.ts`). */
+export interface ClusterStanding {
+  /** Whole milliseconds since the cluster was founded. */
+  readonly ageMs: number;
+  /** `serving`: a majority answers this node. `out`: it is known not to. `unsure`: as just after a stall. */
+  readonly service: "serving" | "unsure" | "out";
+  /** Whether the cluster is known to hold nothing and to have taken no write. */
+  readonly isUnused: boolean;
+}
+
+/** One address that a seed resolves to, and what a dial found there. */
+export interface ListedAddress {
+  /** The `ip:port`. */
+  readonly address: string;
+  /** `node`: this node, a member, or a node without a cluster. `refused`: no process listens there. */
+  readonly answer: "node" | "refused" | "silent";
+  /** The advertised `host:port` of the node that answered. */
+  readonly advertised?: string;
 }
 
 /** The nodes that a seed discovery round found at one address. */
@@ -121,6 +145,8 @@ export interface DiscoveryResult {
   readonly hasSelf?: boolean;
   /** Whether every node that the dialled address resolves to has answered. */
   readonly isWhole: boolean;
+  /** The addresses behind `at`, of one IP version; `undefined` if the DNS lookup failed. */
+  readonly listed?: readonly ListedAddress[] | undefined;
 }
 
 /** Identifies one client connection to this node. Unique for the life of the process. */

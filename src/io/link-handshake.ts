@@ -306,9 +306,19 @@ function traitsOf({ isWarm }: LocalIdentity): readonly string[] {
 }
 
 function introduction(local: LocalIdentity): Introduction {
-  const { role, clusterName, genesisId, id, generation, address, clientId, replicas } = local;
+  const { role, clusterName, genesisId, id, generation, address, clientId, replicas, standing } = local;
   const ring = ringIdentity(replicas);
-  const identity: Identity = { role, clusterName, genesisId, id, generation, address, clientId, ring };
+  const identity: Identity = {
+    role,
+    clusterName,
+    genesisId,
+    id,
+    generation,
+    address,
+    clientId,
+    ring,
+    standing,
+  };
   return { protocolMin: PROTOCOL_MIN, protocolMax: PROTOCOL_MAX, identity };
 }
 

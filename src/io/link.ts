@@ -5,6 +5,7 @@
 
 import type { Grants } from "../base/acl-grants.ts";
 import type { Message, Path } from "../core/messages/message.ts";
+import type { ClusterStanding } from "../core/state-machine.ts";
 import type { LinkLimits } from "../wire/limits.ts";
 import type { SecretBytes, SecretList } from "./auth-proofs.ts";
 
@@ -27,6 +28,8 @@ export interface LocalIdentity {
   readonly replicas: number;
   /** Whether the node has loaded a snapshot. @default false */
   readonly isWarm?: boolean;
+  /** What a node says about its cluster, in case the peer is in another one. */
+  readonly standing?: ClusterStanding | undefined;
 }
 
 /** A client's identity. An omitted cluster name or cluster ID matches any cluster. */

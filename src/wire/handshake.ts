@@ -27,7 +27,6 @@ import {
   PREFIX_BYTES_MAX,
   PREFIXES_MAX,
 } from "../base/acl-grants.ts";
-import { areRivals } from "../base/cluster-id.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import { SLOT_COUNT } from "../base/ids.ts";
 import {
@@ -42,6 +41,7 @@ import {
   INVALIDATE_UP_TO,
   LOADS,
   LOCK_QUEUES,
+  MERGE,
   PURGES,
   RECOVERY,
   SAFETY,
@@ -52,7 +52,9 @@ import {
 } from "../core/capabilities.ts";
 import { capabilityOfChange } from "../core/capability-required-by-write.ts";
 import type { Message, Path } from "../core/messages/message.ts";
+import { canMerge } from "../core/recovery/merge-rules.ts";
 import { HASH_VERSION, ringParameters } from "../core/ring/ring.ts";
+import type { ClusterStanding } from "../core/state-machine.ts";
 import { packValue, unpackValue } from "./codec.ts";
 import {
   address,
@@ -127,6 +129,7 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   LOCK_QUEUES,
   INVALIDATE_UP_TO,
   RECOVERY,
+  MERGE,
   DATABASES,
   EVENTS,
 ]);
@@ -153,6 +156,7 @@ const KINDS_BY_CAPABILITY: Readonly<Record<string, readonly Message["kind"][]>> 
   [SAFETY]: ["safetyQuery", "safetyReply"],
   [EVENTS]: ["poll", "polled", "post", "relay", "shardPublish", "shardListeners"],
   [RECOVERY]: ["recover", "stopping", "forget"],
+  [MERGE]: ["forgetSlots"],
   [DATABASES]: ["countDatabase"],
 };
 const CAPABILITY_BY_KIND = new Map(
@@ -181,6 +185,7 @@ export interface Identity {
   readonly address: string;
   readonly clientId: number;
   readonly ring: RingIdentity;
+  readonly standing?: ClusterStanding | undefined;
 }
 
 /** The ring parameters on which two nodes must agree to compute the same slot assignment. */
@@ -252,7 +257,7 @@ export type HandshakeMessage = Hello | Challenge | Proof | Ready | Refused;
  */
 const capabilities = list(text(64, 1), 128);
 const version = integer(1, 0xffff);
-const identity: Field<Identity> = struct<Identity>({
+const releasedIdentity = struct<Omit<Identity, "standing">>({
   role: oneOf<"client" | "node">({ client: 0, node: 1 }),
   clusterName: shortName,
   genesisId: shortName,
@@ -267,6 +272,24 @@ const identity: Field<Identity> = struct<Identity>({
     replicas: integer(0, 0xffff),
   }),
 });
+const IDENTITY_FIELDS = 8;
+const standing = struct<ClusterStanding>({
+  ageMs: count,
+  service: oneOf<ClusterStanding["service"]>({ serving: 0, unsure: 1, out: 2 }),
+  isUnused: bool,
+});
+/** A node appends its cluster's standing, which releases up to 0.3.0 neither send nor read. */
+const identity: Field<Identity> = {
+  pack(value) {
+    const fields = releasedIdentity.pack(value) as unknown[];
+    return value.standing === undefined ? fields : [...fields, standing.pack(value.standing)];
+  },
+  parse(raw) {
+    const value = releasedIdentity.parse(raw);
+    const appended = parsed(standing, (raw as unknown[])[IDENTITY_FIELDS]);
+    return appended === undefined ? value : { ...value, standing: appended };
+  },
+};
 const grants = struct<Grants>({
   classes: list(
     oneOf<CommandClass>({ read: 0, write: 1, delete: 2, admin: 3, cluster: 4 }),
@@ -430,10 +453,10 @@ function clusterMismatch(mine: Identity, theirs: Identity): string | undefined {
   if (mine.clusterName !== theirs.clusterName && mine.clusterName !== "" && theirs.clusterName !== "") {
     return `Cluster names differ: "${mine.clusterName}" at ${nameOf(mine)}, "${theirs.clusterName}" at ${nameOf(theirs)}`;
   }
-  // After a split brain, nodes of the two resulting clusters complete the handshake, so that each learns of
-  // the other cluster. Then they close the link.
+  // Nodes of two clusters that can merge complete the handshake, so that each learns of the other cluster.
+  // Then they close the link.
   const areNodes = mine.role === "node" && theirs.role === "node";
-  if (areNodes && areRivals(mine.genesisId, theirs.genesisId)) return undefined;
+  if (areNodes && canMerge(mine, theirs)) return undefined;
   if (mine.genesisId !== theirs.genesisId && mine.genesisId !== "" && theirs.genesisId !== "") {
     return (
       `Different clusters of the same name "${mine.clusterName}": cluster ID ${mine.genesisId} at ${nameOf(mine)}, ` +

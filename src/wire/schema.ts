@@ -463,6 +463,7 @@ const PEER: Schemas<PeerMessage> = {
   safetyReply: schema("safetyReply", 78, { sentMs: millis, ringId: ringIdOrNone, isInSync: bool }),
   stopping: schema("stopping", 82, { isStopping: bool, isReply: bool }),
   forget: schema("forget", 83, { version: count, isReply: bool }),
+  forgetSlots: schema("forgetSlots", 84, { version: count, slots: slots(SLOT_COUNT) }),
 };
 
 /** Membership gossip (SWIM) between nodes. */

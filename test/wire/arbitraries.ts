@@ -644,6 +644,7 @@ export const MESSAGE_ARBITRARIES = {
   pinnedRoom: fc.record({ kind: kind("pinnedRoom"), bytes: count }),
   stopping: fc.record({ kind: kind("stopping"), isStopping: fc.boolean(), isReply: fc.boolean() }),
   forget: fc.record({ kind: kind("forget"), version: count, isReply: fc.boolean() }),
+  forgetSlots: fc.record({ kind: kind("forgetSlots"), version: count, slots: slots(40) }),
   safetyQuery: fc.record({ kind: kind("safetyQuery"), sentMs: millis }),
   safetyReply: fc.record({
     kind: kind("safetyReply"),

@@ -460,6 +460,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   safetyReply: { sentMs: millis, ringId: or(ringId, none), isInSync: boolean },
   stopping: { isStopping: boolean, isReply: boolean },
   forget: { version: count, isReply: boolean },
+  forgetSlots: { version: count, slots: slots(16_384) },
 };
 
 /** Whether a value is a message whose every field has a type and range that its interface allows. */

@@ -8,6 +8,7 @@ import type { GossipMessage } from "./members.ts";
 import type {
   About,
   Forget,
+  ForgetSlots,
   ReportMessage,
   SafetyQuery,
   SafetyReply,
@@ -32,6 +33,7 @@ export type PeerMessage =
   | SafetyReply
   | Stopping
   | Forget
+  | ForgetSlots
   | PollRequest
   | Relay
   | RedisServerMessage

@@ -1,7 +1,7 @@
 // Messages about the nodes themselves, not about cached data. The server layer handles those about secrets,
 // software versions and the dashboard. The core handles the /safez health check, shutdown and recovery.
 
-import type { RingId } from "../../base/ids.ts";
+import type { RingId, Slot } from "../../base/ids.ts";
 
 /** Announces which secrets the sender accepts. Sent once per connection, and whenever they change. */
 export interface Secrets {
@@ -64,4 +64,11 @@ export interface Forget {
   readonly kind: "forget";
   readonly version: number;
   readonly isReply: boolean;
+}
+
+/** Like {@link Forget}, for some slots only. The member replies with a {@link Forget}. */
+export interface ForgetSlots {
+  readonly kind: "forgetSlots";
+  readonly version: number;
+  readonly slots: readonly Slot[];
 }

@@ -107,6 +107,7 @@ function newestVersionIn(message: PeerMessage): number {
       return unpackVersions(message.versions).reduce((newest, { version }) => Math.max(newest, version), 0);
     case "clearReplica":
     case "forget":
+    case "forgetSlots":
       return message.version;
     case "clearReplicaReply":
       return Math.max(message.newest, message.known);
