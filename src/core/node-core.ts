@@ -113,6 +113,7 @@ export class NodeCore implements Machine<Input, Effect> {
   readonly #clock: HybridClock;
   readonly #clockWatch: ClockSkewMonitor;
   readonly #promises: Promises;
+  readonly #operations: OperationTable;
   readonly #transactions: Transactions;
   readonly #hints: Hints;
   readonly #fill: CopyScheduler;
@@ -349,6 +350,7 @@ export class NodeCore implements Machine<Input, Effect> {
       changes,
     });
     this.#promises = promises;
+    this.#operations = operations;
     this.#transactions = transactions;
     this.#hints = hints;
     this.#fill = fill;
@@ -449,6 +451,7 @@ export class NodeCore implements Machine<Input, Effect> {
 
   step(input: Input, realNow: Now): readonly Effect[] {
     const now = this.#timeAt(realNow);
+    this.#operations.setTime(now.monoMs);
     this.#take(input, now, realNow);
     this.#coordinator.flush(now);
     this.#cluster.refresh(now);

@@ -100,7 +100,7 @@ export class Attempts {
     const untilMs = Math.min(call.deadlineMs, now.monoMs + attemptMs);
     const id = this.#table.nextId();
     const bytes = link.weightOf(request);
-    call.attemptCount += 1;
+    const begunMs = call.beginAttempt(now);
     const attempt: Attempt = { id, call, number: call.attemptCount, link, sentMs: now.monoMs, bytes };
     call.addAttempt(attempt);
     this.#table.add(id, attempt);
@@ -111,7 +111,7 @@ export class Attempts {
     const notAfter = link.clock.toRemoteMs(request.kind === "get" ? call.deadlineMs : untilMs);
     const message = buildRequest(call, id, {
       notAfter,
-      begunAt: link.clock.toRemoteMs(call.startMs),
+      begunAt: link.clock.toRemoteMs(begunMs),
       clientId,
       read: view.defaultRead,
       write: view.defaultWrite,

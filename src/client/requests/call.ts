@@ -19,6 +19,7 @@ import { hasMetadata } from "../../core/entry-metadata.ts";
 import type { ClientReply, Failure } from "../../core/messages/replies.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
 import type { ReadMode, ReadScope } from "../../core/messages/values.ts";
+import type { Now } from "../../core/state-machine.ts";
 import type { NodeLink } from "../connections/node-link.ts";
 import type { List, QueuedCall } from "../flow-control/call-queue.ts";
 import type { CallRequest, GetOptions } from "../state-machine-types.ts";
@@ -98,6 +99,9 @@ export class Call implements Alarmed, QueuedCall {
   lastFailure: Failure | undefined;
   #trail: AddressFailure[] | undefined;
   #mayBeApplied = false;
+  /** When the first attempt that may have been applied was sent, on the monotonic and on the wall clock. */
+  #begunMs: number;
+  #begunWallMs = Number.POSITIVE_INFINITY;
 
   constructor(
     id: number,
@@ -109,6 +113,7 @@ export class Call implements Alarmed, QueuedCall {
     this.request = request;
     this.opSeq = opSeq;
     this.startMs = times.startMs;
+    this.#begunMs = times.startMs;
     this.deadlineMs = times.deadlineMs;
     const firstSlot = "slots" in request ? request.slots[0] : undefined;
     this.slot = "key" in request ? slotOfKey(request.key) : ((firstSlot ?? 0) as Slot);
@@ -124,6 +129,20 @@ export class Call implements Alarmed, QueuedCall {
 
   get isUnanswered(): boolean {
     return this.#first !== undefined || (this.#others?.length ?? 0) > 0;
+  }
+
+  /**
+   * Call before each attempt. Returns the monotonic time from which the write may have been applied. Replicas
+   * must remember that far back to accept a retry, so waiting and refused attempts do not count.
+   */
+  beginAttempt({ monoMs, wallMs }: Now): number {
+    this.attemptCount += 1;
+    if (this.applied === "no") {
+      this.#begunMs = monoMs;
+      this.#begunWallMs = wallMs;
+    }
+    // The monotonic clock stops while the machine is suspended.
+    return Math.min(this.#begunMs, monoMs - (wallMs - this.#begunWallMs));
   }
 
   /** Records a sent attempt, and counts its link as tried in this round. */

@@ -216,11 +216,6 @@ export class SlotStates {
     }
   }
 
-  /** Counts the slot as in sync only from now. Used when this node may not know all past writes to it. */
-  resetInSyncTime(slot: Slot, nowMs: number): void {
-    if (this.isInSync(slot)) this.#inSyncSinceMs[slot] = nowMs;
-  }
-
   /** Flags the slot for anti-entropy. Does nothing unless this node is a replica of it. */
   flagForRepair(slot: Slot): void {
     if (!this.isForeign(slot)) this.#setRepairState(slot, FLAGGED);

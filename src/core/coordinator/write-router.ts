@@ -37,7 +37,7 @@ import { PinnedCollections } from "../eviction/pinned-collection-size.ts";
 import { isPinning, pinnedGrowth } from "../eviction/pinned-write-size.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import { isTaggedIncrement, type TransactionItem } from "../messages/values.ts";
-import { isFromAhead, isTooLate } from "../quorum/deadlines.ts";
+import { isFromAhead, isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
@@ -54,7 +54,7 @@ import { KeyQueues } from "../write/key-queues.ts";
 import { NoPaxosWrite } from "../write/no-paxos/no-paxos-write.ts";
 import { mayBeDone } from "../write/paxos-proposer.ts";
 import { QuorumWrite, type Recheck } from "../write/quorum-write.ts";
-import { failure, type WriteResult } from "../write/write-result.ts";
+import { FORGOTTEN, failure, type WriteResult } from "../write/write-result.ts";
 
 /** The most keys tracked as uncertain (last write's outcome unknown). With more, all keys are uncertain. */
 const UNCERTAIN_KEYS_MAX = 10_000;
@@ -296,9 +296,12 @@ export class WriteRouter {
 
   /** Runs the write as a transaction, through Paxos, or without Paxos. */
   #dispatch(running: OwnWrite, now: Now): void {
-    const { change, key, write } = running.request;
+    const { change, key, write, attempt } = running.request;
     if (change.type === "commit") this.#commit(running, change.items, now);
     else if (change.type === "reserve") this.#queues.reserve(running, change.holdMs, now);
+    // Such a retry would wait for witnesses in vain, and so would the other retries in its batch.
+    else if (attempt > 1 && this.#context.replica.mayHaveForgotten(running.request))
+      running.answer(FORGOTTEN, now);
     else if (change.type === "edit" || this.#usesPaxos(running)) this.#queues.add(key, running);
     else if (needsCurrent(change)) this.#queues.add(key, (done, at) => this.#begin(running, done, at));
     else this.#begin(running, write === "quorum" ? this.#queues.holdForBlindWrite(key) : undefined, now);
@@ -307,7 +310,8 @@ export class WriteRouter {
   #commit(running: OwnWrite, items: readonly TransactionItem[], now: Now): void {
     const { request, deadlineMs } = running;
     const untilMs = Math.min(deadlineMs, request.notAfter || Number.POSITIVE_INFINITY);
-    const plan = { record: request.key, items, isRepeat: request.attempt > 1, untilMs };
+    const begunAt = knownBegunAt(request.begunAt, now);
+    const plan = { record: request.key, items, isRepeat: request.attempt > 1, begunAt, untilMs };
     new Transaction(this.#parts.transactions, this.#parts.call, plan, running.answer).start(now);
   }
 

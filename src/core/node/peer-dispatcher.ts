@@ -335,7 +335,9 @@ export class PeerDispatcher {
       { store, slots, view, purges, isRestoring: this.#parts.loaded.isRestoring },
       clients.isServing(now),
     );
-    for (const entry of answer.entries) hints.sendOperationList(from, entry);
+    // A node that pre-copies is no replica yet, and would refuse the lists.
+    if (pull.kind !== "pull" || !pull.isRehearsal)
+      for (const entry of answer.entries) hints.sendOperationList(from, entry, now);
     outbox.peer(from, answer);
     const done = pull.slots.slice(0, answer.slotsDone);
     const transferred = done.filter((_, index) => answer.entitled[index] && !answer.isSame[index]);

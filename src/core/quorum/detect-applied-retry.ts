@@ -26,7 +26,7 @@ import type { Answer, ReadRoundSuccess } from "./read-round.ts";
  */
 export type RetryOutcome = readonly number[] | undefined | "cannotTell";
 
-type OperationId = Pick<Entry, "opClient" | "opSeq">;
+export type OperationId = Pick<Entry, "opClient" | "opSeq">;
 
 export interface RetryContext {
   /** The client writes that make up the key's newest version, if that version is a batch of writes. */
@@ -71,6 +71,20 @@ export function retryOutcomeOf(
       !reply.counts && reply.isNewcomer && (isOfThisRing || previousList.includes(member)),
   ).length;
   return unknowing + refilling >= sourcesNeeded(replicas) ? undefined : "cannotTell";
+}
+
+/**
+ * Whether a replica has stored one of the writes, other than as part of the proposer's own batch. The
+ * prepare request must have listed exactly these writes in `others`.
+ */
+export function isAnyStoredElsewhere(writes: readonly OperationId[], answers: readonly Answer[]): boolean {
+  if (writes.length === 0) return false;
+  return answers.some(({ reply }) => {
+    const own = reply.known?.version;
+    const isRecorded =
+      reply.kind === "promised" && reply.others.some(({ version }) => version > 0 && version !== own);
+    return isRecorded || writes.some((write) => isWrittenBy(reply.entry, write));
+  });
 }
 
 /** Whether a node that lost the slot in the last ring change still has the key's newest entry. */

@@ -22,7 +22,13 @@ import { PROMISE_MS } from "../replica/paxos-promises.ts";
 import type { Now } from "../state-machine.ts";
 import { isKept, isSameVersion } from "../store/entry.ts";
 import { attemptAbove, type DeadVersions, newestAlive } from "./abandoned-write-versions.ts";
-import { isReplaced, type RetryOutcome, retryOutcomeOf } from "./detect-applied-retry.ts";
+import {
+  isAnyStoredElsewhere,
+  isReplaced,
+  type OperationId,
+  type RetryOutcome,
+  retryOutcomeOf,
+} from "./detect-applied-retry.ts";
 import { PurgeAwareRead } from "./eviction-aware-read.ts";
 import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
 import {
@@ -61,6 +67,8 @@ export interface PreparePlan {
   readonly slot: Slot;
   readonly deadlineMs: number;
   readonly asked: RetriedOperations | undefined;
+  /** The caller's writes that are not in `asked`. Their clients may have retried them on another node. */
+  readonly unasked?: readonly OperationId[];
   /**
    * Whether other writes of the key are queued. If so, and a majority cannot tell whether a retried write was
    * applied, the prepare phase fails without waiting for more replicas.
@@ -90,6 +98,8 @@ export type PrepareResult =
       readonly retryOutcomes: readonly RetryOutcome[];
       /** The version of the latest clear of the slot that any of the replicas reported; 0 for none. */
       readonly cleared: number;
+      /** Whether a replica has stored one of the `unasked` writes for another coordinator. */
+      readonly isRetriedElsewhere: boolean;
     }
   | { readonly status: "noQuorum" };
 
@@ -109,6 +119,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
   readonly #plan: PreparePlan;
   readonly #done: (result: PrepareResult, now: Now) => void;
   #cleared = 0;
+  #isRetriedElsewhere = false;
   /** The newest version that any replica was found to hold or to have promised. */
   #newest: number;
   #tries = 0;
@@ -157,18 +168,20 @@ export class PrepareRound implements Task, WriteRoundOwner {
   /** Sends the Paxos prepare request. `wantsAll`: wait for all replicas, as a majority was inconclusive. */
   #promise(now: Now, wantsAll: boolean): void {
     const { clock, origin } = this.#context;
-    const { key, slot, deadlineMs, asked } = this.#plan;
+    const { key, slot, deadlineMs, asked, unasked = [] } = this.#plan;
     this.#tries++;
     this.#version = clock.next(now.wallMs, this.#newest);
     this.#untilMs = now.monoMs + PROMISE_MS;
     const [first, ...others] = asked?.operations ?? [];
+    // Attempt 0 looks a write up without fencing it.
+    for (const { opClient, opSeq } of unasked) others.push({ opClient, opSeq, attempt: 0 });
     const request = {
       key,
       slot,
       mode: "quorum",
       ...NO_OPERATION,
       ...first,
-      begunAt: asked?.begunAt ?? 0,
+      begunAt: asked?.begunAt ?? now.monoMs,
       deadlineMs,
       promise: { version: this.#version, origin, others },
       ...(asked === undefined ? {} : { wantsAll: true, givesWay: this.#plan.hasWaiters }),
@@ -211,7 +224,8 @@ export class PrepareRound implements Task, WriteRoundOwner {
       (answer) => answer.member === list[0] && answer.reply.counts && !holders.includes(answer),
     );
     const operations = operationsIn(newest, answers);
-    const { asked } = this.#plan;
+    const { asked, unasked = [] } = this.#plan;
+    this.#isRetriedElsewhere ||= isAnyStoredElsewhere(unasked, answers);
     const isOfThisRing = (asked?.begunAt ?? 0) > this.#context.slots.settledMs;
     const retryContext = { operations, replicas, previousList, isOfThisRing };
     const retryOutcomes = (asked?.operations ?? []).map((each, index) =>
@@ -233,8 +247,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
   }
 
   #agreed(found: Pick<PrepareSuccess, "entry" | "operations" | "retryOutcomes">, now: Now): void {
-    const [version, untilMs] = [this.#version, this.#untilMs];
-    this.#finish({ status: "ok", ...found, version, untilMs, cleared: this.#cleared }, now);
+    this.#succeed({ ...found, version: this.#version, untilMs: this.#untilMs }, now);
   }
 
   /**
@@ -261,10 +274,12 @@ export class PrepareRound implements Task, WriteRoundOwner {
   acknowledged(now: Now): void {
     const { entry, operations, retryOutcomes } = this.#again!; // set before the write-back began
     this.#writeBack = undefined;
-    this.#finish(
-      { status: "ok", entry, operations, retryOutcomes, version: 0, untilMs: 0, cleared: this.#cleared },
-      now,
-    );
+    this.#succeed({ entry, operations, retryOutcomes, version: 0, untilMs: 0 }, now);
+  }
+
+  #succeed(found: Omit<PrepareSuccess, "status" | "cleared" | "isRetriedElsewhere">, now: Now): void {
+    const [cleared, isRetriedElsewhere] = [this.#cleared, this.#isRetriedElsewhere];
+    this.#finish({ status: "ok", ...found, cleared, isRetriedElsewhere }, now);
   }
 
   overtaken(heldVersion: number, now: Now): void {

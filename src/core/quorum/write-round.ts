@@ -17,6 +17,7 @@ import { MemberSet } from "../cluster/member-set.ts";
 import type { Decide, Replicate, ReplicateReply } from "../messages/replicas.ts";
 import type { Entry, WriteMode } from "../messages/values.ts";
 import type { Now } from "../state-machine.ts";
+import { isTooLate } from "./deadlines.ts";
 import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
 import { askAgainMs } from "./read-round.ts";
 
@@ -50,6 +51,8 @@ export interface WriteRoundPlan {
   readonly slot: Slot;
   readonly write: WriteMode;
   readonly deadlineMs: number;
+  /** When the client gives up on this attempt and retries. Only for writes without Paxos. @default never */
+  readonly notAfter?: number;
 }
 
 /** Replicates a write's version, collects the acknowledgements, and leaves hints for missing replicas. */
@@ -410,7 +413,9 @@ export class WriteRound implements Task {
    * and may have copied the slot from replicas that did not have the write yet.
    */
   memberRestarted(member: MemberId, now: Now): void {
-    if (this.#isAcknowledged || !this.hasStored(member)) return;
+    if (this.#isAcknowledged || !this.#list.includes(member)) return;
+    if (this.#isAbandoned(now)) this.#owner.late(now);
+    if (this.#isOver || !this.hasStored(member)) return;
     this.#storedInSync.delete(member);
     this.#storedWarming.delete(member);
     this.#send(member, now);
@@ -425,7 +430,16 @@ export class WriteRound implements Task {
     if (this.#entry === undefined || this.#isOver) return;
     if (this.#isAcknowledged) this.end(now);
     else if (this.#isPaxos()) this.#owner.outdated(now);
+    else if (this.#isAbandoned(now)) this.#owner.late(now);
     else this.begin(this.#entry, this.#basis, now);
+  }
+
+  /**
+   * Whether a retry may have completed the write by now. This attempt must then not reach a new or restarted
+   * replica, which has no record of the retry and would store it.
+   */
+  #isAbandoned(now: Now): boolean {
+    return isTooLate(this.#plan.notAfter ?? 0, now);
   }
 
   /**

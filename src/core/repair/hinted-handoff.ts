@@ -35,6 +35,7 @@ import type { Entry } from "../messages/values.ts";
 import type { ReplicationOptions } from "../options.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import type { Acceptor } from "../replica/paxos-acceptor.ts";
+import { mayBeRepeated } from "../replica/replica.ts";
 import type { Now } from "../state-machine.ts";
 import { isBatched } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
@@ -251,13 +252,13 @@ export class Hints {
   }
 
   /**
-   * Before the member copies an entry that a batch of writes produced, sends it the batch's operation IDs.
+   * Before the member copies an entry from a recent batch of writes, sends it the batch's operation IDs.
    * Without them it could not tell a retrying client whether its write was applied.
    */
-  sendOperationList(member: MemberId, entry: Entry): void {
+  sendOperationList(member: MemberId, entry: Entry, now: Now): void {
+    if (!isBatched(entry) || !mayBeRepeated(entry.version, now)) return;
     const ringId = this.#parts.view.ring?.id;
-    const message =
-      ringId && isBatched(entry) && this.#batchMessage(entry, { id: this.#parts.nextId(), ringId });
+    const message = ringId && this.#batchMessage(entry, { id: this.#parts.nextId(), ringId });
     if (message) this.#parts.outbox.peer(member, message);
   }
 

@@ -5,8 +5,11 @@
 // - the version under which the operation was stored here, and by which attempt;
 // - the fence: once a retry has asked whether the write was stored, earlier attempts are refused. Otherwise
 //   a delayed first attempt could be stored after the replica has answered "this write is unknown".
-// The table is bounded, and the oldest operations are dropped first. An operation matters only while its
-// caller waits, so the bound must cover the writes of the longest call timeout.
+// A batch of writes that share one version has its own record, linked in a cycle with those of its writes.
+//
+// The table is bounded, and the oldest operations are dropped first. A caller may retry for any length of
+// time, so the table also tracks since when it is complete. A missing record proves nothing about an
+// operation that began before then.
 //
 // Every write costs a lookup and usually a new record on every replica. For speed, the records are kept in a
 // circular buffer of typed arrays. Records of one hash are chained from the newest to the oldest, as deflate
@@ -15,8 +18,13 @@
 // Invariants:
 // 1. The index points to the newest record of each hash, and each record to the previous one of its hash.
 // 2. A link to a record that is not older ends the chain: the linked position has been reused.
+// 3. A record is created after its operation began. So no operation that began after the creation of the last
+//    dropped record has lost its record.
 
 import { mix32 } from "../../base/hash.ts";
+import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import type { DecidedOperation } from "../messages/replicas.ts";
+import type { Entry } from "../messages/values.ts";
 
 /** A replica's deduplication record for one client write. */
 export interface KnownOperation {
@@ -59,10 +67,16 @@ const SEQ = 1;
 /** Field offset of the write's version. It is stored negated if this replica was not in sync then. */
 const VERSION = 2;
 const NUMBER = 3;
-const WORDS = 3;
+const WORDS = 4;
 const FENCE = 0;
 const ATTEMPT = 1;
 const PREVIOUS = 2;
+const NEXT_IN_BATCH = 3;
+
+/** Creation times are kept for this many blocks of records, which costs a thousandth of the table's reach. */
+const BLOCKS = 1_024;
+
+type Batch = Pick<Entry, "opClient" | "opSeq" | "version">;
 
 /** A bounded table of recent writes, by client ID and sequence number. Client IDs are above 0. */
 export class OperationTable {
@@ -72,12 +86,20 @@ export class OperationTable {
   readonly #words: Uint32Array;
   readonly #marks: Uint8Array;
   readonly #index: Uint32Array;
+  readonly #recordsPerBlock: number;
+  /** For each block of records: when its newest record was created. */
+  readonly #createdMs = new Float64Array(BLOCKS).fill(Number.NEGATIVE_INFINITY);
+  /** For each slot: operations that began up to this time may have been stored without a record. */
+  readonly #unrecordedUntilMs = new Float64Array(SLOT_COUNT).fill(Number.NEGATIVE_INFINITY);
+  #droppedUntilMs = Number.NEGATIVE_INFINITY;
+  #nowMs = 0;
   #size = 0;
   #newest = NONE;
 
   /** @param countMax Operations kept; the oldest are forgotten first. */
   constructor(countMax: number) {
     this.#countMax = countMax;
+    this.#recordsPerBlock = Math.ceil(countMax / BLOCKS);
     this.#doubles = new Float64Array((1 + countMax) * DOUBLES);
     this.#words = new Uint32Array((1 + countMax) * WORDS);
     this.#marks = new Uint8Array(1 + countMax);
@@ -86,6 +108,26 @@ export class OperationTable {
 
   get size(): number {
     return this.#size;
+  }
+
+  /** Sets the monotonic time at which the following records are created. */
+  setTime(nowMs: number): void {
+    this.#nowMs = nowMs;
+  }
+
+  /** Whether the record of an operation that began at `begunAt` may have been dropped (invariant 3). */
+  hasDroppedSince(begunAt: number): boolean {
+    return begunAt <= this.#droppedUntilMs;
+  }
+
+  /** Whether every operation that began at `begunAt` or later, and was stored in the slot, has a record. */
+  isCompleteSince(slot: Slot, begunAt: number): boolean {
+    return !this.hasDroppedSince(begunAt) && begunAt > this.#unrecordedUntilMs[slot]!;
+  }
+
+  /** Notes that the slot has received operations that get no record. They began by `untilMs`. */
+  markUnrecorded(slot: Slot, untilMs: number): void {
+    this.#unrecordedUntilMs[slot] = Math.max(this.#unrecordedUntilMs[slot]!, untilMs);
   }
 
   /** The operation's record; all zeros if the operation is unknown. */
@@ -130,6 +172,36 @@ export class OperationTable {
     if (stored.number !== 0) this.#doubles[record * DOUBLES + NUMBER] = stored.number;
   }
 
+  /** Notes which writes make up a batch. The batch and the writes must just have been recorded. */
+  link(batch: Batch, operations: readonly DecidedOperation[]): void {
+    const first = this.#find(batch.opClient, batch.opSeq);
+    let last = first;
+    for (const { opClient, opSeq } of operations) {
+      const record = this.#find(opClient, opSeq);
+      this.#words[last * WORDS + NEXT_IN_BATCH] = record;
+      last = record;
+    }
+    this.#words[last * WORDS + NEXT_IN_BATCH] = first;
+  }
+
+  /** The writes that make up this version of a batch, in order. Empty unless all are still recorded. */
+  operationsOf({ opClient, opSeq, version }: Batch): readonly DecidedOperation[] {
+    const first = this.#find(opClient, opSeq);
+    const operations: DecidedOperation[] = [];
+    let record = first;
+    while (record !== NONE && this.#isStoredAs(record, version) && operations.length < this.#size) {
+      record = this.#words[record * WORDS + NEXT_IN_BATCH]!;
+      if (record === first) return operations;
+      operations.push({
+        opClient: this.#doubles[record * DOUBLES + CLIENT]!,
+        opSeq: this.#doubles[record * DOUBLES + SEQ]!,
+        attempt: this.#words[record * WORDS + ATTEMPT]!,
+        number: this.#doubles[record * DOUBLES + NUMBER]!,
+      });
+    }
+    return [];
+  }
+
   /** Forgets that the write was stored, after no majority accepted it. Its old attempts are still refused. */
   retract(client: number, seq: number, version: number): void {
     const record = this.#find(client, seq);
@@ -144,6 +216,7 @@ export class OperationTable {
     this.#doubles[record * DOUBLES + VERSION] = 0;
     this.#doubles[record * DOUBLES + NUMBER] = 0;
     this.#words[record * WORDS + ATTEMPT] = 0;
+    this.#words[record * WORDS + NEXT_IN_BATCH] = NONE;
     this.#marks[record] = 0;
   }
 
@@ -173,6 +246,9 @@ export class OperationTable {
     if (known !== NONE) return known;
     const record = this.#newest === this.#countMax ? 1 : this.#newest + 1;
     if (this.#size === this.#countMax) this.#forget(record);
+    const block = Math.floor((record - 1) / this.#recordsPerBlock);
+    if (block * this.#recordsPerBlock === record - 1) this.#droppedUntilMs = this.#createdMs[block]!;
+    this.#createdMs[block] = this.#nowMs;
     const bucket = this.#bucketOf(client, seq);
     this.#doubles[record * DOUBLES + CLIENT] = client;
     this.#doubles[record * DOUBLES + SEQ] = seq;

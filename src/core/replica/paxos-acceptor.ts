@@ -8,9 +8,9 @@
 //    that holds the same version as that copy stores the entry. A replica still copying the slot refuses.
 //    `write/paxos-proposer.ts` explains why this is safe with up to three replicas.
 //
-// One version may stand for a batch of operations. The list of those operations is kept beside the entry for
-// `LIST_MS_MAX`, to answer retries. The list is sent along when the version is proposed again, because a
-// replica cannot otherwise tell which operations the version contains.
+// One version may stand for a batch of operations, which the deduplication table lists. The list is sent
+// along when the version is proposed again, because a replica cannot otherwise tell which operations the
+// version contains.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
@@ -43,23 +43,10 @@ import { ABOVE_HELD, PLAIN } from "./deduplication-table.ts";
 import { isDead, mayBeRepeated, type Replica, type ReplicaParts, wasStored } from "./replica.ts";
 import { isSettledFrom } from "./write-intents.ts";
 
-/** The most keys for which a replica keeps the list of writes in the latest batch. The oldest are dropped. */
-const LISTS_MAX = 10_000;
-/** How long a replica keeps the list of client writes that were batched into one entry, for retries. */
-const LIST_MS_MAX = 10_000;
-
-interface DecidedList {
-  readonly version: number;
-  readonly operations: readonly DecidedOperation[];
-  readonly atMs: number;
-}
-
 /** Handles the prepare (`promise`) and accept (`decide`) messages of Paxos on one replica. */
 export class Acceptor {
   readonly #parts: ReplicaParts;
   readonly #replica: Replica;
-  /** For each key, the client writes in its latest batch. Keys are ordered least recently written first. */
-  readonly #lists = new Map<string, DecidedList>();
 
   constructor(parts: ReplicaParts, replica: Replica) {
     this.#parts = parts;
@@ -114,7 +101,7 @@ export class Acceptor {
     if (others.length === 0) return NONE;
     const { operations, slots } = this.#parts;
     for (const { opClient, opSeq, attempt } of others) operations.fence(opClient, opSeq, attempt);
-    if (!slots.isInSyncSince(slot, begunAt)) return NONE;
+    if (!slots.isInSyncSince(slot, begunAt) || !operations.isCompleteSince(slot, begunAt)) return NONE;
     return others.map(({ opClient, opSeq }) => {
       const { version, number } = operations.find(opClient, opSeq);
       return { version, number };
@@ -122,10 +109,11 @@ export class Acceptor {
   }
 
   /** The client writes that make up a batched entry. Empty if it is no batch or the list was dropped. */
-  operationsOf(entry: Pick<Entry, "key" | "version" | "opSeq"> | undefined): readonly DecidedOperation[] {
+  operationsOf(
+    entry: Pick<Entry, "version" | "opClient" | "opSeq"> | undefined,
+  ): readonly DecidedOperation[] {
     if (entry === undefined || !isBatched(entry)) return NONE;
-    const list = this.#lists.get(entry.key);
-    return list?.version === entry.version ? list.operations : NONE;
+    return this.#parts.operations.operationsOf(entry);
   }
 
   /** The newest version promised for the key; 0 for none. */
@@ -161,7 +149,10 @@ export class Acceptor {
       return { ...reply, status: "newer", heldVersion: merged.heldVersion };
     promises.stored(entry.key, entry.version);
     if (held !== undefined) this.#retract(held, message);
-    this.#remember(message, reply.counts, now);
+    this.#remember(message, reply.counts);
+    // A batch that is proposed again without its list is a copy, unless this replica held it already.
+    if (message.operations.length === 0 && isBatched(entry) && held?.version !== message.baseVersion)
+      this.#replica.copied({ ...entry, version: message.baseVersion }, slot, now);
     this.#parts.onStored(entry, now);
     return reply;
   }
@@ -287,7 +278,7 @@ export class Acceptor {
     return !isWrittenBy(held, entry) && held.version > known.version && isDead({ version, opAttempt }, known);
   }
 
-  #remember({ entry, operations, notAfter }: Decide, wasInSync: boolean, now: Now): void {
+  #remember({ entry, operations, notAfter }: Decide, wasInSync: boolean): void {
     const { operations: table } = this.#parts;
     const { version, opClient, opSeq, opAttempt } = entry;
     const marks = notAfter === 0 ? 0 : ABOVE_HELD;
@@ -298,14 +289,7 @@ export class Acceptor {
       const { attempt, number } = each;
       table.record(each.opClient, each.opSeq, { version, attempt, number, wasInSync }, marks);
     }
-    // Keep the newer batch's list of writes if this message is a resend of an older batch.
-    if ((this.#lists.get(entry.key)?.version ?? 0) > version) return;
-    this.#lists.delete(entry.key);
-    this.#lists.set(entry.key, { version, operations, atMs: now.monoMs });
-    for (const [key, { atMs }] of this.#lists) {
-      if (this.#lists.size <= LISTS_MAX && now.monoMs - atMs <= LIST_MS_MAX) break;
-      this.#lists.delete(key);
-    }
+    if (isBatched(entry)) table.link(entry, operations);
   }
 }
 

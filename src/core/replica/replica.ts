@@ -15,7 +15,8 @@
 // 4. A replica can rule out that it stored an operation only if it has been in sync for the slot since before
 //    the operation began, because a slot copy omits overwritten writes. A replica that gained the slot later
 //    sets `isNewcomer` in its reply. A replica that lost the slot in the last ring change can still answer
-//    for the previous ring, because it stores nothing under that ring any more.
+//    for the previous ring, because it stores nothing under that ring any more. In all cases, its
+//    deduplication table must be complete since the operation began.
 // 5. A new write is refused if its deadline has passed, or if its version comes from a clock too far ahead
 //    and does not follow the held version. A version that other replicas already hold is accepted however far
 //    ahead it is: otherwise the replicas could never converge.
@@ -26,7 +27,7 @@
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
-import { type HybridClock, isTooFarAhead, stampOf } from "../cluster/hybrid-clock.ts";
+import { type HybridClock, isTooFarAhead, stampOf, wallMsOf } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { AbsenceCause } from "../messages/eviction-notices.ts";
@@ -71,7 +72,7 @@ export interface ReplicaParts {
 /** The sender ID of a message that comes directly from a client. */
 export const NO_MEMBER = "" as MemberId;
 
-/** How long a client may retry a write. */
+/** Older versions get no record when they are copied. Far above any clock skew that nodes accept. */
 const REPEATED_MS_MAX = 60_000;
 
 /** Serves the reads, writes and clears that coordinators, this node included, send to this replica. */
@@ -106,13 +107,14 @@ export class Replica {
     // Count the read to delay the key's eviction. The other replicas get this read too, so they are not told.
     if (entry?.value !== undefined) store.countUse(slot, store.hashOf(request.key));
     const knowledge = known.version > 0 ? { version: known.version, outcome: known.number } : undefined;
+    const isKnown = request.opClient === 0 || known.wasInSync || isWrittenBy(entry, request);
+    const remembers = isKnown || operations.isCompleteSince(slot, request.begunAt);
     if (isFormer) {
-      const counts = slots.wasInSyncUntilLost(slot, request.begunAt);
+      const counts = remembers && slots.wasInSyncUntilLost(slot, request.begunAt);
       return { ...reply, status: "notReplica", counts, entry, known: knowledge };
     }
-    const isKnown = request.opClient === 0 || known.wasInSync || isWrittenBy(entry, request);
-    const canTell = isKnown || slots.isInSyncSince(slot, request.begunAt);
-    const isNewcomer = !canTell && slots.isNewcomer(slot);
+    const canTell = isKnown || (remembers && slots.isInSyncSince(slot, request.begunAt));
+    const isNewcomer = !canTell && remembers && slots.isNewcomer(slot);
     const counts = canTell ? slots.isInSync(slot) : isNewcomer;
     const clearedVersion = store.clearedVersion(slot);
     return {
@@ -140,6 +142,14 @@ export class Replica {
     return this.#parts.operations.find(opClient, opSeq).version > 0;
   }
 
+  /** Whether the write is older than the deduplication table, and has left no trace on this replica. */
+  mayHaveForgotten(write: Pick<ReadReplica, "key" | "opClient" | "opSeq" | "begunAt">): boolean {
+    const { operations, store } = this.#parts;
+    const { key, opClient, opSeq, begunAt } = write;
+    if (begunAt === 0 || !operations.hasDroppedSince(begunAt)) return false;
+    return !this.knows(opClient, opSeq) && !isWrittenBy(store.head(slotOfKey(key), key), write);
+  }
+
   /** The operation's recorded result, for answering retries. */
   remembered(opClient: number, opSeq: number): number {
     return this.#parts.operations.find(opClient, opSeq).number;
@@ -157,12 +167,18 @@ export class Replica {
   copied(entry: Entry, slot: Slot, now: Now): void {
     const { operations, slots } = this.#parts;
     const { version, opClient, opSeq, opAttempt: attempt } = entry;
-    if (!mayBeRepeated(version, now) || opClient === 0 || !slots.isInSync(slot)) return;
-    // A batched entry does not say which client writes it contains. So from now on this replica cannot tell a
-    // retrying client that an earlier write never happened.
-    if (isBatched(entry)) slots.resetInSyncTime(slot, now.monoMs);
-    else if (operations.find(opClient, opSeq).version === 0)
+    if (opClient === 0 || !slots.isInSync(slot)) return;
+    const isRecorded = isBatched(entry)
+      ? operations.operationsOf(entry).length > 0
+      : this.knows(opClient, opSeq);
+    if (isRecorded) return;
+    // A batched entry does not say which client writes it contains, and old entries would flood the table.
+    if (isBatched(entry) || !mayBeRepeated(version, now)) {
+      const ageMsMin = Math.max(0, now.wallMs - wallMsOf(version) - REPEATED_MS_MAX);
+      operations.markUnrecorded(slot, now.monoMs - ageMsMin);
+    } else {
       operations.record(opClient, opSeq, { version, attempt, number: rememberedOf(entry), wasInSync: false });
+    }
   }
 
   /** Stores a replicated write unless it must be refused. `now` must be corrected for clock skew. */
@@ -338,8 +354,9 @@ export class Replica {
    * gained. That replica counts only if it has been in sync since the client's call began.
    */
   #countsForClear({ slots, version, attempt, begunAt }: ClearReplica, known: number): boolean[] {
-    const { slots: states } = this.#parts;
+    const { slots: states, operations } = this.#parts;
     const isTold = version > 0 || known > 0;
+    if (!isTold && attempt > 1 && operations.hasDroppedSince(begunAt)) return slots.map(() => false);
     return slots.map((slot) => {
       const canTell = isTold || (attempt <= 1 && !states.isNewcomer(slot));
       return canTell ? states.isInSync(slot) : states.isInSyncSince(slot, begunAt);
@@ -347,7 +364,7 @@ export class Replica {
   }
 }
 
-/** Whether a client may still retry the operation that wrote the version. */
+/** Whether the version is so recent that a retry of its operation is likely. */
 export function mayBeRepeated(version: number, { wallMs }: Now): boolean {
   return version >= stampOf(wallMs - REPEATED_MS_MAX);
 }

@@ -4,12 +4,14 @@
 //   prepare all keys --> all prepared: write "committed" to the record --> answered
 //          \-> a condition fails, or a key is unreachable: write "aborted"
 //
-// A transaction never runs twice: a retry only learns the outcome, or aborts an undecided transaction.
+// A transaction never runs twice: a retry only learns the outcome, or aborts an undecided transaction. If the
+// record may have been removed since, the retry only reads it. Reporting a conflict for a transaction that
+// committed would make the client run it again.
 
 import type { TransactionItem } from "../messages/values.ts";
 import { prepareChange, type TransactionOutcome } from "../replica/write-intents.ts";
 import type { Now } from "../state-machine.ts";
-import { failure, type WriteResult } from "../write/write-result.ts";
+import { FORGOTTEN, failure, type WriteResult } from "../write/write-result.ts";
 import type { OwnReply, Transactions, TransactionsParts } from "./commit-participant.ts";
 
 export interface TransactionPlan {
@@ -18,6 +20,8 @@ export interface TransactionPlan {
   readonly items: readonly TransactionItem[];
   /** Whether this is a retry, so that an earlier attempt may already have run the transaction. */
   readonly isRepeat: boolean;
+  /** When the client first sent the commit; 1 if that was before this process started. */
+  readonly begunAt: number;
   readonly untilMs: number;
 }
 
@@ -46,7 +50,11 @@ export class Transaction {
   }
 
   start(now: Now): void {
-    const { record, items, isRepeat, untilMs } = this.#plan;
+    const { record, items, isRepeat, begunAt, untilMs } = this.#plan;
+    if (isRepeat && (begunAt === 1 || this.#transactions.mayBeRemoved(record, now.monoMs - begunAt, now))) {
+      this.#lookUp(now);
+      return;
+    }
     if (isRepeat || this.#transactions.outcomeOf(record) !== undefined) {
       this.#decide(false, CONFLICT, now);
       return;
@@ -56,6 +64,16 @@ export class Transaction {
       const prepared = (reply: OwnReply, at: Now) => this.#prepared(reply, at);
       this.#call({ kind: "write", key: item.key, change, notAfter: untilMs }, prepared, now);
     }
+  }
+
+  #lookUp(now: Now): void {
+    const { record, begunAt } = this.#plan;
+    this.#transactions.readRecord(record, now, (outcome, at) => {
+      if (outcome === "committed") this.#answer(DONE, at);
+      else if (outcome === "aborted") this.#answer(CONFLICT, at);
+      // A node that has run for longer may find that the retry is recent enough.
+      else this.#answer(outcome === "unknown" || begunAt === 1 ? UNKNOWN : FORGOTTEN, at);
+    });
   }
 
   #prepared(reply: OwnReply, now: Now): void {

@@ -23,6 +23,7 @@
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
+import { stampOf } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { Settle } from "../messages/replicas.ts";
 import type { Failure, GetReply, WriteReply } from "../messages/replies.ts";
@@ -207,13 +208,18 @@ export class Transactions implements PreparedValues {
     const answered = (reply: OwnReply, at: Now) => {
       if (reply.kind === "written" && reply.outcome === true) then(isCommitted ? "committed" : "aborted", at);
       else
-        this.#readRecord(record, at, (found, later) => then(found === "unknown" ? undefined : found, later));
+        this.readRecord(record, at, (found, later) => then(found === "unknown" ? undefined : found, later));
     };
     this.#parts.call({ kind: "write", key: record, change, notAfter: untilMs }, answered, now);
   }
 
+  /** Whether the record of a transaction that began `ageMs` ago may have expired or been cleared. */
+  mayBeRemoved(record: string, ageMs: number, { wallMs }: Now): boolean {
+    return ageMs > LOST_MS || this.#parts.store.clearedVersion(slotOfKey(record)) > stampOf(wallMs - ageMs);
+  }
+
   /** Looks up the transaction's outcome: in the cache, or else by a quorum read of its record. */
-  #readRecord(record: string, now: Now, then: OnRecord): void {
+  readRecord(record: string, now: Now, then: OnRecord): void {
     const known = this.#outcomes.get(record);
     if (known !== undefined) {
       then(known, now);
@@ -233,7 +239,7 @@ export class Transactions implements PreparedValues {
     now: Now,
     then: OnRecord,
   ): void {
-    this.#readRecord(record, now, (outcome, at) =>
+    this.readRecord(record, now, (outcome, at) =>
       then(outcome === undefined && this.#isLost(preparedMs, at) ? "lost" : outcome, at),
     );
   }

@@ -22,6 +22,8 @@
 //    effect, and if not, makes replicas reject it.
 // 5. "Nothing to write" is answered only from an entry that a majority holds. If an earlier try may have left
 //    a version on some replica, it is answered only after a newer version is stored.
+// 6. Each prepare phase looks up its writes, even first attempts: a retry may have overtaken them. Fencing is
+//    not enough. A replica that missed the retry would store the proposal, and the next proposer adopt it.
 
 import { assert } from "../../base/assert.ts";
 import type { ErrorCode } from "../../base/errors.ts";
@@ -248,7 +250,9 @@ export class Proposer implements WriteRoundOwner {
     if (!this.#failExpired(now)) return;
     const { key, slot, deadlineMs, hasWaiters } = this.#plan;
     const asked = this.#asked(now);
-    const plan = { key, slot, deadlineMs, asked, hasWaiters };
+    const isEachAsked = asked !== undefined && this.#batchOperation === undefined;
+    const unasked = isEachAsked ? [] : this.#changes.map(({ request }) => request);
+    const plan = { key, slot, deadlineMs, asked, unasked, hasWaiters };
     const round = new PrepareRound(this.#context, plan, this.#newest, (promised, at) => {
       // If the ring changed meanwhile, the writes may have been applied elsewhere. Prepare again to check.
       if (promised.status === "ok" && asked === undefined && this.#isRepeat()) this.#prepareInTime(at);
@@ -287,10 +291,13 @@ export class Proposer implements WriteRoundOwner {
     else this.#settleSent(promised.retryOutcomes[0], now);
     if (this.#changes.length === 0) {
       this.#finish([], now);
-    } else if (this.#batchOperation !== undefined && this.#ringId !== this.#context.view.ring?.id) {
-      // The batch did not take effect, and the ring has changed since it was proposed. A client may have
-      // retried one of the writes on the new replicas, which never saw this batch and so could not reject it.
-      // Look up each write by its own ID, so that none is applied twice.
+    } else if (
+      promised.isRetriedElsewhere ||
+      (this.#batchOperation !== undefined && this.#ringId !== this.#context.view.ring?.id)
+    ) {
+      // The batch did not take effect, but a client's retry of one of its writes may have (rule 6). After a
+      // ring change, only the previous replicas may know that. Look up each write by its own ID.
+      this.#mayBeStored = true;
       this.#batchOperation = undefined;
       this.#sent.length = 0;
       this.#isFenced = false;

@@ -75,12 +75,13 @@ export class QuorumWrite implements WriteRoundOwner {
 
   constructor(context: TaskContext, request: WriteRequest, plan: WritePlan, listener: WriteListener) {
     const { slot, deadlineMs } = plan;
+    const { write, notAfter } = request;
     this.request = request;
     this.plan = plan;
     this.startRingId = context.view.ring?.id;
     this.#context = context;
     this.#listener = listener;
-    this.#round = new WriteRound(context, { slot, deadlineMs, write: request.write }, this);
+    this.#round = new WriteRound(context, { slot, deadlineMs, write, notAfter }, this);
   }
 
   /** The entry that this attempt sent last, and the replicas that may hold one of its versions. */

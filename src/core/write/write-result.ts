@@ -24,6 +24,15 @@ export const REASONS = Object.freeze({
   callerGone: "The write's deadline expired before it could be applied",
 });
 
+/** The failure of a retry that replicas can no longer recognise. Further retries would only be older. */
+export const FORGOTTEN: WriteFailure = Object.freeze({
+  status: "failed",
+  code: "ERR_TIMEOUT",
+  message: "The write may have been applied, and is too old to be retried safely: read the key to find out",
+  applied: "maybe",
+  elsewhere: false,
+});
+
 /**
  * Builds an error that lets the client retry on another node. If `mayBeStored` is true, the error's code is
  * `ERR_TIMEOUT` instead of `code`.

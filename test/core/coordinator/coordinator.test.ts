@@ -316,15 +316,15 @@ describe("Coordinator.write", () => {
 
   test("does not tell a repeat that nothing was done because an attempt before it did nothing: one elsewhere may have", () => {
     const trio = new Trio(hashes);
-    const key = trio.keyOf("b", "a", "c");
+    const key = trio.keyOf("a");
     const change = setTo("v", { condition: "absent" });
     const operation = { opClient: 7, opSeq: 900, isDecidedHere: true };
     trio.held.add("b").add("c");
-    const first = trio.write(key, change, operation);
-    const third = trio.write(key, change, { ...operation, attempt: 3 });
     const second = { opClient: 7, opSeq: 900, opAttempt: 2, version: version(1_001) };
     for (const member of trio.nodes.keys())
       trio.put(member, entry({ key, value: bytes("v"), format: 1, ...second }));
+    const first = trio.write(key, change, operation);
+    const third = trio.write(key, change, { ...operation, attempt: 3 });
 
     trio.release("b");
     trio.release("c");

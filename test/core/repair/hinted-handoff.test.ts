@@ -60,7 +60,7 @@ describe("Hints", () => {
 
     hints.replay(at(20));
     const [, message] = sent(outbox.take())[0]!;
-    hints.sendOperationList(TARGET, store.peek(slotOfKey("k"), "k")!);
+    hints.sendOperationList(TARGET, store.peek(slotOfKey("k"), "k")!, at(0));
     const [, again] = sent(outbox.take())[0]!;
     target.acceptor.decide(message as Decide, "b" as MemberId, at(21));
 

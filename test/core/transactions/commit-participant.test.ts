@@ -88,7 +88,7 @@ describe("a transaction", () => {
     const repeated = trio.write(
       record,
       { type: "commit", items: keys.map((key) => item(key)) },
-      { attempt: 2 },
+      { attempt: 2, begunAt: trio.now.monoMs },
     );
 
     expect(trio.reply(repeated)).toMatchObject({ kind: "written", outcome: false });

@@ -587,7 +587,7 @@ describe("a hot key", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     trio.lose("c");
-    trio.node("b").slots.resetInSyncTime(slotOfKey(key), trio.now.monoMs);
+    trio.node("b").operations.markUnrecorded(slotOfKey(key), trio.now.monoMs);
     const retry = trio.write(key, increment, { attempt: 2, begunAt: trio.now.monoMs - 100 });
     const next = trio.write(key, increment);
 
