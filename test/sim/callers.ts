@@ -7,9 +7,9 @@ import type { ClientProcess } from "./client-process.ts";
 import { prngFor } from "./randomness.ts";
 import type { World } from "./world.ts";
 
-const TIMEOUT_MS = 1_000;
-
 export abstract class Callers {
+  /** The timeout of each call. A scenario may change it. */
+  timeoutMs = 1_000;
   protected readonly world: World;
   protected readonly clients: readonly ClientProcess[];
   protected readonly chance: Prng;
@@ -49,7 +49,7 @@ export abstract class Callers {
     then: (result: Settled) => void,
   ): void {
     this.#active++;
-    client.call(operation, TIMEOUT_MS, (result) => {
+    client.call(operation, this.timeoutMs, (result) => {
       this.#active--;
       then(result);
     });

@@ -15,6 +15,7 @@ import { COLLECTION_MUTANTS } from "./collection-mutants.ts";
 import type { NodeFactory, NodePorts } from "./node-process.ts";
 import { PURGE_MUTANTS } from "./purge-mutants.ts";
 import { RECOVERY_MUTANTS } from "./recovery-mutants.ts";
+import { RETRY_MUTANTS } from "./retry-mutants.ts";
 import { createClientWith, createCoreClient, createDirectClient } from "./subjects.ts";
 import { WATCH_MUTANTS } from "./watch-mutants.ts";
 import type { ClientFactory, WorldOptions } from "./world.ts";
@@ -607,6 +608,7 @@ export const CONTROLS: readonly Control[] = [
   ...COLLECTION_MUTANTS,
   ...PURGE_MUTANTS,
   ...RECOVERY_MUTANTS,
+  ...RETRY_MUTANTS,
   ...WATCH_MUTANTS,
 ];
 

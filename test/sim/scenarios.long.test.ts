@@ -8,6 +8,7 @@ import { swarm } from "./scenarios/swarm.ts";
 const SEED = 2;
 /** The scenarios that neither scenarios.test.ts nor a regression seed runs. */
 const OTHERWISE_UNTESTED = [
+  "late-retries",
   "long-cut",
   "surge",
   "gray",

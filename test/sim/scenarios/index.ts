@@ -11,6 +11,7 @@ import { eviction } from "./eviction.ts";
 import { formation } from "./formation.ts";
 import { gray } from "./gray.ts";
 import { hotKeys } from "./hot-keys.ts";
+import { lateRetries } from "./late-retries.ts";
 import { joinAndLeave, twin } from "./membership.ts";
 import { mixedVersions } from "./mixed-versions.ts";
 import { nearest } from "./nearest.ts";
@@ -42,6 +43,7 @@ export const SCENARIOS: readonly Scenario[] = [
   overlap,
   heldLocks,
   hotKeys,
+  lateRetries,
   rollingCrash,
   fullRestart,
   warm,

@@ -1,0 +1,36 @@
+// Mutants of retry deduplication. `controls.ts` lists them.
+
+import type { Change } from "../../src/core/messages/values.ts";
+import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
+import type { Control } from "./controls.ts";
+import type { NodeFactory } from "./node-process.ts";
+import { WrappedNode } from "./wrapped-node.ts";
+
+/** Returns a factory of broken nodes that treat every write of this type as if it had just begun. */
+function ignoringAge(type: Change["type"]): NodeFactory {
+  class Mutant extends WrappedNode {
+    override step(input: Input, now: Now): readonly Effect[] {
+      if (input.kind !== "client" || input.request.kind !== "write" || input.request.change.type !== type)
+        return super.step(input, now);
+      return super.step({ ...input, request: { ...input.request, begunAt: now.monoMs } }, now);
+    }
+  }
+  return (...made) => new Mutant(...made);
+}
+
+export const RETRY_MUTANTS: readonly Control[] = [
+  {
+    name: "ageless-increments",
+    title: "a retried increment is applied although replicas may have dropped its record",
+    overrides: { createNode: ignoringAge("increment") },
+    scenario: "late-retries",
+    catches: ["applied once", "changes are linearizable"],
+  },
+  {
+    name: "ageless-commits",
+    title: "a retried commit reports a conflict although its transaction record may have expired",
+    overrides: { createNode: ignoringAge("commit") },
+    scenario: "late-retries",
+    catches: ["transactions are strictly serializable"],
+  },
+];
