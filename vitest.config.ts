@@ -53,7 +53,19 @@ export default defineConfig({
     // Against tests that hang. The longest takes half a minute, and three times that on a busy machine.
     testTimeout: 180_000,
     hookTimeout: 180_000,
-    tags: [{ name: "soak", description: "Too long for CI: only `npm run test:soak` runs it." }],
+    tags: [
+      { name: "soak", description: "Too long for CI: only `npm run test:soak` runs it." },
+      {
+        name: "linux",
+        description: "Needs Linux: /proc, /dev/full, 127.0.0.2 or namespaces.",
+        skip: process.platform !== "linux",
+      },
+      {
+        name: "posix",
+        description: "Needs Linux or macOS: signals, file modes or a POSIX shell.",
+        skip: process.platform === "win32",
+      },
+    ],
     projects: [
       {
         extends: true,
