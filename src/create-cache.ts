@@ -7,7 +7,7 @@ import { Cache } from "./client/api/cache.ts";
 import { resolveClientOptions } from "./client/api/options.ts";
 import { ClientDriver } from "./client/driver.ts";
 import type { Backend } from "./hosting/backend.ts";
-import { type CreateCacheOptions, resolveSettings, type Settings } from "./hosting/settings.ts";
+import { type CreateCacheOptions, resolveSettings, type Settings, unitRemarks } from "./hosting/settings.ts";
 import { warn } from "./hosting/warn.ts";
 import { loadHashes } from "./io/hashes.ts";
 import { sleep } from "./io/real-timers.ts";
@@ -48,6 +48,7 @@ export async function createCache(options: CreateCacheOptions = {}): Promise<Cac
   const known = caches.get(key);
   if (known !== undefined) return known.cache;
 
+  for (const remark of unitRemarks(settings, process.env)) warn(remark);
   const forget = () => caches.delete(key);
   const registration: Registration = {
     cache: openCache(settings, (close) => (registration.closing ??= close().finally(forget))),

@@ -73,17 +73,3 @@ export function isSameMachine(one: string, other: string): boolean {
   const hosts = [hostOf(one), hostOf(other)];
   return hosts[0] === hosts[1] || hosts.every(isLoopbackHost);
 }
-
-const LOGIN = /^(\s*ringholds?:\/\/)([^:@/]*):([^@/]+)@(.*)$/s;
-
-/**
- * Splits `ringhold://user:secret@host` into the user, the secret (both still percent-encoded) and the URL
- * without them. In `ringhold://:secret@host` the user is empty, and the secret is the cluster's shared
- * secret. Returns `undefined` if the URL has no credentials.
- */
-export function splitLogin(
-  url: string,
-): { readonly user: string; readonly secret: string; readonly url: string } | undefined {
-  const [, scheme, user, secret, rest] = LOGIN.exec(url) ?? [];
-  return user === undefined || secret === undefined ? undefined : { user, secret, url: `${scheme}${rest}` };
-}

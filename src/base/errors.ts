@@ -1,6 +1,8 @@
 // The one error class of the public API. Callers match on `code`, never on the message or on `instanceof`:
 // two copies of the package in one process must not break error handling.
 
+import { redact } from "./redact.ts";
+
 /** Every code a {@link CacheError} can carry. `docs/sdk.md` says when each occurs and what to do. */
 export const ERROR_CODES = [
   "ERR_INVALID_OPTION",
@@ -81,8 +83,10 @@ export function invalidOption(option: string, expected: string, received: unknow
 
 /** Formats a value for a message: short and on one line. Never throws. */
 function show(value: unknown): string {
-  if (typeof value === "string")
-    return JSON.stringify(value.length > 100 ? `${value.slice(0, 100)}...` : value);
+  if (typeof value === "string") {
+    const text = redact(value);
+    return JSON.stringify(text.length > 100 ? `${text.slice(0, 100)}...` : text);
+  }
   if (Array.isArray(value)) return "an array";
   if (typeof value === "object" && value !== null) return "an object";
   return typeof value === "function" ? "a function" : String(value);

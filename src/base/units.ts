@@ -2,16 +2,8 @@
 
 const DURATION = /^(\d+(?:\.\d+)?)\s*(ms|s|m|h|d)$/;
 const DURATION_UNITS_MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
-const SIZE = /^(\d+(?:\.\d+)?)\s*(b|kb|mb|gb|kib|mib|gib)?$/i;
-const SIZE_UNITS = {
-  b: 1,
-  kb: 1024,
-  mb: 1024 ** 2,
-  gb: 1024 ** 3,
-  kib: 1024,
-  mib: 1024 ** 2,
-  gib: 1024 ** 3,
-} as const;
+const SIZE = /^(\d+(?:\.\d+)?)\s*(?:([kmg])i?)?b?$/i;
+const SIZE_UNITS = { b: 1, k: 1024, m: 1024 ** 2, g: 1024 ** 3 } as const;
 
 /** Parses a duration (`"250ms"`, `"30s"`, `"5m"`, `"2h"`, `"1d"`) to milliseconds; `undefined` if invalid. */
 export function parseDurationMs(text: string): number | undefined {
@@ -20,7 +12,21 @@ export function parseDurationMs(text: string): number | undefined {
   return Number(match[1]) * DURATION_UNITS_MS[match[2] as keyof typeof DURATION_UNITS_MS];
 }
 
-/** Parses a size (`"512"`, `"256mb"`, `"1.5gb"`; powers of 1024) to bytes; `undefined` if invalid. */
+/**
+ * Parses the duration in a flag or an environment variable, where a bare number is milliseconds. A bare
+ * number from 1 to 999 was probably meant as seconds, and comes with a remark for the user.
+ */
+export function parseDurationSetting(text: string): {
+  readonly ms: number | undefined;
+  readonly remark?: string;
+} {
+  if (!/^\d+$/.test(text.trim())) return { ms: parseDurationMs(text) };
+  const ms = Number(text);
+  if (ms === 0 || ms >= 1000) return { ms };
+  return { ms, remark: `${ms} is ${ms} milliseconds: write ${ms}s for seconds, or ${ms}ms` };
+}
+
+/** Parses a size (`"256mb"`, `"256Mi"`, `"1.5G"`; powers of 1024) to bytes; `undefined` if invalid. */
 export function parseBytes(text: string): number | undefined {
   const match = SIZE.exec(text.trim());
   if (match === null) return undefined;

@@ -7,7 +7,8 @@
 // Run with `npm run bench:load -- --help`, or `ringhold bench load`.
 
 import { parseArgs } from "node:util";
-import { parseSeeds } from "../base/address.ts";
+import { parseJoinUrl } from "../base/cluster-url.ts";
+import { redact } from "../base/redact.ts";
 import { oneOf, parseNonNegative, parsePositive, parsePositiveInteger, runBenchmark } from "./arguments.ts";
 import { CLIENT_NAMES, type ClientName, OPERATIONS, type Operation } from "./load/client-interface.ts";
 import { runInChildProcess } from "./load/client-process.ts";
@@ -81,9 +82,9 @@ function readServers(client: ClientName, given: string | undefined): readonly st
     if (client === "null") return [];
     throw new Error(`--client ${client} needs --server: the benchmark starts only Ringhold servers`);
   }
-  const result = parseSeeds(given);
+  const result = parseJoinUrl(given);
   if ("seeds" in result) return result.seeds;
-  throw new Error(`--server must be HOST:PORT addresses separated by commas, received ${given}`);
+  throw new Error(`--server must be HOST:PORT addresses separated by commas, received ${redact(given)}`);
 }
 
 /** Runs `ringhold bench load`, and returns the exit code. */

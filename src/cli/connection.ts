@@ -3,21 +3,23 @@
 
 import type { Command } from "commander";
 import { DEFAULT_PORT } from "../base/address.ts";
+import type { ClusterUrl } from "../base/cluster-url.ts";
+import { redactFileName } from "../base/redact.ts";
 import type { ClientDriver } from "../client/driver.ts";
 import type { Cache } from "../index.ts";
 import { isPem, pemText } from "../io/pem.ts";
 import { readText } from "../io/text-file.ts";
 import type { NodeCommandOptions } from "../local/admin-command.ts";
 import type { NodeHttpOptions } from "../local/node-http.ts";
-import { secretLines } from "../server/security/secret.ts";
+import { NO_SECRET, secretLines, secretsInVariable } from "../server/security/secret.ts";
 import { UsageError } from "./errors.ts";
-import { option, type ServerAddress, serverAddress, timeout, withOptions } from "./options.ts";
+import { option, serverAddress, timeout, withOptions } from "./options.ts";
 
 const DEFAULT_SERVER = `127.0.0.1:${DEFAULT_PORT}`;
 
 /** The parsed values of the flags that {@link withConnectionOptions} adds to a command. */
 export interface ConnectionOptions {
-  readonly server: ServerAddress;
+  readonly server: ClusterUrl;
   readonly timeout: number;
   readonly cluster?: string;
   readonly secretFile?: string;
@@ -135,16 +137,16 @@ function readLogin({ server, user, secretFile }: ConnectionOptions): {
 
 /**
  * Returns the secrets in `file`, or in RINGHOLD_SECRET if no file is given. Each line holds one secret, and
- * the client authenticates with the first. Outer white space, empty lines and `#` comment lines are ignored.
+ * the client authenticates with the first.
  *
  * @throws {UsageError} when the file cannot be read or is empty
  */
 export function readSecrets(file: string | undefined): readonly string[] | undefined {
-  const text = file === undefined ? (process.env.RINGHOLD_SECRET ?? "") : readFile("--secret-file", file);
+  if (file === undefined) return secretsInVariable(process.env.RINGHOLD_SECRET);
+  const text = readFile("--secret-file", file);
   const secrets = secretLines(text);
   if (secrets.length > 0) return secrets;
-  if (file === undefined) return undefined;
-  throw new UsageError(`--secret-file ${file} is empty`);
+  throw new UsageError(`--secret-file ${file} ${text.trim() === "" ? "is empty" : NO_SECRET}`);
 }
 
 /** Reads a text file that a flag names. @throws {UsageError} naming the flag, the file and the reason */
@@ -152,7 +154,9 @@ export function readFile(flag: string, file: string): string {
   try {
     return readText(file);
   } catch (error) {
-    throw new UsageError(`${flag} ${file} cannot be read (${(error as NodeJS.ErrnoException).code})`);
+    throw new UsageError(
+      `${flag} ${redactFileName(file)} cannot be read (${(error as NodeJS.ErrnoException).code})`,
+    );
   }
 }
 

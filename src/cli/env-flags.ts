@@ -1,7 +1,7 @@
 // Boolean flags from environment variables.
 
-/** Returns whether the variable is set to anything but "", "0", "false" or "no". */
+/** Returns whether the variable is set to anything but "", "0", "false", "no" or "off". */
 export function isFlagSet(name: string): boolean {
-  const text = process.env[name] ?? "";
-  return text !== "" && !["0", "false", "no"].includes(text.toLowerCase());
+  const text = process.env[name]?.trim() ?? "";
+  return text !== "" && !["0", "false", "no", "off"].includes(text.toLowerCase());
 }

@@ -3,8 +3,9 @@
 // received.
 
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { formatAddress, parseAddress, parseSeeds, splitLogin } from "../base/address.ts";
-import { parseBytes, parseDurationMs } from "../base/units.ts";
+import { formatAddress, parseAddress } from "../base/address.ts";
+import { type ClusterUrl, parseClusterUrl, parseJoinUrl, type UrlProblem } from "../base/cluster-url.ts";
+import { parseBytes, parseDurationSetting } from "../base/units.ts";
 import { isFlagSet } from "./env-flags.ts";
 import { UsageError } from "./errors.ts";
 import { printNote } from "./output/output.ts";
@@ -103,17 +104,16 @@ export function isInteger(text: string): boolean {
 
 /** Parses a positive duration into milliseconds: a bare number, or "250ms", "30s", "5m", "2h", "1d". */
 export function duration(text: string): number {
-  const value = /^\d+$/.test(text.trim()) ? Number(text) : parseDurationMs(text);
+  const value = parseDurationSetting(text).ms;
   if (value !== undefined && value > 0 && Number.isFinite(value)) return value;
   throw new InvalidArgumentError('It must be a duration above 0 such as "500ms", "30s", "5m" or "2h".');
 }
 
 /** Parses a duration, and warns about a bare number below 1000: the user probably meant seconds, not ms. */
 export function lifetime(text: string): number {
-  const value = duration(text);
-  if (isInteger(text) && value < 1_000)
-    printNote(`${text.trim()} is ${value} milliseconds: write ${value}s for seconds, or ${value}ms`);
-  return value;
+  const { remark } = parseDurationSetting(text);
+  if (remark !== undefined) printNote(remark);
+  return duration(text);
 }
 
 /** Parses a duration like {@link lifetime}, but also accepts 0, which means never. */
@@ -147,43 +147,28 @@ export function redisAddress(text: string): string {
   return /:\d+$/.test(text.trim()) ? address(text) : address(`${text.trim()}:6379`);
 }
 
-/** A cluster's seed addresses, TLS setting and credentials. */
-export interface ServerAddress {
-  /** Addresses in the form `host:port`. */
-  readonly seeds: readonly string[];
-  readonly isTls: boolean;
-  /** Credentials that were embedded in the RINGHOLD_URL environment variable. */
-  readonly login?: { readonly user: string; readonly secret: string };
-}
-
 /**
  * Parses `ringhold://host:port,host:port`, `ringholds://...` for TLS, or a bare address list. Only
  * RINGHOLD_URL may also have the form `ringhold://:secret@host` or `ringhold://user:secret@host`.
  *
  * @throws {UsageError} if a command-line argument contains a secret, because other processes can read it
  */
-export function serverAddress(text: string): ServerAddress {
-  const isTls = /^\s*ringholds:/.test(text);
-  const parts = splitLogin(text);
-  if (parts !== undefined && process.argv.some((argument) => argument.includes(text)))
+export function serverAddress(text: string): ClusterUrl {
+  const url = accepted(parseClusterUrl(text));
+  if (url.login !== undefined && process.argv.some((argument) => argument.includes(text)))
     throw new UsageError(
       "--server must not contain a secret, because other users of this machine can read it: set RINGHOLD_URL, or --user and --secret-file",
     );
-  const seeds = addressList((parts?.url ?? text).replace(/^\s*ringholds:/, "ringhold:"));
-  return parts === undefined ? { seeds, isTls } : { seeds, isTls, login: decoded(parts.user, parts.secret) };
-}
-
-function decoded(user: string, secret: string): { readonly user: string; readonly secret: string } {
-  try {
-    return { user: decodeURIComponent(user), secret: decodeURIComponent(secret) };
-  } catch {
-    throw new UsageError("RINGHOLD_URL: user and secret must be percent-encoded");
-  }
+  return url;
 }
 
 /** Parses `host:port,host:port` or `ringhold://...` into a list of `host:port` strings. */
 export function addressList(text: string): readonly string[] {
-  const result = parseSeeds(text);
-  if ("seeds" in result) return result.seeds;
-  throw new InvalidArgumentError("It must be HOST:PORT addresses separated by commas.");
+  return accepted(parseJoinUrl(text)).seeds;
+}
+
+function accepted(url: ClusterUrl | UrlProblem): ClusterUrl {
+  if ("expected" in url)
+    throw new InvalidArgumentError(`It must be ${url.expected.replace("host:port", "HOST:PORT")}.`);
+  return url;
 }

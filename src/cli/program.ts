@@ -4,6 +4,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command, CommanderError } from "commander";
+import { redact } from "../base/redact.ts";
 import { packageFolder } from "../local/package-folder.ts";
 import { benchCommand } from "./commands/bench.ts";
 import { clusterCommand } from "./commands/cluster.ts";
@@ -78,21 +79,25 @@ function withoutExit(command: Command, isJson: boolean): void {
   command
     .exitOverride()
     .helpOption("-h, --help", "show help")
-    .configureOutput({ outputError: (text, write) => write(isJson ? asJson(text) : asOneLine(text)) });
+    .configureOutput({ outputError: (text) => printUsageError(text, isJson) });
   if (command.commands.length > 0) command.helpCommand("help [command]", "show the help of a command");
   for (const child of command.commands) withoutExit(child, isJson);
 }
 
-/** Joins the message into one line: commander puts its suggestion on a second line. */
-function asOneLine(text: string): string {
-  return `${text.trim().replaceAll(/\s*\n\s*/g, " ")}\n`;
+function printUsageError(text: string, isJson: boolean): void {
+  // Commander puts its suggestion on a second line.
+  const line = withoutSecrets(text)
+    .trim()
+    .replaceAll(/\s*\n\s*/g, " ");
+  printMessage(isJson ? JSON.stringify({ error: { message: line.replace(/^error: /, "") } }) : line);
 }
 
-function asJson(text: string): string {
-  const message = asOneLine(text)
-    .trim()
-    .replace(/^error: /, "");
-  return `${JSON.stringify({ error: { message } })}\n`;
+/** Redacts the input that Commander quotes: a value, a command, or the value in `--flag=value`. */
+function withoutSecrets(message: string): string {
+  return message
+    .replace(/(?<=(?:argument|value) ').*(?=' (?:from env '\w+' )?is invalid)/s, redact)
+    .replace(/(?<=unknown command ').*(?=')/s, redact)
+    .replace(/(?<=unknown option '[^=]*=).*(?=')/s, "***");
 }
 
 function packageVersion(): string {

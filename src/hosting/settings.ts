@@ -2,10 +2,11 @@
 // `ringhold` command also reads. An option wins over a variable, and an empty variable counts as unset.
 
 import { CacheError, invalidOption } from "../base/errors.ts";
+import { parseDurationSetting } from "../base/units.ts";
 import type { CacheOptions } from "../client/api/options.ts";
 import type { TlsOptions } from "../io/link.ts";
 import type { NodeOptions } from "../server/options.ts";
-import { readTextFile, secretLines } from "../server/security/secret.ts";
+import { NO_SECRET, readTextFile, secretLines, secretsInVariable } from "../server/security/secret.ts";
 
 /** Options not allowed in `options.node`. They come from RINGHOLD_* variables or top-level options. */
 const RESERVED = ["join", "bootstrap", "cluster", "secret", "secretFile"] as const;
@@ -16,10 +17,9 @@ const TEXT_OPTIONS = [
   ...(["write", "read", "recover", "logLevel"] as const),
 ] satisfies (keyof NodeOptions)[];
 /** Node options that an environment variable can set; a value of only digits is parsed as a number. */
-const NUMBER_OPTIONS = [
-  ...(["weight", "replicas", "memory", "valueBytesMax"] as const),
-  ...(["deadGrace", "snapshotEvery", "stopTimeout"] as const),
-] satisfies (keyof NodeOptions)[];
+const NUMBER_OPTIONS = ["weight", "replicas", "memory", "valueBytesMax"] satisfies (keyof NodeOptions)[];
+/** Node options that an environment variable can set as a duration. */
+const DURATION_OPTIONS = ["deadGrace", "snapshotEvery", "stopTimeout"] satisfies (keyof NodeOptions)[];
 
 /** Options of `createCache`: those of `connect`, and those of a node that it may start. */
 export interface CreateCacheOptions extends CacheOptions {
@@ -72,14 +72,30 @@ const INSTEAD = "use RINGHOLD_JOIN, RINGHOLD_SECRET_FILE, or the options cluster
 const BOTH_SET =
   "RINGHOLD_URL and RINGHOLD_JOIN are both set: keep RINGHOLD_URL for a client, or RINGHOLD_JOIN to embed a node";
 
+/** Returns a remark for each duration in effect that the environment probably meant as seconds. */
+export function unitRemarks(settings: Settings, environment: NodeJS.ProcessEnv): string[] {
+  if (settings.kind === "remote") return [];
+  return DURATION_OPTIONS.flatMap((option) => {
+    const name = `RINGHOLD_${variableName(option)}`;
+    const { ms, remark } = parseDurationSetting(environment[name] ?? "");
+    return remark !== undefined && settings.node[option] === ms ? [`${name}: ${remark}`] : [];
+  });
+}
+
+function variableName(option: string): string {
+  return option.replaceAll(/[A-Z]/g, "_$&").toUpperCase();
+}
+
 function nodeVariables(variable: Variables, given: NodeOptions): NodeOptions {
-  const read = (option: string) => variable(option.replaceAll(/[A-Z]/g, "_$&").toUpperCase());
+  const read = (option: string) => variable(variableName(option));
+  const duration = (text: string | undefined) => parseDurationSetting(text ?? "").ms ?? text;
   const numeric = (text: string | undefined) =>
-    text !== undefined && /^\d+$/.test(text) ? Number(text) : text;
+    text !== undefined && /^\d+$/.test(text.trim()) ? Number(text) : text;
   const files = { certFile: variable("TLS_CERT"), keyFile: variable("TLS_KEY"), caFile: variable("TLS_CA") };
   return defined({
     ...Object.fromEntries(TEXT_OPTIONS.map((option) => [option, read(option)])),
     ...Object.fromEntries(NUMBER_OPTIONS.map((option) => [option, numeric(read(option))])),
+    ...Object.fromEntries(DURATION_OPTIONS.map((option) => [option, duration(read(option))])),
     ...(given.logger !== undefined && { logLevel: undefined }),
     tls: Object.values(files).some((file) => file !== undefined) ? files : undefined,
   }) as NodeOptions;
@@ -88,7 +104,7 @@ function nodeVariables(variable: Variables, given: NodeOptions): NodeOptions {
 function nodeSecret(given: CacheOptions["secret"], variable: Variables): NodeOptions {
   if (given !== undefined) return { secret: typeof given === "function" ? given() : given };
   const secretFile = variable("SECRET_FILE");
-  return secretFile === undefined ? { secret: secretsIn(variable("SECRET")) } : { secretFile };
+  return secretFile === undefined ? { secret: secretsInVariable(variable("SECRET")) } : { secretFile };
 }
 
 function clientCredentials(url: string, given: CacheOptions, variable: Variables): CacheOptions {
@@ -101,9 +117,9 @@ function clientCredentials(url: string, given: CacheOptions, variable: Variables
 /** The secret from the environment. A secret file is reread for each connection, to allow rotation. */
 function clientSecret(variable: Variables): CacheOptions["secret"] {
   const file = variable("SECRET_FILE");
-  if (file === undefined) return secretsIn(variable("SECRET"));
+  if (file === undefined) return secretsInVariable(variable("SECRET"));
   const read = () => secretLines(readTextFile("secretFile", file));
-  if (read().length === 0) throw conflict("secretFile", `RINGHOLD_SECRET_FILE ${file} holds no secret`);
+  if (read().length === 0) throw conflict("secretFile", `RINGHOLD_SECRET_FILE ${file} ${NO_SECRET}`);
   return read;
 }
 
@@ -111,11 +127,6 @@ function clientTls(variable: Variables): TlsOptions | undefined {
   const files = defined({ ca: variable("TLS_CA"), cert: variable("TLS_CERT"), key: variable("TLS_KEY") });
   const texts = Object.entries(files).map(([name, file]) => [name, readTextFile(`tls.${name}`, `${file}`)]);
   return texts.length === 0 ? undefined : Object.fromEntries(texts);
-}
-
-function secretsIn(text = ""): readonly string[] | undefined {
-  const secrets = secretLines(text);
-  return secrets.length === 0 ? undefined : secrets;
 }
 
 function conflict(option: string, message: string): CacheError {

@@ -16,7 +16,7 @@ import type { NodeStatus } from "../core/status.ts";
 import { monotonicMs } from "../io/clock.ts";
 import { identifyProcess, type ProcessState, processState, signalProcess } from "../io/os-process.ts";
 import { readText } from "../io/text-file.ts";
-import { secretLines } from "../server/security/secret.ts";
+import { secretLines, secretsInVariable } from "../server/security/secret.ts";
 import { sendCommand } from "./admin-command.ts";
 import { choosePorts, nextPort, portsFrom, portsOf } from "./cluster-ports.ts";
 import { isPortFree } from "./free-port.ts";
@@ -191,8 +191,8 @@ export class LocalCluster {
   /** Returns the cluster's shared secrets, the active one first, or `undefined` if it has none. */
   secrets(): readonly string[] | undefined {
     const file = this.#read()?.secretFile;
-    const text = file === undefined ? (process.env.RINGHOLD_SECRET ?? "") : readText(file);
-    const secrets = secretLines(text);
+    if (file === undefined) return secretsInVariable(process.env.RINGHOLD_SECRET);
+    const secrets = secretLines(readText(file));
     return secrets.length === 0 ? undefined : secrets;
   }
 

@@ -51,12 +51,15 @@ describe("parseBytes", () => {
     ["256 MiB", 268_435_456],
     ["1.5gb", 1_610_612_736],
     ["1GiB", 1_073_741_824],
+    ["256Mi", 268_435_456],
+    ["256m", 268_435_456],
+    ["1G", 1_073_741_824],
     ["1.7", 1],
   ])("reads %j", (text, expected) => {
     expect(parseBytes(text)).toBe(expected);
   });
 
-  test.each(["", "mb", "-1", "1tb", "1 0", "0x10", "1e6", "1,5gb", "ten", "NaN", "Infinity"])(
+  test.each(["", "mb", "-1", "1tb", "1ib", "1 0", "0x10", "1e6", "1,5gb", "ten", "NaN", "Infinity"])(
     "is undefined when the text is %j",
     (text) => {
       expect(parseBytes(text)).toBeUndefined();

@@ -5,8 +5,9 @@
 import { existsSync } from "node:fs";
 import { Command, Option } from "commander";
 import { COMMAND_CLASSES, type CommandClass } from "../../base/acl-grants.ts";
+import { SECRET_BYTES_MIN } from "../../base/redact.ts";
 import { readText } from "../../io/text-file.ts";
-import { SECRET_BYTES_MIN, secretLines } from "../../server/security/secret.ts";
+import { secretLines, secretsInVariable } from "../../server/security/secret.ts";
 import { isUserName, parseUsers, readUsersFile, userEntry } from "../../server/security/users.ts";
 import { readFile, readSecrets } from "../connection.ts";
 import { UsageError } from "../errors.ts";
@@ -111,7 +112,10 @@ function checkSecrets(source: string, secrets: readonly string[]): void {
 /** Returns the cluster secrets from RINGHOLD_SECRET and RINGHOLD_SECRET_FILE; empty if neither is set. */
 function clusterSecrets(): readonly string[] {
   const { RINGHOLD_SECRET: text = "", RINGHOLD_SECRET_FILE: file = "" } = process.env;
-  return [...secretLines(text), ...(file === "" ? [] : secretLines(readFile("RINGHOLD_SECRET_FILE", file)))];
+  return [
+    ...(secretsInVariable(text) ?? []),
+    ...(file === "" ? [] : secretLines(readFile("RINGHOLD_SECRET_FILE", file))),
+  ];
 }
 
 function rotate(name: string, flags: FileFlags): void {

@@ -2,7 +2,8 @@
 // with defaults and validation.
 
 import { types } from "node:util";
-import { parseSeeds, SEEDS_MAX, splitLogin } from "../../base/address.ts";
+import { SEEDS_MAX } from "../../base/address.ts";
+import { type ClusterUrl, parseClusterUrl } from "../../base/cluster-url.ts";
 import { CacheError, invalidOption } from "../../base/errors.ts";
 import { shortenName } from "../../base/shorten-name.ts";
 import { parseBytes, parseDurationMs } from "../../base/units.ts";
@@ -179,13 +180,14 @@ const OPTION_NAMES = Object.keys({
  * @throws {CacheError} ERR_INVALID_OPTION naming the option and, unless it is the secret, the value received
  */
 export function resolveClientOptions(target: unknown, options: unknown = {}): ResolvedClientOptions {
-  if (!isRecord(options)) throw invalidOption("options", "an object", options);
+  if (!isRecord(options))
+    throw invalidOption("options", "an object", typeof options === "string" ? "a string" : options);
   if ("seeds" in options) throw invalidOption("seeds", "part of the first argument", options.seeds);
   const given = defined({ ...(isRecord(target) ? target : { seeds: target }), ...defined(options) });
   for (const name of Object.keys(given)) if (!OPTION_NAMES.includes(name)) throw unknownOption(name);
   const { seeds, isTls, login } = resolveSeeds(given.seeds);
   if (login !== undefined && (given.user !== undefined || given.secret !== undefined)) {
-    throw invalidOption("seeds", "without user and secret if either option is set", "an address with @");
+    throw invalidOption("seeds", "without user and secret if either option is set", given.seeds);
   }
   const givenUser = login?.user || given.user;
   const user = givenUser === undefined ? "" : identifier("user", givenUser);
@@ -248,49 +250,25 @@ function resolveDefaults({ ttl, staleFor, tags, pinned }: Record<string, unknown
   }
 }
 
-interface Login {
-  readonly user: string;
-  readonly secret: string;
-}
-
-function resolveSeeds(input: unknown): {
-  seeds: readonly string[];
-  isTls: boolean;
-  login: Login | undefined;
-} {
+function resolveSeeds(input: unknown): ClusterUrl {
   const list = typeof input === "string" ? [input] : input;
   const isList = Array.isArray(list) && list.every((part) => typeof part === "string");
   if (!isList || list.length === 0) {
     throw invalidOption("seeds", "a URL such as ringhold://host:7400 or an array of host:port", input);
   }
-  const { texts, login } = withoutLogin(list as readonly string[]);
-  const tlsTexts = texts.filter((text) => /^\s*ringholds:\/\//.test(text));
-  if (tlsTexts.length !== 0 && tlsTexts.length !== texts.length) {
-    throw invalidOption("seeds", "all ringhold:// or all ringholds://", texts.join(" "));
-  }
-  const result = parseSeeds(texts.map((text) => text.replace(/^\s*ringholds:\/\//, "ringhold://")));
-  if ("bad" in result) {
-    throw invalidOption("seeds", "host:port addresses, as in ringhold://host:7400,host:7401", result.bad);
-  }
-  if (result.seeds.length > SEEDS_MAX) throw invalidOption("seeds", `at most ${SEEDS_MAX}`, texts.join(" "));
-  return { seeds: Object.freeze([...result.seeds]), isTls: tlsTexts.length > 0, login };
-}
-
-/**
- * Extracts `user:secret@` or `:secret@` from the seeds; both parts may be percent-encoded. This is allowed
- * only if `texts` is one URL. Any other @ is an error, which omits the address: it may contain a secret.
- */
-function withoutLogin(texts: readonly string[]): { texts: readonly string[]; login: Login | undefined } {
-  if (!texts.some((text) => text.includes("@"))) return { texts, login: undefined };
-  const parts = texts.length === 1 ? splitLogin(texts[0]!) : undefined;
-  try {
-    if (parts === undefined || parts.url.includes("@")) throw new URIError("no user and secret");
-    const login = { user: decodeURIComponent(parts.user), secret: decodeURIComponent(parts.secret) };
-    return { texts: [parts.url], login };
-  } catch {
-    const expected = "a URL with at most one :secret@ or user:secret@, percent-encoded";
-    throw invalidOption("seeds", expected, "an address with @");
-  }
+  const urls = list.map((text: string) => {
+    const url = parseClusterUrl(text);
+    if ("expected" in url) throw invalidOption("seeds", url.expected, text);
+    return url;
+  });
+  const first = urls[0]!;
+  if (urls.length > 1 && urls.some(({ login }) => login !== undefined))
+    throw invalidOption("seeds", "a single URL if it has a secret", input);
+  if (urls.some(({ isTls }) => isTls !== first.isTls))
+    throw invalidOption("seeds", "all ringhold:// or all ringholds://", input);
+  const seeds = new Set(urls.flatMap((url) => url.seeds));
+  if (seeds.size > SEEDS_MAX) throw invalidOption("seeds", `at most ${SEEDS_MAX} addresses`, seeds.size);
+  return { ...first, seeds: Object.freeze([...seeds]) };
 }
 
 const NO_SECRETS = (): SecretList => [];

@@ -5,12 +5,13 @@
 // and delete the old secret.
 
 import { CacheError } from "../../base/errors.ts";
+import { redactFileName, SECRET_BYTES_MIN } from "../../base/redact.ts";
 import { fingerprint, SECRETS_MAX, type SecretList } from "../../io/auth-proofs.ts";
 import { readText, UNREADABLE } from "../../io/text-file.ts";
 
-/** Minimum secret length: 128 bits if random. A shorter secret can be guessed from a recorded handshake. */
-export const SECRET_BYTES_MIN = 16;
 const SECRET_BYTES_MAX = 1024;
+/** Why a file or variable that is not blank may still yield no secret. */
+export const NO_SECRET = "holds no secret: it is empty, or every line begins with # and is a comment";
 
 /** Hides secrets from `inspect`, `JSON.stringify` and template strings. The active secret comes first. */
 export class Secret {
@@ -65,6 +66,7 @@ export function resolveSecret(value: unknown): Secret | undefined {
  */
 export function readSecretFile(file: string): Secret {
   const secrets = secretLines(readTextFile("secretFile", file));
+  if (secrets.length === 0) throw invalidSecret(`${file} ${NO_SECRET}`);
   // Reject invalid UTF-8: all bad bytes decode to one character, so different secrets could become equal.
   if (secrets.some((secret) => secret.includes(UNREADABLE)))
     throw invalidSecret(`${file} has a secret that is neither UTF-8 nor UTF-16: save it as UTF-8`);
@@ -79,14 +81,30 @@ export function secretLines(text: string): readonly string[] {
     .filter((line) => line !== "" && !line.startsWith("#"));
 }
 
+/**
+ * Returns the secrets in RINGHOLD_SECRET, or `undefined` if it is unset or "". One line is the secret,
+ * whatever it begins with. Several lines are read like a secret file, so that a comment is never a secret.
+ *
+ * @throws {CacheError} ERR_INVALID_OPTION when the variable is set but yields no secret
+ */
+export function secretsInVariable(text: string | undefined): readonly string[] | undefined {
+  if (text === undefined || text === "") return undefined;
+  const secrets = /^[^\r\n]+$/.test(text.trim()) ? [text.trim()] : secretLines(text);
+  if (secrets.length > 0) return secrets;
+  throw new CacheError("ERR_INVALID_OPTION", `RINGHOLD_SECRET ${NO_SECRET}`, {
+    details: { option: "secret" },
+  });
+}
+
 /** Reads the file that an option names. @throws {CacheError} ERR_INVALID_OPTION when it is unreadable */
 export function readTextFile(option: string, file: string): string {
   try {
     return readText(file);
   } catch (error) {
     const reason = (error as NodeJS.ErrnoException).code ?? "unknown reason";
-    throw new CacheError("ERR_INVALID_OPTION", `Option ${option} ${file} cannot be read (${reason})`, {
-      details: { option, file, systemCode: reason },
+    const name = redactFileName(file);
+    throw new CacheError("ERR_INVALID_OPTION", `Option ${option} ${name} cannot be read (${reason})`, {
+      details: { option, file: name, systemCode: reason },
     });
   }
 }

@@ -135,11 +135,30 @@ function formatKey({ stored, server }: UserKey): string {
 function parsedJson(text: string): unknown {
   try {
     return JSON.parse(text);
-  } catch (error) {
+  } catch {
     // Report only the line number: the parser's message quotes the file, which contains credentials.
-    const position = /position (\d+)/.exec(String(error))?.[1];
-    const line = text.slice(0, Number(position ?? text.length)).split("\n").length;
-    throw new BadUsers(`it is not valid JSON (line ${line})`);
+    throw new BadUsers(`it is not valid JSON (line ${firstInvalidLine(text)})`);
+  }
+}
+
+/** Bisects for the first line that no continuation makes valid: many parser errors state no position. */
+function firstInvalidLine(text: string): number {
+  const lines = text.trimEnd().split("\n");
+  let [low, high] = [1, lines.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (isStartOfJson(`${lines.slice(0, middle).join("\n")}\n`)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+function isStartOfJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch (error) {
+    return new RegExp(`end of JSON input|at position ${text.length}\\b`).test(String(error));
   }
 }
 
