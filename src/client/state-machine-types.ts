@@ -44,7 +44,7 @@ export interface GetOptions {
 
 /** A call's request. Omitted read and write modes default to the cluster's. `target` is the node to ask. */
 export type CallRequest =
-  | ({ readonly kind: "get"; readonly key: string } & GetOptions)
+  | ({ readonly kind: "get"; readonly key: string; readonly select?: Uint8Array } & GetOptions)
   | {
       readonly kind: "write";
       readonly key: string;

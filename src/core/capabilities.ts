@@ -67,6 +67,12 @@ export const DATABASES = "databases";
 /** Capability: the node edits hashes, sets and sorted sets, and lets a client briefly reserve a key. */
 export const COLLECTIONS = "collections";
 
+/**
+ * The node reads parts of collections and replicates their changes as patches. It also supports lists,
+ * expiring hash fields, and collections of more than 65,536 members.
+ */
+export const PATCHES = "patches";
+
 /** Capability: the node offers key change events, pub/sub for SDK clients, and Redis sharded pub/sub. */
 export const EVENTS = "events";
 
@@ -87,4 +93,5 @@ export const CLUSTER_CAPABILITIES: readonly string[] = [
   DATABASES,
   COLLECTIONS,
   EVENTS,
+  PATCHES,
 ];

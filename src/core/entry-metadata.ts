@@ -238,6 +238,11 @@ export function longKeyOf(value: Uint8Array): Uint8Array {
   return value.subarray(at, uint16(value, 19));
 }
 
+/** The size of the value's metadata header; 0 if it has none. */
+export function metadataBytesOf({ format, value }: Pick<Entry, "format" | "value">): number {
+  return hasMetadata(format, value) ? uint16(value, 19) : 0;
+}
+
 /** The entry without its metadata header, if it has one. Shares the value's memory. */
 export function bareValue<E extends Pick<Entry, "format" | "value">>(entry: E): E {
   const { format, value } = entry;

@@ -112,7 +112,16 @@ export interface KeyReport {
   /** Remaining TTL in milliseconds; 0 for no expiry. */
   readonly ttlMs?: number;
   readonly tags?: readonly string[];
-  readonly format?: "bytes" | "text" | "number" | "msgpack" | "hash" | "set" | "sortedSet" | undefined;
+  readonly format?:
+    | "bytes"
+    | "text"
+    | "number"
+    | "msgpack"
+    | "hash"
+    | "set"
+    | "sortedSet"
+    | "list"
+    | undefined;
   readonly bytes?: number;
   /** The value in base64; omitted if the value is too large to display. */
   readonly value?: string;

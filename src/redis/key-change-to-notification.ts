@@ -16,6 +16,7 @@ const WRITES: Readonly<Record<CollectionKind | "string", RedisEvent>> = {
   hash: ["hset", "h"],
   set: ["sadd", "s"],
   sortedSet: ["zadd", "z"],
+  list: ["rpush", "l"],
 };
 
 const REMOVALS: Readonly<Record<"delete" | "expire" | "evict", RedisEvent>> = {

@@ -70,7 +70,7 @@ const BASIS = choice(basis);
 const always = (): boolean => true;
 
 const get: Columns<GetRequest> = {
-  takes: always,
+  takes: ({ select }) => select === undefined,
   write(run, out) {
     const count = run.length;
     writeIds(run, out);
@@ -246,7 +246,7 @@ const written: Columns<WriteReply> = {
 };
 
 const read: Columns<ReadReplica> = {
-  takes: always,
+  takes: ({ select }) => select === undefined,
   write(run, out) {
     writeIds(run, out);
     writeRingIds(run, out);
@@ -354,7 +354,7 @@ const replicate: Columns<Replicate> = {
 
 /** Columnar codec for Paxos accept messages with one operation. Those with several use plain msgpack. */
 const decide: Columns<Decide> = {
-  takes: ({ operations }) => operations.length === 0,
+  takes: ({ operations, patch }) => operations.length === 0 && patch === undefined,
   write(run, out) {
     writeIds(run, out);
     writeRingIds(run, out);

@@ -42,6 +42,7 @@ import {
   LOADS,
   LOCK_QUEUES,
   MERGE,
+  PATCHES,
   PURGES,
   RECOVERY,
   SAFETY,
@@ -75,6 +76,7 @@ import {
 } from "./field-codecs.ts";
 import { FAILURE_TEXT_MAX, HANDSHAKE_BYTES_MAX } from "./limits.ts";
 import { errorCode } from "./message-part-codecs.ts";
+import { partOf } from "./schema.ts";
 
 /** The oldest and newest protocol version that this release supports. Peers use the newest common one. */
 export const PROTOCOL_MIN = 1;
@@ -132,6 +134,7 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   MERGE,
   DATABASES,
   EVENTS,
+  PATCHES,
 ]);
 
 /** The message kinds that a receiver understands only if it has the capability. */
@@ -165,6 +168,7 @@ const CAPABILITY_BY_KIND = new Map(
 
 /** The capability that a receiver needs for this message; `undefined` if every version understands it. */
 export function capabilityFor(message: Message): string | undefined {
+  if (partOf(message.kind === "forward" ? message.request : message) !== undefined) return PATCHES;
   if (message.kind !== "forward") return CAPABILITY_BY_KIND.get(message.kind);
   if (message.request.kind !== "write") return CAPABILITY_BY_KIND.get(message.request.kind);
   const { change } = message.request;

@@ -168,7 +168,18 @@ const changeTaggedIncrement = struct<{ by: number; ttlMs: number; isPinned: bool
 });
 
 const changeEdit = struct<Omit<CollectionEdit, "type">>({
-  operation: oneOf<CollectionEdit["operation"]>({ put: 0, remove: 1, increment: 2, incrementInteger: 3 }),
+  operation: oneOf<CollectionEdit["operation"]>({
+    put: 0,
+    remove: 1,
+    increment: 2,
+    incrementInteger: 3,
+    add: 4,
+    expire: 5,
+    removeRange: 6,
+    keepRange: 7,
+    pushFirst: 8,
+    pushLast: 9,
+  }),
   members: bytes,
   by: finite,
   ttlMs: millis,

@@ -137,7 +137,7 @@ type MessageOf<K extends Message["kind"]> = Extract<Message, { kind: K }>;
 function schema<K extends Message["kind"]>(
   kind: K,
   code: number,
-  fields: Fields<Omit<MessageOf<K>, "kind">>,
+  fields: Fields<Omit<MessageOf<K>, "kind" | "select" | "patch">>,
   isConsistent: (message: MessageOf<K>) => boolean = () => true,
 ): Schema<MessageOf<K>> {
   const all = Object.entries<Field<unknown>>(fields);
@@ -478,8 +478,24 @@ const GOSSIP: Schemas<GossipMessage> = {
 };
 
 const BY_KIND: Readonly<Record<string, Schema<Message>>> = { ...REQUESTS, ...REPLIES, ...PEER, ...GOSSIP };
+/** Messages about part of a collection. Each has its own wire number, and one more field than its kind. */
+const PARTIAL: Readonly<Record<string, Schema<Message>>> = {
+  get: extended(REQUESTS.get, 104, "select"),
+  read: extended(PEER.read, 105, "select"),
+  decide: extended(PEER.decide, 106, "patch"),
+};
 const BY_CODE: (Schema<Message> | undefined)[] = [];
-for (const each of Object.values(BY_KIND)) BY_CODE[each.code] = each;
+for (const each of [...Object.values(BY_KIND), ...Object.values(PARTIAL)]) BY_CODE[each.code] = each;
+
+function extended(base: Schema<Message>, code: number, name: string): Schema<Message> {
+  return { ...base, code, fields: [...base.fields, [name, bytes]] };
+}
+
+/** The message's selection or patch, if it is about part of a collection. */
+export function partOf(message: Message): Uint8Array | undefined {
+  if (message.kind === "decide") return message.patch;
+  return message.kind === "get" || message.kind === "read" ? message.select : undefined;
+}
 
 /** The wire number of a message kind: 1 to 127. */
 export function codeOf(kind: Message["kind"]): number {
@@ -494,7 +510,7 @@ export function kindOf(code: number): Message["kind"] | undefined {
 /** Converts a message to the array `[wire number, ...fields]`. */
 export function packMessage(message: Message): unknown[] {
   if (message.kind === "write") return packWrite(message);
-  const { code, fields } = BY_KIND[message.kind]!;
+  const { code, fields } = (partOf(message) === undefined ? BY_KIND : PARTIAL)[message.kind]!;
   const packed: unknown[] = [code];
   const values = message as unknown as Readonly<Record<string, unknown>>;
   for (const [name, field] of fields) packed.push(field.pack(values[name]));
@@ -555,6 +571,8 @@ export function costOf(message: Message): Readonly<FrameCost> {
 function weighMessage(message: Message, cost: FrameCost): void {
   cost.bytes += MESSAGE.bytes;
   cost.items += MESSAGE.items;
+  const part = partOf(message);
+  if (part !== undefined) bytes.weigh?.(part, cost);
   switch (message.kind) {
     // Fast path for the most frequent message kinds: looking up their schema would dominate the cost.
     case "written":

@@ -8,8 +8,6 @@ import { checkKey, type KeyOperation } from "../../cluster/linearizability.ts";
 import { asciiBytes, asciiText } from "../../src/base/ascii.ts";
 import { Collection } from "../../src/core/collections/collection.ts";
 import {
-  COLLECTION_KINDS,
-  type CollectionKind,
   fieldPayload,
   type MemberRecord,
   NO_PAYLOAD,
@@ -23,6 +21,9 @@ import type { Settled } from "./client-adapter.ts";
 import type { ClientProcess } from "./client-process.ts";
 import { Violation } from "./violation.ts";
 import type { World } from "./world.ts";
+
+const COLLECTION_KINDS = ["hash", "set", "sortedSet"] as const;
+type CollectionKind = (typeof COLLECTION_KINDS)[number];
 
 const CALLERS = 8;
 const PAUSE_MS_MAX = 120;

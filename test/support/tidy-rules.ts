@@ -58,11 +58,12 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
  */
 const CORE_ROWS: readonly (readonly string[])[] = [
   ["contract"],
+  ["collections"],
   ["ring", "membership", "store"],
   ["cluster"],
   ["purge"],
   ["replica"],
-  ["repair", "eviction", "collections"],
+  ["repair", "eviction"],
   ["quorum", "rebalance"],
   ["read"],
   ["write"],

@@ -153,7 +153,7 @@ function valueIn(fields: Fields): unknown {
   const [name, second] = CONTENT_NAMES.filter((each) => each in fields);
   if (name === undefined || second !== undefined)
     throw new Error(
-      'the line must have exactly one of "value", "bytes", "packed", "hash", "set" and "sortedSet"',
+      'the line must have exactly one of "value", "bytes", "packed", "hash", "set", "list" and "sortedSet"',
     );
   const content = fields[name];
   if (name === "value") return content;

@@ -927,7 +927,8 @@ export class Cache {
     await this.close();
   }
 
-  #read(key: unknown, want: Want, options: unknown): Promise<GetReply> {
+  /** @param want What to return of the entry, or the encoded selection from a collection. */
+  #read(key: unknown, want: Want | Uint8Array, options: unknown): Promise<GetReply> {
     return new Promise<CallReply>((resolve, reject) => {
       this.#startRead(key, want, options, new SingleWaiter(resolve, reject), reject);
     }) as Promise<GetReply>;
@@ -936,7 +937,7 @@ export class Cache {
   /** Validates and starts a read. Reads without an abort signal are batched until the calling code yields. */
   #startRead(
     key: unknown,
-    want: Want,
+    want: Want | Uint8Array,
     options: unknown,
     waiter: Waiter,
     reject: (error: unknown) => void,
@@ -954,16 +955,21 @@ export class Cache {
       return;
     }
     const isPlain = options === undefined && want === "value";
-    const get = isPlain ? this.#plainGet : this.#getOptions(want, given);
+    const get = isPlain ? this.#plainGet : this.#getOptions(typeof want === "string" ? want : "value", given);
     const near = this.#isNear(get, given) ? this.#driver.near?.get(name) : undefined;
     if (near !== undefined || this.#isUnconnected()) {
       waiter.settle(near ?? NOT_FOUND);
       return;
     }
-    if (given.signal === undefined) {
+    // The near cache holds whole values, so a read that may fill it selects nothing.
+    const part =
+      typeof want === "string" || this.#isNear(get, given)
+        ? undefined
+        : ({ want: "value", select: want } as const);
+    if (given.signal === undefined && part === undefined) {
       this.#driver.batchRead(name, get, this.#timeoutOf(given), waiter);
     } else {
-      const reply = this.#driver.call({ kind: "get", key: name, ...get }, this.#limits(given));
+      const reply = this.#driver.call({ kind: "get", key: name, ...get, ...part }, this.#limits(given));
       reply.then((got) => waiter.settle(got), reject);
     }
   }
@@ -995,7 +1001,9 @@ export class Cache {
     return new CollectionKey(kind, {
       ttlMs: keep.ttlMs,
       terms: collectionMetadata(keep, this.#driver.hashes),
-      read: (given) => this.#read(key, "value", given),
+      // A selection that is larger than any collection would not fit into a frame.
+      read: (select, given) => this.#read(key, select.length > bytesMax() ? "value" : select, given),
+      wallMs: this.#driver.wallMs,
       write: (edit, given) => this.#write(name, edit, given),
       decode: this.#readThrough.decode,
       encode: (value) => encodeField(value, bytesMax()),

@@ -1,5 +1,5 @@
-// Reads and writes of one collection, shared by `Hash`, `MemberSet` and `SortedSet`. A read fetches the whole
-// collection and searches it in the client. A write sends only the members that change.
+// Reads and writes of one collection, shared by `Hash`, `MemberSet` and `SortedSet`. A read asks for the
+// members that it needs, and a write sends the members that change.
 
 import { CacheError } from "../../base/errors.ts";
 import {
@@ -8,8 +8,15 @@ import {
   type MemberRecord,
   NO_PAYLOAD,
   packRecords,
-  type RecordReader,
 } from "../../core/collections/collection-format.ts";
+import {
+  byMembers,
+  packSelection,
+  parseSelected,
+  type Selected,
+  type Selection,
+  select,
+} from "../../core/collections/selection.ts";
 import { bareValue } from "../../core/entry-metadata.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { CollectionEdit, Outcome } from "../../core/messages/values.ts";
@@ -21,30 +28,22 @@ import {
   type ReadOptions,
   type WriteOptions,
 } from "../api/arguments.ts";
-import { encodeMember, packMembers, readRecords } from "../values/collection-value.ts";
+import { checkMemberCount, encodeMember, openCollection } from "../values/collection-value.ts";
 import type { Decode } from "../values/value-codec.ts";
 
 /** The TTL, tags and pinning of a collection. They apply only to the write that creates its key. */
 export type CollectionOptions = Omit<KeepOptions, "staleFor">;
 
 export interface CollectionPorts extends Pick<CollectionEdit, "ttlMs" | "terms"> {
-  read(options: ReadOptions | undefined): Promise<GetReply>;
+  /** Returns the selected part of the collection, or its whole value. */
+  read(select: Uint8Array, options: ReadOptions | undefined): Promise<GetReply>;
+  /** The time on the cluster's clock. */
+  wallMs(): number;
   write(edit: CollectionEdit, options: WriteOptions): Promise<Outcome>;
   readonly decode: Decode;
   /** Serialises the value of a hash field. */
   encode(value: unknown): Uint8Array;
   bytesMax(): number;
-}
-
-/** A fetched collection, still encoded. `starts` holds the byte offset of each member, in order. */
-export interface Members {
-  readonly reader: RecordReader;
-  readonly starts: Uint32Array;
-}
-
-/** A fetched collection, and the index of the searched member in it: -1 if the member is absent. */
-export interface Found extends Members {
-  readonly rank: number;
 }
 
 export class CollectionKey {
@@ -57,20 +56,24 @@ export class CollectionKey {
   }
 
   /** An absent key reads as an empty collection. */
-  async read(options: ReadOptions | undefined): Promise<Members> {
-    const reply = bareValue(await this.ports.read(options));
+  async read(selection: Selection, options: ReadOptions | undefined): Promise<Selected> {
+    const wallMs = this.ports.wallMs();
+    const packed = packSelection(this.#kind, selection, wallMs);
+    const reply = bareValue(await this.ports.read(packed, options));
     if (reply.found && collectionKindOf(reply) !== this.#kind) {
       const name = this.#kind === "sortedSet" ? "sorted set" : this.#kind;
       throw new CacheError("ERR_WRONG_TYPE", `The key holds a value that is not a ${name}`);
     }
-    const [reader, starts] = readRecords(this.#kind, reply.found ? reply.value : packRecords(this.#kind, []));
-    return { reader, starts };
+    const value = reply.found ? reply.value : packRecords(this.#kind, []);
+    return parseSelected(reply) ?? select(openCollection(value), selection, wallMs);
   }
 
-  async find(name: unknown, options: ReadOptions | undefined): Promise<Found> {
-    const member = encodeMember(name);
-    const { reader, starts } = await this.read(options);
-    return { reader, starts, rank: starts.findIndex((start) => reader.hasMember(start, member)) };
+  async find(name: unknown, options: ReadOptions | undefined): Promise<Selected> {
+    return this.read(byMembers([encodeMember(name)]), options);
+  }
+
+  async size(options: ReadOptions | undefined): Promise<number> {
+    return (await this.read(byMembers([]), options)).size;
   }
 
   /** Sends one change to the collection and returns its numeric result. Returns 0 if `records` is empty. */
@@ -83,7 +86,8 @@ export class CollectionKey {
     const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
     if (records.length === 0) return 0;
     const { ttlMs, terms, write, bytesMax } = this.ports;
-    const members = packMembers(this.#kind, records);
+    checkMemberCount(records.length);
+    const members = packRecords(this.#kind, records);
     if (members.length > bytesMax()) {
       const message = `A collection may have at most ${bytesMax()} bytes, received ${members.length} bytes`;
       throw new CacheError("ERR_TOO_LARGE", message, { applied: "no" });

@@ -1,7 +1,7 @@
 // The public API of a hash: fields with values under one key.
 
-import type { MemberRecord } from "../../core/collections/collection-format.ts";
-import type { ValueFormat } from "../../core/messages/values.ts";
+import { fieldOf, type MemberRecord } from "../../core/collections/collection-format.ts";
+import { byRanks } from "../../core/collections/selection.ts";
 import { invalidArgument, type ReadOptions, type WriteOptions } from "../api/arguments.ts";
 import { decodeMember, encodeMember } from "../values/collection-value.ts";
 import type { CollectionKey } from "./collection-requests.ts";
@@ -20,18 +20,18 @@ export class Hash<T extends object = Record<string, unknown>> {
 
   /** Returns a field's value; `undefined` if the field is absent. */
   async get<F extends keyof T & string>(field: F, options?: ReadOptions): Promise<T[F] | undefined> {
-    const { reader, starts, rank } = await this.#key.find(field, options);
-    return rank < 0 ? undefined : (this.#decode(reader.payload(starts[rank]!)) as T[F]);
+    const { found } = await this.#key.find(field, options);
+    return found.size === 0 ? undefined : (this.#decode(found.payload(0)) as T[F]);
   }
 
   /** Returns all fields as an object, which is empty if the key is absent. */
   async getAll(options?: ReadOptions): Promise<Partial<T>> {
-    const { reader, starts } = await this.#key.read(options);
-    const fieldAt = (start: number) => [
-      decodeMember(reader.member(start)),
-      this.#decode(reader.payload(start)),
+    const { found } = await this.#key.read(byRanks(0, -1), options);
+    const fieldAt = (_: unknown, rank: number) => [
+      decodeMember(found.member(rank)),
+      this.#decode(found.payload(rank)),
     ];
-    return Object.fromEntries(Array.from(starts, fieldAt));
+    return Object.fromEntries(Array.from({ length: found.size }, fieldAt));
   }
 
   /** Stores one field, or all fields of an object. Returns how many of them are new. */
@@ -65,10 +65,11 @@ export class Hash<T extends object = Record<string, unknown>> {
 
   /** Returns the number of fields. */
   async size(options?: ReadOptions): Promise<number> {
-    return (await this.#key.read(options)).starts.length;
+    return this.#key.size(options);
   }
 
   #decode(payload: Uint8Array): unknown {
-    return this.#key.ports.decode(payload[0] as ValueFormat, payload.subarray(1));
+    const { format, value } = fieldOf(payload);
+    return this.#key.ports.decode(format, value);
   }
 }

@@ -1,5 +1,6 @@
 // The public API of a set: distinct members under one key.
 
+import { byRanks } from "../../core/collections/selection.ts";
 import type { ReadOptions, WriteOptions } from "../api/arguments.ts";
 import { decodeMember, type Member } from "../values/collection-value.ts";
 import { bareRecords, type CollectionKey } from "./collection-requests.ts";
@@ -28,17 +29,17 @@ export class MemberSet<M extends Member = string> {
 
   /** Returns whether the set contains the member. */
   async has(member: M, options?: ReadOptions): Promise<boolean> {
-    return (await this.#key.find(member, options)).rank >= 0;
+    return (await this.#key.find(member, options)).found.size > 0;
   }
 
   /** Returns all members, in the order in which they were added. */
   async members(options?: ReadOptions): Promise<M[]> {
-    const { reader, starts } = await this.#key.read(options);
-    return Array.from(starts, (start) => decodeMember(reader.member(start)) as M);
+    const { found } = await this.#key.read(byRanks(0, -1), options);
+    return Array.from({ length: found.size }, (_, rank) => decodeMember(found.member(rank)) as M);
   }
 
   /** Returns the number of members. */
   async size(options?: ReadOptions): Promise<number> {
-    return (await this.#key.read(options)).starts.length;
+    return this.#key.size(options);
   }
 }

@@ -1,6 +1,7 @@
 // The public API of a sorted set: members that are ordered by their scores, under one key.
 
 import { type MemberRecord, scorePayload } from "../../core/collections/collection-format.ts";
+import { boundOf, byRanks, type Selection, selectionOf } from "../../core/collections/selection.ts";
 import {
   checkOptions,
   invalidArgument,
@@ -9,7 +10,7 @@ import {
   type WriteOptions,
 } from "../api/arguments.ts";
 import { checkScore, decodeMember, encodeMember, type Member } from "../values/collection-value.ts";
-import type { CollectionKey, Members } from "./collection-requests.ts";
+import type { CollectionKey } from "./collection-requests.ts";
 
 export interface ScoredMember<M extends Member = string> {
   readonly member: M;
@@ -61,8 +62,8 @@ export class SortedSet<M extends Member = string> {
 
   /** Returns a member's score; `undefined` if the member is absent. */
   async score(member: M, options?: ReadOptions): Promise<number | undefined> {
-    const { reader, starts, rank } = await this.#key.find(member, options);
-    return rank < 0 ? undefined : reader.score(starts[rank]!);
+    const { found } = await this.#key.find(member, options);
+    return found.size === 0 ? undefined : found.score(0);
   }
 
   /** Adds to a member's score, which starts at 0, and returns the new score. */
@@ -73,9 +74,9 @@ export class SortedSet<M extends Member = string> {
   /** Returns a member's position, from 0 for the lowest score; `undefined` if the member is absent. */
   async rank(member: M, options?: RankOptions): Promise<number | undefined> {
     const { reverse, ...read } = checkOptions<RankOptions>(options, RANK_NAMES);
-    const { starts, rank } = await this.#key.find(member, read);
+    const { size, position: rank } = await this.#key.find(member, read);
     if (rank < 0) return undefined;
-    return reverse ? starts.length - 1 - rank : rank;
+    return reverse ? size - 1 - rank : rank;
   }
 
   /** Returns the members from rank `start` to rank `stop`, inclusive. Negative ranks count from the end. */
@@ -83,9 +84,7 @@ export class SortedSet<M extends Member = string> {
     const { reverse, ...read } = checkOptions<RankOptions>(options, RANK_NAMES);
     if (!Number.isInteger(start)) throw invalidArgument("start", "an integer", start);
     if (!Number.isInteger(stop)) throw invalidArgument("stop", "an integer", stop);
-    const { reader, starts } = await this.#key.read(read);
-    if (reverse) starts.reverse();
-    return scored({ reader, starts: starts.subarray(start, stop === -1 ? starts.length : stop + 1) });
+    return this.#range(byRanks(start, stop, Boolean(reverse)), read);
   }
 
   /** Returns the members with a score from `min` to `max`, inclusive. */
@@ -93,22 +92,24 @@ export class SortedSet<M extends Member = string> {
     const { reverse, limit, ...read } = checkOptions<ScoreRangeOptions>(options, [...RANK_NAMES, "limit"]);
     if (limit !== undefined && !(Number.isInteger(limit) && limit >= 0))
       throw invalidArgument("limit", "an integer of at least 0", limit);
-    const [lowest, highest] = [checkScore(min), checkScore(max)];
-    const { reader, starts } = await this.#key.read(read);
-    const within = starts.filter((start) => reader.score(start) >= lowest && reader.score(start) <= highest);
-    if (reverse) within.reverse();
-    return scored({ reader, starts: within.subarray(0, limit) });
+    const operands = [boundOf(checkScore(min), "before"), boundOf(checkScore(max), "after")];
+    return this.#range(
+      selectionOf("score", { operands, count: limit ?? -1, isReverse: Boolean(reverse) }),
+      read,
+    );
   }
 
   /** Returns the number of members. */
   async size(options?: ReadOptions): Promise<number> {
-    return (await this.#key.read(options)).starts.length;
+    return this.#key.size(options);
   }
-}
 
-function scored<M extends Member>({ reader, starts }: Members): ScoredMember<M>[] {
-  return Array.from(starts, (start) => ({
-    member: decodeMember(reader.member(start)) as M,
-    score: reader.score(start),
-  }));
+  async #range(selection: Selection, options: ReadOptions): Promise<ScoredMember<M>[]> {
+    const { found } = await this.#key.read(selection, options);
+    const members = Array.from({ length: found.size }, (_, rank) => ({
+      member: decodeMember(found.member(rank)) as M,
+      score: found.score(rank),
+    }));
+    return selection.isReverse ? members.reverse() : members;
+  }
 }

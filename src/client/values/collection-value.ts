@@ -1,18 +1,18 @@
-// Represents a whole hash, set or sorted set as one value. `get` returns a `CollectionValue` for a key that
+// Represents a whole collection as one value. `get` returns a `CollectionValue` for a key that
 // holds a collection, and `set` accepts one. So code that copies or exports keys needs no special case.
 
 import { CacheError } from "../../base/errors.ts";
+import { Collection } from "../../core/collections/collection.ts";
 import {
   COLLECTION_MEMBERS_MAX,
   type CollectionKind,
-  compareBytes,
-  type MemberRecord,
+  fieldOf,
+  fieldPayload,
   NO_PAYLOAD,
-  packRecords,
-  RecordReader,
   scorePayload,
 } from "../../core/collections/collection-format.ts";
-import type { ValueFormat } from "../../core/messages/values.ts";
+import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
+import { wallMs } from "../../io/clock.ts";
 import { undecodable } from "./full-msgpack-codec.ts";
 import { isWellFormed } from "./validate-value.ts";
 
@@ -21,11 +21,14 @@ export type Member = string | Uint8Array;
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** The contents of a hash, set or sorted set at one moment. */
+/** The contents of a hash, set, sorted set or list at one moment. */
 export class CollectionValue {
   readonly type: CollectionKind;
-  /** `[field, value]` for a hash, `[member, score]` for a sorted set, and `[member]` for a set. */
-  readonly entries: readonly (readonly [member: Member, value?: unknown])[];
+  /**
+   * `[field, value]` for a hash, `[member, score]` for a sorted set, and `[member]` for a set or list. A hash
+   * field that expires also has its expiry time, in Unix ms.
+   */
+  readonly entries: readonly (readonly [member: Member, value?: unknown, expiresAt?: number])[];
 
   /** @internal */
   constructor(type: CollectionKind, entries: CollectionValue["entries"]) {
@@ -34,12 +37,11 @@ export class CollectionValue {
   }
 }
 
-/** Finds the members in a collection's bytes. @throws {CacheError} ERR_PROTOCOL for invalid bytes */
-export function readRecords(kind: CollectionKind, bytes: Uint8Array): [RecordReader, Uint32Array] {
-  const reader = new RecordReader(bytes);
-  const starts = reader.validStarts(kind);
-  if (starts === undefined) throw undecodable("it is a damaged collection");
-  return [reader, starts];
+/** Decodes a stored collection. @throws {CacheError} ERR_PROTOCOL for invalid bytes */
+export function openCollection(value: Uint8Array): Collection {
+  const collection = Collection.open({ format: VALUE_FORMAT.msgpack, value });
+  if (collection === undefined) throw undecodable("it is a damaged collection");
+  return collection;
 }
 
 export function decodeCollection(
@@ -47,42 +49,41 @@ export function decodeCollection(
   bytes: Uint8Array,
   decodeField: (format: ValueFormat, bytes: Uint8Array) => unknown,
 ): CollectionValue {
-  const [reader, starts] = readRecords(kind, bytes);
-  const entries = Array.from(starts, (start): CollectionValue["entries"][number] => {
-    const member = decodeMember(reader.member(start));
-    if (kind !== "hash") return kind === "set" ? [member] : [member, reader.score(start)];
-    const payload = reader.payload(start);
-    return [member, decodeField(payload[0] as ValueFormat, payload.subarray(1))];
+  const collection = openCollection(bytes);
+  collection.removeExpired(wallMs());
+  const entries = Array.from({ length: collection.size }, (_, rank): CollectionValue["entries"][number] => {
+    const member = decodeMember(collection.member(rank));
+    if (kind !== "hash") return kind === "sortedSet" ? [member, collection.score(rank)] : [member];
+    const field = fieldOf(collection.payload(rank));
+    const [value, expiresAt] = [decodeField(field.format, field.value), collection.expiresAt(rank)];
+    return expiresAt === 0 ? [member, value] : [member, value, expiresAt];
   });
   return new CollectionValue(kind, entries);
 }
 
-/** Encodes a collection to be stored. If a member is repeated, its last entry wins. */
+/** Encodes a collection to be stored. Except in a list, a repeated member's last entry wins. */
 export function encodeCollection(
   { type, entries }: CollectionValue,
   encodeField: (value: unknown) => Uint8Array,
 ): Uint8Array {
-  const unique = new Map<string, { readonly record: MemberRecord; readonly score: number }>();
-  for (const [name, value] of entries) {
+  if (entries.length === 0) throw invalid("entries", "at least one member");
+  const collection = Collection.empty(type);
+  for (const [name, value, expiresAt = 0] of entries) {
     const member = encodeMember(name);
-    const score = type === "sortedSet" ? checkScore(value) : 0;
-    const payload = type === "hash" ? encodeField(value) : type === "set" ? NO_PAYLOAD : scorePayload(score);
-    unique.set(member.toString("latin1"), { record: [member, payload], score });
+    if (type === "hash") {
+      const field = fieldOf(encodeField(value));
+      collection.put(member, fieldPayload(field.format, field.value, expiresAt));
+    } else if (type === "list") collection.insert(collection.size, member, NO_PAYLOAD);
+    else collection.put(member, type === "set" ? NO_PAYLOAD : scorePayload(checkScore(value)));
   }
-  if (unique.size === 0) throw invalid("entries", "at least one member");
-  const all = [...unique.values()];
-  if (type === "sortedSet")
-    all.sort((a, b) => (a.score === b.score ? compareBytes(a.record[0], b.record[0]) : a.score - b.score));
-  return packMembers(
-    type,
-    all.map(({ record }) => record),
-  );
+  checkMemberCount(collection.size);
+  return collection.encode().value!; // it has members
 }
 
-/** Encodes a collection's members. @throws {CacheError} ERR_TOO_LARGE if there are too many */
-export function packMembers(kind: CollectionKind, records: readonly MemberRecord[]): Uint8Array {
-  if (records.length <= COLLECTION_MEMBERS_MAX) return packRecords(kind, records);
-  const message = `A collection is limited to ${COLLECTION_MEMBERS_MAX} members, received ${records.length}`;
+/** @throws {CacheError} ERR_TOO_LARGE if a collection cannot have this many members */
+export function checkMemberCount(count: number): void {
+  if (count <= COLLECTION_MEMBERS_MAX) return;
+  const message = `A collection is limited to ${COLLECTION_MEMBERS_MAX} members, received ${count}`;
   throw new CacheError("ERR_TOO_LARGE", message, { applied: "no" });
 }
 

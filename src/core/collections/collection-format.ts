@@ -1,31 +1,43 @@
-// The stored format of hashes, sets and sorted sets. A collection is one value under one key, so replication,
+// The format of hashes, sets, sorted sets and lists. A collection is one value under one key, so repair,
 // snapshots, expiry and eviction treat it as opaque bytes. The format is a msgpack extension type that
 // application values never use. As with any value, entry metadata may come first. Snapshots use this format.
 //
 //   bytes 0 to 5    0xc9 (ext 32), the length from byte 6 on, 0x43
-//   6               layout: 1
-//   7               kind: 0 hash, 1 set, 2 sorted set
+//   6               layout: 1; 2 for a hash with expiring fields; 3 for a read's result (`selection.ts`)
+//   7               kind: 0 hash, 1 set, 2 sorted set, 3 list
 //   8 to 11         number of records
-//   12 on           records: the member's length (LEB128) and bytes, then the payload's length and bytes
+//   12 to 19        not in layout 1: when the last field expires (a double); 0 if some field never does
+//   then            records: the member's length (LEB128) and bytes, then the payload's length and bytes
 //
-// The payload of a hash field is its value's format (one byte) and the value. A set has empty payloads, and a
-// sorted set has scores (big-endian doubles). Hashes and sets are in insertion order. Sorted sets are ordered
-// by score, then by the members' bytes. Any client can store arbitrary bytes, so every length is validated.
+// The payload of a hash field is its value's format (one byte) and the value. If the field expires, the
+// format has the flag 0x80, and the expiry time (a double) follows it. Sets and lists have empty payloads,
+// and a sorted set has scores. Doubles are big-endian. Hashes and sets are in insertion order. Sorted sets
+// are ordered by score, then by the members' bytes. Any client can store arbitrary bytes, so every length is
+// validated.
+//
+// A collection's *outline* is its value up to the first record: the entry metadata and this header.
 
-import { type Content, VALUE_FORMAT } from "../messages/values.ts";
+import { mix32 } from "../../base/hash.ts";
+import { bareValue, metadataBytesOf } from "../entry-metadata.ts";
+import { type Content, VALUE_FORMAT, type ValueFormat } from "../messages/values.ts";
 
 /** The kinds of collection, in the order of their numbers in the header. */
-export const COLLECTION_KINDS = ["hash", "set", "sortedSet"] as const;
+export const COLLECTION_KINDS = ["hash", "set", "sortedSet", "list"] as const;
 
 export type CollectionKind = (typeof COLLECTION_KINDS)[number];
 
 /** The most members of a collection. A change that would exceed it is refused, and writes nothing. */
-export const COLLECTION_MEMBERS_MAX = 65_536;
+export const COLLECTION_MEMBERS_MAX = 524_288;
+/** The most members that release 0.3.0 can read. It is the limit while such a node is in the ring. */
+export const LEGACY_MEMBERS_MAX = 65_536;
 
-export const HEADER_BYTES = 12;
+export const LAYOUTS = { plain: 1, expiring: 2, selected: 3 } as const;
+const HEADER_BYTES = 12;
+export const HEADER_BYTES_MAX = 20;
 const EXTENSION_32 = 0xc9;
 const TYPE = 0x43;
-const LAYOUT = 1;
+const EXPIRES = 0x80;
+const TIME_BYTES = 8;
 const SCORE_BYTES = 8;
 /** The largest length that a record can encode: four bytes of a LEB128 variable-length integer. */
 const LENGTH_MAX = 2 ** 28 - 1;
@@ -35,38 +47,88 @@ export const NO_PAYLOAD: Uint8Array = new Uint8Array(0);
 /** A member's bytes and its payload. */
 export type MemberRecord = readonly [member: Uint8Array, payload: Uint8Array];
 
+type Value = Pick<Content, "format" | "value">;
+
+export interface Header {
+  readonly kind: CollectionKind;
+  readonly layout: number;
+  readonly count: number;
+  /** The size of the encoded collection, including the header. */
+  readonly byteLength: number;
+  /** When the last field of a hash expires, in Unix ms; 0 if some member never expires. */
+  readonly emptyAt: number;
+}
+
 /**
- * Returns whether a value is a hash, a set or a sorted set; `undefined` if it is none of them. The value's
- * metadata header must have been removed. Does not validate the members.
+ * Returns which kind of collection a value is; `undefined` if it is none. The value's metadata header must
+ * have been removed. Does not validate the members.
  */
-export function collectionKindOf({
-  format,
-  value,
-}: Pick<Content, "format" | "value">): CollectionKind | undefined {
-  const isCollection =
-    format === VALUE_FORMAT.msgpack &&
-    value?.[0] === EXTENSION_32 &&
-    value[5] === TYPE &&
-    value[6] === LAYOUT &&
-    value.length >= HEADER_BYTES;
-  return isCollection ? COLLECTION_KINDS[value[7]!] : undefined;
+export function collectionKindOf({ format, value }: Value): CollectionKind | undefined {
+  if (format !== VALUE_FORMAT.msgpack || value?.[0] !== EXTENSION_32 || value[5] !== TYPE) return undefined;
+  const layout = value[6] ?? 0;
+  const isKnown = layout >= LAYOUTS.plain && layout <= LAYOUTS.selected;
+  return isKnown && value.length >= headerBytes(layout) ? COLLECTION_KINDS[value[7]!] : undefined;
+}
+
+/** A quick test of a value's first byte. It may return a false positive. */
+export function mayBeCollection(firstByte: number): boolean {
+  return firstByte === EXTENSION_32;
+}
+
+/** The header of a collection or its outline, with or without metadata; `undefined` for other values. */
+export function headerOf({ format, value }: Value): Header | undefined {
+  if (value?.[0] !== EXTENSION_32) return undefined;
+  const bare = bareValue({ format, value });
+  const kind = collectionKindOf(bare);
+  if (kind === undefined) return undefined;
+  const view = viewOf(bare.value);
+  const layout = view.getUint8(6);
+  const emptyAt = layout === LAYOUTS.plain ? 0 : view.getFloat64(HEADER_BYTES);
+  return { kind, layout, count: view.getUint32(8), byteLength: view.getUint32(1) + 6, emptyAt };
+}
+
+/** When a hash's last field expires, in Unix ms; `Infinity` if it never does, and for any other value. */
+export function emptyAtOf(content: Value): number {
+  const { value } = content;
+  // Every read asks, so rule out other values by one byte, without decoding their metadata.
+  if (value?.[0] !== EXTENSION_32 || value[metadataBytesOf(content)] !== EXTENSION_32)
+    return Number.POSITIVE_INFINITY;
+  const emptyAt = headerOf(content)?.emptyAt ?? 0;
+  return emptyAt > 0 ? Math.ceil(emptyAt) : Number.POSITIVE_INFINITY;
+}
+
+/** Whether the value is a collection that release 0.3.0 cannot read. */
+export function isExtendedCollection(content: Value): boolean {
+  const header = headerOf(content);
+  if (header === undefined) return false;
+  return header.kind === "list" || header.layout !== LAYOUTS.plain || header.count > LEGACY_MEMBERS_MAX;
+}
+
+export function headerBytes(layout: number): number {
+  return layout === LAYOUTS.plain ? HEADER_BYTES : HEADER_BYTES_MAX;
 }
 
 /** Encodes the records in the order given. */
 export function packRecords(kind: CollectionKind, records: readonly MemberRecord[]): Uint8Array {
-  const bytes = new Uint8Array(records.reduce((sum, record) => sum + recordBytes(record), HEADER_BYTES));
+  const byteLength = records.reduce((sum, record) => sum + recordBytes(record), HEADER_BYTES);
+  const bytes = new Uint8Array(byteLength);
   let at = HEADER_BYTES;
   for (const record of records) at = writeRecord(bytes, at, record);
-  return withHeader(bytes, kind, records.length);
+  return withHeader(bytes, { kind, layout: LAYOUTS.plain, count: records.length, byteLength, emptyAt: 0 });
 }
 
-/** Writes the collection header at the start of `bytes`, which already holds the records. Returns `bytes`. */
-export function withHeader(bytes: Uint8Array, kind: CollectionKind, count: number): Uint8Array {
-  const view = new DataView(bytes.buffer, bytes.byteOffset);
-  bytes.set([EXTENSION_32, 0, 0, 0, 0, TYPE, LAYOUT, COLLECTION_KINDS.indexOf(kind)]);
-  view.setUint32(1, bytes.length - 6);
-  view.setUint32(8, count);
+/** Writes the collection header at the start of `bytes`, and returns `bytes`. */
+export function withHeader(bytes: Uint8Array, header: Header): Uint8Array {
+  const view = viewOf(bytes);
+  bytes.set([EXTENSION_32, 0, 0, 0, 0, TYPE, header.layout, COLLECTION_KINDS.indexOf(header.kind)]);
+  view.setUint32(1, header.byteLength - 6);
+  view.setUint32(8, header.count);
+  if (header.layout !== LAYOUTS.plain) view.setFloat64(HEADER_BYTES, header.emptyAt);
   return bytes;
+}
+
+export function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
+  return new DataView(buffer, byteOffset, length);
 }
 
 export function recordBytes([member, payload]: MemberRecord): number {
@@ -92,12 +154,20 @@ export function scorePayload(score: number): Uint8Array {
   return payload;
 }
 
-/** Encodes the value of a hash field: one byte for its format, followed by the value's bytes. */
-export function fieldPayload(format: number, value: Uint8Array): Uint8Array {
-  const payload = new Uint8Array(1 + value.length);
-  payload[0] = format;
-  payload.set(value, 1);
+/** Encodes the value of a hash field. `expiresAt` is in Unix ms; 0 for never. */
+export function fieldPayload(format: number, value: Uint8Array, expiresAt = 0): Uint8Array {
+  const valueAt = expiresAt === 0 ? 1 : 1 + TIME_BYTES;
+  const payload = new Uint8Array(valueAt + value.length);
+  payload[0] = expiresAt === 0 ? format : format | EXPIRES;
+  if (expiresAt !== 0) viewOf(payload).setFloat64(1, expiresAt);
+  payload.set(value, valueAt);
   return payload;
+}
+
+/** The value in a hash field's payload, as a view of it. */
+export function fieldOf(payload: Uint8Array): { readonly format: ValueFormat; readonly value: Uint8Array } {
+  const value = payload.subarray(payload[0]! < EXPIRES ? 1 : 1 + TIME_BYTES);
+  return { format: (payload[0]! & ~EXPIRES) as ValueFormat, value };
 }
 
 function lengthBytes(length: number): number {
@@ -122,7 +192,7 @@ export class RecordReader {
     if (count > COLLECTION_MEMBERS_MAX || 2 * count > length || this.#view.getUint32(1) !== length - 6)
       return undefined;
     const starts = new Uint32Array(count);
-    let at = HEADER_BYTES;
+    let at = headerBytes(this.bytes[6]!);
     for (let index = 0; index < count; index++) {
       starts[index] = at;
       at = this.end(at);
@@ -146,9 +216,24 @@ export class RecordReader {
   hasValidPayload(start: number, kind: CollectionKind): boolean {
     const at = this.#skip(start);
     const length = this.#lengthAt(at);
-    if (kind === "set") return length === 0;
-    if (kind === "hash") return length > 0 && this.bytes[at + lengthBytes(length)]! <= VALUE_FORMAT.number;
-    return length === SCORE_BYTES && !Number.isNaN(this.#view.getFloat64(at + 1));
+    if (kind === "sortedSet") return length === SCORE_BYTES && !Number.isNaN(this.#view.getFloat64(at + 1));
+    if (kind !== "hash") return length === 0;
+    const format = this.bytes[at + lengthBytes(length)]!;
+    if (length === 0 || (format & ~EXPIRES) > VALUE_FORMAT.number) return false;
+    return format < EXPIRES || (length > TIME_BYTES && this.expiresAt(start) > 0);
+  }
+
+  /** When the hash field at `start` expires, in Unix ms; 0 for never. */
+  expiresAt(start: number): number {
+    const lengthAt = this.#skip(start);
+    const at = lengthAt + lengthBytes(this.#lengthAt(lengthAt));
+    return this.bytes[at]! < EXPIRES ? 0 : this.#view.getFloat64(at + 1);
+  }
+
+  /** The {@link memberHash} of the record at `start`. */
+  hash(start: number): number {
+    const end = this.#skip(start);
+    return memberHash(this.bytes, end - this.#lengthAt(start), end);
   }
 
   /** The offset just past the record that begins at `start`. */
@@ -212,4 +297,11 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length);
   for (let index = 0; index < length; index++) if (a[index] !== b[index]) return a[index]! - b[index]!;
   return a.length - b.length;
+}
+
+/** A member's unsigned 32-bit hash (FNV-1a, mixed). It is the cursor of a scan, so all nodes must agree. */
+export function memberHash(bytes: Uint8Array, from = 0, to = bytes.length): number {
+  let hash = 0x811c_9dc5 | 0;
+  for (let at = from; at < to; at++) hash = Math.imul(hash ^ bytes[at]!, 0x0100_0193);
+  return mix32(hash) >>> 0;
 }

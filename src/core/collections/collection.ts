@@ -1,29 +1,43 @@
-// A decoded hash, set or sorted set that can be read, changed and encoded again. It allocates no object per
-// member. Instead it keeps the encoded bytes, appends new members to a copy of them, and tracks their order
-// in typed arrays. Decoding and encoding take linear time, so a batch of changes does each only once.
+// A decoded hash, set, sorted set or list that can be read, changed and encoded again. It allocates no object
+// per member. Instead it keeps the encoded bytes, appends new records to a copy of them, and tracks their
+// order in typed arrays. Decoding and encoding take linear time; a lookup or a change does not.
 //
 // Invariants:
-// 1. A record's ID is its position in `#starts`. IDs are assigned in insertion order and never reused.
-// 2. `#order` holds the members' IDs in rank order: by score in a sorted set, and otherwise by ID.
-// 3. Bytes that were written are never overwritten, so members and payloads that were returned stay valid.
+// 1. A record's ID is its position in `#starts`. IDs are assigned in insertion order.
+// 2. `#order` holds the members' IDs in rank order: by score in a sorted set, by ID in a hash or a set.
+// 3. Only `rollback` frees bytes for reuse, so other members and payloads that were returned stay valid.
 
 import { asciiText } from "../../base/ascii.ts";
 import { type Content, VALUE_FORMAT } from "../messages/values.ts";
 import {
   type CollectionKind,
   collectionKindOf,
-  HEADER_BYTES,
+  compareBytes,
+  type Header,
+  headerBytes,
+  LAYOUTS,
   type MemberRecord,
+  memberHash,
+  NO_PAYLOAD,
   RecordReader,
   recordBytes,
   withHeader,
   writeRecord,
 } from "./collection-format.ts";
+import { MemberIndex } from "./member-index.ts";
+import { grown, RankList } from "./rank-list.ts";
+
+/** The kinds of change. Patches use these numbers (`collection-patch.ts`). */
+export const STEP = { remove: 0, insert: 1, replace: 2 } as const;
 
 /** After this many linear searches, a lookup index is built. Building it costs about as much as they did. */
-const SEARCHES_MAX = 48;
+const SEARCHES_MAX = 8;
 /** `textOf` converts a long member to a string in chunks of this many bytes. */
 const TEXT_CHUNK_BYTES = 4_096;
+/** The memory of a record's offset, rank and index entry, with the arrays' spare room. */
+const BYTES_PER_ID = 24;
+/** The numbers that the journal has for a change: its step, the rank, the ID, and the old and new offsets. */
+const JOURNAL_WIDTH = 5;
 
 /** A mutable collection. Members are addressed by rank, from 0 to `size - 1`. */
 export class Collection {
@@ -31,29 +45,40 @@ export class Collection {
   #reader: RecordReader;
   /** How many bytes of the collection's buffer are in use. The rest is room for new members. */
   #usedBytes: number;
-  #byteLength: number;
+  /** The total size of the members' records. */
+  #recordBytes: number;
   #starts: Uint32Array;
   #idCount: number;
-  #order: Uint32Array;
-  #size: number;
+  readonly #order: RankList;
+  /** The IDs of the hash fields that expire, by expiry time and then by ID. */
+  readonly #expiring: RankList;
   #searches = 0;
-  /** Lookup index from a member (its bytes as a Latin-1 string) to its record ID. Built on demand. */
-  #index: Map<string, number> | undefined;
+  /** Built on demand. */
+  #index: MemberIndex | undefined;
+  /** The changes since the outermost {@link begin}. */
+  readonly #journal: number[] = [];
+  readonly #savepoints: (readonly [journalLength: number, usedBytes: number, idCount: number])[] = [];
 
   private constructor(kind: CollectionKind, reader: RecordReader, starts: Uint32Array) {
     this.kind = kind;
     this.#reader = reader;
     this.#usedBytes = reader.bytes.length;
-    this.#byteLength = reader.bytes.length;
+    this.#recordBytes = this.#usedBytes - (starts[0] ?? this.#usedBytes);
     this.#starts = starts;
     this.#idCount = starts.length;
-    this.#size = starts.length;
-    this.#order = new Uint32Array(starts.length);
-    for (let id = 0; id < starts.length; id++) this.#order[id] = id;
+    const ids = new Uint32Array(starts.length);
+    const expiring: number[] = [];
+    for (let id = 0; id < ids.length; id++) {
+      ids[id] = id;
+      if (this.#expiryOf(id) !== 0) expiring.push(id);
+    }
+    this.#order = new RankList(ids);
+    expiring.sort((a, b) => this.#expiryOf(a) - this.#expiryOf(b));
+    this.#expiring = new RankList(new Uint32Array(expiring));
   }
 
   static empty(kind: CollectionKind): Collection {
-    return new Collection(kind, new RecordReader(new Uint8Array(HEADER_BYTES)), new Uint32Array(0));
+    return new Collection(kind, new RecordReader(NO_PAYLOAD), new Uint32Array(0));
   }
 
   /**
@@ -65,16 +90,36 @@ export class Collection {
     if (kind === undefined) return undefined;
     const reader = new RecordReader(content.value!); // a collection has a value
     const starts = reader.validStarts(kind);
-    return starts && new Collection(kind, reader, starts);
+    const collection = starts && new Collection(kind, reader, starts);
+    // The header is longer if a field expires, and only then.
+    return collection?.byteLength === reader.bytes.length ? collection : undefined;
   }
 
   get size(): number {
-    return this.#size;
+    return this.#order.size;
   }
 
   /** The size of the encoded collection. */
   get byteLength(): number {
-    return this.#byteLength;
+    return this.header.byteLength;
+  }
+
+  /** An estimate of the memory that this object holds. */
+  get memoryBytes(): number {
+    return this.#reader.bytes.buffer.byteLength + BYTES_PER_ID * this.#idCount;
+  }
+
+  /** Whether so much memory belongs to removed records that decoding the collection anew pays off. */
+  get isSparse(): boolean {
+    return this.#usedBytes > 1.5 * this.byteLength;
+  }
+
+  get header(): Header {
+    const { kind, size: count } = this;
+    const expiring = this.#expiring;
+    const layout = expiring.size === 0 ? LAYOUTS.plain : LAYOUTS.expiring;
+    const emptyAt = count > 0 && expiring.size === count ? this.#expiryOf(expiring.at(count - 1)) : 0;
+    return { kind, layout, count, byteLength: headerBytes(layout) + this.#recordBytes, emptyAt };
   }
 
   /** The member at a rank. Like {@link payload}, it may share memory with the value given to `open`. */
@@ -90,40 +135,81 @@ export class Collection {
     return this.#reader.score(this.#startOf(rank));
   }
 
-  /** Returns the member's rank, or -1 if it is absent. */
+  /** When the member expires, in Unix ms; 0 for never, and for the rank -1 of an absent member. */
+  expiresAt(rank: number): number {
+    return rank < 0 ? 0 : this.#expiryOf(this.#order.at(rank));
+  }
+
+  hasAt(rank: number, member: Uint8Array): boolean {
+    return this.#reader.hasMember(this.#startOf(rank), member);
+  }
+
+  /** Returns the member's rank (in a list, the first), or -1 if it is absent. */
   rankOf(member: Uint8Array): number {
-    if (this.#index === undefined && ++this.#searches <= SEARCHES_MAX) return this.#search(member);
-    this.#index ??= this.#buildIndex();
-    const id = this.#index.get(textOf(member));
-    if (id === undefined) return -1;
-    const rank = this.#rankFor(id);
-    return rank < this.#size && this.#order[rank] === id ? rank : -1;
+    if (this.kind === "list" || (this.#index === undefined && ++this.#searches <= SEARCHES_MAX)) {
+      for (let rank = 0; rank < this.size; rank++) if (this.hasAt(rank, member)) return rank;
+      return -1;
+    }
+    const index = this.#indexed();
+    for (let id = index.first(memberHash(member)); id >= 0; id = index.next(id))
+      if (this.#reader.hasMember(this.#starts[id]!, member)) return this.#rankOfId(id);
+    return -1;
   }
 
   /** Binary search for the first rank at which `isBefore` is false. It must stay false from there on. */
   firstRank(isBefore: (rank: number) => boolean): number {
-    let low = 0;
-    let high = this.#size;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (isBefore(middle)) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return this.#order.firstRank(isBefore);
   }
 
-  /** Adds a member or replaces its payload. Returns the previous payload; `undefined` for a new member. */
-  put(member: Uint8Array, payload: Uint8Array): Uint8Array | undefined {
+  /** The ranks of about `count` members in hash order from `cursor`, and the next cursor: 0 at the end. */
+  scan(cursor: number, count: number): { readonly ranks: number[]; readonly cursor: number } {
+    const index = this.#indexed();
+    const ranks: number[] = [];
+    let hash = cursor;
+    do {
+      for (let id = index.first(hash); id >= 0; id = index.next(id))
+        if (this.#reader.hash(this.#starts[id]!) >= cursor) ranks.push(this.#rankOfId(id));
+      hash = index.nextBucket(hash);
+    } while (hash !== 0 && ranks.length < count);
+    return { ranks, cursor: hash };
+  }
+
+  /** How many members have expired at `wallMs`. They stay until {@link removeExpired}. */
+  countExpired(wallMs: number): number {
+    return this.#expiring.firstRank((rank) => this.#expiryOf(this.#expiring.at(rank)) <= wallMs);
+  }
+
+  removeExpired(wallMs: number): void {
+    for (let count = this.countExpired(wallMs); count > 0; count--) {
+      const rank = this.#rankOfId(this.#expiring.at(count - 1));
+      this.removeRanks(rank, rank + 1);
+    }
+  }
+
+  /** Adds a member or replaces its payload. Returns whether it is new. Not for lists. */
+  put(member: Uint8Array, payload: Uint8Array): boolean {
     const rank = this.rankOf(member);
-    const previous = rank < 0 ? undefined : this.payload(rank);
-    const id = rank < 0 ? this.#newId() : this.#order[rank]!;
-    if (rank < 0) this.#index?.set(textOf(member), id);
-    else this.#unlink(rank, rank + 1);
-    this.#starts[id] = this.#append([member, payload]);
-    const target = this.#rankFor(id);
-    this.#order.copyWithin(target + 1, target, this.#size++);
-    this.#order[target] = id;
-    return previous;
+    if (rank >= 0 && compareBytes(this.payload(rank), payload) === 0) return false;
+    if (this.kind === "sortedSet") {
+      if (rank >= 0) this.removeRanks(rank, rank + 1);
+      const start = this.#append([member, payload]);
+      this.#insert(this.#rankByScore(start), start);
+    } else if (rank < 0) this.insert(this.size, member, payload);
+    else this.replace(rank, member, payload);
+    return rank < 0;
+  }
+
+  /** Inserts a record. Like {@link replace}, it leaves invariant 2 and distinct members to the caller. */
+  insert(rank: number, member: Uint8Array, payload: Uint8Array): void {
+    this.#insert(rank, this.#append([member, payload]));
+  }
+
+  replace(rank: number, member: Uint8Array, payload: Uint8Array): void {
+    const id = this.#unlink(rank);
+    const start = this.#append([member, payload]);
+    if (this.#savepoints.length > 0) this.#journal.push(STEP.replace, rank, id, this.#starts[id]!, start);
+    this.#starts[id] = start;
+    this.#link(rank, id);
   }
 
   /** Removes a member, and returns whether it was present. */
@@ -135,65 +221,146 @@ export class Collection {
 
   /** Removes the members from rank `from` up to, but not including, rank `to`. */
   removeRanks(from: number, to: number): void {
-    if (this.#index !== undefined)
-      for (let rank = from; rank < to; rank++) this.#index.delete(textOf(this.member(rank)));
-    this.#unlink(from, to);
+    for (let count = to - from; count > 0; count--) {
+      const id = this.#unlink(from);
+      if (this.#savepoints.length > 0) this.#journal.push(STEP.remove, from, id, this.#starts[id]!, 0);
+    }
+  }
+
+  /** Records the changes until the matching {@link commit} or {@link rollback}. Calls may be nested. */
+  begin(): void {
+    this.#savepoints.push([this.#journal.length, this.#usedBytes, this.#idCount]);
+  }
+
+  commit(): void {
+    this.#savepoints.pop();
+    if (this.#savepoints.length === 0) this.#journal.length = 0;
+  }
+
+  rollback(): void {
+    const [length, usedBytes, idCount] = this.#savepoints.pop()!; // `begin` was called
+    const journal = this.#journal;
+    for (let at = journal.length - JOURNAL_WIDTH; at >= length; at -= JOURNAL_WIDTH) {
+      const [step, rank, id] = [journal[at], journal[at + 1]!, journal[at + 2]!];
+      if (step !== STEP.remove) this.#unlink(rank);
+      this.#starts[id] = journal[at + 3]!;
+      if (step !== STEP.insert) this.#link(rank, id);
+    }
+    journal.length = length;
+    this.#usedBytes = usedBytes;
+    this.#idCount = idCount;
+  }
+
+  /** Lists the recorded changes. `operand` is the number of members removed, or else the new record. */
+  forEachChange(visit: (step: number, rank: number, operand: number | Uint8Array) => void): void {
+    const journal = this.#journal;
+    const reader = this.#reader;
+    for (let at = 0; at < journal.length; ) {
+      const [step, rank, start] = [journal[at]!, journal[at + 1]!, journal[at + 4]!];
+      let removed = 0;
+      for (; journal[at] === STEP.remove && journal[at + 1] === rank; at += JOURNAL_WIDTH) removed++;
+      if (removed === 0) at += JOURNAL_WIDTH;
+      visit(step, rank, removed || reader.bytes.subarray(start, reader.end(start)));
+    }
   }
 
   /** Returns the value to store. An empty collection has none: removing the last member deletes the key. */
   encode(): Pick<Content, "format" | "value"> {
-    if (this.#size === 0) return { format: VALUE_FORMAT.msgpack, value: undefined };
+    const value = this.size === 0 ? undefined : this.#pack(this.header, (rank) => rank);
+    return { format: VALUE_FORMAT.msgpack, value };
+  }
+
+  /** Encodes only the members at these ranks, which must ascend. */
+  encodeRanks(ranks: readonly number[]): Uint8Array {
+    let layout: number = LAYOUTS.plain;
+    let bytes = 0;
+    for (const rank of ranks) {
+      const start = this.#startOf(rank);
+      bytes += this.#reader.end(start) - start;
+      if (this.expiresAt(rank) !== 0) layout = LAYOUTS.expiring;
+    }
+    const byteLength = headerBytes(layout) + bytes;
+    return this.#pack(
+      { kind: this.kind, layout, count: ranks.length, byteLength, emptyAt: 0 },
+      (index) => ranks[index]!,
+    );
+  }
+
+  #pack(header: Header, rankAt: (index: number) => number): Uint8Array {
     const reader = this.#reader;
-    const bytes = new Uint8Array(this.#byteLength);
-    let at = HEADER_BYTES;
+    const bytes = new Uint8Array(header.byteLength);
+    let at = headerBytes(header.layout);
     // Records that are adjacent in the buffer are copied together.
-    for (let rank = 0; rank < this.#size; ) {
-      const from = this.#startOf(rank);
+    for (let index = 0; index < header.count; ) {
+      const from = this.#startOf(rankAt(index));
       let to = from;
-      for (; rank < this.#size && this.#startOf(rank) === to; rank++) to = reader.end(to);
+      for (; index < header.count && this.#startOf(rankAt(index)) === to; index++) to = reader.end(to);
       bytes.set(reader.bytes.subarray(from, to), at);
       at += to - from;
     }
-    return { format: VALUE_FORMAT.msgpack, value: withHeader(bytes, this.kind, this.#size) };
+    return withHeader(bytes, header);
   }
 
   #startOf(rank: number): number {
-    return this.#starts[this.#order[rank]!]!;
+    return this.#starts[this.#order.at(rank)]!;
   }
 
-  #search(member: Uint8Array): number {
-    for (let rank = 0; rank < this.#size; rank++)
-      if (this.#reader.hasMember(this.#startOf(rank), member)) return rank;
-    return -1;
+  #expiryOf(id: number): number {
+    return this.kind === "hash" ? this.#reader.expiresAt(this.#starts[id]!) : 0;
   }
 
-  #buildIndex(): Map<string, number> {
-    const index = new Map<string, number>();
-    for (let rank = 0; rank < this.#size; rank++) index.set(textOf(this.member(rank)), this.#order[rank]!);
-    return index;
+  #indexed(): MemberIndex {
+    if (this.#index !== undefined) return this.#index;
+    this.#index = new MemberIndex(2 * this.#idCount + 8);
+    for (let rank = 0; rank < this.size; rank++)
+      this.#index.add(this.#order.at(rank), this.#reader.hash(this.#startOf(rank)));
+    return this.#index;
   }
 
-  /** The position in the collection's order at which the record with this ID belongs. */
-  #rankFor(id: number): number {
-    if (this.kind !== "sortedSet") return this.firstRank((rank) => this.#order[rank]! < id);
-    return this.firstRank((rank) => this.#reader.compare(this.#startOf(rank), this.#starts[id]!) < 0);
+  #rankOfId(id: number): number {
+    if (this.kind !== "sortedSet") return this.firstRank((rank) => this.#order.at(rank) < id);
+    // The bound matters only if a faulty peer's patch has left the scores out of order.
+    return Math.min(this.size - 1, this.#rankByScore(this.#starts[id]!));
   }
 
-  #unlink(from: number, to: number): void {
-    for (let rank = from; rank < to; rank++) {
-      const start = this.#startOf(rank);
-      this.#byteLength -= this.#reader.end(start) - start;
-    }
-    this.#order.copyWithin(from, to, this.#size);
-    this.#size -= to - from;
+  #rankByScore(start: number): number {
+    return this.firstRank((rank) => this.#reader.compare(this.#startOf(rank), start) < 0);
   }
 
-  #newId(): number {
-    if (this.#idCount === this.#starts.length) {
-      this.#starts = grown(this.#starts);
-      this.#order = grown(this.#order);
-    }
-    return this.#idCount++;
+  #rankByExpiry(id: number): number {
+    const expiresAt = this.#expiryOf(id);
+    return this.#expiring.firstRank((rank) => {
+      const other = this.#expiring.at(rank);
+      return (this.#expiryOf(other) - expiresAt || other - id) < 0;
+    });
+  }
+
+  #insert(rank: number, start: number): void {
+    const id = this.#idCount++;
+    if (id === this.#starts.length) this.#starts = grown(this.#starts);
+    if (id === this.#index?.capacity) this.#index = undefined;
+    if (this.#savepoints.length > 0) this.#journal.push(STEP.insert, rank, id, 0, start);
+    this.#starts[id] = start;
+    this.#link(rank, id);
+  }
+
+  #link(rank: number, id: number): void {
+    const start = this.#starts[id]!;
+    this.#order.insert(rank, id);
+    this.#recordBytes += this.#reader.end(start) - start;
+    this.#index?.add(id, this.#reader.hash(start));
+    if (this.#expiryOf(id) !== 0) this.#expiring.insert(this.#rankByExpiry(id), id);
+  }
+
+  /** The inverse of `#link`. Returns the record's ID. */
+  #unlink(rank: number): number {
+    const id = this.#order.at(rank);
+    const start = this.#starts[id]!;
+    this.#order.remove(rank);
+    this.#recordBytes -= this.#reader.end(start) - start;
+    this.#index?.remove(id, this.#reader.hash(start));
+    if (this.#expiryOf(id) !== 0) this.#expiring.remove(this.#rankByExpiry(id));
+    return id;
   }
 
   /** Appends a record and returns its offset. Grows the buffer first if the record does not fit. */
@@ -206,15 +373,8 @@ export class Collection {
       this.#reader = new RecordReader(bytes);
     }
     this.#usedBytes = writeRecord(this.#reader.bytes, start, record);
-    this.#byteLength += end - start;
     return start;
   }
-}
-
-function grown(array: Uint32Array): Uint32Array {
-  const larger = new Uint32Array(array.length + (array.length >>> 2) + 8);
-  larger.set(array);
-  return larger;
 }
 
 /** A member's bytes as Latin-1 text, for use as the key of a Map. */

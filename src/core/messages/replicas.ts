@@ -25,6 +25,8 @@ export interface ReadReplica {
    * copied the slot after this time cannot be sure that the operation was never applied.
    */
   readonly begunAt: number;
+  /** The part of a collection that is wanted (`collections/selection.ts`). Needs the capability `patches`. */
+  readonly select?: Uint8Array | undefined;
 }
 
 export interface ReadReplicaReply {
@@ -97,7 +99,7 @@ export interface ReplicateReply {
  * entry. A coordinator sends the prepare when it cannot decide a conditional write from its own copy
  * (`write/paxos-proposer.ts`). Other fields as in {@link ReadReplica}.
  */
-export interface PromiseRequest extends Omit<ReadReplica, "kind"> {
+export interface PromiseRequest extends Omit<ReadReplica, "kind" | "select"> {
   readonly kind: "promise";
   /** The ballot: the version that the write will be stored as. */
   readonly version: number;
@@ -167,6 +169,11 @@ export interface Decide {
   readonly baseVersion: number;
   readonly baseOrigin: number;
   readonly hadValue: boolean;
+  /**
+   * Delta replication: the change to the collection at the base version. The entry's value is then only the
+   * new outline (`collections/collection-format.ts`). Needs the capability `patches`.
+   */
+  readonly patch?: Uint8Array | undefined;
   /**
    * If the entry is the result of a batch of writes: the operations in that batch. Otherwise empty, or one
    * retried write to record as applied and then overwritten. Replicas use the list to deduplicate retries.

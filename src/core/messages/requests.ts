@@ -15,6 +15,8 @@ export interface GetRequest {
   readonly key: string;
   readonly read: ReadScope;
   readonly want: Want;
+  /** The part of a collection that is wanted (`collections/selection.ts`). Needs the capability `patches`. */
+  readonly select?: Uint8Array | undefined;
   readonly notAfter: number;
 }
 

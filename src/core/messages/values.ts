@@ -86,14 +86,27 @@ export type Change =
   /** Commits a transaction: changes all its keys or none. The request's key stores whether it committed. */
   | { readonly type: "commit"; readonly items: readonly TransactionItem[] };
 
-/** A change of a hash, set or sorted set (`collections/collection-edits.ts`). */
+/** A change of a collection (`write/collection-edits.ts`). */
 export interface CollectionEdit {
   readonly type: "edit";
-  /** `incrementInteger` refuses to add to a field that does not hold a safe integer. */
-  readonly operation: "put" | "remove" | "increment" | "incrementInteger";
-  /** The fields or members to change, encoded as a collection of the same type (hash, set, ...). */
+  /**
+   * `incrementInteger` refuses to add to a field that does not hold a safe integer. The operations after it
+   * need the capability `patches`. `add` is a `put` that skips existing members.
+   */
+  readonly operation:
+    | "put"
+    | "remove"
+    | "increment"
+    | "incrementInteger"
+    | "add"
+    | "expire"
+    | "removeRange"
+    | "keepRange"
+    | "pushFirst"
+    | "pushLast";
+  /** The members to change, encoded as a collection of the same kind. For a range, an encoded selection. */
   readonly members: Uint8Array;
-  /** The amount to add, for an increment; otherwise 0. */
+  /** The amount to add, for an increment; the field's expiry time in Unix ms, for `expire`; otherwise 0. */
   readonly by: number;
   /** The collection's TTL. Like `terms` (its encoded metadata), used only if the edit creates it. */
   readonly ttlMs: number;

@@ -17,8 +17,9 @@
 //   The newest valid entry is rewritten under a higher version, so that it wins on every replica.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { EXACT, PURGES } from "../capabilities.ts";
+import { EXACT, PATCHES, PURGES } from "../capabilities.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
+import { headerOf } from "../collections/collection-format.ts";
 import type { ReplicateReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import { attemptAbove, newestAlive } from "../quorum/abandoned-write-versions.ts";
@@ -32,6 +33,8 @@ import { compareVersions, isBatched } from "../store/entry.ts";
 
 /** A quorum read restarts when a concurrent write changes the key. It fails after this many rounds. */
 const ROUNDS_MAX = 8;
+/** Replicas that differ usually have a write in flight, so a partial read is repeated before it repairs. */
+const PARTIAL_ROUNDS_MAX = 3;
 
 export interface ReadRequest {
   readonly key: string;
@@ -40,6 +43,8 @@ export interface ReadRequest {
   readonly deadlineMs: number;
   /** How long to wait for the remaining replicas after a majority has replied. @default none */
   readonly othersWaitMs?: number;
+  /** The part of a collection that is enough as the result (`collections/selection.ts`). */
+  readonly select?: Uint8Array | undefined;
 }
 
 /** `entry` is `undefined` for a missing key. It may also be a tombstone, or expired. */
@@ -61,6 +66,8 @@ export class ReadTask implements Task {
   readonly #refusing = new Set<MemberId>();
   #isBelowFloor = false;
   #rounds = 0;
+  /** The selection that the current round sent to the replicas. */
+  #select: Uint8Array | undefined;
   #newest: Entry | undefined;
   /** Whether this read has rewritten the entry under a new version, to supersede an abandoned write. */
   #isRewritten = false;
@@ -80,7 +87,19 @@ export class ReadTask implements Task {
     this.#waiting.clear();
     const { key, slot, mode, deadlineMs, othersWaitMs } = this.#request;
     const patience = othersWaitMs === undefined ? {} : { wantsAll: true, othersWaitMs };
-    const request = { key, slot, mode, deadlineMs, ...NO_OPERATION, except: this.#refusing, ...patience };
+    const mayBePartial = this.#rounds <= PARTIAL_ROUNDS_MAX && this.#context.view.allSupport(PATCHES);
+    const select = mayBePartial ? this.#request.select : undefined;
+    this.#select = select;
+    const request = {
+      key,
+      slot,
+      mode,
+      deadlineMs,
+      select,
+      ...NO_OPERATION,
+      except: this.#refusing,
+      ...patience,
+    };
     const plan = { request, dead: this.#dead, isRepair: othersWaitMs !== undefined };
     new PurgeAwareRead(this.#context, plan, (result, needsNewVersion, at) => {
       const repaired = plan.isRepair && result.status === "ok" ? result.newest : undefined;
@@ -137,6 +156,11 @@ export class ReadTask implements Task {
     this.#holders = inSync.length - lacking.length;
     if (toRepair === undefined || ring === undefined || this.#holders >= majorityOf(list.length)) {
       this.#finish({ status: "ok", entry: newest }, now);
+      return;
+    }
+    // Part of a collection must never be stored as its value.
+    if (this.#select !== undefined && headerOf(toRepair) !== undefined) {
+      this.#retry(now);
       return;
     }
     if (isBatched(toRepair) && view.allSupport(EXACT)) {

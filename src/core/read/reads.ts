@@ -8,6 +8,7 @@
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
+import { OUTLINE } from "../collections/selection.ts";
 import { isLoadPlaceholder } from "../entry-metadata.ts";
 import type { GetReply } from "../messages/replies.ts";
 import type {
@@ -67,8 +68,9 @@ export class Reads {
       this.#failRead(replyTo, OUT_OF_TOUCH);
       return;
     }
+    const select = request.want === "exists" ? OUTLINE : request.select;
     if (this.#mayAnswerAlone(slot, request.read) && !this.suspects.has(request.key)) {
-      const entry = liveOf(store.get(slot, request.key, now.wallMs), now);
+      const entry = liveOf(store.get(slot, request.key, now.wallMs, select), now);
       if (entry !== undefined || !this.#isFloorAhead(slot, now)) {
         this.#found(replyTo, request, entry, now);
         return;
@@ -80,7 +82,7 @@ export class Reads {
     // `notAfter` is the client's deadline; 0 means none.
     const notAfter = request.notAfter || Number.POSITIVE_INFINITY;
     const deadlineMs = Math.min(now.monoMs + options.requestMsMax, notAfter);
-    new ReadTask(this.#context, { key: request.key, slot, mode, deadlineMs }, (result, at) => {
+    new ReadTask(this.#context, { key: request.key, slot, mode, deadlineMs, select }, (result, at) => {
       this.#requestContext.pending--;
       if (result.status === "ok" && (request.read !== "quorum" || state.hasLease(at))) {
         this.#found(replyTo, request, liveOf(result.entry, at), at);
@@ -117,7 +119,12 @@ export class Reads {
    * Reads the local copy synchronously. Returns the live entry, `undefined` for a miss, or {@link NOT_ALONE}
    * when other replicas must be asked.
    */
-  getAlone(key: string, read: ReadScope, now: Now): Entry | undefined | typeof NOT_ALONE {
+  getAlone(
+    key: string,
+    read: ReadScope,
+    now: Now,
+    select?: Uint8Array,
+  ): Entry | undefined | typeof NOT_ALONE {
     const slot = slotOfKey(key);
     if (
       this.#unavailableReason(now) !== undefined ||
@@ -126,7 +133,7 @@ export class Reads {
     )
       return NOT_ALONE;
     if (read === "quorum" && !this.#requestContext.state.hasLease(now)) return NOT_ALONE;
-    const entry = liveOf(this.#context.store.get(slot, key, now.wallMs), now);
+    const entry = liveOf(this.#context.store.get(slot, key, now.wallMs, select), now);
     if (entry !== undefined) return isPrepared(entry) ? NOT_ALONE : entry;
     return this.#isFloorAhead(slot, now) ? NOT_ALONE : undefined;
   }

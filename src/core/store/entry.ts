@@ -1,6 +1,7 @@
 // Pure functions on a single entry: its order among the versions of its key, and whether it is live. The
 // store and the replication code share them, so that all replicas decide alike.
 
+import { emptyAtOf } from "../collections/collection-format.ts";
 import { freshUntil, isEvictionExempt, isNegativeOrPlaceholder } from "../entry-metadata.ts";
 import type { Entry } from "../messages/values.ts";
 
@@ -71,7 +72,8 @@ export function isKept(entry: Pick<Entry, "value" | "expiresAt">, wallMs: number
 
 /** Whether an ordinary read at `wallMs` returns the entry: it has a value that is not stale or expired. */
 export function isLive(entry: Pick<Entry, "value" | "expiresAt" | "format">, wallMs: number): boolean {
-  return entry.value !== undefined && isFresh(entry, wallMs) && !isNegativeOrPlaceholder(entry);
+  if (entry.value === undefined || wallMs >= emptyAtOf(entry)) return false;
+  return isFresh(entry, wallMs) && !isNegativeOrPlaceholder(entry);
 }
 
 /** Whether the entry is not stale yet, so that it needs no reload. Also applies to negative-cache entries. */

@@ -10,7 +10,7 @@
 // Invalidated entries have no due time. A full scan of all segments finds them, the same scan that reclaims
 // orphans.
 
-import { CHUNK, DEAD, dueAt, sizeAt, TOMBSTONE } from "./record-layout.ts";
+import { CHUNK, DEAD, sizeAt, TOMBSTONE } from "./record-layout.ts";
 import type { RecordTable } from "./record-table.ts";
 import { FIRST_OFFSET, type Log, NONE } from "./segment-log.ts";
 
@@ -165,7 +165,7 @@ export class Sweeper {
       if (units >= budget) return units;
       const at = log.wordAt(segment, this.#offset);
       const isLive = (words[at]! & (DEAD | CHUNK)) === 0 && !this.#recordTable.isOrphan(words, at);
-      const dueMs = isLive ? dueAt(words, at) : 0;
+      const dueMs = isLive ? this.#recordTable.removalDueOf(log.refOf(segment, at)) : 0;
       this.#offset += sizeAt(words, at);
       if (dueMs !== 0 && dueMs <= wallMs) {
         units++;

@@ -18,6 +18,9 @@
 // - wide (2 words): attempt, and the sequence's high bits, when they are large;
 // - large (2 words and one for each chunk): length of the value, number of chunks, their references.
 //
+// A large entry with bytes in its own record is a patched collection (`stored-collections.ts`). Those
+// bytes are the offset of the first patch in the chunks (one word), and the collection's current outline.
+//
 // A chunk has word 0, its length in word 1, its owner's hash in word 2, its number in word 3, then its bytes.
 //
 // *Uses* counts reads for eviction. *Generation* is the slot's generation, which rises when the slot is
@@ -82,7 +85,7 @@ export interface RecordParts {
   readonly keyBytes: number;
   /** When the value expires or the tombstone is dropped, in wall ms; 0 for never. */
   readonly dueMs: number;
-  /** The value bytes stored in the record itself; 0 for tombstones and chunked values. */
+  /** The value bytes stored in the record itself; 0 for tombstones and most chunked values. */
   readonly inlineBytes: number;
   /** The number of chunks of a large value; 0 for other entries. */
   readonly chunkCount: number;

@@ -8,7 +8,8 @@
 //    being moved there.
 
 import { assert } from "../../base/assert.ts";
-import { METADATA_BYTES_MAX } from "../entry-metadata.ts";
+import { emptyAtOf, HEADER_BYTES_MAX, headerOf, mayBeCollection } from "../collections/collection-format.ts";
+import { METADATA_BYTES_MAX, metadataBytesOf } from "../entry-metadata.ts";
 import type { Entry } from "../messages/values.ts";
 import { DatabaseCounts } from "./database-counts.ts";
 import { compareVersions, type EntryVersion, isPrepared, isSameVersion, tombstoneOf } from "./entry.ts";
@@ -63,6 +64,10 @@ import { copyWords, ValueBuffers } from "./value-buffers.ts";
 /** Values above this share of a segment are split into chunks, to limit waste at the end of segments. */
 const INLINE_SHARE = 1 / 16;
 
+/** A patch is merged with a last chunk below this share of a segment, to keep the list of chunks short. */
+const TAIL_SHARE = 1 / 64;
+const PATCH_OFFSET_BYTES = 4;
+
 const NO_CHUNKS: readonly number[] = [];
 
 export interface Put {
@@ -76,6 +81,8 @@ export interface Put {
   readonly dueMs: number;
   /** The address of the key's current record, which this write replaces; 0 for none. */
   readonly replaced: number;
+  /** Bytes to append to the chunks of `replaced`. The entry's value is then only the new outline. */
+  readonly patch?: Uint8Array | undefined;
 }
 
 /** Finds, reads, stores, moves and removes records by reference. */
@@ -85,6 +92,8 @@ export class RecordTable {
   readonly ledger = new SlotCounters();
   /** Value counts per numbered database. Created only when a database other than 0 is used or flushed. */
   #databases: DatabaseCounts | undefined;
+  /** Whether a hash was ever stored whose fields all expire. Until then no value is checked for that. */
+  #hasExpiringHashes = false;
   readonly #pool: SegmentPool;
   readonly lender = new ValueBuffers();
   readonly #inlineBytesMax: number;
@@ -143,6 +152,48 @@ export class RecordTable {
     return dueAt(this.log.wordsOf(ref), this.log.wordOf(ref));
   }
 
+  /** Like {@link dueOf}, but no later than when the last field of a hash expires. */
+  removalDueOf(ref: number): number {
+    const dueMs = this.dueOf(ref);
+    if (!this.#hasExpiringHashes || this.isTombstone(ref)) return dueMs;
+    const emptyAt = emptyAtOf(this.valuePrefixOf(ref));
+    return emptyAt < (dueMs || Number.POSITIVE_INFINITY) ? emptyAt : dueMs;
+  }
+
+  #noteEmptyAt(ref: number, content: Pick<Entry, "format" | "value">): void {
+    const emptyAt = emptyAtOf(content);
+    if (emptyAt === Number.POSITIVE_INFINITY) return;
+    this.#hasExpiringHashes = true;
+    this.log.noteDue(this.log.segmentOf(ref), emptyAt);
+  }
+
+  isPatched(ref: number): boolean {
+    const words = this.log.wordsOf(ref);
+    const at = this.log.wordOf(ref);
+    return (words[at]! & LARGE) !== 0 && inlineBytesAt(words, at) > 0;
+  }
+
+  /** The size of a stored value without and with its patches. */
+  lengthsOf(ref: number): { readonly baseBytes: number; readonly storedBytes: number } {
+    const words = this.log.wordsOf(ref);
+    const at = this.log.wordOf(ref);
+    const storedBytes = (words[at]! & LARGE) !== 0 ? valueLengthAt(words, at) : inlineBytesAt(words, at);
+    return { baseBytes: this.isPatched(ref) ? words[valueAt(words, at)]! : storedBytes, storedBytes };
+  }
+
+  /** Whether the record has chunks, and room for the references and the outline that a patch adds. */
+  canAppend(ref: number, outline: Uint8Array, patch: Uint8Array): boolean {
+    const words = this.log.wordsOf(ref);
+    const at = this.log.wordOf(ref);
+    const size = sizeAt(words, at) + outline.length + 4 * this.#chunkCountMax(patch.length);
+    return (words[at]! & LARGE) !== 0 && size < this.#pool.segmentBytes / 4;
+  }
+
+  /** The record's entry with another value. */
+  entryWith(ref: number, key: string, value: Uint8Array | undefined): Entry {
+    return readEntry(this.log.wordsOf(ref), this.log.wordOf(ref), key, value);
+  }
+
   versionOf(ref: number): EntryVersion {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
@@ -155,7 +206,7 @@ export class RecordTable {
     return readUtf8(words, keyAt(words, at), keyBytesAt(words, at));
   }
 
-  /** The entry with a copy of its value, which later changes to the store do not affect. */
+  /** The entry with a copy of its stored bytes, which include any patches. */
   entryOf(ref: number, key: string): Entry {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
@@ -169,23 +220,30 @@ export class RecordTable {
   }
 
   /**
-   * Returns the value's format and its first bytes: at least {@link METADATA_BYTES_MAX}, or all of a shorter
-   * value. The bytes are valid until the store next changes. Not for tombstones.
+   * Returns the value's format and its first bytes: at least its metadata and a collection's
+   * header. The bytes are valid until the store next changes. Not for tombstones.
    */
   valuePrefixOf(ref: number): Pick<Entry, "format" | "value"> {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
     const format = formatAt(words, at);
-    if ((words[at]! & LARGE) !== 0) return { format, value: this.#prefixOfChunks(words, at) };
+    const isPatched = this.isPatched(ref);
+    if ((words[at]! & LARGE) !== 0 && !isPatched) return { format, value: this.#prefixOfChunks(words, at) };
     const start = valueAt(words, at) * 4;
-    return { format, value: this.log.bytesOf(ref).subarray(start, start + inlineBytesAt(words, at)) };
+    const end = start + inlineBytesAt(words, at);
+    return {
+      format,
+      value: this.log.bytesOf(ref).subarray(isPatched ? start + PATCH_OFFSET_BYTES : start, end),
+    };
   }
 
   #prefixOfChunks(words: Int32Array, at: number): Uint8Array {
     const first = chunkReferencesAt(words, at);
     let value = this.#bytesOfChunk(words[first]!);
-    // The first chunk of a large value may be very short, so join chunks until the metadata header is whole.
-    for (let number = 1; value.length < METADATA_BYTES_MAX && number < chunkCountAt(words, at); number++) {
+    // The first chunk of a large value may be very short, so join chunks until the headers are whole.
+    for (let number = 1; number < chunkCountAt(words, at); number++) {
+      const headersEnd = metadataBytesOf({ format: formatAt(words, at), value }) + HEADER_BYTES_MAX;
+      if (value.length >= Math.max(METADATA_BYTES_MAX, headersEnd)) break;
       const next = this.#bytesOfChunk(words[first + number]!);
       const both = new Uint8Array(value.length + next.length);
       both.set(value);
@@ -220,8 +278,15 @@ export class RecordTable {
     const at = this.log.wordOf(ref);
     const isLarge = (words[at]! & LARGE) !== 0;
     const isTombstone = (words[at]! & TOMBSTONE) !== 0;
-    const size = isLarge ? valueLengthAt(words, at) : inlineBytesAt(words, at);
+    const size = isLarge ? this.#largeSizeOf(ref) : inlineBytesAt(words, at);
     return readHead(words, at, key, isTombstone ? undefined : size);
+  }
+
+  #largeSizeOf(ref: number): number {
+    if (!this.isPatched(ref)) return this.lengthsOf(ref).storedBytes;
+    // The prefix of a patched collection is its outline.
+    const outline = this.valuePrefixOf(ref);
+    return metadataBytesOf(outline) + headerOf(outline)!.byteLength;
   }
 
   /** The tombstone that would replace the value. The value is not read. */
@@ -283,10 +348,12 @@ export class RecordTable {
    * make room: see {@link bytesFor}, {@link segmentsFor} and {@link SlotIndex.hasRoom}.
    */
   put(put: Put): void {
-    const { slot, hash, key, entry, replaced } = put;
+    const { slot, hash, key, entry, replaced, patch } = put;
     const { value } = entry;
-    const isLarge = value !== undefined && this.isLarge(value.length);
-    const chunks = isLarge ? this.#putChunks(put, value) : NO_CHUNKS;
+    const appended = patch && this.#appendPatch(put, patch);
+    const isLarge = appended !== undefined || (value !== undefined && this.isLarge(value.length));
+    const chunks = appended?.chunks ?? (isLarge ? this.#putChunks(put, value!, []) : NO_CHUNKS);
+    const inline = isLarge ? appended?.inline : value;
     const place = {
       slot,
       hash,
@@ -294,8 +361,8 @@ export class RecordTable {
       keyBytes: key.length,
       uses: put.uses,
       dueMs: put.dueMs,
-      inlineBytes: isLarge ? 0 : (value?.length ?? 0),
-      valueBytes: value?.length,
+      inlineBytes: inline?.length ?? 0,
+      valueBytes: appended?.storedBytes ?? value?.length,
       chunkCount: chunks.length,
     };
     const size = entrySize(entry, place);
@@ -310,9 +377,9 @@ export class RecordTable {
       words[keyWord - chunks.length + number] = chunks[number]!;
     }
     key.copyTo(words, keyWord);
-    if (!isLarge && value !== undefined)
-      this.log.bytesOf(ref).set(value, (keyWord + ((key.length + 3) >> 2)) * 4);
+    if (inline !== undefined) this.log.bytesOf(ref).set(inline, (keyWord + ((key.length + 3) >> 2)) * 4);
     if (put.dueMs !== 0) this.log.noteDue(this.log.segmentOf(ref), put.dueMs);
+    this.#noteEmptyAt(ref, entry);
     const isValue = value !== undefined && !isTransactionRecordAt(words, at);
     // The keys of numbered databases begin with a zero byte, so other keys need no further check.
     if (isValue && (this.#databases !== undefined || entry.key.charCodeAt(0) === 0))
@@ -321,8 +388,32 @@ export class RecordTable {
     if (replaced === 0) this.index.insert(slot, hash, ref);
     else if (!isInPlace) {
       this.index.replace(slot, hash, replaced, ref);
-      this.#markDead(replaced);
+      if (appended === undefined) this.#markDead(replaced);
+      else this.log.kill(replaced);
     }
+  }
+
+  /** Adds the patch to the chunks of the replaced record, and returns the parts of the new record. */
+  #appendPatch(put: Put, patch: Uint8Array): { chunks: number[]; inline: Uint8Array; storedBytes: number } {
+    const words = this.log.wordsOf(put.replaced);
+    const at = this.log.wordOf(put.replaced);
+    const first = chunkReferencesAt(words, at);
+    const chunks: number[] = [];
+    for (let left = chunkCountAt(words, at); left > 0; left--) chunks.push(words[first + chunks.length]!);
+    const last = this.#bytesOfChunk(chunks.at(-1)!);
+    let tail = patch;
+    if (patch.length > 0 && last.length + patch.length <= this.#pool.segmentBytes * TAIL_SHARE) {
+      tail = new Uint8Array(last.length + patch.length);
+      tail.set(last);
+      tail.set(patch, last.length);
+      this.log.kill(chunks.pop()!);
+    }
+    const { baseBytes, storedBytes } = this.lengthsOf(put.replaced);
+    const outline = put.entry.value!; // a patch comes with an outline
+    const inline = new Uint8Array(PATCH_OFFSET_BYTES + outline.length);
+    new Int32Array(inline.buffer, 0, 1)[0] = baseBytes;
+    inline.set(outline, PATCH_OFFSET_BYTES);
+    return { chunks: this.#putChunks(put, tail, chunks), inline, storedBytes: storedBytes + patch.length };
   }
 
   /** Stores an unchunked value under a new key, in the main queue. Needs room as {@link put} does. */
@@ -344,6 +435,8 @@ export class RecordTable {
     key.copyTo(words, keyWord);
     copyValue(entry, this.#pool.viewAt(ref), (keyWord + ((key.length + 3) >> 2)) * 4);
     if (place.dueMs !== 0) this.log.noteDue(this.log.segmentOf(ref), place.dueMs);
+    if (valueBytes > 0 && mayBeCollection(entry.view.getUint8(entry.valueAt)))
+      this.#noteEmptyAt(ref, this.valuePrefixOf(ref));
     const isValue = !isTransactionRecordAt(words, at);
     if (isValue) this.#countValue(slot, words, at);
     this.ledger.add(slot, hash, entry, isValue);
@@ -393,14 +486,14 @@ export class RecordTable {
     return this.log.queueOf(ref) === queue && (words[at]! & LARGE) === 0 && sizeAt(words, at) === size;
   }
 
-  #putChunks({ slot, hash, queue }: Put, value: Uint8Array): number[] {
-    const refs: number[] = [];
+  /** Stores the bytes as chunks that follow those in `refs`, and adds their references to it. */
+  #putChunks({ slot, hash, queue }: Put, value: Uint8Array, refs: number[]): number[] {
     const generation = this.ledger.generation(slot);
     for (let offset = 0; offset < value.length; ) {
       // The first chunk fills the free space of the current segment, unless that space is too small.
       const room = this.log.roomIn(queue) - CHUNK_HEADER_BYTES;
       const isWorthIt = room > this.#inlineBytesMax || room >= value.length - offset + 8;
-      const lengthMax = isWorthIt && refs.length === 0 ? room : this.#chunkBytesMax;
+      const lengthMax = isWorthIt && offset === 0 ? room : this.#chunkBytesMax;
       const length = Math.min(value.length - offset, lengthMax);
       const ref = this.log.append(queue, chunkSize(length));
       const at = this.log.wordOf(ref);
@@ -480,7 +573,7 @@ export class RecordTable {
       ownerWords[first + chunkNumberAt(words, at)] = moved;
     } else {
       this.index.replace(slotAt(words, at), hashAt(words, at), ref, moved);
-      const dueMs = dueAt(words, at);
+      const dueMs = this.removalDueOf(moved);
       if (dueMs !== 0) this.log.noteDue(this.log.segmentOf(moved), dueMs);
     }
     this.log.kill(ref);

@@ -20,6 +20,9 @@ import { invalidOption } from "../../base/errors.ts";
 import type { Hashes } from "../../base/hash.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { databaseOf, isDatabasePrefix } from "../../base/redis-key-encoding.ts";
+import { emptyAtOf } from "../collections/collection-format.ts";
+import { type OpenCollection, wholeValueOf } from "../collections/open-collection.ts";
+import { OUTLINE } from "../collections/selection.ts";
 import {
   dataVersionOf,
   freshUntil,
@@ -75,6 +78,7 @@ import {
   type MergeOptions,
   type MergeResult,
   NO_WATCH,
+  type Patch,
   type PurgeResult,
   RESERVED_SHARE_MAX,
   type RemovalCause,
@@ -83,6 +87,7 @@ import {
   type StoreStats,
   type StoreWatch,
 } from "./store.ts";
+import { StoredCollections } from "./stored-collections.ts";
 
 /** The largest store: record addresses have 32 bits and count in units of 8 bytes. */
 const BYTES_MAX = 2 ** 35;
@@ -191,6 +196,7 @@ export class SegmentStore implements Store {
   #reportEpoch = 1;
   readonly #pool: SegmentPool;
   readonly #recordTable: RecordTable;
+  readonly #collections: StoredCollections;
   readonly #log: Log;
   readonly #reclaimer: Reclaimer;
   readonly invalidations = new Invalidations();
@@ -244,6 +250,7 @@ export class SegmentStore implements Store {
     this.#key = new KeyBuffer(hashes);
     this.#pool = new SegmentPool(segmentBytes, countMax, allocate);
     this.#recordTable = new RecordTable(this.#pool);
+    this.#collections = new StoredCollections(this.#recordTable, bytesMax);
     this.#log = this.#recordTable.log;
     this.#reclaimer = new Reclaimer(this.#recordTable, {
       onEvicted: (ref) => {
@@ -271,9 +278,14 @@ export class SegmentStore implements Store {
     });
   }
 
-  peek(slot: Slot, key: string): Entry | undefined {
+  peek(slot: Slot, key: string, select?: Uint8Array): Entry | undefined {
     const ref = this.#find(slot, key);
-    return ref === 0 ? undefined : this.#recordTable.entryOf(ref, key);
+    return ref === 0 ? undefined : this.#collections.entryOf(ref, key, select);
+  }
+
+  openCollection(slot: Slot, key: string): OpenCollection | undefined {
+    const ref = this.#find(slot, key);
+    return ref === 0 ? undefined : this.#collections.open(ref, key);
   }
 
   head(slot: Slot, key: string): EntryHead | undefined {
@@ -281,7 +293,7 @@ export class SegmentStore implements Store {
     return ref === 0 ? undefined : this.#recordTable.headOf(ref, key);
   }
 
-  get(slot: Slot, key: string, wallMs: number): Entry | undefined {
+  get(slot: Slot, key: string, wallMs: number, select?: Uint8Array): Entry | undefined {
     this.#wallMs = wallMs;
     const recordTable = this.#recordTable;
     const ref = this.#find(slot, key);
@@ -292,7 +304,7 @@ export class SegmentStore implements Store {
     const dueMs = dueAt(words, at);
     if (dueMs !== 0 && wallMs >= dueMs) return undefined;
     this.#countReadAt(slot, words, at);
-    const entry = recordTable.entryOf(ref, key);
+    const entry = this.#collections.entryOf(ref, key, select);
     if (entry.value !== undefined) recordTable.lender.lend(entry.value);
     return entry;
   }
@@ -305,7 +317,7 @@ export class SegmentStore implements Store {
     const observer = this.#observer;
     if (observer === undefined || !observer.wants(slot, entry.key))
       return this.#merge(slot, entry, wallMs, options);
-    const before = this.peek(slot, entry.key);
+    const before = this.peek(slot, entry.key, OUTLINE);
     const result = this.#merge(slot, entry, wallMs, options);
     if (result !== STORED || (before !== undefined && compareVersions(entry, before) === 0)) return result;
     const isInvalidated = this.#isInvalidated(slot, entry);
@@ -332,6 +344,8 @@ export class SegmentStore implements Store {
       if (order === 0) return STORED;
       if (order < 0) return { status: "newer", heldVersion: heldVersion.version };
     }
+    const patch = options?.patch;
+    if (patch === undefined) this.#collections.forget(entry.key);
     const isExpiredNow = isExpired(entry, wallMs);
     if (entry.value === undefined || isExpiredNow || this.#isInvalidated(slot, entry)) {
       const dropAt = (isExpiredNow ? entry.expiresAt : wallMs) + this.#options.tombstoneTtlMs;
@@ -339,7 +353,11 @@ export class SegmentStore implements Store {
       if (this.#watch.watches(slot)) this.#watch.changed(slot, entry);
       return STORED;
     }
-    const result = this.#storeValue({ slot, hash, entry, held }, options?.cold === true);
+    const arrival = { slot, hash, entry, held };
+    const result =
+      patch === undefined
+        ? this.#storeValue(arrival, options?.cold === true)
+        : this.#storePatch(arrival, patch);
     if (result === STORED && this.#watch.watches(slot)) this.#watch.changed(slot, entry);
     return result;
   }
@@ -475,7 +493,7 @@ export class SegmentStore implements Store {
       const key = this.#recordTable.keyOf(ref);
       yield this.#isRecordInvalidated(ref, key)
         ? this.#recordTable.tombstoneOf(ref)
-        : this.#recordTable.entryOf(ref, key);
+        : this.#collections.entryOf(ref, key);
     }
   }
 
@@ -487,7 +505,7 @@ export class SegmentStore implements Store {
         if (index % LOOK_AHEAD === 0) this.#log.prefetch(refs, index, LOOK_AHEAD);
         const ref = refs[index]!;
         if (this.#recordTable.showPacked(ref, this.#packed)) taker.packed(this.#packed);
-        else taker.entry(this.#recordTable.entryOf(ref, this.#recordTable.keyOf(ref)));
+        else taker.entry(this.#collections.entryOf(ref, this.#recordTable.keyOf(ref)));
         count++;
       }
     }
@@ -506,6 +524,8 @@ export class SegmentStore implements Store {
   #asRead(head: EntryHead, ref: number): EntryHead {
     if (head.size === undefined || head.format !== VALUE_FORMAT.msgpack) return head;
     const { format, value } = this.#recordTable.valuePrefixOf(ref);
+    const emptyAt = emptyAtOf({ format, value });
+    if (emptyAt < (head.expiresAt || Number.POSITIVE_INFINITY)) return { ...head, expiresAt: emptyAt };
     if (!hasMetadata(format, value)) return head;
     const expiresAt = freshUntil({ expiresAt: head.expiresAt, format, value });
     return { ...head, expiresAt, size: isNegativeOrPlaceholder({ format, value }) ? undefined : head.size };
@@ -547,6 +567,7 @@ export class SegmentStore implements Store {
     this.#wallMs = wallMs;
     if (++this.#sweeps % SWEEPS_PER_REFUSAL === 0) this.#pool.retry();
     this.#sweeper.sweep(wallMs, budget);
+    this.#collections.sweep(wallMs);
     if (budget > 0) {
       this.#largeWanted *= LARGE_DECAY;
       this.#reclaimer.work(budget * RECLAIM_PER_UNIT, { freeGoal: this.#sweepGoal() });
@@ -624,6 +645,37 @@ export class SegmentStore implements Store {
     const { queue, uses } = unevictablePlaceOf(entry) ?? this.#placeOf(replaced, hash, isCold);
     recordTable.put({ slot, hash, key, entry, queue, uses, dueMs, replaced });
     if (isCold && queue === MAIN && uses === 0) this.#listener.idle(slot, hash);
+    return STORED;
+  }
+
+  #storePatch({ slot, hash, entry, held }: Arrival, patch: Patch): MergeResult {
+    const recordTable = this.#recordTable;
+    const open = this.#collections.patched(held, entry, patch);
+    if (open === undefined)
+      return { status: "newer", heldVersion: held === 0 ? 0 : recordTable.versionOf(held).version };
+    const key = this.#key;
+    const hasRoom = this.#makeRoom(patch.bytes.length);
+    // Freeing memory may have moved or evicted the key's record.
+    const replaced = recordTable.find(slot, hash, key);
+    const { queue, uses } = unevictablePlaceOf(entry) ?? this.#placeOf(replaced, hash, false);
+    const staysInQueue = replaced !== 0 && this.#log.queueOf(replaced) === queue;
+    if (hasRoom && staysInQueue && this.#collections.shouldAppend(replaced, open, patch.bytes)) {
+      recordTable.put({
+        slot,
+        hash,
+        key,
+        entry,
+        queue,
+        uses,
+        dueMs: entry.expiresAt,
+        replaced,
+        patch: patch.bytes,
+      });
+    } else {
+      const whole = { ...entry, value: wholeValueOf(open) };
+      if (this.#storeValue({ slot, hash, entry: whole, held: replaced }, false) === FULL) return FULL;
+    }
+    this.#collections.keep(entry.key, entry, open);
     return STORED;
   }
 
@@ -757,13 +809,13 @@ export class SegmentStore implements Store {
     if (this.#observer === undefined) return;
     const key = this.#recordTable.keyOf(ref);
     if (this.#observer.wants(slot, key))
-      this.#observer.removed(slot, this.#recordTable.entryOf(ref, key), cause);
+      this.#observer.removed(slot, this.#collections.entryOf(ref, key, OUTLINE), cause);
   }
 
   /** Handles an expired value, or a tombstone past its TTL, that the sweeper found. */
   #onDue(ref: number): void {
     if (this.#recordTable.isTombstone(ref)) this.#dropTombstone(ref);
-    else this.#expire(ref, this.#recordTable.dueOf(ref));
+    else this.#expire(ref, this.#recordTable.removalDueOf(ref));
   }
 
   /** Replaces a value that expired at `wallMs` with a tombstone. */

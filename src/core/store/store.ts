@@ -17,6 +17,7 @@
 //    as the caller holds it.
 
 import type { Slot } from "../../base/ids.ts";
+import type { OpenCollection } from "../collections/open-collection.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import type { EntryVersion } from "./entry.ts";
@@ -37,6 +38,14 @@ export interface MergeOptions {
    * node missed the write, rather than evicted or deleted it.
    */
   readonly belowFloor?: boolean;
+  /** The entry's value is only an outline. The result is `newer` unless the store holds the patch's base. */
+  readonly patch?: Patch;
+}
+
+/** The change from one version of a collection to the next (`collections/collection-patch.ts`). */
+export interface Patch {
+  readonly base: EntryVersion;
+  readonly bytes: Uint8Array;
 }
 
 /** One version of a key, identified by the key's hash. */
@@ -111,7 +120,7 @@ export function headOf(entry: Entry): EntryHead {
 export interface StoreWatch {
   /** Whether the slot is watched. The store checks this before each notification. */
   watches(slot: Slot): boolean;
-  /** The entry was stored, replacing any previous one. */
+  /** The entry was stored, replacing any previous one. A collection may be only an outline. */
   changed(slot: Slot, entry: Entry): void;
   /** The value under the key expired or was evicted. */
   gone(slot: Slot, key: string): void;
@@ -145,7 +154,7 @@ export function watchBoth(one: StoreWatch, other: StoreWatch): StoreWatch {
   };
 }
 
-/** An entry that was stored, and what it replaced. */
+/** An entry that was stored, and what it replaced. Collections may be only outlines. */
 export interface StoredChange {
   readonly slot: Slot;
   readonly entry: Entry;
@@ -181,12 +190,17 @@ export interface EntrySink {
 }
 
 export interface Store {
-  /** The entry held under `key`, be it a value, an expired value or a tombstone. Does not count as a use. */
-  peek(slot: Slot, key: string): Entry | undefined;
+  /**
+   * The entry held under `key`, be it a value, an expired value or a tombstone. Does not count as a use.
+   * With `select`, the value of a collection may be only that part of it (`collections/selection.ts`).
+   */
+  peek(slot: Slot, key: string, select?: Uint8Array): Entry | undefined;
+  /** The key's decoded collection, unless it is small. The caller must undo any change to it at once. */
+  openCollection?(slot: Slot, key: string): OpenCollection | undefined;
   /** Like {@link Store.peek}, without the value. */
   head(slot: Slot, key: string): EntryHead | undefined;
   /** The key's unexpired, possibly stale value; never a tombstone. Counts as a use for eviction. */
-  get(slot: Slot, key: string, wallMs: number): Entry | undefined;
+  get(slot: Slot, key: string, wallMs: number, select?: Uint8Array): Entry | undefined;
   /** Hands back a value from {@link Store.get} that is no longer needed, so its buffer can be reused. */
   giveBack?(value: Uint8Array): void;
   /** Stores `entry` if it is newer than the key's current entry (last write wins). */

@@ -2,7 +2,8 @@
 // change are in `replica/compute-write-effect.ts`.
 
 import type { ErrorCode } from "../../base/errors.ts";
-import { BatchEditor } from "../collections/collection-edits.ts";
+import { LEGACY_MEMBERS_MAX } from "../collections/collection-format.ts";
+import type { OpenCollection } from "../collections/open-collection.ts";
 import type { DecidedOperation } from "../messages/replicas.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { Change, Entry, Outcome } from "../messages/values.ts";
@@ -14,6 +15,7 @@ import {
   FOUND_NOTHING,
 } from "../replica/compute-write-effect.ts";
 import { isKept } from "../store/entry.ts";
+import { BatchEditor } from "./batch-editor.ts";
 
 export type ChangeOutcome =
   | { readonly status: "ok"; readonly outcome: Outcome }
@@ -27,6 +29,8 @@ export interface AppliedBatch {
   readonly outcomes: readonly ChangeOutcome[];
   /** The entry to store; `undefined` if the batch writes nothing. */
   readonly content: Content | undefined;
+  /** The change to {@link DecisionInputs.stored}, if the content's value is only an outline. */
+  readonly patch?: Uint8Array | undefined;
   /**
    * The operation IDs of the requests that changed the value, which replicas record to deduplicate retries.
    */
@@ -37,6 +41,10 @@ export interface DecisionInputs {
   readonly wallMs: number;
   /** The largest size in bytes to which an edit may grow a hash, set or sorted set. */
   readonly valueBytesMax: number;
+  /** @default the limit of release 0.3.0 */
+  readonly membersMax?: number;
+  /** The store's decoded collection, whose outline is the value of the key's current entry. */
+  readonly stored?: OpenCollection | undefined;
   /**
    * Whether a delete that finds nothing still writes a tombstone, because another replica may hold the value.
    */
@@ -53,13 +61,20 @@ export interface DecisionInputs {
 export function applyBatch(
   requests: readonly WriteRequest[],
   held: Entry | undefined,
-  { wallMs, valueBytesMax, alwaysWritesTombstone, isInvalidated }: DecisionInputs,
+  {
+    wallMs,
+    valueBytesMax: bytesMax,
+    membersMax = LEGACY_MEMBERS_MAX,
+    stored,
+    alwaysWritesTombstone,
+    isInvalidated,
+  }: DecisionInputs,
 ): AppliedBatch {
   const outcomes: ChangeOutcome[] = [];
   const operations: DecidedOperation[] = [];
-  let latest: Current | undefined = held;
+  let latest: Current | undefined = held && stored ? { ...held, value: stored.placeholder } : held;
   let content: Content | undefined;
-  let editor: BatchEditor | undefined;
+  let editor = stored && new BatchEditor({ bytesMax, membersMax }, stored);
   for (const request of requests) {
     const { key, change } = request;
     const current = isInvalidated(change) ? undefined : currentFor(change, latest, wallMs);
@@ -67,7 +82,7 @@ export function applyBatch(
     // Otherwise a loader that is still running could store its value after the delete.
     const needsTombstone =
       change.type === "delete" && (alwaysWritesTombstone || (latest !== undefined && isKept(latest, wallMs)));
-    if (change.type === "edit") editor ??= new BatchEditor(valueBytesMax);
+    if (change.type === "edit") editor ??= new BatchEditor({ bytesMax, membersMax });
     const decision =
       change.type === "edit"
         ? editor!.decide(change, current, wallMs)
@@ -80,8 +95,9 @@ export function applyBatch(
     const { opClient, opSeq, attempt } = request;
     operations.push({ opClient, opSeq, attempt, number: numberOf(decision, content) });
   }
-  if (editor !== undefined) content &&= { ...content, value: editor.finish(content.value) };
-  return { outcomes, content, operations };
+  if (editor === undefined) return { outcomes, content, operations };
+  const { value, patch } = editor.finish(content?.value);
+  return { outcomes, content: content && { ...content, value }, operations, patch };
 }
 
 /** A value written earlier in the same batch has no version yet. No `ifVersion` condition matches this. */

@@ -1,7 +1,7 @@
 // Formats a stored value for display. The browser decodes msgpack, because nodes treat values as opaque.
 
 import { addExtension, Unpackr } from "msgpackr/unpack-no-eval";
-import { type CollectionKind, RecordReader } from "../../core/collections/collection-format.ts";
+import { type CollectionKind, fieldOf, RecordReader } from "../../core/collections/collection-format.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import type { KeyReport } from "../node-and-cluster-reports.ts";
 
@@ -31,25 +31,25 @@ export function textOfValue({ format, value, bytes = 0 }: KeyReport): string {
   }
 }
 
-/** Formats a hash, set or sorted set as text: one element per line, with its value or score if any. */
+/** Formats a collection as text: one element per line, with its value or score if any. */
 function textOfCollection(kind: CollectionKind, raw: Uint8Array): string {
   const reader = new RecordReader(raw);
   const starts = reader.validStarts(kind);
   if (starts === undefined) return hexOf(raw);
   const lineAt = (start: number): string => {
     const member = JSON.stringify(new TextDecoder().decode(reader.member(start)));
-    if (kind === "set") return member;
+    if (kind === "set" || kind === "list") return member;
     return `${member}: ${kind === "hash" ? textOfField(reader.payload(start)) : reader.score(start)}`;
   };
   return Array.from(starts, lineAt).join("\n");
 }
 
 function textOfField(payload: Uint8Array): string {
-  const value = payload.subarray(1);
-  if (payload[0] === VALUE_FORMAT.bytes) return hexOf(value);
-  if (payload[0] === VALUE_FORMAT.msgpack) return JSON.stringify(plain(unpackr.unpack(value)));
+  const { format, value } = fieldOf(payload);
+  if (format === VALUE_FORMAT.bytes) return hexOf(value);
+  if (format === VALUE_FORMAT.msgpack) return JSON.stringify(plain(unpackr.unpack(value)));
   const text = new TextDecoder().decode(value);
-  return payload[0] === VALUE_FORMAT.text ? JSON.stringify(text) : text;
+  return format === VALUE_FORMAT.text ? JSON.stringify(text) : text;
 }
 
 function mapOf(entries: readonly unknown[]): Map<unknown, unknown> {

@@ -6,14 +6,15 @@
 //    bytes always runs this way.
 
 import { Collection } from "../../core/collections/collection.ts";
-import { applyEdit, excessOf } from "../../core/collections/collection-edits.ts";
 import {
+  COLLECTION_MEMBERS_MAX,
   type CollectionKind,
   type MemberRecord,
   packRecords,
 } from "../../core/collections/collection-format.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Change, CollectionEdit } from "../../core/messages/values.ts";
+import { applyEdit, excessOf } from "../../core/write/collection-edits.ts";
 import { type Call, callAll, failureOf, forAll } from "../command-call.ts";
 import type { KeyHandler } from "../command-context.ts";
 import type { Answer } from "../keyspace.ts";
@@ -88,7 +89,7 @@ export class CommandKeys {
   }
 
   #write(index: number, collection: Collection, expiresAt: number): void {
-    const excess = excessOf(collection, this.bytesMax);
+    const excess = excessOf(collection, { bytesMax: this.bytesMax, membersMax: COLLECTION_MEMBERS_MAX });
     if (excess !== undefined) throw new CommandError(`ERR ${excess.message}`);
     const put = { type: "put", ...collection.encode(), expiresAt, condition: "none", ifVersion: 0 } as const;
     this.writes.set(this.#call.key(index), put);
@@ -145,7 +146,10 @@ export function editing(kind: CollectionKind, native: (call: Call) => NativeEdit
   const run = (call: Call, keys: CommandKeys): Reply => {
     const { edit, reply } = native(call);
     const collection = keys.open(1, kind);
-    const result = applyEdit(collection, edit, keys.bytesMax);
+    const result = applyEdit(collection, edit, {
+      bytesMax: keys.bytesMax,
+      membersMax: COLLECTION_MEMBERS_MAX,
+    });
     if (typeof result === "object") throw new CommandError(`ERR ${result.message}`);
     if (result !== false) keys.save(1, collection);
     return reply(Number(result));

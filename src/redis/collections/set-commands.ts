@@ -53,7 +53,7 @@ const smove: CollectionCommand = {
     const target = keys.open(2, "set");
     if (source === target) return Number(source.rankOf(member) >= 0);
     if (!source.remove(member)) return 0;
-    if (target.put(member, NO_PAYLOAD) === undefined) keys.save(2, target);
+    if (target.put(member, NO_PAYLOAD)) keys.save(2, target);
     keys.save(1, source);
     return 1;
   },

@@ -5,12 +5,11 @@ import { describe, expect, test } from "vitest";
 import { CacheError } from "../../../src/base/errors.ts";
 import { decodeValue } from "../../../src/client/values/value-codec.ts";
 import { Collection } from "../../../src/core/collections/collection.ts";
-import { applyEdit } from "../../../src/core/collections/collection-edits.ts";
 import {
   COLLECTION_KINDS,
-  COLLECTION_MEMBERS_MAX,
   type CollectionKind,
   fieldPayload,
+  LEGACY_MEMBERS_MAX,
   type MemberRecord,
   NO_PAYLOAD,
   packRecords,
@@ -20,12 +19,16 @@ import { asPinned, bareValue, isPinned } from "../../../src/core/entry-metadata.
 import type { WriteRequest } from "../../../src/core/messages/requests.ts";
 import type { Change, CollectionEdit, Entry } from "../../../src/core/messages/values.ts";
 import { applyBatch } from "../../../src/core/write/apply-write-batch.ts";
+import { applyEdit } from "../../../src/core/write/collection-edits.ts";
 
 const WALL_MS = 1_800_000_000_000;
 
 function recordOf(kind: CollectionKind, name: string, number = 0): MemberRecord {
   const field = fieldPayload(3, Buffer.from(String(number)));
-  return [Buffer.from(name), { hash: field, set: NO_PAYLOAD, sortedSet: scorePayload(number) }[kind]];
+  return [
+    Buffer.from(name),
+    { hash: field, set: NO_PAYLOAD, list: NO_PAYLOAD, sortedSet: scorePayload(number) }[kind],
+  ];
 }
 
 function editOf(
@@ -87,7 +90,7 @@ describe("Collection", () => {
           if (choice === 0) collection = Collection.open(collection.encode()) ?? Collection.empty(kind);
           if (choice < 35) expect(collection.remove(Buffer.from(name))).toBe(model.delete(name));
           else {
-            expect(collection.put(...recordOf(kind, name, number)) !== undefined).toBe(model.has(name));
+            expect(collection.put(...recordOf(kind, name, number))).toBe(!model.has(name));
             model.set(name, number);
           }
         }
@@ -147,7 +150,8 @@ describe("Collection", () => {
         editOf(kind, operation, ["a"], 1),
       );
       apply(own.map((edit) => ({ ...edit, members: value })).concat(own), undefined);
-      if (collection !== undefined) for (const edit of own) applyEdit(collection, edit, 1_000);
+      if (collection !== undefined)
+        for (const edit of own) applyEdit(collection, edit, { bytesMax: 1_000, membersMax: 10 });
       collection?.encode();
       try {
         decodeValue(0, value);
@@ -247,9 +251,7 @@ describe("A batch of edits", () => {
   });
 
   test("refuses a new member of a full collection, and still changes and removes members", () => {
-    const full = Array.from({ length: COLLECTION_MEMBERS_MAX }, (_, index) =>
-      recordOf("hash", String(index)),
-    );
+    const full = Array.from({ length: LEGACY_MEMBERS_MAX }, (_, index) => recordOf("hash", String(index)));
     const edits = [
       editOf("hash", "put", ["new"]),
       editOf("hash", "increment", ["7"], 4),

@@ -1,0 +1,30 @@
+// A decoded collection together with the entry metadata that it is stored with.
+
+import { withMetadataOf } from "../entry-metadata.ts";
+import { VALUE_FORMAT } from "../messages/values.ts";
+import type { Collection } from "./collection.ts";
+import { headerBytes, withHeader } from "./collection-format.ts";
+
+export interface OpenCollection {
+  /** A value that stands for the collection, such as its outline. It begins with the entry metadata. */
+  readonly placeholder: Uint8Array;
+  readonly collection: Collection;
+}
+
+/** The collection's current value; `undefined` if it is empty. */
+export function wholeValueOf(open: OpenCollection): Uint8Array | undefined {
+  const { value } = open.collection.encode();
+  return value && behindMetadata(open, value);
+}
+
+/** The collection's current outline: its entry metadata and its header. */
+export function outlineOf(open: OpenCollection): Uint8Array {
+  const { header } = open.collection;
+  return behindMetadata(open, withHeader(new Uint8Array(headerBytes(header.layout)), header));
+}
+
+/** Puts the collection's entry metadata, if it has any, before `value`. */
+export function behindMetadata({ placeholder }: OpenCollection, value: Uint8Array): Uint8Array {
+  const format = VALUE_FORMAT.msgpack;
+  return withMetadataOf({ format, value: placeholder }, { format, value }).value;
+}

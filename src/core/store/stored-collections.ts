@@ -1,0 +1,160 @@
+// Lets the store read and change part of a collection at a cost that does not depend on its size.
+//
+// In the log, a large collection is an encoded version followed by the patches since then. It is rewritten
+// whole once a fifth of it is patches or removed members, so rewriting costs a constant amount per patch. The
+// collections used last are also kept decoded. That copy is only a cache: the log alone holds the truth.
+
+import { assert } from "../../base/assert.ts";
+import { Collection } from "../collections/collection.ts";
+import { compareBytes, headerBytes, headerOf } from "../collections/collection-format.ts";
+import { applyPatch } from "../collections/collection-patch.ts";
+import {
+  behindMetadata,
+  type OpenCollection,
+  outlineOf,
+  wholeValueOf,
+} from "../collections/open-collection.ts";
+import { packSelected, parseSelection } from "../collections/selection.ts";
+import { bareValue, metadataBytesOf } from "../entry-metadata.ts";
+import type { Entry } from "../messages/values.ts";
+import { type EntryVersion, isPrepared, isSameVersion } from "./entry.ts";
+import type { RecordTable } from "./record-table.ts";
+import type { Patch } from "./store.ts";
+
+/** A collection below this share of a segment (1 KiB by default) is cheaper to read and send whole. */
+const SMALL_SHARE = 1 / 256;
+/** Decoded collections take at most this share of the budget, on top of it. The last one always stays. */
+const DECODED_SHARE = 1 / 8;
+/** The objects of one decoded collection on the JavaScript heap. */
+const OBJECT_BYTES = 4_096;
+/** Decoded collections that were not used for this long are dropped. */
+const IDLE_MS = 60_000;
+/** How many times its own size a collection may take in the log. */
+const GROWTH_MAX = 1.25;
+
+interface Decoded extends OpenCollection, EntryVersion {
+  readonly bytes: number;
+  readonly usedMs: number;
+}
+
+export class StoredCollections {
+  readonly #table: RecordTable;
+  readonly #bytesMax: number;
+  /** By key, least recently used first. */
+  readonly #decoded = new Map<string, Decoded>();
+  #bytes = 0;
+  #wallMs = 0;
+
+  constructor(table: RecordTable, budgetBytes: number) {
+    this.#table = table;
+    this.#bytesMax = budgetBytes * DECODED_SHARE;
+  }
+
+  /** A copy of the record's entry. With `select`, a collection that is not small yields only that part. */
+  entryOf(ref: number, key: string, select?: Uint8Array): Entry {
+    const table = this.#table;
+    const part = select && this.#select(ref, key, select);
+    if (part !== undefined) return table.entryWith(ref, key, part);
+    if (!table.isPatched(ref)) return table.entryOf(ref, key);
+    const open = this.#cached(ref, key) ?? this.#decode(ref, key);
+    assert(open !== undefined, "a valid collection before its patches");
+    return table.entryWith(ref, key, wholeValueOf(open));
+  }
+
+  /** The record's decoded collection; `undefined` if it is small or the record holds none. */
+  open(ref: number, key: string): OpenCollection | undefined {
+    const open = this.#cached(ref, key) ?? (this.#outlineOf(ref, key) && this.#decode(ref, key));
+    if (open !== undefined) this.keep(key, this.#table.versionOf(ref), open);
+    return open;
+  }
+
+  /**
+   * Returns the record's collection with the patch applied, and leaves the record unchanged. Returns
+   * `undefined` unless the record is the patch's base and the result has the outline in `entry`.
+   */
+  patched(ref: number, entry: Entry, { base, bytes }: Patch): OpenCollection | undefined {
+    const { key, value: outline } = entry;
+    if (ref === 0 || outline === undefined || !isSameVersion(this.#table.versionOf(ref), base))
+      return undefined;
+    const open = this.#cached(ref, key) ?? this.#decode(ref, key);
+    this.forget(key);
+    if (open === undefined || headerOf(entry) === undefined || !applyPatch(open.collection, bytes))
+      return undefined;
+    const placeholder = outlineOf(open);
+    const isExpected = open.collection.size > 0 && compareBytes(placeholder, outline) === 0;
+    return isExpected ? { placeholder, collection: open.collection } : undefined;
+  }
+
+  /** Whether to append the patch that led to `open`, instead of rewriting the collection. */
+  shouldAppend(ref: number, open: OpenCollection, patch: Uint8Array): boolean {
+    if (!this.#table.canAppend(ref, open.placeholder, patch)) return false;
+    const { baseBytes, storedBytes } = this.#table.lengthsOf(ref);
+    return storedBytes + patch.length <= GROWTH_MAX * Math.min(baseBytes, open.collection.byteLength);
+  }
+
+  /** Caches the decoded form of one version of the key, unless replaced records have bloated it. */
+  keep(key: string, { version, origin }: EntryVersion, { placeholder, collection }: OpenCollection): void {
+    this.forget(key);
+    if (collection.isSparse) return;
+    const bytes = collection.memoryBytes + placeholder.length + OBJECT_BYTES;
+    while (this.#bytes > 0 && this.#bytes + bytes > this.#bytesMax)
+      this.forget(this.#decoded.keys().next().value!);
+    this.#decoded.set(key, { version, origin, placeholder, collection, bytes, usedMs: this.#wallMs });
+    this.#bytes += bytes;
+  }
+
+  forget(key: string): void {
+    if (this.#bytes === 0) return;
+    this.#bytes -= this.#decoded.get(key)?.bytes ?? 0;
+    this.#decoded.delete(key);
+  }
+
+  sweep(wallMs: number): void {
+    this.#wallMs = wallMs;
+    for (const [key, { usedMs }] of this.#decoded) {
+      if (wallMs - usedMs < IDLE_MS) return;
+      this.forget(key);
+    }
+  }
+
+  #select(ref: number, key: string, select: Uint8Array): Uint8Array | undefined {
+    if (select.length === 0) return this.#outlineOf(ref, key);
+    const open = this.open(ref, key);
+    if (open === undefined) return undefined;
+    const parsed = parseSelection(open.collection.kind, select);
+    // The outline is enough to tell a reader that it has asked for the wrong kind.
+    return parsed === undefined
+      ? outlineOf(open)
+      : behindMetadata(open, packSelected(open.collection, ...parsed));
+  }
+
+  /** A copy of the outline; `undefined` if the collection is small or the record holds none. */
+  #outlineOf(ref: number, key: string): Uint8Array | undefined {
+    const head = this.#table.headOf(ref, key);
+    if ((head.size ?? 0) < this.#table.log.pool.segmentBytes * SMALL_SHARE || isPrepared(head))
+      return undefined;
+    const prefix = this.#table.valuePrefixOf(ref);
+    const header = headerOf(prefix);
+    return header && prefix.value?.slice(0, metadataBytesOf(prefix) + headerBytes(header.layout));
+  }
+
+  #cached(ref: number, key: string): OpenCollection | undefined {
+    const known = this.#decoded.get(key);
+    if (known === undefined || this.#table.isTombstone(ref)) return undefined;
+    return isSameVersion(known, this.#table.versionOf(ref)) ? known : undefined;
+  }
+
+  #decode(ref: number, key: string): OpenCollection | undefined {
+    const entry = this.#table.entryOf(ref, key);
+    const { format, value: stored } = entry;
+    if (stored === undefined || isPrepared(entry)) return undefined;
+    const { baseBytes } = this.#table.lengthsOf(ref);
+    // A small value shares its buffer with others, which the cache must not keep alive.
+    const value =
+      stored.buffer.byteLength > stored.length ? stored.slice(0, baseBytes) : stored.subarray(0, baseBytes);
+    const collection = Collection.open(bareValue({ format, value }));
+    if (collection === undefined) return undefined;
+    assert(applyPatch(collection, stored.subarray(baseBytes)), "stored patches to be valid");
+    return { placeholder: outlineOf({ placeholder: value, collection }), collection };
+  }
+}

@@ -1,0 +1,80 @@
+// Applies a batch of edits to one collection, which is decoded and encoded at most once. Each edit therefore
+// returns a placeholder as the new value, and `finish` turns the placeholder into bytes.
+//
+// A batch may instead start from the store's own decoded collection. It then yields a patch, and undoes its
+// changes, because nobody may read them before replicas have accepted them.
+
+import { Collection } from "../collections/collection.ts";
+import { type CollectionKind, collectionKindOf, packRecords } from "../collections/collection-format.ts";
+import { patchOf } from "../collections/collection-patch.ts";
+import { type OpenCollection, outlineOf, wholeValueOf } from "../collections/open-collection.ts";
+import { bareValue, withMetadataOf } from "../entry-metadata.ts";
+import { type CollectionEdit, VALUE_FORMAT } from "../messages/values.ts";
+import { type Current, type Decision, instantAfter } from "../replica/compute-write-effect.ts";
+import { applyEdit, type CollectionLimits, KIND_NAMES, MALFORMED, refusal } from "./collection-edits.ts";
+
+export interface EditedValue {
+  /** The new value or, with a patch, its outline. */
+  readonly value: Uint8Array | undefined;
+  readonly patch?: Uint8Array;
+}
+
+export class BatchEditor {
+  readonly #limits: CollectionLimits;
+  readonly #stored: OpenCollection | undefined;
+  #open: OpenCollection | undefined;
+
+  /** @param stored The store's collection. The caller must call {@link finish} before the store is used. */
+  constructor(limits: CollectionLimits, stored?: OpenCollection) {
+    this.#limits = limits;
+    this.#stored = stored;
+    this.#open = stored;
+    stored?.collection.begin();
+  }
+
+  decide(edit: CollectionEdit, current: Current | undefined, wallMs: number): Decision {
+    const kind = collectionKindOf({ format: VALUE_FORMAT.msgpack, value: edit.members });
+    if (kind === undefined) return MALFORMED;
+    const open = current === undefined ? create(kind, edit.terms) : this.#load(current);
+    if (open?.collection.kind !== kind)
+      return refusal("ERR_WRONG_TYPE", `The key holds a value that is not a ${KIND_NAMES[kind]}`);
+    const { placeholder, collection } = open;
+    collection.removeExpired(wallMs);
+    const outcome = applyEdit(collection, edit, this.#limits);
+    if (outcome === false) return { type: "keep", outcome };
+    if (typeof outcome === "object") return outcome;
+    this.#open = open;
+    collection.removeExpired(wallMs);
+    if (collection.size === 0) return { type: "write", outcome, value: undefined, format: 0, expiresAt: 0 };
+    const expiresAt = current?.expiresAt ?? instantAfter(edit.ttlMs, wallMs);
+    return { type: "write", outcome, value: placeholder, format: VALUE_FORMAT.msgpack, expiresAt };
+  }
+
+  /** Replaces `value` by the edited collection if it is the placeholder. */
+  finish(value: Uint8Array | undefined): EditedValue {
+    const edited = this.#encode(value);
+    this.#stored?.collection.rollback();
+    return edited;
+  }
+
+  #encode(value: Uint8Array | undefined): EditedValue {
+    const open = this.#open;
+    if (open === undefined || value !== open.placeholder) return { value };
+    const patch = open === this.#stored ? patchOf(open.collection) : undefined;
+    const isSmaller = patch !== undefined && patch.length < open.collection.byteLength;
+    return isSmaller ? { value: outlineOf(open), patch } : { value: wholeValueOf(open) };
+  }
+
+  #load({ format, value }: Current): OpenCollection | undefined {
+    if (value === this.#open?.placeholder) return this.#open;
+    const collection = Collection.open(bareValue({ format, value }));
+    this.#open = collection && { placeholder: value!, collection }; // a collection has a value
+    return this.#open;
+  }
+}
+
+function create(kind: CollectionKind, terms: Uint8Array | undefined): OpenCollection {
+  const format = VALUE_FORMAT.msgpack;
+  const { value } = withMetadataOf({ format, value: terms }, { format, value: packRecords(kind, []) });
+  return { placeholder: value, collection: Collection.empty(kind) };
+}
