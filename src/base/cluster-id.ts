@@ -8,8 +8,8 @@
 // - PARENT is hex digits 9 to 16 of the replaced cluster's ID.
 // - TIME is the replacement's creation time, in base 36.
 //
-// After a split brain, two running clusters can have the same ROOT. The newer cluster wins: the nodes of the
-// older cluster drop their data and join the newer one.
+// After a split brain, two running clusters can have the same ROOT. `core/recovery/merge-rules.ts` decides
+// which wins. TIME is there for 0.3.0 nodes, which let the newer cluster win.
 
 const FAMILY_LENGTH = 8;
 const RANDOM_LENGTH = 16;
@@ -39,15 +39,21 @@ export function areRivals(one: string, other: string): boolean {
   return one !== other && rootOf(one) === rootOf(other) && foundedMsOf(one) + foundedMsOf(other) > 0;
 }
 
-/** Whether cluster `one` wins against `other` after a split brain. The cluster created later wins. */
+/** Whether a 0.3.0 node takes cluster `one` as the winner against `other`: `one` was created later. */
 export function outranks(one: string, other: string): boolean {
   const laterByMs = foundedMsOf(one) - foundedMsOf(other);
   return areRivals(one, other) && (laterByMs > 0 || (laterByMs === 0 && one > other));
 }
 
-/** Whether cluster `id` was created as the direct replacement of the failed cluster `parent`. */
-export function isChildOf(id: string, parent: string): boolean {
-  return id.split(SEPARATOR)[2] === tagOf(parent);
+/** Whether the cluster was created to replace one that had failed. */
+export function isRecovered(id: string): boolean {
+  return foundedMsOf(id) > 0;
+}
+
+/** Whether cluster `id` directly replaced `other`, or both replaced the same cluster. */
+export function isSameSplit(id: string, other: string): boolean {
+  const parent = id.split(SEPARATOR)[2];
+  return parent === tagOf(other) || parent === other.split(SEPARATOR)[2];
 }
 
 /** Returns when this cluster was created to replace a failed one, in Unix ms; 0 if it replaced none. */

@@ -8,8 +8,6 @@ import type { MemberStatus, NodeStatus } from "../core/status.ts";
 export interface RingCensus {
   readonly survivors: readonly MemberStatus[];
   readonly missing: readonly MemberStatus[];
-  /** How many live nodes are waiting to join. */
-  readonly newcomers: number;
   /** Whether at least half of the nodes are down or unreachable, including nodes that stopped gracefully. */
   readonly isMajorityLost: boolean;
   /** Whether all nodes run a release that can form a new cluster after the majority of nodes is lost. */
@@ -23,7 +21,6 @@ export function ringCensus({ members, recover, lacking }: NodeStatus): RingCensu
   return {
     survivors: ring.filter((member) => !isMissing(member)),
     missing,
-    newcomers: members.filter((member) => member.ringState === "joining" && !isMissing(member)).length,
     isMajorityLost: missing.length > 0 && 2 * missing.length >= ring.length,
     canRecover: recover !== undefined && lacking?.[RECOVERY] === undefined,
   };

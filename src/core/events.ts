@@ -3,6 +3,7 @@
 
 import type { MemberId, RingId } from "../base/ids.ts";
 import type { Liveness, RingState } from "./messages/members.ts";
+import type { Discard } from "./recovery/discards.ts";
 
 export type NodeEvent =
   /** A member's liveness changed in this node's view. */
@@ -77,10 +78,11 @@ export type NodeEvent =
    * the slots for which it certainly holds every acknowledged write. `slotsKept` is their number.
    */
   | { readonly type: "majorityRecovered"; readonly missing: readonly MemberId[]; readonly slotsKept: number }
+  /** This node is about to discard entries that may be stale. `what` says which and why. */
+  | ({ readonly type: "discarding"; readonly what: string } & Discard)
   /**
-   * A new cluster has replaced this node's cluster, so this node discards its data and joins the new one.
-   * `hasDiverged`: the old cluster accepted writes that the new one never saw. Those writes may have outdated
-   * any entry in the new cluster, so this node makes the new cluster discard its data too.
+   * Another cluster takes precedence over this node's, so this node discards its data and joins that one.
+   * `hasDiverged`: this node's side changed slots meanwhile, which the other cluster empties too.
    */
   | { readonly type: "clusterSuperseded"; readonly genesisId: string; readonly hasDiverged: boolean }
   | { readonly type: "leaving" }

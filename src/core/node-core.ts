@@ -32,14 +32,13 @@ import { LockQueues } from "./locks/lock-queues.ts";
 import { MessageIds } from "./message-ids.ts";
 import type { PeerMessage } from "./messages/message.ts";
 import type { Entry, ReadScope } from "./messages/values.ts";
-import { Bootstrap } from "./node/bootstrap.ts";
+import type { Bootstrap } from "./node/bootstrap.ts";
 import { ClientDispatcher } from "./node/client-dispatcher.ts";
 import { ClockSkewMonitor } from "./node/clock-skew-monitor.ts";
 import { Cluster, type ClusterListener } from "./node/cluster.ts";
 import { GracefulStop } from "./node/graceful-stop.ts";
 import { HEARTBEAT_MS, Heartbeats } from "./node/heartbeats.ts";
 import { IdleDetector } from "./node/idle-detector.ts";
-import { Recovery } from "./node/majority-loss-recovery.ts";
 import { ViewLease } from "./node/membership-lease.ts";
 import { MovedSlotCleanup } from "./node/moved-slot-cleanup.ts";
 import { OutageMonitor } from "./node/outage-monitor.ts";
@@ -55,7 +54,12 @@ import { PurgeHistory } from "./purge/missing-key-causes.ts";
 import { SlotPeers } from "./purge/other-slot-holders.ts";
 import type { TaskContext } from "./quorum/in-flight-tasks.ts";
 import { NOT_ALONE } from "./read/reads.ts";
+import { Probation } from "./rebalance/probation.ts";
 import { changeStatus } from "./rebalance/ring-change-status.ts";
+import type { ClusterMerge } from "./recovery/cluster-merge.ts";
+import type { IsolationGuard } from "./recovery/isolation-guard.ts";
+import type { Recovery } from "./recovery/majority-loss-recovery.ts";
+import { createRecoveryComponents } from "./recovery/recovery-components.ts";
 import { CopyScheduler } from "./repair/copy-scheduler.ts";
 import { Hints } from "./repair/hinted-handoff.ts";
 import { CatchUp } from "./repair/missed-write-catch-up.ts";
@@ -67,13 +71,13 @@ import { Replica } from "./replica/replica.ts";
 import { ORIGIN_MAX } from "./replica/write-intents.ts";
 import { type Tolerance, toleranceOf } from "./ring/fault-domains.ts";
 import type { Ring } from "./ring/ring.ts";
-import type { Effect, Input, Machine, Now } from "./state-machine.ts";
+import type { ClusterStanding, Effect, Input, Machine, Now } from "./state-machine.ts";
 import { countUnderReplicated, type NodeStatus, nodeStatus } from "./status.ts";
 import type { ChangeLog } from "./store/change-log.ts";
 import { BATCH_SEQ_MIN, isPrepared } from "./store/entry.ts";
 import type { Store } from "./store/store.ts";
 import { Transactions } from "./transactions/commit-participant.ts";
-import type { WarmStart } from "./warm-start.ts";
+import type { StopKind, WarmStart } from "./warm-start.ts";
 
 /** Interval of periodic background work that needs no precise timing. */
 const HOUSEKEEPING_MS = 50;
@@ -140,6 +144,9 @@ export class NodeCore implements Machine<Input, Effect> {
   readonly #safety: SafetyCheck;
   readonly #stop: GracefulStop;
   readonly #recovery: Recovery;
+  readonly #merge: ClusterMerge;
+  readonly #isolation: IsolationGuard;
+  readonly #probation: Probation;
   readonly #outage: OutageMonitor;
   readonly #idle: IdleDetector;
   #housekeepingMs: number;
@@ -220,7 +227,6 @@ export class NodeCore implements Machine<Input, Effect> {
     const lockQueues = new LockQueues(store, outbox);
     this.#lockQueues = lockQueues;
     const onStored = (entry: Entry, at: Now) => {
-      outbox.hasWritten = true;
       this.#loads.stored(entry.key, entry.version, at);
       this.#largeCollections.stored(entry, at.monoMs);
       legacyLockWaiters.stored(entry);
@@ -258,7 +264,11 @@ export class NodeCore implements Machine<Input, Effect> {
       startedMs: now.monoMs,
       loadedVersion: warm === undefined ? undefined : stampOf(warm.wallMs - LATE_WRITES_MS),
       received: this.#copied,
-      mayForget: () => this.#mayForget(),
+      loaded,
+      isAnyWarm: () => cluster.isAnyWarm,
+      // If writes go to all replicas, any one trusted copy has them all.
+      mustForget: (copies) =>
+        cluster.allSupport(RECOVERY) && (options.defaultWrite !== "all" || copies === 0),
       isServing: (at) => this.#clients.isServing(at),
       lags: (member, key, slot, at) => hints.add(member, { key, slot }, at),
       mayBeStale: (member, slot, at) => this.#askToCompare(member, slot, at),
@@ -304,14 +314,16 @@ export class NodeCore implements Machine<Input, Effect> {
         isBehind: () => catchUp.isBehind,
         writeObstacle: (at) => this.#clockWatch.writeObstacle(at),
         readObstacle: (at) => this.#clockWatch.readObstacle(at),
-        hasLease: (at) => this.#lease.isHeld(at),
+        hasLease: (at) => this.#lease.isHeld(at) && !this.#isolation.mayBeBehind,
         silenceMs: (at) => this.#lease.silenceMs(at),
         valueBytesMax: options.valueBytesMax,
       },
       nextId,
     );
     const machineZone = options.zone === "" ? options.machineZone : "";
+    const probation = new Probation(options.probationMs);
     const ringLifecycle = new RingLifecycle({
+      probation,
       cluster,
       fill,
       hints,
@@ -320,17 +332,23 @@ export class NodeCore implements Machine<Input, Effect> {
       machineZone,
       copied: this.#copied,
     });
-    const bootstrap = new Bootstrap({ options, cluster, outbox, hashes, prng, loaded }, now);
-    const recovery = new Recovery({
-      ...shared,
-      options,
-      cluster,
-      bootstrap,
-      failRequests: (at) => coordinator.giveUp(at),
-    });
+    const failRequests = (at: Now): void => coordinator.giveUp(at);
+    const { bootstrap, isolation, recovery, merge } = createRecoveryComponents(
+      { ...shared, ...parts, cluster, loaded, probation, failRequests },
+      now,
+    );
+    this.#probation = probation;
+    this.#isolation = isolation;
+    this.#merge = merge;
     this.#bootstrap = bootstrap;
     this.#recovery = recovery;
-    this.#stop = new GracefulStop({ ...shared, cluster, hints, ringLifecycle });
+    this.#stop = new GracefulStop({
+      ...shared,
+      cluster,
+      hints,
+      ringLifecycle,
+      hasSnapshots: warm !== undefined,
+    });
     this.#outage = new OutageMonitor(cluster, outbox);
     this.#idle = new IdleDetector({ cluster, isInSync: () => this.#isInSync() }, now);
     this.#loads = new LoadLeases({
@@ -373,7 +391,8 @@ export class NodeCore implements Machine<Input, Effect> {
       quota,
       safety: this.#safety,
       stop: this.#stop,
-      recovery,
+      merge,
+      isolation,
       loaded,
       isInSync: () => this.#isInSync(),
     });
@@ -385,9 +404,25 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#bootstrap.id;
   }
 
-  /** Whether this node is in the ring and has copied all its slots since it joined (state `active`). */
+  /** Whether this node has copied its slots and serves requests: it is `active`, or on probation. */
   get isReady(): boolean {
+    return this.#isActive || (this.#probation.isReady && this.#cluster.ring !== undefined);
+  }
+
+  get #isActive(): boolean {
     return this.#cluster.own.ringState === "active";
+  }
+
+  /** What this node says about its cluster in a handshake. */
+  standing(now: Now): ClusterStanding {
+    return this.#merge.standing(now);
+  }
+
+  /** How far this node's newest snapshot can be trusted if the node stops now; `undefined` as after a crash. */
+  get stopKind(): StopKind | undefined {
+    if (this.#stop.isOutlived || this.#isolation.mayBeBehind) return "outlived";
+    if (this.lineage !== undefined) return "clean";
+    return this.#loaded.isKept ? this.#loaded.stop : undefined;
   }
 
   /** Whether the graceful shutdown has finished, so that the process may exit. */
@@ -456,10 +491,11 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#coordinator.flush(now);
     this.#cluster.refresh(now);
     this.#bootstrap.review(now);
+    if (isUpkeep(input)) this.#loaded.isFullRestart ||= this.#cluster.isFullRestart;
     // Client and peer messages are frequent. Advance the ring state after them only if membership or slot
     // copying has progressed.
     const isDue = isUpkeep(input) || this.#ringLifecycle.hasProgressed;
-    if (isDue && !this.#recovery.isForgetPending) this.#ringLifecycle.advance(now);
+    if (isDue && !this.#merge.isForgetPending) this.#ringLifecycle.advance(now);
     this.#feeds.flush(now);
     this.#idle.stepped(input, now);
     return this.#outbox.take();
@@ -503,6 +539,9 @@ export class NodeCore implements Machine<Input, Effect> {
       slotsUnderReplicated: this.#countUnderReplicated(),
       slotsUnavailable: this.#outage.slotsUnavailable,
       isMajorityLost: this.#recovery.isMajorityLost,
+      wouldKeepEntries: this.#recovery.wouldKeepEntries,
+      lastDiscard: this.#outbox.lastDiscard,
+      isReady: this.isReady,
       tolerates: this.#tolerates(),
       hints: { count: this.#hints.count, bytes: this.#hints.bytes },
       isInSync: this.#isInSync(),
@@ -525,18 +564,6 @@ export class NodeCore implements Machine<Input, Effect> {
     const slots = this.#slots;
     if (slots.warmingCount > 0 || slots.repairCount > 0 || this.#catchUp.isBehind) return false;
     return this.#coordinator.reads.suspects.size === 0 && this.#hints.count === 0;
-  }
-
-  /**
-   * Whether this node may empty slots that have too few surviving copies, once half of the ring has lost its
-   * data. The remaining copy may hold values that were overwritten or deleted. The copy is kept if writes go
-   * to all replicas (`write: "all"`), or if a member has loaded a snapshot that may restore the slots.
-   */
-  #mayForget(): boolean {
-    const { recover, defaultWrite } = this.#options;
-    const cluster = this.#cluster;
-    const isAllowed = recover !== "never" && defaultWrite !== "all" && cluster.allSupport(RECOVERY);
-    return isAllowed && cluster.hasHalfLostItsData && !cluster.isAnyWarm;
   }
 
   #tolerates(): Tolerance {
@@ -583,6 +610,7 @@ export class NodeCore implements Machine<Input, Effect> {
       case "stall":
         this.#clients.stalled();
         this.#peers.stalled(input.ms, now, realNow);
+        this.#recovery.review(now);
         break;
       case "throttled":
         this.#clients.throttled(now);
@@ -619,22 +647,24 @@ export class NodeCore implements Machine<Input, Effect> {
         this.#clients.closed(input.client, now);
         break;
       case "link":
+        this.#bootstrap.learnAge(input.clusterAgeMs ?? 0, now);
         this.#peers.link(input, now, realNow);
         break;
       case "genesis":
-        this.#bootstrap.learn(input.genesisId);
+        this.#bootstrap.learn(input.genesisId, now);
         break;
       case "called":
         this.#bootstrap.called(input.by, realNow);
         break;
       case "looked":
+        this.#recovery.looked(input.sights, now);
         this.#bootstrap.looked(input.sights, realNow);
         break;
       case "rival":
-        this.#recovery.rivalMet(input.node, now);
+        this.#merge.rivalMet(input.node, now);
         break;
       case "refused":
-        this.#recovery.connectionRefused(input.member);
+        this.#cluster.membership.connectionRefused(input.member, now);
         break;
       case "stop":
         this.#stop.begin(now);
@@ -696,13 +726,14 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#clockWatch.review();
     this.#clock.review(now);
     this.#promises.review(now.monoMs);
-    if (this.isReady && this.#slots.warmingCount === 0)
+    if (this.#isActive && this.#slots.warmingCount === 0)
       this.#transactions.resume(this.#loaded.preparedKeys, now);
     this.#transactions.tick(now);
-    if (this.isReady && this.#cluster.isSettled) this.#loaded.settled();
+    if (this.#isActive && this.#cluster.isSettled) this.#loaded.settled();
     this.#foreignSlots.dropSome();
     this.#outage.review(now);
     this.#recovery.review(now);
+    this.#merge.review(now);
     this.#stop.review(now);
     this.#ringLifecycle.review(now);
     const isFillIdle = this.#fill.deadline() === Number.POSITIVE_INFINITY;

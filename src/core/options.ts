@@ -8,7 +8,7 @@ import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "./messag
 
 export const RECOVER_MODES = ["replaced", "always", "never"] as const;
 
-/** The policy for forming a new cluster after most members are lost (`node/majority-loss-rules.ts`). */
+/** The policy for forming a new cluster after most members are lost (`recovery/majority-loss-rules.ts`). */
 export type RecoverMode = (typeof RECOVER_MODES)[number];
 
 /** Timing and limits of failure detection (see `membership/membership.ts` for the formulas). */
@@ -75,6 +75,8 @@ export interface NodeCoreOptions {
   readonly replicas: number;
   /** The policy for forming a new cluster after most members are lost. @default "replaced" */
   readonly recover: RecoverMode;
+  /** How long a new node waits outside the ring (`rebalance/probation.ts`). @default 0 */
+  readonly probationMs: number;
   readonly defaultWrite: WriteMode;
   readonly defaultRead: ReadMode;
   /** The largest value that the node accepts. @default 8 MiB */
@@ -163,6 +165,7 @@ export function resolveNodeCoreOptions(input: NodeCoreInput): NodeCoreOptions {
     zone: input.zone ?? "",
     machineZone: input.machineZone ?? "",
     recover: input.recover ?? "replaced",
+    probationMs: input.probationMs ?? 0,
     weight: input.weight ?? 1,
     generation: input.generation,
     seeds: Object.freeze([...(input.seeds ?? [])]),

@@ -37,7 +37,7 @@ export interface NodeStatus {
   readonly ringId: RingId | "";
   readonly replicas: number;
   readonly uptimeMs: number;
-  /** Whether this node is in the ring and serves requests. */
+  /** Whether this node serves requests: it is in the ring, or on probation with its data copied. */
   readonly isReady: boolean;
   /** Whether losing one node loses no data: as far as this node knows, every replica is alive and in sync. */
   readonly isSafe: boolean;
@@ -60,6 +60,8 @@ export interface NodeStatus {
   readonly tolerates?: Tolerance;
   /** This node's `recover` option. Added after 0.2.0. */
   readonly recover?: RecoverMode;
+  /** What this node last discarded because it may have been stale, and why. Missing if nothing was. */
+  readonly lastDiscard?: string;
   readonly hints: { readonly count: number; readonly bytes: number };
   readonly pending: number;
   readonly clockSkewMs: number;
@@ -134,6 +136,10 @@ export interface StatusInput {
   readonly slotsUnderReplicated: number;
   readonly slotsUnavailable: number;
   readonly isMajorityLost: boolean;
+  /** Whether this node's entries would survive the loss of the missing nodes. */
+  readonly wouldKeepEntries: boolean;
+  readonly lastDiscard: string | undefined;
+  readonly isReady: boolean;
   readonly tolerates: Tolerance;
   readonly hints: { readonly count: number; readonly bytes: number };
   /** Whether all replicas on this node are in sync and no hints await handoff. */
@@ -159,7 +165,7 @@ export function nodeStatus(input: StatusInput): NodeStatus {
     ringId: ring?.id ?? "",
     replicas: options.replicas,
     uptimeMs: Math.round(input.uptimeMs),
-    isReady: self?.ringState === "active",
+    isReady: input.isReady,
     isSafe,
     verdict: verdict(input, { isJoining: self?.ringState === "joining", copies, isSafe, members }),
     members,
@@ -171,6 +177,7 @@ export function nodeStatus(input: StatusInput): NodeStatus {
     slotsUnavailable: input.slotsUnavailable,
     tolerates: input.tolerates,
     recover: options.recover,
+    ...(input.lastDiscard === undefined ? {} : { lastDiscard: input.lastDiscard }),
     hints: input.hints,
     pending: input.pending,
     clockSkewMs: Math.round(input.clockSkewMs),
@@ -234,7 +241,8 @@ const TOLERANCE_TEXTS: Readonly<Record<Tolerance, string>> = {
 };
 
 const RECOVERY_TEXTS: Readonly<Record<RecoverMode, string>> = {
-  replaced: "the cache continues when they return, or seconds after as many new nodes have started",
+  replaced:
+    "the cache continues when they return, or seconds after new nodes have taken their addresses or the seed name stops listing them",
   always: "the cache continues without them in a few seconds",
   never: "the cache continues when they return, or after `ringhold member remove NAME --force`",
 };
@@ -247,8 +255,12 @@ function outageVerdict(input: StatusInput, missing: readonly MemberStatus[]): st
   const next = isMajorityLost
     ? RECOVERY_TEXTS[options.recover]
     : "the cache continues when they return, or are evicted or removed (`ringhold member remove NAME`)";
+  const lost = isMajorityLost ? "all entries" : "the entries of those keys";
+  const cost = input.wouldKeepEntries
+    ? ""
+    : `; unless they return with their data, ${lost} will be discarded, because the remaining copies may be stale`;
   const names = missing.map(({ id }) => id).join(", ");
-  return `UNAVAILABLE: writes, locks and quorum reads fail for ${keys}, because nodes are missing (${names}); ${next}`;
+  return `UNAVAILABLE: writes, locks and quorum reads fail for ${keys}, because nodes are missing (${names}); ${next}${cost}`;
 }
 
 function verdict(

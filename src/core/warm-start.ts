@@ -8,6 +8,12 @@ import type { InvalidationRules } from "./store/invalidation-rules.ts";
 /** A ring member at the time of the snapshot. */
 export type FormerMember = Pick<MemberRecord, "id" | "address" | "zone" | "weight" | "generation">;
 
+/**
+ * How a node stopped. `clean`: its final snapshot has every write that it acknowledged, and no node was known
+ * to go on. `outlived`: other nodes went on, so its snapshot may be behind by any number of writes.
+ */
+export type StopKind = "clean" | "outlived";
+
 /** The cluster ID, ring, invalidations and open transactions recorded in a snapshot. */
 export interface WarmStart {
   /** The ID of the cluster that the entries come from; "" if no snapshot could be loaded. */
@@ -20,4 +26,6 @@ export interface WarmStart {
   readonly rules: readonly InvalidationRules[];
   /** Keys that held a prepared value of an unfinished transaction. @default none */
   readonly preparedKeys?: readonly string[];
+  /** How the node that wrote the snapshot stopped; `undefined` after a crash. */
+  readonly stop?: StopKind | undefined;
 }

@@ -132,9 +132,13 @@ export class DataFolder {
 
   /** The paths of the complete snapshots, oldest first. */
   async #files(): Promise<string[]> {
-    const names = (await readdir(this.path)).filter((name) => NAME.test(name)).sort();
-    return names.map((name) => join(this.path, name));
+    return (await snapshotNames(this.path)).map((name) => join(this.path, name));
   }
+}
+
+/** The file names of the complete snapshots in the folder, oldest first. */
+export async function snapshotNames(path: string): Promise<string[]> {
+  return (await readdir(path)).filter((name) => NAME.test(name)).sort();
 }
 
 function takenOverError(path: string, rival: string): CacheError {
@@ -170,7 +174,7 @@ async function openIfComplete(
 }
 
 /** Syncs the directory to make the rename durable. Some systems cannot sync a directory. */
-async function syncFolder(path: string): Promise<void> {
+export async function syncFolder(path: string): Promise<void> {
   const folder = await open(path, "r").catch(() => undefined);
   await folder?.sync().catch(() => {});
   await folder?.close();

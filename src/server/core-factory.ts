@@ -33,6 +33,8 @@ export interface NodeMachine extends Machine<Input, Effect> {
   readonly lineage?: NodeCore["lineage"];
   readonly subscribers?: NodeCore["subscribers"];
   readonly mayExit?: boolean;
+  readonly stopKind?: NodeCore["stopKind"];
+  standing?: NodeCore["standing"];
   wouldJoin?(genesisId: string, now: Now): boolean;
   isServing?(now: Now): boolean;
 }
@@ -61,6 +63,7 @@ export function coreOptions(
     zone: options.zone,
     machineZone: machineZoneOf(address),
     recover: options.recover,
+    probationMs: options.probationMs,
     weight: options.weight,
     seeds: options.seeds,
     clusterName: options.cluster,

@@ -241,6 +241,11 @@ export class NodeComponents {
     return this.#core.lineage;
   }
 
+  /** See {@link NodeCore.stopKind}. */
+  get stopKind(): NodeCore["stopKind"] {
+    return this.#core.stopKind;
+  }
+
   /** Stops the node's state machine and closes any remaining connections. */
   stop(): void {
     this.#rotation.stop();
@@ -292,6 +297,7 @@ export class NodeComponents {
         isWarm: (setup.snapshots?.warm.genesisId ?? "") !== "",
       },
       genesisId: () => this.#core.genesisId,
+      standing: () => this.#core.standing?.(readNow()),
       accept: (link) => (link.path === "client" ? this.#clients.accept(link) : this.#peers.accept(link)),
       onRefused: (code) => this.#dashboard.own.say(`refuses connections (${code})`, "bad"),
     });
@@ -315,6 +321,7 @@ export class NodeComponents {
       nowMs: monotonicMs,
       refusal: (id) => nodeStopping(options.name, id),
       self: () => ({ id: options.name, generation, genesisId: this.#core.genesisId }),
+      standing: () => this.#core.standing?.(readNow()),
       wouldJoin: (genesisId) => this.#core.wouldJoin?.(genesisId, readNow()) ?? true,
       dial: (address, path, onLink, ip) => this.#endpoint.dial({ address, path, onLink, ip }),
       onEvent: (event) => this.#events.record(event),

@@ -346,11 +346,12 @@ class NodeServer implements RunningServer {
     await until(() => this.#shell.clientCount === 0, CLOSE_MS_MAX);
     // No final snapshot after a bug: the state may be corrupt.
     const lineage = this.#bug === undefined ? this.#shell.lineage : undefined;
+    const stopKind = this.#bug === undefined ? this.#shell.stopKind : undefined;
     this.#shell.closePeers();
     await until(() => this.#shell.peerLinkCount === 0, CLOSE_MS_MAX);
     this.#shell.stop();
     this.#http.closeAllConnections();
-    const snapshotFailure = await this.#snapshots?.finish(lineage);
+    const snapshotFailure = await this.#snapshots?.finish(lineage, stopKind);
     this.#logger.info({}, "stopped");
     const error = this.#bug ?? this.#closedError();
     this.#ready.reject(error);
@@ -421,7 +422,7 @@ class NodeServer implements RunningServer {
         "ERR_TIMEOUT",
         `Node ${this.id} was not in the ring ${within}: ${this.status().verdict}`,
       );
-    const message = `Node ${this.id} found no cluster ${within}, and does not bootstrap one until all its seeds answer`;
+    const message = `Node ${this.id} found no cluster ${within}, and does not bootstrap one until most of its seeds answer`;
     return new CacheError("ERR_UNREACHABLE", `${message}: ${this.#seedReasons()}`, {
       details: this.#seedDetails(),
     });

@@ -18,6 +18,7 @@ import type { MemberId } from "../base/ids.ts";
 import { shortenName } from "../base/shorten-name.ts";
 import { parseBytes, parseDurationMs } from "../base/units.ts";
 import type { NodeEvent } from "../core/events.ts";
+import { isSingleName } from "../core/membership/bootstrap-election.ts";
 import type { ReadMode, WriteMode } from "../core/messages/values.ts";
 import {
   MEMBERSHIP_DEFAULTS,
@@ -42,6 +43,8 @@ const VALUE_BYTES_DEFAULT = 8 * 1024 * 1024;
 const VALUE_BYTES_MAX = 256 * 1024 * 1024;
 const READY_TIMEOUT_MS_DEFAULT = 30_000;
 const STOP_TIMEOUT_MS_DEFAULT = 20_000;
+/** Longer than a bad release usually takes to crash, and shorter than an autoscaler's reaction time. */
+export const PROBATION_MS_DEFAULT = 20_000;
 const SNAPSHOT_EVERY_MS_DEFAULT = 5 * 60_000;
 const REDIS_PORT = 6379;
 
@@ -148,6 +151,13 @@ export interface NodeOptions {
    */
   readonly recover?: RecoverMode | undefined;
   /**
+   * How long a new node must last before the cluster relies on it, in ms or as `"20s"`. Meanwhile it is ready
+   * and serves clients, but enters the ring only to replace a member. A longer time catches later crashes of
+   * a bad release, and delays added capacity.
+   * @default "20s" with `createCache` or if `join` is one DNS name, where a platform starts nodes; otherwise 0
+   */
+  readonly probation?: number | string | undefined;
+  /**
    * How long to wait for the node to become ready, in ms or as `"30s"`; 0 waits forever. A node that replaces
    * a dead member is normally ready within seconds. If dead members outnumber new nodes, joining is blocked
    * until the cluster removes the dead members, which takes `deadGrace`.
@@ -204,6 +214,7 @@ export interface ResolvedNodeOptions {
   readonly leaveOnStop: boolean;
   readonly stopTimeoutMs: number;
   readonly recover: RecoverMode;
+  readonly probationMs: number;
   /** How long to wait for the node to become ready; 0 waits forever. */
   readonly readyTimeoutMs: number;
   readonly connectionsMax: number;
@@ -243,6 +254,7 @@ const OPTION_NAMES = Object.keys({
   leaveOnStop: 0,
   stopTimeout: 0,
   recover: 0,
+  probation: 0,
   readyTimeout: 0,
   connectionsMax: 0,
   connectionsPerAddressMax: 0,
@@ -319,6 +331,7 @@ export function resolveNodeOptions(
     leaveOnStop: checkType("leaveOnStop", input.leaveOnStop ?? false, "boolean", "true or false"),
     stopTimeoutMs: duration("stopTimeout", input.stopTimeout ?? STOP_TIMEOUT_MS_DEFAULT),
     recover: core.recover,
+    probationMs: duration("probation", input.probation ?? (isSingleName(seeds) ? PROBATION_MS_DEFAULT : 0)),
     readyTimeoutMs: duration("readyTimeout", input.readyTimeout ?? READY_TIMEOUT_MS_DEFAULT),
     connectionsMax,
     connectionsPerAddressMax: integer("connectionsPerAddressMax", perAddress, 1, connectionsMax),

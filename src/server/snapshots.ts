@@ -9,9 +9,10 @@ import type { NodeCore } from "../core/node-core.ts";
 import type { SnapshotsStatus } from "../core/status.ts";
 import { SegmentStore } from "../core/store/segment-store.ts";
 import { NO_WATCH, type Store, type StoreWatch } from "../core/store/store.ts";
-import type { WarmStart } from "../core/warm-start.ts";
+import type { StopKind, WarmStart } from "../core/warm-start.ts";
 import { DataFolder, type FolderOwner, folderError } from "../disk/data-folder.ts";
 import { type WriteOptions, type Written, writeSnapshot } from "../disk/snapshot-writer.ts";
+import { readStopRecord, writeStopRecord } from "../disk/stop-record.ts";
 import { monotonicMs, readNow } from "../io/clock.ts";
 import { clearTimeout, setTimeout } from "../io/real-timers.ts";
 import type { NodeLogger } from "./observability/logger.ts";
@@ -122,15 +123,25 @@ export class Snapshots {
   }
 
   /** Aborts any write in progress and writes the final snapshot. Resolves to the error if that fails. */
-  async finish(lineage: NodeCore["lineage"]): Promise<CacheError | undefined> {
+  async finish(lineage: NodeCore["lineage"], stop?: StopKind): Promise<CacheError | undefined> {
     this.#abort.abort();
     clearTimeout(this.#timer);
     await this.#writing?.catch(() => {});
     const failure = lineage === undefined ? undefined : await this.#writeLast(lineage);
+    // A node that never ran leaves the record of the stop before it.
+    const kind = this.#source === undefined ? this.warm.stop : stop;
+    if (kind === "outlived" || (kind === "clean" && failure === undefined)) await this.#recordStop(kind);
     await this.#folder
       .close()
       .catch((err) => this.#logger.error({ err }, "could not unlock the data folder"));
     return failure;
+  }
+
+  async #recordStop(kind: StopKind): Promise<void> {
+    if (this.#folder.takeoverError !== undefined) return;
+    await writeStopRecord(this.#folder.path, kind).catch((err) =>
+      this.#logger.error({ err }, "could not update the file last-stop in the data folder"),
+    );
   }
 
   async #writeLast(lineage: NodeCore["lineage"]): Promise<CacheError | undefined> {
@@ -196,7 +207,11 @@ async function load(
 ): Promise<WarmStart> {
   const onDamaged = (file: string, reason: string) =>
     logger.error({ file, reason }, "a snapshot is unusable: falling back to the previous one, if any");
-  const reader = await folder.newest(owner, onDamaged);
+  let isNewest = true;
+  const reader = await folder.newest(owner, (...damage) => {
+    isNewest = false;
+    onDamaged(...damage);
+  });
   if (reader === undefined) return NOTHING;
   const beganMs = monotonicMs();
   try {
@@ -209,7 +224,11 @@ async function load(
     const id = owner.node as MemberId; // checked with the options
     const members = head.members.filter((member) => member.id !== id || head.node === id);
     const renamed = members.map((member) => (member.id === head.node ? { ...member, id } : member));
-    return { genesisId: head.genesisId, wallMs: head.wallMs, members: renamed, rules, preparedKeys };
+    const recorded = await readStopRecord(folder.path);
+    // From now on this node may acknowledge writes that the snapshot lacks.
+    if (recorded === "clean") await writeStopRecord(folder.path, undefined);
+    const stop = recorded === "clean" && (!isNewest || slotsDamaged > 0) ? undefined : recorded;
+    return { genesisId: head.genesisId, wallMs: head.wallMs, members: renamed, rules, preparedKeys, stop };
   } finally {
     await reader.close();
   }

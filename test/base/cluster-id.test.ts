@@ -4,7 +4,7 @@ import {
   areRivals,
   familyOf,
   foundedMsOf,
-  isChildOf,
+  isSameSplit,
   outranks,
   restartedId,
   successorId,
@@ -22,7 +22,7 @@ describe("cluster IDs", () => {
   });
 
   test("a successor names only its direct parent, and has a new family, so old snapshots are not loaded", () => {
-    expect([isChildOf(GRANDCHILD, CHILD), isChildOf(GRANDCHILD, ORIGINAL)]).toEqual([true, false]);
+    expect([isSameSplit(GRANDCHILD, CHILD), isSameSplit(GRANDCHILD, ORIGINAL)]).toEqual([true, false]);
     expect(familyOf(CHILD)).not.toBe(familyOf(ORIGINAL));
   });
 

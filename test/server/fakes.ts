@@ -200,6 +200,7 @@ export const ONE_EVENT_OF_EACH_TYPE: {
   caughtUp: { type: "caughtUp", ms: 5 },
   readRepaired: { type: "readRepaired", replicas: 2 },
   availability: { type: "availability", isAvailable: false, slots: 3 },
+  discarding: { type: "discarding", reason: "majorityLost", slots: 1, what: "the entries of 1 slot" },
   majorityRecovered: { type: "majorityRecovered", missing: [], slotsKept: 0 },
   clusterSuperseded: { type: "clusterSuperseded", genesisId: "g", hasDiverged: false },
   writeReissued: { type: "writeReissued" },

@@ -5,6 +5,7 @@
 import type { MemberId } from "../../src/base/ids.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import type { Message, Path } from "../../src/core/messages/message.ts";
+import type { ClusterStanding } from "../../src/core/state-machine.ts";
 import { ONE_LINK } from "../../src/wire/handshake.ts";
 import type { Connection, Connections, Endpoint, SideIndex } from "./connections.ts";
 import type { EventQueue } from "./event-queue.ts";
@@ -24,6 +25,7 @@ export interface Peer {
   readonly generation: number;
   /** The peer's cluster ID when the connection opened; "" if it had no cluster. */
   readonly genesisId: string;
+  readonly standing?: ClusterStanding | undefined;
 }
 
 /** Where a frame goes: `to` is "" when only an address is known. */
@@ -54,7 +56,13 @@ export interface ChannelsParts {
   /** Runs `work` now or, if the process is paused, when it resumes. */
   accept(work: () => void): void;
   /** Reports that a connection to the member has opened on this path, or that the last one has closed. */
-  news(member: MemberId, path: "peer" | "gossip", isUp: boolean, capabilities?: readonly string[]): void;
+  news(
+    member: MemberId,
+    path: "peer" | "gossip",
+    isUp: boolean,
+    capabilities?: readonly string[],
+    peer?: Peer,
+  ): void;
   /** A dial to the member was refused. */
   refused(member: MemberId): void;
   /** A message was not sent, because the link to the member lacks its capability. */
@@ -112,7 +120,7 @@ export class Channels {
     this.#peers.set(connection.id, peer);
     channel.links.push(connection);
     channel.openedMs = this.#parts.queue.nowMs;
-    this.#parts.news(peer.id, path, true, connection.capabilities);
+    this.#parts.news(peer.id, path, true, connection.capabilities, peer);
     this.#flush(channel);
   }
 

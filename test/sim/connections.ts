@@ -181,11 +181,16 @@ export class Connections {
    * Connects to the address, exchanges identities and disconnects. `onAnswer` receives the other node's
    * identity, or `undefined` if there was no answer. It is not called if the calling process exits first.
    */
-  call(caller: Endpoint, address: string, onAnswer: (who: NodeIdentity | undefined) => void): void {
+  call(
+    caller: Endpoint,
+    address: string,
+    onAnswer: (who: NodeIdentity | undefined, isRefused: boolean) => void,
+  ): void {
     const { epoch } = caller;
     const answer = (who: NodeIdentity | undefined, ms: number) => {
       this.#queue.after(ms, () => {
-        if (caller.epoch === epoch && caller.isRunning) onAnswer(who);
+        if (caller.epoch === epoch && caller.isRunning)
+          onAnswer(who, who === undefined && ms < DIAL_TIMEOUT_MS);
       });
     };
     const target = this.#listeners.get(address);

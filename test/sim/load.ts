@@ -63,7 +63,7 @@ export function beginReadingLoadedKeys(
 }
 
 /** Starts all operations concurrently, each as a separate caller, and waits until all have finished. */
-function callAll(world: World, client: ClientProcess, operations: readonly Operation[]): Recorded[] {
+export function callAll(world: World, client: ClientProcess, operations: readonly Operation[]): Recorded[] {
   let left = operations.length;
   const all = operations.map((operation) => {
     const recorded = world.history.begin(`${client.host}/${left}`, client.host, operation, world.nowMs);

@@ -2,7 +2,6 @@
 // on demand, sends at most one frame per step and destination, reports link changes to the core, and dials
 // the seeds until it has a cluster ID.
 
-import { areRivals } from "../../src/base/cluster-id.ts";
 import type { Hashes } from "../../src/base/hash.ts";
 import type { MemberId, RingId } from "../../src/base/ids.ts";
 import type { Prng } from "../../src/base/prng.ts";
@@ -15,10 +14,12 @@ import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import type { NodeCore } from "../../src/core/node-core.ts";
 import type { NodeCoreInput, NodeCoreOptions } from "../../src/core/options.ts";
 import { resolveNodeCoreOptions } from "../../src/core/options.ts";
+import { canMerge } from "../../src/core/recovery/merge-rules.ts";
 import type {
   ClientHandle,
   Effect,
   Input,
+  ListedAddress,
   Machine,
   NodeIdentity,
   Now,
@@ -26,7 +27,7 @@ import type {
 import type { NodeStatus } from "../../src/core/status.ts";
 import { ChangeLog } from "../../src/core/store/change-log.ts";
 import type { Store, StoreWatch } from "../../src/core/store/store.ts";
-import type { WarmStart } from "../../src/core/warm-start.ts";
+import type { StopKind, WarmStart } from "../../src/core/warm-start.ts";
 import { Channels, type Peer } from "./channels.ts";
 import { HostClock, type Sleep } from "./clock.ts";
 import type { Connection, Connections, Endpoint, SideIndex } from "./connections.ts";
@@ -47,6 +48,8 @@ export interface NodeMachine extends Machine<Input, Effect> {
   /** See {@link NodeCore.safety}. */
   safety?: NodeCore["safety"];
   readonly mayExit?: boolean;
+  readonly stopKind?: StopKind | undefined;
+  standing?(now: Now): NodeIdentity["standing"];
   wouldJoin?: NodeCore["wouldJoin"];
 }
 
@@ -203,7 +206,9 @@ export class NodeProcess implements Endpoint {
     this.isWarm = file !== undefined;
     if (this.#env.snapshotEveryMs === 0) return undefined;
     if (file === undefined) return { genesisId: "", wallMs: 0, members: [], rules: [] };
-    return { ...file.warm, preparedKeys: load(file, store, this.loop.now.wallMs) };
+    const { stop } = file;
+    if (stop === "clean") this.#recordStop(undefined);
+    return { ...file.warm, stop, preparedKeys: load(file, store, this.loop.now.wallMs) };
   }
 
   #scheduleSnapshot(): void {
@@ -235,6 +240,11 @@ export class NodeProcess implements Endpoint {
     return new SnapshotWriting(this.store, about);
   }
 
+  #recordStop(stop: StopKind | undefined): void {
+    const file = this.disk.pop();
+    if (file !== undefined) this.disk.push({ ...file, stop });
+  }
+
   #keep(file: Snapshot): void {
     this.disk.push(file);
     if (this.disk.length > 2) this.disk.shift();
@@ -257,8 +267,10 @@ export class NodeProcess implements Endpoint {
   stop(): void {
     this.loop.accept(() => {
       const writing = this.#env.snapshotEveryMs === 0 ? undefined : this.#beginSnapshot();
+      const stop = this.#core?.stopKind;
       this.#step({ kind: "farewell" });
       if (writing !== undefined) this.#keep(writing.finish());
+      if (stop !== undefined) this.#recordStop(stop);
       this.crash(false);
       this.hasStopped = true;
     });
@@ -498,8 +510,10 @@ export class NodeProcess implements Endpoint {
       connections,
       prng: this.#prng,
       accept: (work) => this.loop.accept(work),
-      news: (member, path, isUp, capabilities) =>
-        this.#step({ kind: "link", member, path, isUp, ...(capabilities && { capabilities }) }),
+      news: (member, path, isUp, capabilities, peer) => {
+        const clusterAgeMs = peer?.genesisId === this.genesisId ? peer.standing?.ageMs : undefined;
+        this.#step({ kind: "link", member, path, isUp, clusterAgeMs, ...(capabilities && { capabilities }) });
+      },
       refused: (member) => this.#step({ kind: "refused", member }),
       unsupported: (member, message) => this.#sendBack(member, message),
     });
@@ -519,6 +533,7 @@ export class NodeProcess implements Endpoint {
 
   #released(): void {
     const { epoch } = this;
+    if (this.#core?.stopKind === "outlived") this.#recordStop("outlived");
     this.hasLeft = true;
     this.#env.queue.after(100, () => {
       if (this.epoch === epoch) this.crash(false);
@@ -530,7 +545,8 @@ export class NodeProcess implements Endpoint {
   #look(at: readonly string[]): void {
     const { connections, queue, resolve } = this.#env;
     const sights = at.map((each) => {
-      return { at: each, met: [] as NodeIdentity[], hasSelf: false, isWhole: this.founds };
+      const listed = undefined as ListedAddress[] | undefined;
+      return { at: each, met: [] as NodeIdentity[], hasSelf: false, isWhole: this.founds, listed };
     });
     let left = 1;
     const ended = () => {
@@ -541,13 +557,15 @@ export class NodeProcess implements Endpoint {
       if (addresses.length === 0) sight.isWhole = false;
       for (const address of addresses) {
         left++;
-        connections.call(this, address, (who) => {
+        connections.call(this, address, (who, isRefused) => {
           const isSelf = who?.id === this.id && who.generation === this.options?.generation;
           if (who !== undefined) this.met(who);
           const isRejected = who !== undefined && this.#rejects(who.genesisId);
           if (who === undefined || isRejected || (who.id === this.id && !isSelf)) sight.isWhole = false;
           else if (isSelf) sight.hasSelf = true;
           else sight.met.push(who);
+          const answer = who !== undefined && !isRejected ? "node" : isRefused ? "refused" : "silent";
+          if (this.founds) sight.listed = [...(sight.listed ?? []), { address, answer }];
           ended();
         });
       }
@@ -561,7 +579,8 @@ export class NodeProcess implements Endpoint {
   introduce(): NodeIdentity {
     const { generation = 0, address = "" } = this.options ?? {};
     const { id, genesisId, founds, isWarm } = this;
-    return { id, generation, address, genesisId, founds, isWarm };
+    const standing = this.release === undefined ? this.#core?.standing?.(this.loop.now) : undefined;
+    return { id, generation, address, genesisId, founds, isWarm, standing };
   }
 
   called(by: NodeIdentity): void {
@@ -570,8 +589,7 @@ export class NodeProcess implements Endpoint {
   }
 
   met(node: NodeIdentity): void {
-    if (areRivals(node.genesisId, this.genesisId))
-      this.loop.accept(() => this.#step({ kind: "rival", node }));
+    if (canMerge(node, this.introduce())) this.loop.accept(() => this.#step({ kind: "rival", node }));
   }
 
   wouldJoin(genesisId: string): boolean {

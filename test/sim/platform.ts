@@ -1,5 +1,6 @@
 // A container platform. Each instance is an application with an embedded node: a node, a client of that node,
-// and callers that run while the instance is ready. One DNS name lists the instances that are not stopping.
+// and callers that run while the instance is ready. One DNS name lists the instances that are not stopping,
+// or the seeds are a fixed list of machines. A machine may run several instances.
 
 import type { ClientProcess } from "./client-process.ts";
 import type { Workload } from "./workload.ts";
@@ -12,31 +13,64 @@ const STOP_MS_MAX = 20_000;
 const SERVICE_MS_MAX = 100_000;
 const POLL_MS = 20;
 /** Many keys and few writes, so that an old value survives until it is read. */
-const LOAD = { callers: 1, keys: 30, pauseMs: 30, timeoutMs: 1_000, weights: { get: 6, set: 2, delete: 1 } };
+const LOAD = { keys: 30, pauseMs: 30, timeoutMs: 1_000, weights: { get: 6, set: 2, delete: 1 } };
+
+/** The default of `createCache`. */
+const PROBATION_MS = 20_000;
+/** More instances than any scenario starts. */
+const STARTS_MAX = 30;
+
+export interface PlatformOptions {
+  /** The machines that are the seeds. @default the platform's DNS name is the seed */
+  readonly seedMachines?: readonly string[];
+  /** The pause between an application's calls. */
+  readonly pauseMs?: number;
+  /** Whether applications make no calls of their own. @default false */
+  readonly isIdle?: boolean;
+}
 
 export class Platform {
   readonly #world: World;
+  readonly #options: PlatformOptions;
   /** The instances that are not stopping, with their application once it is ready. */
   readonly #instances = new Map<string, { client: ClientProcess; callers: Workload } | undefined>();
-  #started = 0;
+  readonly #addresses = new Map<string, string>();
+  /** Running instances that the platform takes for dead, and no longer lists. */
+  readonly #disconnected = new Set<string>();
   #applications = 0;
 
-  constructor(world: World) {
+  constructor(world: World, options: PlatformOptions = {}) {
     this.#world = world;
-    world.names.set(NAME, () => this.instances.map((id) => `${id}:7400`));
+    this.#options = options;
+    world.names.set(NAME, () => [...new Set(this.instances.map((id) => `${this.machineOf(id)}:7400`))]);
     this.#poll();
   }
 
   get instances(): string[] {
-    return [...this.#instances.keys()];
+    return [...this.#instances.keys()].filter((id) => !this.#disconnected.has(id));
   }
 
   get anyClient(): ClientProcess {
     return [...this.#instances.values()].findLast((each) => each !== undefined)!.client;
   }
 
+  machineOf(id: string): string {
+    return this.#addresses.get(id)!.split(":")[0]!;
+  }
+
+  /** Starts instances on machines of their own. */
   start(count: number): string[] {
-    const ids = Array.from({ length: count }, () => `n${++this.#started}`);
+    return this.startOn(Array.from({ length: count }, (_, index) => `n${this.#addresses.size + index + 1}`));
+  }
+
+  /** Starts an instance on each machine. Only a machine's first instance gets the seed port. */
+  startOn(machines: readonly string[]): string[] {
+    const ids = machines.map((machine) => {
+      const number = this.#addresses.size + 1;
+      const isTaken = [...this.#addresses.values()].includes(`${machine}:7400`);
+      this.#addresses.set(`n${number}`, `${machine}:${7400 + (isTaken ? number : 0)}`);
+      return `n${number}`;
+    });
     this.restart(ids);
     return ids;
   }
@@ -44,7 +78,9 @@ export class Platform {
   restart(ids: readonly string[]): void {
     for (const id of ids) {
       this.#instances.set(id, undefined);
-      this.#world.startNode(id, { isFounder: false, seeds: [NAME] });
+      const seeds = this.#options.seedMachines?.map((machine) => `${machine}:7400`) ?? [NAME];
+      const address = this.#addresses.get(id)!;
+      this.#world.startNode(id, { isFounder: false, address, seeds, probationMs: PROBATION_MS });
     }
   }
 
@@ -68,9 +104,23 @@ export class Platform {
 
   /** Cuts these instances off from the others. Each application can still reach its own node. */
   partition(ids: readonly string[]): void {
-    const hostsOf = (id: string) => [id, `app-${id}`];
     const others = this.instances.filter((id) => !ids.includes(id));
     this.#world.partition(ids.flatMap(hostsOf), others.flatMap(hostsOf));
+  }
+
+  /** Cuts the instance off from all present and future ones, and stops listing it. */
+  disconnect(id: string): void {
+    const others = Array.from({ length: STARTS_MAX }, (_, index) => `n${index + 1}`).filter(
+      (each) => each !== id,
+    );
+    this.#world.partition(hostsOf(id), others.flatMap(hostsOf));
+    this.#disconnected.add(id);
+  }
+
+  /** Heals the network and lists the instance again. */
+  reconnect(id: string): void {
+    this.#world.healAll();
+    this.#disconnected.delete(id);
   }
 
   awaitReady(ids: readonly string[]): void {
@@ -79,9 +129,9 @@ export class Platform {
   }
 
   /** Waits until all instances are in one ring and hold their slots, and every key can be written. */
-  awaitService(what: string): void {
+  awaitService(what: string, withinMs = SERVICE_MS_MAX): void {
     const isServing = () => {
-      const { statuses } = this.#world;
+      const statuses = this.#world.statuses.filter(({ id }) => !this.#disconnected.has(id));
       return statuses.every(
         ({ genesisId, ringId, isReady, slotsWarming, members }) =>
           genesisId === statuses[0]!.genesisId &&
@@ -93,7 +143,7 @@ export class Platform {
             .every(({ id, isSettled, isReachable }) => this.#instances.has(id) && isSettled && isReachable),
       );
     };
-    this.#world.await(what, isServing, SERVICE_MS_MAX);
+    this.#world.await(what, isServing, withinMs);
     // Clients redial within a second.
     this.#world.run(1_200);
   }
@@ -108,10 +158,19 @@ export class Platform {
     const world = this.#world;
     for (const [id, application] of this.#instances) {
       if (application !== undefined || world.node(id).status?.isReady !== true) continue;
-      const client = world.clients.get(`app-${id}`) ?? world.startClient(`app-${id}`, [`${id}:7400`]);
-      const callers = world.startWorkload({ ...LOAD, firstCaller: this.#applications++ }, [client]);
+      const client =
+        world.clients.get(`app-${id}`) ?? world.startClient(`app-${id}`, [this.#addresses.get(id)!]);
+      const { pauseMs = LOAD.pauseMs, isIdle = false } = this.#options;
+      const callers = world.startWorkload(
+        { ...LOAD, pauseMs, callers: isIdle ? 0 : 1, firstCaller: this.#applications++ },
+        [client],
+      );
       this.#instances.set(id, { client, callers });
     }
     world.queue.after(POLL_MS, () => this.#poll());
   }
+}
+
+function hostsOf(id: string): string[] {
+  return [id, `app-${id}`];
 }

@@ -1,18 +1,16 @@
 // Mutants of graceful shutdown and of recovery from a lost majority. `controls.ts` lists them.
 
 import type { Slot } from "../../src/base/ids.ts";
-import { wallMsOf } from "../../src/core/cluster/hybrid-clock.ts";
-import { forgettingVersion } from "../../src/core/replica/clear-after-majority-loss.ts";
+import { isForgettingVersion } from "../../src/core/replica/clear-after-majority-loss.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import type { Control } from "./controls.ts";
 import { ObservedStore } from "./observed-store.ts";
+import { createCoreNode } from "./subjects.ts";
 import { WrappedNode } from "./wrapped-node.ts";
-
-const isForgetting = (version: number): boolean => version === forgettingVersion(wallMsOf(version));
 
 class UnforgettingStore extends ObservedStore {
   override clear(slot: Slot, version: number): number {
-    return isForgetting(version) ? 0 : super.clear(slot, version);
+    return isForgettingVersion(version) ? 0 : super.clear(slot, version);
   }
 }
 
@@ -21,23 +19,22 @@ class UnforgettingStore extends ObservedStore {
  */
 class UnmarkedStore extends ObservedStore {
   override clear(slot: Slot, version: number): number {
-    return super.clear(slot, isForgetting(version) ? version + 1 : version);
+    return super.clear(slot, isForgettingVersion(version) ? version + 1 : version);
   }
 }
 
 /** A broken node that confirms a request to discard its data when two clusters merge, but keeps the data. */
 class UnmergingNode extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
-    if (input.kind !== "peer" || input.message.kind !== "forget") return super.step(input, now);
+    if (input.kind !== "peer" || input.message.kind !== "forgetSlots") return super.step(input, now);
     const { from, message } = input;
-    if (message.isReply) return super.step(input, now);
     return [
       {
         kind: "send",
         to: from,
         address: `${from}:7400`,
         path: "peer",
-        message: { ...message, isReply: true },
+        message: { kind: "forget", version: message.version, isReply: true },
       },
     ];
   }
@@ -49,7 +46,84 @@ class HastyStopper extends WrappedNode {
   }
 }
 
+/** A broken node that sees a rival's age mirrored, so that the younger cluster wins. */
+class NewerWins extends WrappedNode {
+  override step(input: Input, now: Now): readonly Effect[] {
+    if (input.kind !== "rival" || input.node.standing === undefined) return super.step(input, now);
+    const { standing } = input.node;
+    const ageMs = 2 * this.standing(now)!.ageMs - standing.ageMs;
+    return super.step({ ...input, node: { ...input.node, standing: { ...standing, ageMs } } }, now);
+  }
+}
+
+/** A broken node that ignores other clusters. */
+class NeverMerges extends WrappedNode {
+  override step(input: Input, now: Now): readonly Effect[] {
+    return input.kind === "rival" ? [] : super.step(input, now);
+  }
+}
+
+/** A broken node that takes every silent member for crashed, and so never doubts its own copy. */
+class NeverIsolated extends WrappedNode {
+  override step(input: Input, now: Now): readonly Effect[] {
+    const effects = super.step(input, now);
+    const refusals = effects.flatMap((effect) =>
+      effect.kind === "event" && effect.event.type === "memberLiveness" && effect.event.liveness !== "alive"
+        ? super.step({ kind: "refused", member: effect.event.member }, now)
+        : [],
+    );
+    return [...effects, ...refusals];
+  }
+}
+
 export const RECOVERY_MUTANTS: readonly Control[] = [
+  {
+    name: "newer-wins",
+    title: "the cluster that a minority founded wins against the one that kept its majority",
+    overrides: { createNode: (...made) => new NewerWins(...made) },
+    scenario: "eager-minority",
+    catches: ["a healthy side keeps its data"],
+  },
+  {
+    name: "no-evidence",
+    title: "a minority goes on without evidence that the others are gone",
+    overrides: {
+      createNode: (options, ...rest) => createCoreNode({ ...options, recover: "always" }, ...rest),
+    },
+    scenario: "crowded-minority",
+    catches: ["no old value is read", "a lock has one holder", "a healthy side keeps its data"],
+  },
+  {
+    name: "no-probation",
+    title: "new nodes become necessary for a majority at once",
+    overrides: { createNode: (options, ...rest) => createCoreNode({ ...options, probationMs: 0 }, ...rest) },
+    scenario: "bad-deploy",
+    catches: ["a healthy side fails no call"],
+  },
+  {
+    name: "trusts-any-snapshot",
+    title: "a snapshot counts as current although no clean stop wrote it, or other nodes went on",
+    overrides: {
+      createNode: (options, ports, now) =>
+        createCoreNode(options, { ...ports, warm: ports.warm && { ...ports.warm, stop: "clean" } }, now),
+    },
+    scenario: "stale-disk",
+    catches: ["no old value is read", "a lock has one holder"],
+  },
+  {
+    name: "never-isolated",
+    title: "a node that was cut off for long lets restarted nodes copy from it",
+    overrides: { createNode: (...made) => new NeverIsolated(...made) },
+    scenario: "stale-side",
+    catches: ["no old value is read"],
+  },
+  {
+    name: "never-merges",
+    title: "a seed that founded a cluster stays apart from the established one",
+    overrides: { createNode: (...made) => new NeverMerges(...made) },
+    scenario: "sole-seed",
+    catches: ["liveness"],
+  },
   {
     name: "keeps-unvouched",
     title: "a recovery keeps the entries that no survivor can vouch for",
@@ -67,8 +141,8 @@ export const RECOVERY_MUTANTS: readonly Control[] = [
   {
     name: "merge-keeps",
     title: "the cluster that prevails after a partition keeps what the other side has overwritten",
-    overrides: { isFull: true, createNode: (...made) => new UnmergingNode(...made) },
-    scenario: "split-brain",
+    overrides: { createNode: (...made) => new UnmergingNode(...made) },
+    scenario: "eager-minority",
     catches: ["no old value is read"],
   },
   {

@@ -2,7 +2,7 @@
 // node runs, and survive a crash.
 
 import type { Store } from "../../src/core/store/store.ts";
-import type { WarmStart } from "../../src/core/warm-start.ts";
+import type { StopKind, WarmStart } from "../../src/core/warm-start.ts";
 import {
   FRAME,
   FRAME_HEADER_BYTES,
@@ -26,6 +26,8 @@ export interface Snapshot {
   /** When writing began: in virtual time, and by the node's wall clock. */
   readonly beganMs: number;
   readonly wallMs: number;
+  /** What the data folder records about the stop that followed. */
+  readonly stop?: StopKind | undefined;
 }
 
 /** The snapshot metadata that is known when writing begins. */

@@ -3,7 +3,7 @@
 
 import type { MembershipOptions, ReplicationOptions } from "../../src/core/options.ts";
 import { drawFaults, drawNetwork, type Fault, scheduleFaults } from "./faults.ts";
-import { finish, restoreService } from "./judge.ts";
+import { finish } from "./judge.ts";
 import { drawsLookers } from "./lookers.ts";
 import type { NetworkProfile } from "./network.ts";
 import { prngFor } from "./randomness.ts";
@@ -233,11 +233,5 @@ export function runPlan(make: WorldMaker, plan: SwarmPlan): void {
   world.drainWorkloads();
   // Long enough for every active fault to end, and for crashed nodes to restart.
   world.run(9000);
-  // A new node, or an evicted one that rejoins, can trigger a recovery from a lost majority, which may
-  // discard entries. The scenario `platform` covers that case. A recovery without such a node is a bug.
-  const hasNewNode = world.nodes.size > plan.nodes || world.eventCounts.has("evicting");
-  const mayForget = hasNewNode && world.eventCounts.has("majorityRecovered");
-
-  if (mayForget) restoreService(world);
-  else finish(world);
+  finish(world);
 }

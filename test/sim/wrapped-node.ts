@@ -25,6 +25,14 @@ export class WrappedNode implements NodeMachine {
     return this.core.mayExit ?? true;
   }
 
+  get stopKind() {
+    return this.core.stopKind;
+  }
+
+  standing(now: Now) {
+    return this.core.standing?.(now);
+  }
+
   wouldJoin(genesisId: string, now: Now): boolean {
     return this.core.wouldJoin?.(genesisId, now) ?? true;
   }

@@ -1,5 +1,5 @@
 // The outage check of `ringhold doctor`: reports which calls fail, and what the nodes will do next. Pure. The
-// predictions follow `core/node/majority-loss-rules.ts`.
+// predictions follow `core/recovery/majority-loss-rules.ts`.
 
 import { SLOT_COUNT } from "../../base/ids.ts";
 import type { NodeStatus } from "../../core/status.ts";
@@ -25,7 +25,7 @@ export function checkOutage(statuses: readonly NodeStatus[]): readonly Finding[]
 }
 
 function cureOf(census: RingCensus, statuses: readonly NodeStatus[]): string {
-  const { missing, survivors, newcomers } = census;
+  const { missing, survivors } = census;
   if (!census.isMajorityLost)
     return "restart them, or run `ringhold member remove NAME` for each; otherwise the others evict them after --dead-grace, but at most a third of the ring in ten minutes";
   const force = `\`ringhold member remove ${missing[0]?.id} --force\` drops all missing nodes now, and can empty the cache`;
@@ -37,10 +37,6 @@ function cureOf(census: RingCensus, statuses: readonly NodeStatus[]): string {
   const continues = "the cache continues without them, possibly empty,";
   if (modes.includes("always")) return `${continues} within seconds (--recover always)`;
   if (!modes.includes("replaced")) return `${waits} (--recover never): restart them; ${force}`;
-  const needed = missing.length - newcomers;
-  if (needed <= 0) return `replacements have started: ${continues} within seconds`;
-  const start = `start ${needed} new ${needed === 1 ? "node" : "nodes"} with --join`;
-  if (2 * (survivors.length + newcomers) > survivors.length + missing.length)
-    return `${continues} after --dead-grace, or within seconds if you ${start}`;
-  return `${waits} (--recover replaced): restart them, or ${start}; ${force}`;
+  const evidence = "new nodes take their addresses, or the seed name stops listing them";
+  return `restart them; ${continues} only once ${evidence} (--recover replaced); ${force}`;
 }

@@ -6,16 +6,15 @@ import type { NodeEvent } from "../events.ts";
 import type { GossipMessage } from "../messages/members.ts";
 import type { PeerMessage } from "../messages/message.ts";
 import type { ClientReply } from "../messages/replies.ts";
+import { type Discard, describeDiscard } from "../recovery/discards.ts";
 import type { ClientHandle, Effect } from "../state-machine.ts";
 
 export class Outbox {
   /** Members that were sent a message other than a heartbeat while {@link notesReceivers} was set. */
   readonly receivers = new Set<MemberId>();
   notesReceivers = false;
-  /**
-   * Set when this node stores or acknowledges a write. `node/majority-loss-recovery.ts` reads and resets it.
-   */
-  hasWritten = false;
+  /** What this node last discarded and why, for its status. */
+  lastDiscard: string | undefined;
   #effects: Effect[] = [];
   readonly #addressOf: (member: MemberId) => string | undefined;
 
@@ -56,6 +55,12 @@ export class Outbox {
 
   event(event: NodeEvent): void {
     this.#effects.push({ kind: "event", event });
+  }
+
+  /** Announces a discard. Call it before the entries are removed. */
+  discarding(discard: Discard): void {
+    this.lastDiscard = describeDiscard(discard);
+    this.event({ type: "discarding", ...discard, what: this.lastDiscard });
   }
 
   take(): readonly Effect[] {

@@ -37,7 +37,7 @@ export class DiscoveryRunner {
       if (seeds !== undefined) step.out.push({ kind: "event", event: { type: "waitingForSeeds", seeds } });
       return;
     }
-    const at = this.#missingAt();
+    const at = this.seedsToDial();
     if (at.length > 0 && contacts.beginsLook(nowMs)) step.out.push({ kind: "look", at });
     const dead = table.deadPeers().map(({ record }) => record.id);
     const id = contacts.healDue(dead, nowMs);
@@ -53,11 +53,12 @@ export class DiscoveryRunner {
     const { healDeadlineMs, lookDeadlineMs } = contacts;
     return Math.min(
       table.deadPeers().length > 0 ? healDeadlineMs : Number.POSITIVE_INFINITY,
-      this.#missingAt().length > 0 ? lookDeadlineMs : Number.POSITIVE_INFINITY,
+      this.seedsToDial().length > 0 ? lookDeadlineMs : Number.POSITIVE_INFINITY,
     );
   }
 
-  #missingAt(): readonly string[] {
+  /** The seeds that are still dialled while this node has a cluster. */
+  seedsToDial(): readonly string[] {
     const { contacts, table } = this.#parts;
     if (this.#missing?.version !== table.version) {
       this.#missing = { version: table.version, at: contacts.missing((who) => this.#isLive(who)) };

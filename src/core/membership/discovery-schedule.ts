@@ -2,7 +2,8 @@
 // addresses. Three kinds of target are retried forever:
 //
 // 1. Until this node has a cluster's member table: all seeds (`--join`), and the nodes that dialled it.
-// 2. Afterwards: the seeds that match no live member, since a name may resolve to new addresses by then.
+// 2. Afterwards: the seeds that match no live member, and DNS names. A name may come to list another cluster,
+//    or stop listing a member (`recovery/seed-listing.ts`).
 // 3. Every `healIntervalMs`: one dead member (never one that left or was evicted). Dead ring members stay in
 //    the member table, so even after a long partition the two sides still dial each other.
 //
@@ -15,6 +16,7 @@
 import type { MemberId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { DiscoveryResult, NodeIdentity } from "../state-machine.ts";
+import { mayResolveToMany } from "./bootstrap-election.ts";
 
 /** Bounds of the pause between discovery rounds while this node has no cluster. */
 const ALONE_MS_MIN = 250;
@@ -95,10 +97,10 @@ export class DiscoverySchedule {
     return [...new Set([...this.seeds, ...callers])];
   }
 
-  /** The seed addresses at which no live member is known. `isLive` takes a member ID or an address. */
+  /** The seeds that may lead to more than live members. `isLive` takes a member ID or an address. */
   missing(isLive: (who: string) => boolean): readonly string[] {
     return this.seeds.filter(
-      (seed) => !isLive(seed) && !(this.#membersBySeed.get(seed)?.every(isLive) ?? false),
+      (seed) => !isLive(seed) && (mayResolveToMany(seed) || !this.#membersBySeed.get(seed)?.every(isLive)),
     );
   }
 
@@ -117,7 +119,13 @@ export class DiscoverySchedule {
       else this.#membersBySeed.delete(at);
     }
     const [leastMs, mostMs] = isAlone ? [ALONE_MS_MIN, ALONE_MS_MAX] : [this.#healIntervalMs, MISSING_MS_MAX];
-    const pauseMs = Math.min(mostMs, Math.max(leastMs, (nowMs - this.#sinceMs) * PAUSE_SHARE));
+    // A node that is the only seed founds a cluster soon after it restarts, unless a member has dialled it.
+    const isSoleSeedAway =
+      !isAlone &&
+      this.seeds.length === 1 &&
+      sights.every(({ met, hasSelf }) => met.length === 0 && hasSelf !== true);
+    const backoffMs = isSoleSeedAway ? 0 : (nowMs - this.#sinceMs) * PAUSE_SHARE;
+    const pauseMs = Math.min(mostMs, Math.max(leastMs, backoffMs));
     // Add up to 10 % jitter, so that nodes started together do not all dial at the same time.
     this.#lookAtMs = this.#isHurried ? nowMs : nowMs + pauseMs * (1 + this.#prng.float() / 10);
     this.#isLooking = false;
@@ -159,6 +167,12 @@ export class DiscoverySchedule {
     this.#lookAtMs = Math.min(this.#lookAtMs, nowMs + this.#healIntervalMs);
     this.#waitingMs = WAITING_MS_MIN;
     this.#waitingAtMs = nowMs + WAITING_MS_MIN;
+  }
+
+  /** Looks the seed names up now and again soon, to see a new ring member listed before it can fail. */
+  memberEntered(nowMs: number): void {
+    this.#sinceMs = nowMs;
+    this.hurry(nowMs);
   }
 
   /** Moves overdue deadlines to now, after a stall of this node. */

@@ -33,7 +33,15 @@ import type { Awareness } from "./local-health-score.ts";
 import type { EvictionGuard } from "./member-eviction-rules.ts";
 import { addWitness, MEMBERS_MAX, type Member, type MemberTable } from "./member-table.ts";
 import type { ProbeScheduler } from "./probe-scheduler.ts";
-import { compareRing, isLeap, isOut, isPlausible, isSameLiveness, mergeRecords } from "./record-merge.ts";
+import {
+  compareRing,
+  isAwaited,
+  isLeap,
+  isOut,
+  isPlausible,
+  isSameLiveness,
+  mergeRecords,
+} from "./record-merge.ts";
 import { Suspicion, suspicionTimes } from "./suspicion.ts";
 
 /** The shortest time between two `duplicateId` events about another process with this node's id. */
@@ -69,6 +77,8 @@ export class View {
   /** The last boot number (generation) under which this node is known to have left or been evicted. */
   #outGeneration: number;
   readonly counters = { recordsRefused: 0, recordsIgnored: 0, recordsForged: 0, membersExcess: 0 };
+  /** Whether this node took the place that a cluster restarted from snapshots was keeping for it. */
+  wasAwaited = false;
   /** New members in the current rate-limit window, and the window's start. */
   #newMembers = 0;
   #newMembersSinceMs = Number.NEGATIVE_INFINITY;
@@ -128,7 +138,10 @@ export class View {
     // now.
     const isNewEviction = before === undefined || isInRing(before.ringState);
     if (record.ringState === "evicted" && isNewEviction) guard.note(record, nowMs, table.isGone(member));
-    if (before?.ringState === "joining" && isInRing(record.ringState)) guard.noteNewcomer(nowMs);
+    if (before?.ringState === "joining" && isInRing(record.ringState)) {
+      guard.noteNewcomer(nowMs);
+      contacts.memberEntered(nowMs);
+    }
     const growth = weightInRing(record) - weightInRing(before);
     if (growth > 0) guard.noteArrival(growth, nowMs);
     if (before === undefined && table.clusterSize === 2) contacts.changed(nowMs);
@@ -294,6 +307,7 @@ export class View {
       messenger.remind();
       return;
     }
+    this.wasAwaited = isAwaited(received);
     const resumed = { ...self, ...placeAfterRestart(self, received) };
     this.change({ ...resumed, ringState: "warming", ringSeq: self.ringSeq + 1 }, "", step);
   }
@@ -325,7 +339,8 @@ export class View {
   }
 
   #takeOut(member: Member, nowMs: number): void {
-    const { table, prober } = this.#parts;
+    const { contacts, table, prober } = this.#parts;
+    contacts.changed(nowMs);
     member.suspicion = undefined;
     prober.drop(member.record.id);
     if (member.record.id !== table.self.id) return;

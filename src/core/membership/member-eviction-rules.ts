@@ -18,11 +18,12 @@
 // qualify, so that the loss of a rack is one ring change and not ten ("almost everywhere agreement").
 // Source: Suresh et al., Stable and Consistent Membership at Scale with Rapid (2018), section 4.
 //
-// A process is *gone* when it announced its own shutdown, or another process has its address. It needs no
+// A process is *gone* when it announced its own shutdown, or another process has replaced it. It needs no
 // witnesses, is left out when the majority is computed, and is exempt from the rate limit. It also gets no
 // grace period if another member is leaving, or if too few replicas remain for a quorum. Its grace period is
 // short if another gone member has just been evicted. That suggests a rolling deploy that gives each node a
-// new name, so the old members will not return.
+// new name, so the old members will not return. It is also short if every member holds every key. The
+// eviction then moves no data, and the smaller ring lets the survivor of a later crash keep its entries.
 //
 // Node replacement: when there is a joining node for each dead member, the newcomers take their places in one
 // ring change. The replicas must be rebuilt anyway, so the grace period and the rate limit are skipped.
@@ -201,7 +202,7 @@ export class EvictionGuard {
   /**
    * Returns the members whose processes have certainly ended, if it is time to evict them. It is time when
    * their grace period is over, or another member is waiting to leave, or too few replicas remain for a
-   * quorum, or a rolling deploy is replacing members.
+   * quorum, or a rolling deploy is replacing members, or no data would move.
    */
   #goneAndDue(ring: readonly Candidate[], nowMs: number): readonly Candidate[] {
     const gone = ring.filter(({ isGone }) => isGone);
@@ -209,7 +210,8 @@ export class EvictionGuard {
     const spare = Math.min(this.#spareCopies, Math.floor((ring.length - 1) / 2));
 
     const isDeploying = nowMs - this.#goneEvictedMs < this.#options.deadGraceMs;
-    const isDue = (gone.length > spare || isDeploying) && gone.every(this.#isPastLease);
+    const isDue =
+      (gone.length > spare || isDeploying || ring.length <= this.#replicas) && gone.every(this.#isPastLease);
     return isAnyLeaving || gone.every(this.#isPastGrace) || isDue ? gone : [];
   }
 

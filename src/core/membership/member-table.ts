@@ -2,6 +2,7 @@
 // gossiped, such as when each member was last heard from. Lists are always sorted by ID, so that a random
 // pick from them is reproducible with the same seed.
 
+import { isSameMachine } from "../../base/address.ts";
 import { assert } from "../../base/assert.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
 import type { MemberRecord } from "../messages/members.ts";
@@ -31,6 +32,8 @@ export interface Member {
   outSinceMs: number;
   /** When this node last received a message directly from the member. */
   heardMs: number;
+  /** When the member's address last refused a connection. */
+  refusedMs: number;
   /** The member that reported this member as suspect or dead; "" while alive. Gossiped with the record. */
   accuser: MemberId | "";
   suspicion: Suspicion | undefined;
@@ -57,6 +60,11 @@ export function addWitness(member: Member, witness: MemberId): void {
  */
 export function isFading({ record, livenessSinceMs }: Member, nowMs: number): boolean {
   return diedWhileJoining(record) && nowMs - livenessSinceMs >= OUT_MS / 2;
+}
+
+/** Whether no process listens at the member's address, or a firewall pretends so. */
+export function isRefusing({ refusedMs, heardMs }: Member): boolean {
+  return refusedMs > heardMs;
 }
 
 function diedWhileJoining({ ringState, liveness }: MemberRecord): boolean {
@@ -95,15 +103,28 @@ export class MemberTable {
   }
 
   /**
-   * Whether a dead member's process has certainly ended: it announced its shutdown, or a newer process has
-   * its address. Other dead members may only be partitioned.
+   * Whether a dead member's process has certainly ended: it announced its shutdown, or was replaced. Other
+   * dead members may only be partitioned.
    */
-  isGone({ record, accuser }: Member): boolean {
-    if (record.liveness !== "dead") return false;
-    if (accuser === record.id) return true;
-    return this.#all.some(
-      ({ record: other }) => other.address === record.address && other.generation > record.generation,
-    );
+  isGone(member: Member): boolean {
+    const { record, accuser } = member;
+    return record.liveness === "dead" && (accuser === record.id || this.isReplaced(member));
+  }
+
+  /**
+   * Whether a newer process has taken the member's place: at its address, or on its machine while its port
+   * refuses connections. Workers that share a machine get a new port with each start.
+   */
+  isReplaced(member: Member): boolean {
+    const { address, generation } = member.record;
+    return this.#all.some(({ record: other }) => {
+      if (other.generation <= generation) return false;
+      const isWaiting = other.ringState === "joining" && other.liveness === "alive";
+      return (
+        other.address === address ||
+        (isWaiting && isRefusing(member) && isSameMachine(other.address, address))
+      );
+    });
   }
 
   get self(): MemberRecord {
@@ -130,6 +151,7 @@ export class MemberTable {
     if (!isSameLiveness(before, record)) member.livenessSinceMs = nowMs;
     if (before.generation !== record.generation || before.incarnation !== record.incarnation) {
       member.witnesses.clear();
+      member.refusedMs = Number.NEGATIVE_INFINITY;
     }
     if (isOut(record.ringState) && (!isOut(before.ringState) || before.generation !== record.generation)) {
       member.outSinceMs = nowMs;
@@ -215,6 +237,7 @@ export class MemberTable {
       record,
       livenessSinceMs: nowMs,
       outSinceMs: nowMs,
+      refusedMs: Number.NEGATIVE_INFINITY,
       heardMs: Number.NEGATIVE_INFINITY,
       accuser: "",
       suspicion: undefined,

@@ -44,7 +44,7 @@ import { LaggingMembers } from "./lagging-members.ts";
 import { Awareness } from "./local-health-score.ts";
 import { EvictionGuard } from "./member-eviction-rules.ts";
 import { type EvictionPace, Evictor } from "./member-evictor.ts";
-import { type Member, MemberTable } from "./member-table.ts";
+import { isRefusing, type Member, MemberTable } from "./member-table.ts";
 import { FullSyncs } from "./member-table-sync.ts";
 import { ProbeScheduler } from "./probe-scheduler.ts";
 import { isOut } from "./record-merge.ts";
@@ -195,6 +195,16 @@ export class Membership {
     return this.#table.peers().flatMap((member) => (mayLive(member) ? [member.record.address] : []));
   }
 
+  /** Whether any seed may lead to a node that is not a live member. */
+  get hasSeedsToDial(): boolean {
+    return this.#finder.seedsToDial().length > 0;
+  }
+
+  /** Whether this node joined a cluster that had restarted from snapshots and was waiting for it. */
+  get wasAwaited(): boolean {
+    return this.#view.wasAwaited;
+  }
+
   get healthScore(): number {
     return this.#awareness.score;
   }
@@ -207,6 +217,23 @@ export class Membership {
   isGone(id: MemberId): boolean {
     const member = this.#table.get(id);
     return member !== undefined && this.#table.isGone(member);
+  }
+
+  /** See {@link MemberTable.isReplaced}. */
+  isReplaced(id: MemberId): boolean {
+    const member = this.#table.get(id);
+    return member !== undefined && this.#table.isReplaced(member);
+  }
+
+  /** Whether the member's address has refused a connection since the member was last heard. */
+  isRefusing(id: MemberId): boolean {
+    const member = this.#table.get(id);
+    return member !== undefined && isRefusing(member);
+  }
+
+  connectionRefused(id: MemberId, now: Now): void {
+    const member = this.#table.get(id);
+    if (member !== undefined) member.refusedMs = now.monoMs;
   }
 
   /** Whether the member announced its own shutdown. */

@@ -59,6 +59,11 @@ export function absentRecord(
   return { id, address, ...place, ...life, ...ring };
 }
 
+/** Whether the record is the placeholder of a member that has not returned since a restart from snapshots. */
+export function isAwaited({ ringState, ringSeq, settledRingId, liveness }: MemberRecord): boolean {
+  return ringState === "active" && ringSeq === 0 && settledRingId === "" && liveness !== "alive";
+}
+
 /** Merges two records of one member (least upper bound). Returns `known` if `incoming` adds nothing. */
 export function mergeRecords(known: MemberRecord, incoming: MemberRecord): MemberRecord {
   if (known.generation !== incoming.generation) {

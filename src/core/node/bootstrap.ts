@@ -2,16 +2,22 @@
 // Otherwise it learns the cluster ID from the first member that it meets. If seed discovery finds no cluster,
 // the nodes elect a founder (membership/bootstrap-election.ts).
 // The cluster ID (`genesisId`) keeps clusters of the same name apart. It changes only when the node abandons
-// a cluster that has died or lost its majority (majority-loss-recovery.ts).
+// a cluster that has died, lost its majority or given way to another (`recovery/`).
 
-import { outranks, successorId } from "../../base/cluster-id.ts";
+import { successorId } from "../../base/cluster-id.ts";
 import type { Hashes } from "../../base/hash.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import { FounderElection } from "../membership/bootstrap-election.ts";
 import { isInRing } from "../messages/members.ts";
 import type { NodeCoreOptions } from "../options.ts";
+import type { Probation } from "../rebalance/probation.ts";
+import { hasSeedMajority } from "../recovery/founding-rules.ts";
+import { forgetSlot, forgettingVersion } from "../replica/clear-after-majority-loss.ts";
+import { RING_MEMBERS_MAX } from "../ring/ring.ts";
 import type { DiscoveryResult, NodeIdentity, Now } from "../state-machine.ts";
+import type { Store } from "../store/store.ts";
 import type { Cluster } from "./cluster.ts";
 import type { SnapshotData } from "./snapshot-restore-state.ts";
 
@@ -35,12 +41,16 @@ export interface BootstrapParts {
   readonly hashes: Hashes;
   readonly prng: Prng;
   readonly loaded: SnapshotData;
+  readonly store: Store;
+  readonly probation: Probation;
 }
 
 /** The cluster that this node last belonged to or was joining. Used while the node has no cluster. */
 interface FormerCluster {
   readonly id: string;
   readonly ringSize: number;
+  /** The addresses of its members that may still be running. */
+  readonly addresses: readonly string[];
   /** Until then this node waits for its previous cluster. Afterwards it may found or join another. */
   readonly awaitedUntilMs: number;
 }
@@ -50,6 +60,12 @@ export class Bootstrap {
   readonly #parts: BootstrapParts;
   #formation: FounderElection;
   #id = "";
+  /** When the cluster was founded, on this node's monotonic clock, as far as its members have said. */
+  #foundedMs = 0;
+  /** The cluster that this node last left for another one. */
+  #yieldedId = "";
+  /** The nodes that were also looking for a cluster while this node was. */
+  readonly #fellows = new Set<MemberId>();
   #former: FormerCluster | undefined;
   #mayLeaveAtMs = Number.NEGATIVE_INFINITY;
   /** When to evict the snapshot's members that have not returned after a full cluster restart. */
@@ -59,13 +75,23 @@ export class Bootstrap {
     const { options, loaded } = parts;
     this.#parts = parts;
     this.#formation = new FounderElection(options.id, options.seeds, loaded.isKept);
-    if (loaded.isKept) this.#noteFormer(loaded.genesisId, loaded.formerMembers.length, now);
+    if (loaded.isKept) this.#noteFormer(loaded.genesisId, [], now);
     if (options.genesisId !== "") this.#founded(loaded.successorIdOf(options.genesisId), now);
   }
 
   /** The cluster ID; "" until this node has joined or bootstrapped a cluster. */
   get id(): string {
     return this.#id;
+  }
+
+  /** Whole milliseconds since the cluster was founded; 0 without a cluster. */
+  ageMs(now: Now): number {
+    return this.#id === "" ? 0 : Math.max(0, Math.floor(now.monoMs - this.#foundedMs));
+  }
+
+  /** Takes over the cluster's age from a member, so that the age outlives the members that founded it. */
+  learnAge(ageMs: number, now: Now): void {
+    this.#foundedMs = Math.min(this.#foundedMs, now.monoMs - ageMs);
   }
 
   /** Whether the cluster restarted from snapshots and is still waiting for its old members to return. */
@@ -78,12 +104,13 @@ export class Bootstrap {
   /** Whether this node, while it has no cluster, would join the cluster with this ID. */
   wouldJoin(id: string, now: Now): boolean {
     const former = this.#former;
-    return former === undefined || now.monoMs >= former.awaitedUntilMs || !outranks(former.id, id);
+    return former === undefined || now.monoMs >= former.awaitedUntilMs || id !== this.#yieldedId;
   }
 
   /** Adopts the cluster ID of the first member that sends its table. Does nothing if an ID is known. */
-  learn(id: string): void {
+  learn(id: string, now: Now): void {
     if (this.#id !== "") return;
+    this.#foundedMs = now.monoMs;
     this.#id = id;
     this.#parts.loaded.belongTo(id);
     this.#emitBootstrapped(false);
@@ -97,9 +124,14 @@ export class Bootstrap {
   review(now: Now): void {
     if (now.monoMs >= this.#restoreUntilMs) this.#giveUpFormerMembers(now);
     const { cluster, options, outbox } = this.#parts;
+    if (this.#fellows.size > 0 && cluster.ring !== undefined) {
+      // Nodes that start a cluster together are equally new.
+      if (cluster.ringMemberIds().every((id) => this.#fellows.has(id))) this.#parts.probation.end();
+      this.#fellows.clear();
+    }
     if (!cluster.membership.isClusterDead || now.monoMs < this.#mayLeaveAtMs) return;
     this.#mayLeaveAtMs = now.monoMs + OVER_SPACING_MS;
-    this.#noteFormer(this.#id, cluster.ringMemberIds().length, now);
+    this.#noteFormer(this.#id, cluster.membership.possiblyLiveAddresses, now);
     this.#id = "";
     outbox.effects.push({ kind: "unlink" });
     const seeds = [...options.seeds, ...cluster.membership.possiblyLiveAddresses];
@@ -111,6 +143,7 @@ export class Bootstrap {
     const id = successorId(this.#randomId(now), this.#id, now.wallMs);
     this.#abandon();
     this.#id = id;
+    this.#foundedMs = now.monoMs;
     this.#emitBootstrapped(true);
     this.#parts.cluster.startOver(now, { isFounder: true });
   }
@@ -118,7 +151,10 @@ export class Bootstrap {
   /** Abandons this node's cluster, and starts to join the competing cluster that `node` belongs to. */
   follow(node: NodeIdentity, now: Now): void {
     const { cluster, options } = this.#parts;
-    this.#noteFormer(node.genesisId, cluster.ringMemberIds().length, now);
+    this.#noteFormer(node.genesisId, [], now);
+    this.#yieldedId = this.#id;
+    // This node replaces a lost member, or has lasted in its own cluster.
+    this.#parts.probation.end();
     this.#abandon();
     this.#formation = new FounderElection(options.id, options.seeds);
     cluster.startOver(now, { isFounder: false, seed: node.address });
@@ -127,6 +163,7 @@ export class Bootstrap {
   called(by: NodeIdentity, now: Now): void {
     if (this.#id !== "") return;
     this.#formation.called(by);
+    this.#noteFellow(by);
     this.#parts.cluster.membership.called(by, now);
   }
 
@@ -134,9 +171,8 @@ export class Bootstrap {
     const { cluster, outbox } = this.#parts;
     cluster.membership.looked(results, now, outbox.effects);
     if (this.#id !== "") return;
-    const mayIgnore = this.#ignorableSilence(results, now);
-    const judged = results.map((each) => (mayIgnore(each) ? { ...each, isWhole: true } : each));
-    const verdict = this.#formation.looked(judged, now.monoMs);
+    for (const node of results.flatMap(({ met }) => met)) this.#noteFellow(node);
+    const verdict = this.#formation.looked(results, now.monoMs, this.#mayIgnoreSilence(results, now));
     if (verdict === "look again") cluster.membership.hurryDiscovery(now);
     if (verdict === "found")
       this.#found(
@@ -145,23 +181,33 @@ export class Bootstrap {
       );
   }
 
+  #noteFellow({ id, genesisId }: NodeIdentity): void {
+    if (genesisId === "" && this.#fellows.size < RING_MEMBERS_MAX) this.#fellows.add(id);
+  }
+
   /**
-   * Returns a predicate that tells whether this node may found a cluster although an address did not answer.
-   * No address is ignored until the wait for this node's previous cluster is over. A configured seed is then
-   * ignored only if the `recover` option is "always", or if the nodes present, this one included, are as many
-   * as a majority of the previous ring.
+   * Whether this node may found a cluster although some addresses did not answer. A node that knows of a
+   * previous cluster waits for it for a while, and for as long as most of its members are silent seeds.
    */
-  #ignorableSilence(results: readonly DiscoveryResult[], now: Now): (result: DiscoveryResult) => boolean {
+  #mayIgnoreSilence(results: readonly DiscoveryResult[], now: Now): boolean {
     const { recover, seeds } = this.#parts.options;
     const former = this.#former;
-    if (former === undefined || recover === "never" || now.monoMs < former.awaitedUntilMs) return () => false;
-    const present = 1 + new Set(results.flatMap(({ met }) => met.map(({ id }) => id))).size;
-    const isEnough = recover === "always" || 2 * present > former.ringSize;
-    return ({ at }) => isEnough || !seeds.includes(at);
+    if (recover === "never" || now.monoMs < (former?.awaitedUntilMs ?? 0)) return false;
+    if (recover === "always" && former !== undefined) return true;
+    const ofSeeds = results.filter(({ at }) => seeds.includes(at));
+    const silent = ofSeeds.flatMap(({ at, listed = [] }) =>
+      listed.flatMap(({ address, answer }) => (answer === "node" ? [] : [at, address])),
+    );
+    const mayServe =
+      former !== undefined &&
+      2 * former.addresses.filter((each) => silent.includes(each)).length > former.ringSize;
+    return !mayServe && (seeds.length === 0 || hasSeedMajority(ofSeeds));
   }
 
   #found(haveAllAnswered: boolean, now: Now): void {
     const { cluster, loaded, options } = this.#parts;
+    // The silent nodes may have granted locks, so each lock first waits out a lease.
+    if (!haveAllAnswered && !loaded.isKept) this.#forgetAll(now);
     const id = loaded.successorIdOf(this.#randomId(now));
     const former = haveAllAnswered ? undefined : this.#former;
     this.#founded(former === undefined ? id : successorId(id, former.id, now.wallMs), now);
@@ -182,7 +228,18 @@ export class Bootstrap {
     if (loaded.formerMembers.length > 0) this.#restoreUntilMs = now.monoMs + FORMER_MS_MAX;
     this.#id = id;
     loaded.belongTo(id);
+    this.#foundedMs = now.monoMs;
+    // A node that was alone when it wrote its snapshot has no replica whose warm-up would check the data.
+    if (loaded.stop === "outlived" && loaded.formerMembers.length === 1) {
+      this.#parts.outbox.discarding({ reason: "replicasLost", slots: SLOT_COUNT });
+      this.#forgetAll(now);
+    }
     this.#emitBootstrapped(true);
+  }
+
+  #forgetAll(now: Now): void {
+    for (let slot = 0; slot < SLOT_COUNT; slot++)
+      forgetSlot(this.#parts.store, slot as Slot, forgettingVersion(now.wallMs));
   }
 
   #abandon(): void {
@@ -192,8 +249,9 @@ export class Bootstrap {
     this.#parts.outbox.effects.push({ kind: "unlink", hasClients: true });
   }
 
-  #noteFormer(id: string, ringSize: number, now: Now): void {
-    this.#former = { id, ringSize, awaitedUntilMs: now.monoMs + FORMER_MS_MAX };
+  #noteFormer(id: string, addresses: readonly string[], now: Now): void {
+    const ringSize = this.#parts.cluster.ringMemberIds().length;
+    this.#former = { id, ringSize, addresses, awaitedUntilMs: now.monoMs + FORMER_MS_MAX };
   }
 
   /**

@@ -10,11 +10,12 @@
 import type { Hashes } from "../../base/hash.ts";
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
-import { IS_WARM, RECOVERY } from "../capabilities.ts";
+import { IS_WARM, MERGE, RECOVERY } from "../capabilities.ts";
 import { type ClusterView, sourcesNeeded } from "../cluster/cluster-view.ts";
 import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
 import type { EvictionPace } from "../membership/member-evictor.ts";
 import { Membership } from "../membership/membership.ts";
+import { isAwaited } from "../membership/record-merge.ts";
 import { isInRing, type MemberRecord, wantedPlace } from "../messages/members.ts";
 import type { NodeCoreOptions } from "../options.ts";
 import { hasMajority, planOf, type RingPlan } from "../rebalance/ring-change.ts";
@@ -269,14 +270,15 @@ export class Cluster implements ClusterView {
   }
 
   /**
-   * Whether half of the ring or more has lost its data: these members are copying their slots, or are about
-   * to be evicted. A member that only seems dead does not count, because it may be behind a network
-   * partition.
+   * Whether this node, which is not active yet, is part of a restart of all nodes: no member has kept its
+   * memory. With one replica, each node is all the nodes that its keys have.
    */
-  get hasHalfLostItsData(): boolean {
-    const ring = this.ringMemberIds();
-    const active = ring.filter((id) => this.mayBeInSync(id));
-    return 2 * active.length <= ring.length;
+  get isFullRestart(): boolean {
+    const membership = this.#membership;
+    if (this.#ring === undefined || this.mayBeInSync(this.self)) return false;
+    if (this.#parts.options.replicas === 1 || membership.wasAwaited || membership.records().some(isAwaited))
+      return true;
+    return this.ringMemberIds().every((id) => !this.mayBeInSync(id) || membership.isGone(id));
   }
 
   /** Whether a ring member is known to have loaded a snapshot. */
@@ -414,7 +416,10 @@ export class Cluster implements ClusterView {
     this.#plan =
       this.#ring === undefined
         ? undefined
-        : planOf(records, replicas, this.#ring.id, this.allSupport(RECOVERY));
+        : planOf(records, replicas, this.#ring.id, {
+            isGradual: this.allSupport(RECOVERY),
+            hasProbation: this.allSupport(MERGE),
+          });
     this.#plannedRing = this.#plan === undefined ? undefined : this.#ringOf(this.#plan.members);
     const isMember = this.#plannedRing?.has(this.self) === true;
     this.#listener.ringPlanned(isMember ? this.#plannedRing : undefined, now);

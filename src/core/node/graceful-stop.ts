@@ -34,6 +34,7 @@ export interface GracefulStopParts {
   readonly slots: SlotStates;
   readonly outbox: Outbox;
   readonly ringLifecycle: RingLifecycle;
+  readonly hasSnapshots: boolean;
 }
 
 /** Runs the shutdown protocol for this node, and answers the members that are stopping. */
@@ -54,6 +55,18 @@ export class GracefulStop {
   /** Whether the process may exit now. Becomes true some time after {@link begin}. */
   get isDone(): boolean {
     return this.#isDone || this.#parts.ringLifecycle.isReleased;
+  }
+
+  /** Whether other nodes go on after this one, or may be doing so behind a partition. */
+  get isOutlived(): boolean {
+    const { cluster } = this.#parts;
+    const { membership, self, own } = cluster;
+    const members = cluster.ringMemberIds().filter((id) => !membership.hasSaidGoodbye(id));
+    const others = members.filter((id) => id !== self);
+    if (own.ringState === "left") return others.length > 0;
+    const staying = others.filter((id) => !this.#stopping.has(id));
+    if (2 * staying.filter((id) => cluster.isMissing(id)).length > members.length) return true;
+    return staying.some((id) => this.#replied.has(id) && !cluster.isMissing(id));
   }
 
   /** Starts the graceful shutdown. Calling it again is harmless. */
@@ -105,6 +118,8 @@ export class GracefulStop {
       cluster.own.ringState !== "leaving" &&
       members.every((id) => staying.includes(id));
     if (mayBeSpare && members.every((id) => this.#replied.has(id) && cluster.isHealthy(id))) {
+      // A snapshot is trusted less if other nodes go on, so give them time to say that they are stopping too.
+      if (this.#parts.hasSnapshots && waitedMs < HANDOVER_DELAY_MS) return "wait";
       const isRingOld = now.monoMs - slots.adoptedMs >= RETRY_WINDOW_MS;
       return isOverdue || (isRingOld && members.every((id) => hints.isHandedOver(id))) ? "exit" : "wait";
     }

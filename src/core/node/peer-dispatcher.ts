@@ -20,6 +20,8 @@ import type { ClearReplica, Pull, PullLoaded, PullNewer, Replicate } from "../me
 import type { PurgeNotices } from "../purge/eviction-notifier.ts";
 import type { PurgeHistory } from "../purge/missing-key-causes.ts";
 import { FIRST_REPLICA_MS } from "../quorum/write-round.ts";
+import type { ClusterMerge } from "../recovery/cluster-merge.ts";
+import type { IsolationGuard } from "../recovery/isolation-guard.ts";
 import type { CopyScheduler } from "../repair/copy-scheduler.ts";
 import type { Hints } from "../repair/hinted-handoff.ts";
 import type { CatchUp } from "../repair/missed-write-catch-up.ts";
@@ -34,7 +36,6 @@ import type { Cluster } from "./cluster.ts";
 import { hasForgedVersion, type Offence, Quarantine } from "./faulty-peer-quarantine.ts";
 import type { GracefulStop } from "./graceful-stop.ts";
 import type { Heartbeats } from "./heartbeats.ts";
-import type { Recovery } from "./majority-loss-recovery.ts";
 import type { SafetyCheck } from "./safe-to-stop-check.ts";
 import type { SnapshotData } from "./snapshot-restore-state.ts";
 
@@ -61,7 +62,8 @@ export interface PeersParts {
   readonly quota: PinnedQuota;
   readonly safety: SafetyCheck;
   readonly stop: GracefulStop;
-  readonly recovery: Recovery;
+  readonly merge: ClusterMerge;
+  readonly isolation: IsolationGuard;
   readonly loaded: SnapshotData;
   /** Whether all replicas on this node are in sync and no hints await handoff. */
   isInSync(): boolean;
@@ -161,6 +163,12 @@ export class PeerDispatcher {
       this.#offend(from, "version", now);
       return;
     }
+    if (
+      this.#parts.isolation.mayBeBehind &&
+      reliesOnOwnCopy(message) &&
+      !this.#parts.cluster.mayBeInSync(from)
+    )
+      return;
     const { acceptor, catchUp, clients, cluster, coordinator, fill, hints, outbox, replica } = this.#parts;
     switch (message.kind) {
       case "ping": {
@@ -174,6 +182,7 @@ export class PeerDispatcher {
       }
       case "pong":
         this.#parts.heartbeats.pong(from, message, realNow);
+        if (this.#parts.isolation.mayBeBehind) this.#parts.isolation.review(now);
         return;
       case "read": {
         const reply = replica.read(message);
@@ -276,7 +285,8 @@ export class PeerDispatcher {
         this.#parts.stop.received(from, message, now);
         return;
       case "forget":
-        this.#parts.recovery.received(from, message);
+      case "forgetSlots":
+        this.#parts.merge.received(from, message);
         return;
       case "safetyReply":
         this.#parts.safety.replied(from, message);
@@ -332,7 +342,7 @@ export class PeerDispatcher {
     this.#parts.invalidationSync.sendUnconfirmed(from);
     const answer = answerPull(
       pull,
-      { store, slots, view, purges, isRestoring: this.#parts.loaded.isRestoring },
+      { store, slots, view, purges, hasTrustedSnapshot: this.#parts.loaded.isTrusted },
       clients.isServing(now),
     );
     // A node that pre-copies is no replica yet, and would refuse the lists.
@@ -382,4 +392,11 @@ export class PeerDispatcher {
   #sync(from: MemberId, now: Now): void {
     this.#parts.cluster.membership.syncWith(from, now, this.#parts.outbox.effects);
   }
+}
+
+/** Whether the sender would treat this node's answer as that of an in-sync replica. */
+function reliesOnOwnCopy(message: PeerMessage): boolean {
+  const { kind } = message;
+  if (kind === "pull") return !message.isRehearsal;
+  return kind === "pullLoaded" || kind === "read" || kind === "promise";
 }

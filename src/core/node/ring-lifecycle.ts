@@ -9,7 +9,8 @@ import type { Outbox } from "../cluster/outbox.ts";
 import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
 import { isInRing, type RingState } from "../messages/members.ts";
 import { JoinTimeout, LeaveTimeout } from "../rebalance/join-leave-timeouts.ts";
-import { changesToEnact, hasMajority, ownNextState } from "../rebalance/ring-change.ts";
+import { ON_PROBATION, type Probation } from "../rebalance/probation.ts";
+import { canTakeOver, changesToEnact, hasMajority, ownNextState } from "../rebalance/ring-change.ts";
 import type { CopyScheduler } from "../repair/copy-scheduler.ts";
 import type { Hints } from "../repair/hinted-handoff.ts";
 import type { CopyCounts } from "../repair/slot-copy-job.ts";
@@ -29,6 +30,7 @@ export interface RingLifecycleParts {
   readonly hints: Hints;
   readonly slots: SlotStates;
   readonly outbox: Outbox;
+  readonly probation: Probation;
   /** Running totals of the data copied to this node, which show whether a join makes progress. */
   readonly copied: CopyCounts;
   /** The zone named after this node's host; "" on a loopback address, or if a zone was configured. */
@@ -109,7 +111,8 @@ export class RingLifecycle {
     this.#isLeaving = true;
     const { cluster, outbox } = this.#parts;
     outbox.event({ type: "leaving" });
-    const isAlone = cluster.ring === undefined || cluster.ring.members.length === 1;
+    const isAlone =
+      cluster.ring === undefined || cluster.membership.records().filter(canTakeOver).length <= 1;
     this.#enter(isInRing(cluster.own.ringState) && !isAlone ? "leaving" : "left", now);
   }
 
@@ -144,13 +147,27 @@ export class RingLifecycle {
     const isSettled = ringId !== "" && this.#isFilled() && isInRing(own.ringState);
     // The cluster can return to an earlier ring ID that this node once reported being in sync with. If this
     // node is not in sync now, withdraw that report.
-    const isTakenBack = own.settledRingId === ringId;
-    const settledRingId = isSettled ? ringId : isTakenBack ? "" : own.settledRingId;
+    const isTakenBack = own.settledRingId === ringId || own.settledRingId === ON_PROBATION;
+    const reported = isSettled ? ringId : isTakenBack ? "" : own.settledRingId;
+    const settledRingId = this.#reviewProbation(now) ? ON_PROBATION : reported;
     if (settledRingId === own.settledRingId && preparedRingId === own.preparedRingId) return;
-    if (settledRingId !== own.settledRingId && settledRingId !== "")
-      outbox.event({ type: "settled", ringId: settledRingId });
+    if (settledRingId !== own.settledRingId && isSettled) outbox.event({ type: "settled", ringId });
     cluster.membership.setSelf({ settledRingId, preparedRingId }, now, outbox.effects);
     cluster.refresh(now);
+  }
+
+  /** Starts or ends this node's probation as needed, and returns whether it is running. */
+  #reviewProbation({ monoMs }: Now): boolean {
+    const { cluster, copied, fill, probation } = this.#parts;
+    const { ringState } = cluster.own;
+    if (ringState !== "joining" && ringState !== "warming") probation.end();
+    if (ringState !== "joining") return false;
+    if (cluster.plan?.isHeld === true && fill.preparedRingId === cluster.plannedRingId) {
+      // A cluster without entries is still being started, and has nothing to protect.
+      if (copied.entriesTotal === 0) probation.end();
+      else probation.preCopied(monoMs);
+    }
+    return probation.isRunning(monoMs);
   }
 
   #enter(state: RingState, now: Now): void {

@@ -12,8 +12,9 @@
 import { familyOf, restartedId } from "../../base/cluster-id.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
+import { isSnapshotTrusted } from "../recovery/copy-trust-rules.ts";
 import type { Store } from "../store/store.ts";
-import type { FormerMember, WarmStart } from "../warm-start.ts";
+import type { FormerMember, StopKind, WarmStart } from "../warm-start.ts";
 
 const NO_MEMBERS: readonly FormerMember[] = Object.freeze([]);
 
@@ -30,6 +31,8 @@ export class SnapshotData {
   #isKept: boolean;
   /** True from loading a snapshot until all members are in sync. Peers may copy the loaded data meanwhile. */
   #isRestoring: boolean;
+  /** Whether all nodes have restarted together with this one. Reset once all members are in sync. */
+  isFullRestart = false;
 
   /** @param warm The snapshot's state; `undefined` for a node without snapshots. */
   constructor(store: Store, warm: WarmStart | undefined) {
@@ -47,6 +50,16 @@ export class SnapshotData {
 
   get isRestoring(): boolean {
     return this.#isRestoring;
+  }
+
+  /** How the node that wrote the snapshot stopped, while the snapshot's data is being restored. */
+  get stop(): StopKind | undefined {
+    return this.#isRestoring ? this.#warm?.stop : undefined;
+  }
+
+  /** Whether the loaded data counts as a copy that can vouch for its slots. */
+  get isTrusted(): boolean {
+    return this.#isRestoring && isSnapshotTrusted(this.stop, this.isFullRestart);
   }
 
   /** The ID of the cluster that wrote the snapshot; "" without one. */
@@ -84,6 +97,7 @@ export class SnapshotData {
 
   /** Ends the restore from the snapshot, because all ring members now hold their slots. */
   settled(): void {
+    this.isFullRestart = false;
     this.#isRestoring = false;
   }
 

@@ -37,7 +37,6 @@ export class Replies {
   }
 
   send(replyTo: ReplyTo, reply: ClientReply): void {
-    if (reply.kind === "written" || reply.kind === "cleared") this.#outbox.hasWritten = true;
     if (replyTo.type === "client") {
       this.#outbox.reply(replyTo.client, reply);
     } else if (replyTo.type === "own") {

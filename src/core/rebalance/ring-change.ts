@@ -6,6 +6,8 @@
 // - Members that asked for another weight or zone get it.
 // - New members join: at most as many as the ring already has, or any number while the ring is smaller than
 //   the replication factor. So a new cluster reaches full replication at once.
+// - New members on probation (`probation.ts`) join only where the ring needs them. If nothing else is to be
+//   done, their join is planned and pre-copied, but not enacted.
 // - No member joins or changes its weight or zone while a dead member may return: a slot with one dead and
 //   one new replica has no majority.
 //
@@ -46,6 +48,7 @@ import {
   wantedPlace,
 } from "../messages/members.ts";
 import { RING_MEMBERS_MAX } from "../ring/ring.ts";
+import { ON_PROBATION, probationersAdmitted } from "./probation.ts";
 
 /** One member's transition in a ring change. */
 export interface RingStateChange {
@@ -59,6 +62,16 @@ export interface RingPlan {
   /** The members of the planned ring, with their future weights and zones. */
   readonly members: readonly MemberRecord[];
   readonly changes: readonly RingStateChange[];
+  /** Whether the plan is only pre-copied, because all that it does is to add nodes on probation. */
+  readonly isHeld?: boolean;
+}
+
+/** The planning rules that need a capability on every member. */
+export interface PlanRules {
+  /** Whether to limit how many members leave in one change ({@link smallestSafeSize}). @default false */
+  readonly isGradual?: boolean;
+  /** Whether to honour the probation of joining nodes. @default false */
+  readonly hasProbation?: boolean;
 }
 
 /** The membership state from which a node decides the next step of a ring change. */
@@ -82,13 +95,12 @@ export interface RingChangeView {
  *
  * @param replicas The replication factor.
  * @param ringId The ID of the current ring.
- * @param isGradual Whether to limit how many members leave in one change ({@link smallestSafeSize}).
  */
 export function planOf(
   records: readonly MemberRecord[],
   replicas: number,
   ringId: RingId | "",
-  isGradual = false,
+  { isGradual = false, hasProbation = false }: PlanRules = {},
 ): RingPlan | undefined {
   const staying = records.filter(isStaying);
   const leaving = records.filter((record) => isInRing(record.ringState) && !isStaying(record));
@@ -101,12 +113,21 @@ export function planOf(
   const isWhole = staying.every(({ liveness }) => liveness !== "dead") && !(isFilling && isAnyGone);
   // Joining members beyond the maximum ring size have to wait.
   const room = Math.max(0, RING_MEMBERS_MAX - staying.length);
-  const joining = records
-    .filter(({ ringState, liveness }) => isWhole && ringState === "joining" && liveness === "alive")
-    .sort((a, b) => compareIds(a.id, b.id))
-    .slice(0, staying.length < replicas ? room : Math.min(room, staying.length));
+  const waiting = aliveById(records.filter(({ ringState }) => isWhole && ringState === "joining"));
+  const probationers = waiting.filter(({ settledRingId }) => hasProbation && settledRingId === ON_PROBATION);
+  const proven = waiting.filter((record) => !probationers.includes(record));
+  const admitted = probationersAdmitted({
+    staying: staying.length + proven.length,
+    vacancies: leaving.length - proven.length,
+    replicas,
+  });
+  const joining = [...proven, ...probationers.slice(0, admitted)].slice(
+    0,
+    staying.length < replicas ? room : Math.min(room, staying.length),
+  );
   const moving = isWhole ? staying.flatMap(moveOf) : [];
-  if (leaving.length + joining.length + moving.length === 0) return undefined;
+  if (leaving.length + joining.length + moving.length === 0)
+    return heldPlanOf(staying, probationers.slice(0, room));
   const members = [...staying, ...joining].map((record) => {
     const place = moving.find(({ id }) => id === record.id)?.place;
     return place === undefined ? record : placed(record, place);
@@ -117,10 +138,7 @@ export function planOf(
   const kept = aliveById(leaving).slice(0, Math.max(isAnyLive ? 0 : 1, sizeMin - members.length));
   members.push(...kept);
   if (members.length === 0) return undefined;
-  const changes: RingStateChange[] = [
-    ...moving,
-    ...joining.map(({ id }): RingStateChange => ({ id, ringState: "warming" })),
-  ];
+  const changes: RingStateChange[] = [...moving, ...joining.map(entryOf)];
   for (const { id, liveness } of leaving) {
     if (kept.every((each) => each.id !== id))
       changes.push({ id, ringState: liveness === "dead" ? "evicted" : "left" });
@@ -132,14 +150,15 @@ export function planOf(
 export function ownNextState({ self, records, ringId, isFilled }: RingChangeView): RingState | undefined {
   if (self.ringState === "warming" && isFilled && ringId !== "") return "active";
   // The last member of the ring can leave at once, because no peer could take over its data.
-  const isAlone = records.every(({ id, ringState }) => id === self.id || !isInRing(ringState));
+  const isAlone = records.every((record) => record.id === self.id || !canTakeOver(record));
   return self.ringState === "leaving" && isAlone ? "left" : undefined;
 }
 
 /** The changes to commit now. Empty unless this node is the arbiter and the members have pre-copied. */
 export function changesToEnact(view: RingChangeView): readonly RingStateChange[] {
   const { self, records, ringId, plan, plannedRingId } = view;
-  if (plan === undefined || ringId === "" || arbiterOf(records) !== self.id) return [];
+  if (plan === undefined || plan.isHeld === true || ringId === "" || arbiterOf(records) !== self.id)
+    return [];
   // Dead members that stay in the ring must also have confirmed the current ring. Otherwise such a member
   // could come back unaware that it had lost slots, and serve stale data.
   const concerned = records.filter(
@@ -179,6 +198,23 @@ function smallestSafeSize(staying: readonly MemberRecord[], leaving: number, rep
   const dead = staying.filter(({ liveness }) => liveness === "dead").length;
   if (dead > 0) return Math.max(replicas, 2 * dead + 1);
   return sourcesNeeded(Math.min(replicas, staying.length + leaving));
+}
+
+/** Whether the member is in the ring or about to join it, and so can take over a leaving member's data. */
+export function canTakeOver({ ringState, liveness }: MemberRecord): boolean {
+  return isInRing(ringState) || (ringState === "joining" && liveness !== "dead");
+}
+
+function heldPlanOf(
+  staying: readonly MemberRecord[],
+  joining: readonly MemberRecord[],
+): RingPlan | undefined {
+  if (joining.length === 0) return undefined;
+  return { members: [...staying, ...joining], changes: joining.map(entryOf), isHeld: true };
+}
+
+function entryOf({ id }: MemberRecord): RingStateChange {
+  return { id, ringState: "warming" };
 }
 
 /** The change that gives a live member the weight or zone that it asked for; empty if there is none. */

@@ -15,7 +15,7 @@ const ANSWER_ENTRIES_MAX = 128;
 /** Builds the reply to one pull. `isBusy`: whether this node is serving client requests. */
 export function answerPull(
   pull: Pull | PullLoaded | PullNewer,
-  parts: Pick<CopyParts, "store" | "slots" | "view" | "purges"> & { readonly isRestoring?: boolean },
+  parts: Pick<CopyParts, "store" | "slots" | "view" | "purges"> & { readonly hasTrustedSnapshot?: boolean },
   isBusy: boolean,
 ): PullReply {
   const { store, slots, view, purges } = parts;
@@ -31,8 +31,9 @@ export function answerPull(
   let bytes = 0;
   let after = "";
   for (const [index, slot] of pull.slots.entries()) {
-    // While restoring a snapshot, offer every slot that has data, even one that now belongs to other members.
-    const isLoaded = slots.isWarming(slot) || (parts.isRestoring === true && store.digest(slot).count > 0);
+    // Of a trusted snapshot, offer every slot that has data, even one that now belongs to other members.
+    const isLoaded =
+      parts.hasTrustedSnapshot === true && (slots.isWarming(slot) || store.digest(slot).count > 0);
     if (!slots.isCopySource(slot) && !(isOfLoaded && isLoaded)) {
       done.push({ slot, isEntitled: false, isSame: slots.isFilling(slot) });
       continue;

@@ -10,12 +10,14 @@
 // replica is in sync before that merge, so a delete that only some of them know is not lost. If the ring has
 // changed since this node started, the copies may be on any member.
 //
-// Without snapshots, such a slot is emptied if the ring lost its majority: the remaining copy may hold values
-// that were overwritten or deleted. If the ring kept its majority, that copy is used.
+// If in-sync copies and trusted snapshots together cannot vouch for a slot (`recovery/copy-trust-rules.ts`),
+// the slot is emptied: the remaining copies may hold values that were overwritten or deleted.
 
 import type { RingId, Slot } from "../../base/ids.ts";
 import { SNAPSHOTS } from "../capabilities.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
+import type { SnapshotData } from "../node/snapshot-restore-state.ts";
+import { canVouch } from "../recovery/copy-trust-rules.ts";
 import { forgetSlot, forgettingVersion } from "../replica/clear-after-majority-loss.ts";
 import { PROMISE_MS } from "../replica/paxos-promises.ts";
 import { rememberByLists } from "../ring/memoize-list-pairs.ts";
@@ -36,8 +38,12 @@ export interface WarmingParts extends CopyParts {
    * `undefined` if snapshots are disabled.
    */
   readonly loadedVersion: number | undefined;
-  /** Whether slots with too few surviving copies may be emptied, because the ring has lost its majority. */
-  mayForget?(): boolean;
+  /** How far the loaded snapshot is trusted. @default not at all */
+  readonly loaded?: Pick<SnapshotData, "isTrusted" | "isFullRestart">;
+  /** Whether another member has loaded a snapshot. @default false */
+  isAnyWarm?(): boolean;
+  /** Whether a slot must be emptied if only `copies` trusted copies are left, too few for a quorum. */
+  mustForget?(copies: number): boolean;
 }
 
 /** Copies the slots that this node is a replica of but does not hold yet, until they are in sync. */
@@ -58,9 +64,8 @@ export class Warming {
   #slots = 0;
   #sinceMs = 0;
   #filledFromFew = 0;
-  /** Whether the ring lost its majority at any time since this node began copying these slots. */
-  #wasMajorityLost = false;
-  /** After a lost majority, stale slots are cleared up to this version: the time at which warm-up began. */
+  #hasAnnouncedDiscard = false;
+  /** Slots that may be stale are cleared up to this version: the time at which warm-up began. */
   #forgettingVersion = 0;
   /** Until when to wait for data from unreachable members that left in the last ring change. */
   #leftUntilMs = Number.NEGATIVE_INFINITY;
@@ -99,8 +104,6 @@ export class Warming {
     const { slots, view } = this.#parts;
     const isDue = slots.warmingCount > 0 && now.monoMs >= this.#fromMs;
     this.#isLeftAwaited = now.monoMs < this.#leftUntilMs;
-    this.#wasMajorityLost =
-      slots.warmingCount > 0 && (this.#wasMajorityLost || this.#parts.mayForget?.() === true);
     if (this.copy === undefined && isDue && view.ring !== undefined) this.#begin(view.ring, now);
     if (this.copy === undefined) return;
     this.copy.advance(now);
@@ -117,6 +120,7 @@ export class Warming {
     this.#slots = slots.warmingCount;
     this.#sinceMs = now.monoMs;
     this.#forgettingVersion = forgettingVersion(now.wallMs);
+    this.#hasAnnouncedDiscard = false;
     this.#filledFromFew = 0;
     outbox.event({ type: "fillStarted", slots: slots.warmingCount });
     if ((this.#parts.loadedVersion ?? 0) > 0 && this.#hasSnapshots()) this.#refresh(ring, now);
@@ -167,54 +171,69 @@ export class Warming {
       waitsForLeft: () => this.#isLeftAwaited,
       isUrgent,
       done: (slot, sources, at, copied) => {
-        // If too few in-sync sources had the slot, merge the replicas' snapshots before marking it in sync.
-        const mayBeLoaded = copied < owed(slot) && (copied === 0 || (this.#parts.loadedVersion ?? 0) > 0);
-        if (this.#hasSnapshots() && (sources < owed(slot) || mayBeLoaded)) {
-          this.#unsourcedSlots.push(slot);
-          return;
-        }
-        if (sources < owed(slot)) this.#acceptUnsourced(slot, at);
-        holders.filled(slot);
-        slots.settle(slot, at.monoMs);
+        // A replica that never finished copying was in no quorum, so it counts as a source with nothing to add.
+        // That says nothing about the writes of the rings before it gained the slot.
+        const isOwnBlank = slots.isGained(slot) && previous.isReplica(slot, this.#parts.view.self);
+        const isVouched =
+          canVouch({ trusted: sources + Number(isOwnBlank), replicas: previous.copies }) &&
+          canVouch({ trusted: copied, replicas: holders.copiesMin ?? ring.copies });
+        if (!isVouched && this.#hasSnapshots()) this.#unsourcedSlots.push(slot);
+        else this.#settle(slot, { isVouched, copies: copied }, at);
       },
     });
     this.copy.advance(now);
   }
 
-  #acceptUnsourced(slot: Slot, now: Now): void {
-    const { store, view, mayBeStale } = this.#parts;
-    this.#filledFromFew++;
-    if (!this.#wasMajorityLost) return;
+  #settle(slot: Slot, found: { readonly isVouched: boolean; readonly copies: number }, now: Now): void {
+    if (!found.isVouched) {
+      this.#filledFromFew++;
+      if (this.#parts.mustForget?.(found.copies) === true) this.#forget(slot, now);
+    }
+    this.#holders.filled(slot);
+    this.#parts.slots.settle(slot, now.monoMs);
+  }
+
+  #forget(slot: Slot, now: Now): void {
+    const { store, view, mayBeStale, outbox, slots } = this.#parts;
+    if (!this.#hasAnnouncedDiscard) outbox.discarding({ reason: "replicasLost", slots: slots.warmingCount });
+    this.#hasAnnouncedDiscard = true;
     forgetSlot(store, slot, this.#forgettingVersion);
     for (const member of view.ring?.preferenceList(slot) ?? [])
       if (member !== view.self) mayBeStale(member, slot, now);
   }
 
-  /** Whether snapshots are enabled and every member runs a release that can serve snapshot data to peers. */
+  /** Whether snapshots are in use and every member runs a release that can serve snapshot data to peers. */
   #hasSnapshots(): boolean {
-    return this.#parts.loadedVersion !== undefined && this.#parts.view.allSupport(SNAPSHOTS);
+    const { loadedVersion, isAnyWarm, view } = this.#parts;
+    return (loadedVersion !== undefined || isAnyWarm?.() === true) && view.allSupport(SNAPSHOTS);
   }
 
   /** For the slots without enough in-sync sources, merges the data that replicas loaded from snapshots. */
   #mergeLoaded(ring: Ring, now: Now): void {
-    const { slots } = this.#parts;
+    const { loaded } = this.#parts;
     const holders = this.#holders;
     const unsourced = this.#unsourcedSlots;
     const isOtherRing = holders.previous !== undefined;
     const others = ring.members.map(({ id }) => id).filter((id) => id !== this.#parts.view.self);
+    // If the nodes stopped one by one, the last has taken over all slots, whatever this ring says.
+    const asksAll = isOtherRing || (loaded?.isFullRestart === true && !loaded.isTrusted);
     this.#unsourcedSlots = [];
     this.copy = new Copy(this.#parts, {
       ringId: ring.id,
       isOfLoaded: true,
       slots: unsourced,
-      candidates: (slot) => (isOtherRing ? others : holders.ofFilling(slot, ring)),
+      candidates: (slot) => (asksAll ? others : holders.ofFilling(slot, ring)),
       needed: () => ring.members.length,
       // Merge the snapshots of enough replicas that, together with this node, they overlap every write
       // quorum. The result then has every write that was acknowledged before the snapshots were taken.
       enough: () => Math.max(isOtherRing ? 1 : 0, sourcesNeeded(ring.copies) - 1),
-      done: (slot, _sources, at) => {
-        holders.filled(slot);
-        slots.settle(slot, at.monoMs);
+      done: (slot, _sources, at, copied) => {
+        const trusted = copied + Number(loaded?.isTrusted === true);
+        const isVouched = canVouch(
+          { trusted, replicas: (holders.previous ?? ring).copies },
+          loaded?.isFullRestart,
+        );
+        this.#settle(slot, { isVouched, copies: trusted }, at);
       },
     });
     this.copy.advance(now);

@@ -1,4 +1,4 @@
-// Empties a slot whose surviving copies may be stale, after a majority of the ring was lost.
+// Empties a slot whose surviving copies may be stale, after most of its replicas were lost.
 //
 // The slot is cleared with a specially marked version. That version spreads with slot copies and snapshots,
 // so every later replica knows when the slot was emptied. A distributed lock in the slot may still have a
@@ -19,6 +19,10 @@ export function forgettingVersion(wallMs: number): number {
   return stampOf(wallMs + 1) - 1;
 }
 
+export function isForgettingVersion(version: number): boolean {
+  return version === forgettingVersion(wallMsOf(version));
+}
+
 /** Empties a slot that may be stale after a lost majority: removes its entries up to `version`. */
 export function forgetSlot(store: Store, slot: Slot, version: number): void {
   if (version > store.clearedVersion(slot)) store.clear(slot, version);
@@ -36,6 +40,6 @@ export function mayBeHeldUnseen(
 ): boolean {
   const clearedMs = wallMsOf(clearedVersion);
   const leaseMs = lock.ttlMs - LOCK_KEPT_MS;
-  if (wallMs >= clearedMs + leaseMs || clearedVersion !== forgettingVersion(clearedMs)) return false;
+  if (wallMs >= clearedMs + leaseMs || !isForgettingVersion(clearedVersion)) return false;
   return leaseMs > 0 && isEvictionExempt(lock) && !isPinned(lock);
 }

@@ -48,14 +48,16 @@ export function lineOf(event: NodeEvent): Line | undefined {
       return event.isAvailable
         ? about("", "sees the outage end", "good")
         : about("", "sees an outage: too many nodes are missing, and writes fail", "bad");
+    case "discarding":
+      return about("", `discards ${event.what}`, "bad");
     case "majorityRecovered": {
       const kept =
         event.slotsKept === 0 ? "no keys" : `the keys of ${event.slotsKept} of ${SLOT_COUNT} slots`;
       return about("", `founded a new cluster with ${kept}, without ${event.missing.join(", ")}`, "bad");
     }
     case "clusterSuperseded": {
-      const also = event.hasDiverged ? ", which is emptied too because both accepted writes" : "";
-      return about("", `discarded its data to join the new cluster${also}`, "bad");
+      const also = event.hasDiverged ? ", which empties the slots that this side changed" : "";
+      return about("", `discarded its data to join another cluster${also}`, "bad");
     }
     case "leaving":
       return about("", "begins to leave the cluster", "news");

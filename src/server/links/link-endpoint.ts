@@ -36,6 +36,7 @@ export interface LinkEndpointPorts {
   readonly identity: Omit<LocalIdentity, "genesisId">;
   /** The cluster ID; "" while unknown. */
   genesisId(): string;
+  standing(): LocalIdentity["standing"];
   /** Called with each authenticated incoming connection. Returns the handlers for its messages. */
   accept(link: Link): LinkHandlers;
   /** Called when a connection is refused, by a connection limit or in its handshake. */
@@ -126,7 +127,7 @@ export class LinkEndpoint {
   }
 
   #localIdentity(): LocalIdentity {
-    return { ...this.#ports.identity, genesisId: this.#ports.genesisId() };
+    return { ...this.#ports.identity, genesisId: this.#ports.genesisId(), standing: this.#ports.standing() };
   }
 
   #limits(): LinkLimits {

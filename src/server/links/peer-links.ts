@@ -17,7 +17,6 @@
 // probes do not wait behind data.
 
 import { assert } from "../../base/assert.ts";
-import { areRivals } from "../../base/cluster-id.ts";
 import { CacheError } from "../../base/errors.ts";
 import { isMemberId, type MemberId } from "../../base/ids.ts";
 import { IS_WARM } from "../../core/capabilities.ts";
@@ -28,6 +27,7 @@ import type { About, ReportMessage, Secrets } from "../../core/messages/node-inf
 import type { RedisServerMessage } from "../../core/messages/redis-server.ts";
 import type { Failure } from "../../core/messages/replies.ts";
 import type { PollRequest } from "../../core/messages/subscriptions.ts";
+import { canMerge } from "../../core/recovery/merge-rules.ts";
 import type { Input, NodeIdentity } from "../../core/state-machine.ts";
 import { type Access, type Link, type LinkHandlers, NO_HANDLERS } from "../../io/link.ts";
 import { setTimeout } from "../../io/real-timers.ts";
@@ -52,7 +52,9 @@ const SHARED_BUFFERED_BYTES_MAX = 64 * 1024;
 
 export interface PeerLinksPorts {
   /** Returns this node's ID, generation and cluster ID ("" while unknown). */
-  self(): { readonly id: MemberId; readonly generation: number; readonly genesisId: string };
+  self(): Pick<NodeIdentity, "id" | "generation" | "genesisId">;
+  /** What this node says about its cluster. If omitted, only clusters that split from each other merge. */
+  standing?(): NodeIdentity["standing"];
   /** Whether this node, which has no cluster yet, would join the cluster with this ID. If omitted: yes. */
   wouldJoin?(genesisId: string): boolean;
   /** Connects to `address`, at `ip` if that is given. Calls `onLink` once, before any message arrives. */
@@ -271,7 +273,7 @@ export class PeerLinks {
     if (self.genesisId === "" && !isDialled) return TOO_EARLY;
     if (genesisId === "" && isDialled) return CLUSTERLESS;
     if (self.genesisId === "" && this.#ports.wouldJoin?.(genesisId) === false) return SUPERSEDED;
-    if (genesisId !== "" && areRivals(genesisId, self.genesisId)) return RIVAL;
+    if (canMerge(link.remote, { ...self, standing: this.#ports.standing?.() })) return RIVAL;
     if (self.genesisId !== "" && genesisId !== "" && genesisId !== self.genesisId) {
       return permanent(`belongs to another cluster (cluster ID ${genesisId}, expected ${self.genesisId})`);
     }
@@ -285,7 +287,7 @@ export class PeerLinks {
   #reject(link: Link, rejection: Rejection): LinkHandlers {
     const { reason } = rejection;
     this.#ports.trace("link rejected", { ...describe(link), reason });
-    // If the peer is in a cluster that split from ours, close gracefully instead of destroying the socket.
+    // If the peer is in a cluster that can merge with ours, close gracefully instead of destroying the socket.
     // The peer must still get the handshake reply, which tells it that our cluster exists.
     if (rejection === RIVAL) link.close();
     else link.terminate(reason);
@@ -303,8 +305,9 @@ export class PeerLinks {
     for (const other of replaced) this.#terminate(other, "replaced by a newer connection");
     this.#ports.trace("link opened", describe(link));
     channel.add(link);
-    const { address, capabilities } = link.remote;
-    this.#ports.feed({ kind: "link", member, path, isUp: true, address, capabilities });
+    const { address, capabilities, genesisId, standing } = link.remote;
+    const clusterAgeMs = genesisId === this.#ports.self().genesisId ? standing?.ageMs : undefined;
+    this.#ports.feed({ kind: "link", member, path, isUp: true, address, capabilities, clusterAgeMs });
     channel.flush();
     return {
       onMessages: (messages) => this.#receive(link, messages),
@@ -441,19 +444,20 @@ function permanent(reason: string): Rejection {
 const CLUSTERLESS = temporary("has not joined a cluster yet");
 const TOO_EARLY = temporary("connected before this node had joined a cluster");
 
-const RIVAL = temporary("is in a cluster that split from this one");
+const RIVAL = temporary("is in another cluster of the same name");
 const SUPERSEDED = temporary("is in a cluster that has been replaced");
 
-function isConnectionRefused(error: unknown): boolean {
+/** Whether a dial failed because no process listens at the address. */
+export function isConnectionRefused(error: unknown): boolean {
   const cause = error instanceof CacheError ? error.cause : undefined;
   return cause instanceof Error && "code" in cause && cause.code === "ECONNREFUSED";
 }
 
 function introductionOf({ remote }: Link): NodeIdentity {
-  const { id, generation, address, genesisId, capabilities } = remote;
+  const { id, generation, address, genesisId, capabilities, standing } = remote;
   const founds = capabilities.includes(FORMATION);
   const isWarm = capabilities.includes(IS_WARM);
-  return { id: id as MemberId, generation, address, genesisId, founds, isWarm };
+  return { id: id as MemberId, generation, address, genesisId, founds, isWarm, standing };
 }
 
 function describe({ path, remote, remoteAddress }: Link): object {

@@ -15,10 +15,12 @@ import {
   parseAddress,
 } from "../../base/address.ts";
 import { CacheError } from "../../base/errors.ts";
-import type { DiscoveryResult, Input, NodeIdentity } from "../../core/state-machine.ts";
+import { isOut } from "../../core/membership/record-merge.ts";
+import type { DiscoveryResult, Input, ListedAddress, NodeIdentity } from "../../core/state-machine.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import { localAddresses } from "../../io/local-addresses.ts";
 import { lookUp } from "./dns.ts";
+import { isConnectionRefused } from "./peer-links.ts";
 
 /** Maximum concurrent dials to seeds. */
 const DIALS_MAX = 32;
@@ -28,7 +30,7 @@ export interface SeedDiscoveryPorts {
   readonly ownAddress: string;
   /** Whether this node has a cluster ID. */
   hasCluster(): boolean;
-  /** The members that are not dead, by `host:port`. */
+  /** The members that are alive, by `host:port`. */
   liveMembers(): ReadonlyMap<string, NodeIdentity>;
   /**
    * Connects to `ip`, one address of the seed name `at`. Resolves to the identity of the node that answers,
@@ -107,7 +109,22 @@ export class SeedDiscovery {
     });
     const isClusterless = met.length > 0 && met.every(({ genesisId }) => genesisId === "");
     const problem = isWhole ? (isClusterless ? clusterless(at, met) : undefined) : failure;
-    return { at, met, hasSelf, isWhole, problem };
+    return { at, met, hasSelf, isWhole, problem, listed: this.#listedAt(at, answers) };
+  }
+
+  /** The seed's addresses of the IP version on which nodes answered; `undefined` if the lookup failed. */
+  #listedAt(at: string, answers: readonly Answer[]): readonly ListedAddress[] | undefined {
+    const { ownAddress } = this.#ports;
+    const sample = answers.find(({ who }) => !(who instanceof Error)) ?? answers[0];
+    if (sample === undefined || (sample.ip === "" && sample.who instanceof Error)) return undefined;
+    const port = parseAddress(at)?.port ?? 0;
+    return answers
+      .filter(({ ip }) => ip.includes(":") === sample.ip.includes(":"))
+      .map(({ ip, who }) => {
+        const address = ip === "" ? at : formatAddress({ host: ip, port });
+        if (who instanceof Error) return { address, answer: isConnectionRefused(who) ? "refused" : "silent" };
+        return { address, answer: "node", advertised: who?.address ?? ownAddress };
+      });
   }
 
   /** Resolves a seed and dials each of its addresses. @throws {CacheError} when the DNS lookup fails */
@@ -157,9 +174,9 @@ export class SeedDiscovery {
   }
 }
 
-/** The members that are not dead, by address; empty while this node has no cluster. */
+/** The members that are alive and have not left, by address; empty while this node has no cluster. */
 export function liveMembers(genesisId: string, { members }: NodeStatus): ReadonlyMap<string, NodeIdentity> {
-  const live = members.filter(({ liveness }) => liveness !== "dead");
+  const live = members.filter(({ liveness, ringState }) => liveness === "alive" && !isOut(ringState));
   const rest = { generation: 0, genesisId, founds: true };
   return new Map(genesisId === "" ? [] : live.map(({ id, address }) => [address, { id, address, ...rest }]));
 }

@@ -58,8 +58,9 @@ const LOG_LINES: Record<NodeEvent["type"], readonly [level: EventDescription["le
   versionRefused: ["warn", "refused a version from the future: the member's clock is ahead"],
   evicting: ["warn", "evicting a dead member from the cluster"],
   availability: ["error", "the cache is unavailable: too many nodes are missing, see ringhold status"],
+  discarding: ["warn", "discarding entries that may be stale"],
   majorityRecovered: ["warn", "the majority is lost: continuing in a new cluster without the missing nodes"],
-  clusterSuperseded: ["warn", "another cluster has replaced this one: discarding all data and joining it"],
+  clusterSuperseded: ["warn", "another cluster takes precedence: discarding all data and joining it"],
   leaving: ["info", "leaving"],
   released: ["info", "left the ring"],
 };
@@ -105,10 +106,11 @@ const COUNTERS: Record<NodeEvent["type"], readonly [counter: string, help: strin
   versionRefused: ["versions_refused_total", "Versions refused because they were too far ahead"],
   evicting: ["members_evicted_total", "Members this node took out of the ring"],
   availability: ["availability_changes_total", "Times an outage began or ended in this node's view"],
+  discarding: ["discards_total", "Times this node discarded entries that may have been stale"],
   majorityRecovered: ["recoveries_total", "Times this node founded a new cluster after a lost majority"],
   clusterSuperseded: [
     "clusters_superseded_total",
-    "Times this node discarded its data to join a newer cluster",
+    "Times this node discarded its data to join another cluster",
   ],
   leaving: ["leaves_total", "Times this node began to leave the cluster"],
   released: ["releases_total", "Times this node finished transferring its slots and left"],

@@ -165,17 +165,12 @@ describe("diagnose, when two of three nodes are dead,", () => {
     [
       "no replacement",
       { recover: "replaced" },
-      /does not heal by itself.*start 2 new nodes.*remove n2 --force/,
+      /restart them.*only once new nodes take their addresses.*remove n2 --force/,
     ],
     [
-      "one replacement",
-      { recover: "replaced", members: [...ring, joining("n4")] },
-      /after --dead-grace, or within seconds if you start 1 new node/,
-    ],
-    [
-      "two replacements",
+      "two new nodes elsewhere",
       { recover: "replaced", members: [...ring, joining("n4"), joining("n5")] },
-      /replacements have started/,
+      /only once new nodes take their addresses/,
     ],
     ["the mode always", { recover: "always" }, /continues without them.*within seconds/],
     ["the mode never", { recover: "never" }, /does not heal by itself.*--recover never/],

@@ -286,7 +286,7 @@ describe("arbiterOf", () => {
 
 describe("a gradual shrink", () => {
   const kept = (records: readonly MemberRecord[]) =>
-    planOf(records, 3, NOW, true)?.members.map(({ id }) => id);
+    planOf(records, 3, NOW, { isGradual: true })?.members.map(({ id }) => id);
   const leavers = [..."cde"].map((id) => member(id, LEAVING));
 
   test("keeps two of three replicas for one change, so that one of them has each acknowledged write", () => {

@@ -1,4 +1,4 @@
-// Split-brain checker for bootstrap: nodes that are configured to join each other never form two clusters.
+// Split-brain checker for bootstrap: nodes that can reach each other never form two clusters.
 // The checker sees the state of every process.
 
 import { areRivals } from "../../../src/base/cluster-id.ts";
@@ -6,13 +6,25 @@ import type { NodeProcess } from "../node-process.ts";
 import { Violation } from "../violation.ts";
 import type { World } from "../world.ts";
 
+/** How long a discovery round with a silent seed takes. A seed that returns meanwhile is not noticed. */
+const ROUND_MS = 1_500;
+
 /** Called when `node` has founded a cluster. Checks that no running node is in a different one. */
 export function checkFounding(world: World, node: NodeProcess): void {
   // Recovery from a lost majority founds a second cluster on purpose. The two merge when they meet.
   const mayMerge = (id: string) => node.options?.recover !== "never" && areRivals(id, node.genesisId);
+  // Most seeds are enough to found a cluster, unless `recover` is "never".
+  const isOutOfReach = ({ host, isResponsive, lastFaultMs }: NodeProcess) =>
+    node.options?.recover !== "never" &&
+    (!isResponsive ||
+      !world.network.isConnected(node.host, host) ||
+      world.nowMs - Math.max(lastFaultMs, world.lastCutMs.get(host) ?? 0) < ROUND_MS);
   const other = world.running.find(
-    ({ genesisId }) =>
-      genesisId !== "" && node.genesisId !== "" && genesisId !== node.genesisId && !mayMerge(genesisId),
+    (each) =>
+      ![each.genesisId, ""].includes(node.genesisId) &&
+      each.genesisId !== "" &&
+      !mayMerge(each.genesisId) &&
+      !isOutOfReach(each),
   );
   if (other === undefined) return;
   const text = `${node.id} founds ${node.genesisId} while ${other.id} is in ${other.genesisId}`;

@@ -1,6 +1,7 @@
 // Checks member evictions against the injected faults: the evicted node must have been unreachable, and the
 // evicting node must be on the majority side.
 
+import { isSameMachine } from "../../../src/base/address.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { NodeProcess } from "../node-process.ts";
 import { Violation } from "../violation.ts";
@@ -36,11 +37,11 @@ export function checkEviction(world: World, node: NodeProcess, member: MemberId)
   }
 }
 
-/** Whether the node is known to have exited: it shut down gracefully, or a later process has its address. */
+/** Whether the node is known to have exited: it shut down gracefully, or a later process runs on its machine. */
 function hasEnded(world: World, node: NodeProcess | undefined): boolean {
   if (node === undefined || node.isRunning) return false;
   const isLater = (other: NodeProcess) =>
-    other.address === node.address && other.startedAtMs > node.startedAtMs;
+    isSameMachine(other.address, node.address) && other.startedAtMs > node.startedAtMs;
   return node.hasStopped || [...world.nodes.values()].some(isLater);
 }
 

@@ -17,7 +17,8 @@ export const formation: Scenario = {
     "Nodes that are all told to join each other, by addresses or by one name, start in any order while some die, are cut off or of an earlier build, and once more after all died: never two clusters, and one in the end.",
   run(make, seed) {
     const chance = prngFor(seed, "scenario");
-    const world = make({ network: { delayMs: chance.pick([0.3, 3, 50])! } });
+    const recover = seed % 2 === 0 ? "replaced" : "never";
+    const world = make({ node: { recover }, network: { delayMs: chance.pick([0.3, 3, 50])! } });
     const ids = ["a", "b", "c", "d", "e"].slice(0, 2 + chance.below(4));
     const plan = { ids, seeds: seedsOf(world, ids, chance), renames: chance.chance(0.3) };
     for (let round = 0; round < 3; round++) {

@@ -19,6 +19,7 @@ import { overlap } from "./overlap.ts";
 import { evictedPair, longCut, oneWay, partition } from "./partitions.ts";
 import { pause } from "./pauses.ts";
 import { lostMajority, platform, splitBrain } from "./platform.ts";
+import { RECOVERY_SCENARIOS } from "./recovery.ts";
 import { replacement, surge } from "./replacement.ts";
 import { ringChanges } from "./ring-changes.ts";
 import { asleep, sleep } from "./sleep.ts";
@@ -61,6 +62,7 @@ export const SCENARIOS: readonly Scenario[] = [
   platform,
   lostMajority,
   splitBrain,
+  ...RECOVERY_SCENARIOS,
   nearest,
   watch,
   mixedVersions,

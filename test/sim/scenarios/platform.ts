@@ -2,13 +2,10 @@
 // instances, deploys, kills and partitions them, in each mode of `recover`. Every instance has a new name.
 //
 // 1. Graceful changes fail no call and lose no key.
-// 2. No quorum read returns a value that was overwritten or deleted, except while both sides of a partition
-//    serve requests. Once they have merged, this also holds for the writes of either side.
+// 2. No quorum read returns a value that was overwritten or deleted, except during a partition with
+//    `recover: always`, where both sides serve. After the merge, this holds for the writes of either side.
 // 3. A lock has one holder and rising tokens, in the seeds in which at most one side of a partition serves.
 // 4. After each change the cluster returns to service without an operator.
-//
-// Kills take one instance, or at least half of them. A loss in between can lose acknowledged writes of the
-// keys that had two replicas on the killed nodes (docs/consistency.md).
 
 import type { Prng } from "../../../src/base/prng.ts";
 import { RECOVER_MODES, type RecoverMode } from "../../../src/core/options.ts";
@@ -36,7 +33,9 @@ interface Focus {
 }
 
 function scenarioOf(name: string, title: string, focus?: Focus): Scenario {
-  const modes = RECOVER_MODES.filter((mode) => focus === undefined || mode !== "never");
+  const modes = RECOVER_MODES.filter(
+    (mode) => focus === undefined || (focus.maySplit ? mode === "always" : mode !== "never"),
+  );
   return {
     name,
     title,
@@ -86,7 +85,7 @@ class PlatformRun {
     this.#chance = chance;
     this.#platform = new Platform(world);
     this.#focus = focus;
-    this.#maySplit = focus?.maySplit ?? (mode !== "never" && chance.chance(0.5));
+    this.#maySplit = focus?.maySplit ?? (mode === "always" && chance.chance(0.5));
   }
 
   run(): void {
@@ -167,24 +166,23 @@ class PlatformRun {
     else this.#platform.start(count);
   }
 
-  /** Kills at least half of the instances, after a partition has left the survivors with outdated values. */
+  /** Kills two or more of the instances, after a partition has left the survivors with outdated values. */
   #killMost(): void {
     const instances = this.#chance.shuffled(this.#platform.instances);
-    const half = Math.ceil(instances.length / 2);
-    const victims = instances.slice(0, half + this.#chance.below(instances.length - half));
+    const victims = instances.slice(0, 2 + this.#chance.below(instances.length - 2));
     this.#platform.partition(victims);
     this.#world.run(500 + this.#chance.below(1_000));
     this.#kill(victims.length, victims);
   }
 
-  /** Cuts off a minority. If both sides may keep serving, new instances are started on the minority side. */
+  /** Cuts off a minority. New instances start on its side, which is no reason for it to go on. */
   #partition(): void {
     const world = this.#world;
     const instances = this.#chance.shuffled(this.#platform.instances);
     const minority = instances.slice(0, 1 + this.#chance.below(Math.floor(instances.length / 2)));
     const others = instances.filter((id) => !minority.includes(id));
     const fromMs = world.nowMs;
-    const isReplaced = this.#maySplit && instances.length + others.length <= INSTANCES_MAX;
+    const isReplaced = instances.length + others.length <= INSTANCES_MAX;
     const newcomers = isReplaced ? this.#platform.start(others.length) : [];
     this.#platform.partition([...minority, ...newcomers]);
     world.run(this.#chance.pick([3_000, 14_000])!);

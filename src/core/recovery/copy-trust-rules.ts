@@ -1,0 +1,37 @@
+// Decides whether a copy of a slot may be treated as current. If no copy may, the slot is emptied
+// (`replica/clear-after-majority-loss.ts`): a miss is harmless, and a deleted value that returns is not.
+
+import { sourcesNeeded } from "../cluster/cluster-view.ts";
+import type { StopKind } from "../warm-start.ts";
+
+/**
+ * Whether these copies together have every acknowledged write, because they overlap every write quorum. After
+ * a restart of all nodes, any copy is accepted: the snapshots are all that is left.
+ *
+ * @param copies.trusted In-sync replicas, and snapshots that {@link isSnapshotTrusted} accepts.
+ */
+export function canVouch(
+  copies: { readonly trusted: number; readonly replicas: number },
+  isFullRestart = false,
+): boolean {
+  return copies.trusted >= (isFullRestart ? 1 : sourcesNeeded(copies.replicas));
+}
+
+/** Whether a loaded snapshot counts as a copy. `stop` is `undefined` after a crash. */
+export function isSnapshotTrusted(stop: StopKind | undefined, isFullRestart: boolean): boolean {
+  return stop === "clean" || (stop === undefined && isFullRestart);
+}
+
+/** A node's contact with its ring. Members that said goodbye are left out. */
+export interface Contact {
+  readonly members: number;
+  /** In-sync members that neither answer nor refuse connections, and so may be running. */
+  readonly silent: number;
+  /** Whether the platform may have removed this node from the seed name. */
+  readonly mayBeUnlisted: boolean;
+}
+
+/** Whether the silent members can go on without this node: by evicting it, or by a recovery. */
+export function canOthersGoOn({ members, silent, mayBeUnlisted }: Contact): boolean {
+  return 2 * silent > members || (2 * silent === members && mayBeUnlisted);
+}

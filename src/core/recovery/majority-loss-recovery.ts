@@ -1,0 +1,151 @@
+// Recovery from a lost majority. When `majority-loss-rules.ts` allows it, and no seed has shown a cluster that
+// serves, one survivor founds a new cluster. The other survivors then join it (`cluster-merge.ts`).
+//
+// The new cluster has a new ID, so no message of the old one reaches it, and the two never form a quorum
+// together. Evicting the missing members instead would let both sides of a partition evict each other.
+//
+// The founder keeps only slots of which it holds every acknowledged write: those with one or two replicas,
+// where each write needs them all. All other slots are emptied (`replica/clear-after-majority-loss.ts`).
+
+import { isSameMachine } from "../../base/address.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { RECOVERY } from "../capabilities.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
+import { isInRing } from "../messages/members.ts";
+import type { Bootstrap } from "../node/bootstrap.ts";
+import type { Cluster } from "../node/cluster.ts";
+import type { NodeCoreOptions } from "../options.ts";
+import { forgetSlot, forgettingVersion } from "../replica/clear-after-majority-loss.ts";
+import type { DiscoveryResult, Now } from "../state-machine.ts";
+import type { Store } from "../store/store.ts";
+import { canVouch } from "./copy-trust-rules.ts";
+import type { IsolationGuard } from "./isolation-guard.ts";
+import { type Census, type Evidence, isMajorityLost, recoveryDelayMs } from "./majority-loss-rules.ts";
+import type { SeedListing } from "./seed-listing.ts";
+
+/** The surviving nodes attempt recovery in ID order, each this long after the one before. */
+const TAKEOVER_MS = 3_000;
+/** If {@link Recovery.review} did not run for this long, the process was paused, which delays recovery. */
+const STALL_MS = 1_000;
+/** The pause between discovery rounds while the majority is lost. It delays new evidence by as much. */
+const LOOK_MS = 1_000;
+
+export interface RecoveryParts {
+  readonly options: NodeCoreOptions;
+  readonly cluster: Cluster;
+  readonly bootstrap: Bootstrap;
+  readonly listing: SeedListing;
+  readonly isolation: IsolationGuard;
+  readonly slots: SlotStates;
+  readonly store: Store;
+  readonly outbox: Outbox;
+  /** Fails all requests in flight, which belong to the cluster that this node is leaving. */
+  failRequests(now: Now): void;
+}
+
+/** Founds a new cluster after the majority is lost. */
+export class Recovery {
+  readonly #parts: RecoveryParts;
+  #lostSinceMs = Number.POSITIVE_INFINITY;
+  /** Since when the `recover` option has allowed a recovery without a break. */
+  #allowedSinceMs = Number.POSITIVE_INFINITY;
+  #reviewedMs = Number.POSITIVE_INFINITY;
+  #lookedMs = Number.NEGATIVE_INFINITY;
+  #isForced = false;
+
+  constructor(parts: RecoveryParts) {
+    this.#parts = parts;
+  }
+
+  /** Whether at least half of the ring is missing, and all members run a release that can recover. */
+  get isMajorityLost(): boolean {
+    const { bootstrap, cluster } = this.#parts;
+    return !bootstrap.isRestoring && isMajorityLost(this.#census()) && cluster.allSupport(RECOVERY);
+  }
+
+  /** Whether a recovery by this node would keep the entries that it holds. */
+  get wouldKeepEntries(): boolean {
+    const { cluster, isolation, slots } = this.#parts;
+    const replicas = cluster.ring?.copies ?? 0;
+    return canVouch({ trusted: 1, replicas }) && !slots.isShrinking && !isolation.mayBeBehind;
+  }
+
+  /** Forces recovery at the next check, overriding the `recover` option. False if no majority is lost. */
+  force(): boolean {
+    this.#isForced = this.isMajorityLost;
+    return this.#isForced;
+  }
+
+  looked(results: readonly DiscoveryResult[], now: Now): void {
+    const { listing, options } = this.#parts;
+    this.#lookedMs = now.monoMs;
+    listing.looked(results.filter(({ at }) => options.seeds.includes(at)));
+  }
+
+  /** Founds a new cluster once the majority has been missing for long enough. Call every 50 ms. */
+  review(now: Now): void {
+    const { cluster, isolation, listing, options } = this.#parts;
+    const { monoMs } = now;
+    const pausedMs = monoMs - this.#reviewedMs;
+    this.#reviewedMs = monoMs;
+    if (pausedMs > STALL_MS) this.#lostSinceMs += pausedMs;
+    if (pausedMs > options.membership.leaseMs) {
+      listing.outdate();
+      cluster.membership.hurryDiscovery(now);
+    }
+    isolation.review(now);
+    const isForced = this.#isForced;
+    this.#isForced = false;
+    if (!isInRing(cluster.own.ringState) || !this.isMajorityLost) {
+      this.#lostSinceMs = Number.POSITIVE_INFINITY;
+      this.#allowedSinceMs = Number.POSITIVE_INFINITY;
+      return;
+    }
+    this.#lostSinceMs = Math.min(this.#lostSinceMs, monoMs);
+    if (monoMs - this.#lookedMs >= LOOK_MS) cluster.membership.hurryDiscovery(now);
+    if (isForced || this.#isDue(monoMs)) this.#recover(now);
+  }
+
+  #isDue(monoMs: number): boolean {
+    const { cluster, options } = this.#parts;
+    const delayMs = recoveryDelayMs(this.#census(), options.recover, options.membership.leaseMs);
+    const hasAskedSeeds = this.#lookedMs > this.#lostSinceMs || !cluster.membership.hasSeedsToDial;
+    const isAllowed = hasAskedSeeds && monoMs - this.#lostSinceMs >= delayMs;
+    this.#allowedSinceMs = isAllowed ? Math.min(this.#allowedSinceMs, monoMs) : Number.POSITIVE_INFINITY;
+    const survivors = cluster.ringMemberIds().filter((id) => !cluster.isMissing(id));
+    return monoMs - this.#allowedSinceMs >= survivors.indexOf(cluster.self) * TAKEOVER_MS;
+  }
+
+  #census(): Census {
+    const { cluster } = this.#parts;
+    const ring = cluster.ringMemberIds();
+    const absent = ring.filter((id) => cluster.isMissing(id));
+    const missing = absent.filter((id) => !cluster.membership.hasSaidGoodbye(id));
+    return { survivors: ring.length - absent.length, missing: missing.map((id) => this.#evidenceOf(id)) };
+  }
+
+  #evidenceOf(member: MemberId): Evidence {
+    const { cluster, listing } = this.#parts;
+    const { membership, own, ring } = cluster;
+    const address = membership.get(member)?.address ?? "";
+    // A firewall can refuse connections too, but not between two processes of one machine. A larger ring
+    // waits for a replacement all the same, because its recovery would empty the cache.
+    const isLocalPair = ring?.members.length === 2 && isSameMachine(own.address, address);
+    if (membership.isReplaced(member) || (isLocalPair && membership.isRefusing(member))) return "ended";
+    if (!listing.isUnlisted(address)) return "none";
+    return membership.isRefusing(member) ? "ended" : "unlisted";
+  }
+
+  #recover(now: Now): void {
+    const { bootstrap, cluster, failRequests, outbox, slots, store } = this.#parts;
+    const missing = cluster.ringMemberIds().filter((id) => cluster.isMissing(id));
+    const { wouldKeepEntries } = this;
+    const emptied = slots.where((slot: Slot) => !wouldKeepEntries || !slots.isInSync(slot));
+    if (emptied.length > 0) outbox.discarding({ reason: "majorityLost", slots: emptied.length });
+    outbox.event({ type: "majorityRecovered", missing, slotsKept: SLOT_COUNT - emptied.length });
+    failRequests(now);
+    for (const slot of emptied) forgetSlot(store, slot, forgettingVersion(now.wallMs));
+    bootstrap.recover(now);
+  }
+}

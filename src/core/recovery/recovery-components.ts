@@ -1,0 +1,27 @@
+// Wires together the components that decide which cluster a node belongs to, and which of its data it trusts.
+
+import { Bootstrap, type BootstrapParts } from "../node/bootstrap.ts";
+import type { Now } from "../state-machine.ts";
+import { ClusterMerge, type ClusterMergeParts } from "./cluster-merge.ts";
+import { IsolationGuard } from "./isolation-guard.ts";
+import { Recovery } from "./majority-loss-recovery.ts";
+import { SeedListing } from "./seed-listing.ts";
+
+export interface RecoveryComponents {
+  readonly bootstrap: Bootstrap;
+  readonly isolation: IsolationGuard;
+  readonly recovery: Recovery;
+  readonly merge: ClusterMerge;
+}
+
+export function createRecoveryComponents(
+  given: BootstrapParts & Omit<ClusterMergeParts, keyof RecoveryComponents | "listing">,
+  now: Now,
+): RecoveryComponents {
+  const listing = new SeedListing();
+  const bootstrap = new Bootstrap(given, now);
+  const isolation = new IsolationGuard({ ...given, listing });
+  const parts = { ...given, listing, bootstrap, isolation };
+  const recovery = new Recovery(parts);
+  return { bootstrap, isolation, recovery, merge: new ClusterMerge({ ...parts, recovery }) };
+}
