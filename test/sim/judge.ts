@@ -23,7 +23,7 @@ export interface Promises {
   readonly isLinearizable?: boolean;
   /** Whether even single-replica reads must see every acknowledged quorum write. @default false */
   readonly isReadOneCurrent?: boolean;
-  /** Whether shared counters must lose no increment. Needs an unchanging coordinator. @default false */
+  /** Whether shared counters must lose no increment. Only Paxos guarantees that. @default true */
   readonly isSharedCounterExact?: boolean;
   /** How long after its expiry a value may still be read. @default 1000 */
   readonly expiryAllowanceMs?: number;
@@ -104,7 +104,8 @@ export function judge(world: World, promises: Promises): void {
     if (kind === "a") conditional.set(key, operations);
     if (kind === "m" && (promises.isLinearizable ?? true) && checkChanges(key, operations))
       world.eventCounts.set(GIVEN_UP, (world.eventCounts.get(GIVEN_UP) ?? 0) + 1);
-    if (kind === "n") checkCounter(key, operations, promises.isSharedCounterExact ?? false);
+    if (kind === "n")
+      checkCounter(key, operations, (promises.isSharedCounterExact ?? true) && world.evicted.of(key).length === 0);
     if (kind === "o") checkCounter(key, operations, world.evicted.of(key).length === 0);
   }
   checkNoPhantoms(new Map([...registers, ...expiring, ...conditional]));

@@ -19,7 +19,7 @@ export const calm: Scenario = {
     });
     world.startWorkload({ name: "v", read: "one" });
     world.run(10_000);
-    finish(world, { isReadOneCurrent: true, isSharedCounterExact: true, expiryAllowanceMs: 60 });
+    finish(world, { isReadOneCurrent: true, expiryAllowanceMs: 60 });
     const failed = world.history.operations.find(({ type }) => type !== "ok");
     if (failed !== undefined)
       throw new Violation("availability", `${failed.operation.f} failed: ${failed.code}`);

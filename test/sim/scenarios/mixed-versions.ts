@@ -81,7 +81,7 @@ export const mixedVersions: Scenario = {
     if (world.isFull) rollout.startChangers(PINNED_PREFIX);
     world.run(FAULTS_MS);
 
-    finish(world);
+    finish(world, { isSharedCounterExact: false });
     checkSwitches(engines, previous === RELEASE_0_1 ? 3 : 1);
     if (!hasFaults) checkNoFailure(world);
   },
