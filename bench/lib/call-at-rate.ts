@@ -10,6 +10,8 @@ export interface Calls {
   readonly ms: number;
   /** Calls a second. */
   readonly rate: number;
+  /** Ends the load before `ms` has passed. */
+  readonly signal?: AbortSignal;
   /** Makes one call. `index` counts the calls from 0. */
   make(index: number): Promise<unknown>;
 }
@@ -22,13 +24,13 @@ export interface CallsMade {
 }
 
 /** Makes the calls, and resolves when the last is answered. */
-export async function callAtRate({ ms, rate, make }: Calls): Promise<CallsMade> {
+export async function callAtRate({ ms, rate, make, signal }: Calls): Promise<CallsMade> {
   const times = new Histogram();
   const failed: Record<string, number> = {};
   const startMs = performance.now();
   let open = 0;
   // Loop by call count, not by time, so that a stall near the end does not drop scheduled calls.
-  for (let made = 0; made < (ms * rate) / 1_000; ) {
+  for (let made = 0; made < (ms * rate) / 1_000 && signal?.aborted !== true; ) {
     const dueMs = startMs + (made * 1_000) / rate;
     if (dueMs > performance.now()) {
       await sleep(1);

@@ -51,6 +51,10 @@ export class Instance {
     });
   }
 
+  get pid(): number {
+    return this.#process.pid ?? 0;
+  }
+
   /** Sends a cache call to the application process, and resolves to its outcome. Never rejects. */
   call(call: Call): Promise<Outcome> {
     if (!this.#process.connected) return Promise.resolve({ kind: "refused" });
