@@ -21,6 +21,7 @@ export interface SharedNodeFlags {
   readonly snapshotEvery?: number;
   readonly stopTimeout?: number;
   readonly recover?: RecoverMode;
+  readonly probation?: number;
   readonly logLevel: "silent" | "error" | "warn" | "info" | "debug";
 }
 
@@ -76,6 +77,11 @@ export function withSharedNodeFlags(command: Command): Command {
     option("--recover <mode>", "when to form a new cluster after most nodes fail (default replaced)", {
       choices: RECOVER_MODES,
     }),
+    option(
+      "--probation <duration>",
+      "how long a new node must last before it enters the ring (default 20s if --join is one DNS name, else 0)",
+      { parse: interval },
+    ),
     option("--log-level <level>", "what is logged on stderr, as JSON lines", {
       choices: ["silent", "error", "warn", "info", "debug"],
       fallback: "info",
@@ -95,6 +101,7 @@ export function sharedNodeArguments(flags: SharedNodeFlags): string[] {
     ["--snapshot-every", flags.snapshotEvery === undefined ? undefined : `${flags.snapshotEvery}ms`],
     ["--stop-timeout", flags.stopTimeout === undefined ? undefined : `${flags.stopTimeout}ms`],
     ["--recover", flags.recover],
+    ["--probation", flags.probation === undefined ? undefined : `${flags.probation}ms`],
     ["--log-level", flags.logLevel],
   ];
   return pairs.flatMap(([flag, value]) => (value === undefined ? [] : [flag, String(value)]));
@@ -140,6 +147,7 @@ export function nodeOptions(flags: NodeFlags): NodeOptions {
     ...{ name, listen, advertise, join, bootstrap, cluster, zone, weight },
     ...{ memory, replicas, write, read, valueBytesMax, leaveOnStop, logLevel },
     ...{ redis, redisCluster, usersFile, deadGrace, data, snapshotEvery, stopTimeout, recover },
+    probation: flags.probation,
     ...secretOptions(flags.secretFile),
     tls: tlsFiles(flags),
   };

@@ -3,7 +3,9 @@
 
 import type { MemberId, RingId } from "../base/ids.ts";
 import type { Liveness, RingState } from "./messages/members.ts";
-import type { Discard } from "./recovery/discards.ts";
+
+/** Why a node discards entries by itself. */
+export type DiscardReason = "majorityLost" | "replicasLost" | "isolated" | "superseded" | "changedElsewhere";
 
 export type NodeEvent =
   /** A member's liveness changed in this node's view. */
@@ -79,7 +81,12 @@ export type NodeEvent =
    */
   | { readonly type: "majorityRecovered"; readonly missing: readonly MemberId[]; readonly slotsKept: number }
   /** This node is about to discard entries that may be stale. `what` says which and why. */
-  | ({ readonly type: "discarding"; readonly what: string } & Discard)
+  | {
+      readonly type: "discarding";
+      readonly reason: DiscardReason;
+      readonly slots: number;
+      readonly what: string;
+    }
   /**
    * Another cluster takes precedence over this node's, so this node discards its data and joins that one.
    * `hasDiverged`: this node's side changed slots meanwhile, which the other cluster empties too.

@@ -6,8 +6,8 @@ import type { NodeEvent } from "../events.ts";
 import type { GossipMessage } from "../messages/members.ts";
 import type { PeerMessage } from "../messages/message.ts";
 import type { ClientReply } from "../messages/replies.ts";
-import { type Discard, describeDiscard } from "../recovery/discards.ts";
 import type { ClientHandle, Effect } from "../state-machine.ts";
+import { type Discard, describeDiscard } from "./discards.ts";
 
 export class Outbox {
   /** Members that were sent a message other than a heartbeat while {@link notesReceivers} was set. */

@@ -251,7 +251,10 @@ export class Bootstrap {
 
   #noteFormer(id: string, addresses: readonly string[], now: Now): void {
     const ringSize = this.#parts.cluster.ringMemberIds().length;
-    this.#former = { id, ringSize, addresses, awaitedUntilMs: now.monoMs + FORMER_MS_MAX };
+    const { loaded, options } = this.#parts;
+    // The node that stopped last has the only data that can be kept, so it is worth a longer wait.
+    const waitMs = loaded.stop === "outlived" ? options.membership.deadGraceMs : FORMER_MS_MAX;
+    this.#former = { id, ringSize, addresses, awaitedUntilMs: now.monoMs + waitMs };
   }
 
   /**

@@ -16,7 +16,6 @@
 import type { RingId, Slot } from "../../base/ids.ts";
 import { SNAPSHOTS } from "../capabilities.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
-import type { SnapshotData } from "../node/snapshot-restore-state.ts";
 import { canVouch } from "../recovery/copy-trust-rules.ts";
 import { forgetSlot, forgettingVersion } from "../replica/clear-after-majority-loss.ts";
 import { PROMISE_MS } from "../replica/paxos-promises.ts";
@@ -39,7 +38,7 @@ export interface WarmingParts extends CopyParts {
    */
   readonly loadedVersion: number | undefined;
   /** How far the loaded snapshot is trusted. @default not at all */
-  readonly loaded?: Pick<SnapshotData, "isTrusted" | "isFullRestart">;
+  readonly loaded?: { readonly isTrusted: boolean; readonly isFullRestart: boolean };
   /** Whether another member has loaded a snapshot. @default false */
   isAnyWarm?(): boolean;
   /** Whether a slot must be emptied if only `copies` trusted copies are left, too few for a quorum. */
@@ -171,8 +170,8 @@ export class Warming {
       waitsForLeft: () => this.#isLeftAwaited,
       isUrgent,
       done: (slot, sources, at, copied) => {
-        // A replica that never finished copying was in no quorum, so it counts as a source with nothing to add.
-        // That says nothing about the writes of the rings before it gained the slot.
+        // A replica that never finished copying was in no quorum, so it counts as a source with nothing to
+        // add. That says nothing about the writes of the rings before it gained the slot.
         const isOwnBlank = slots.isGained(slot) && previous.isReplica(slot, this.#parts.view.self);
         const isVouched =
           canVouch({ trusted: sources + Number(isOwnBlank), replicas: previous.copies }) &&

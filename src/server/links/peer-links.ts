@@ -287,8 +287,8 @@ export class PeerLinks {
   #reject(link: Link, rejection: Rejection): LinkHandlers {
     const { reason } = rejection;
     this.#ports.trace("link rejected", { ...describe(link), reason });
-    // If the peer is in a cluster that can merge with ours, close gracefully instead of destroying the socket.
-    // The peer must still get the handshake reply, which tells it that our cluster exists.
+    // If the peer is in a cluster that can merge with ours, close gracefully instead of destroying the
+    // socket. The peer must still get the handshake reply, which tells it that our cluster exists.
     if (rejection === RIVAL) link.close();
     else link.terminate(reason);
     if (rejection === RIVAL) this.#ports.feed({ kind: "rival", node: introductionOf(link) });

@@ -44,10 +44,16 @@ describe("DiscoverySchedule", () => {
   });
 
   test("DiscoverySchedule comes to look once a minute at most for those who are missing", () => {
-    const at = looksUntil(contactsOf("a:1"), 3_600_000, false);
+    const at = looksUntil(contactsOf("a:1", "b:1"), 3_600_000, false);
 
     expect(at.length).toBeLessThan(100);
     expect(at.at(-1)! - at.at(-2)!).toBeGreaterThanOrEqual(60_000);
+  });
+
+  test("DiscoverySchedule does not back off while the only seed is missing", () => {
+    const at = looksUntil(contactsOf("a:1"), 3_600_000, false);
+
+    expect(at.at(-1)! - at.at(-2)!).toBeLessThan(2_500);
   });
 
   test("DiscoverySchedule has one look under way at a time", () => {
@@ -86,15 +92,14 @@ describe("DiscoverySchedule", () => {
     expect(isDue(introductionOf("k", { genesisId: "g", generation: 2 }))).toBe(true);
   });
 
-  test("DiscoverySchedule misses a name while one of those is away for whom it stands", () => {
-    const contacts = contactsOf("a:1", "all:1", "me:1");
+  test("missing returns every DNS name, and an IP address only while its member is away", () => {
+    const contacts = contactsOf("a:1", "all:1", "127.0.0.2:1");
     const missing = (...live: string[]) => contacts.missing((who) => live.includes(who));
-    expect(missing("a", "a:1")).toEqual(["all:1", "me:1"]);
 
-    contacts.looked([sightOf("all:1", "a", "b"), { at: "me:1", met: [], isWhole: true }], false, 0);
+    contacts.looked([sightOf("all:1", "a", "b"), sightOf("127.0.0.2:1", "b")], false, 0);
 
-    expect(missing("a", "a:1", "b")).toEqual([]);
-    expect(missing("a", "a:1")).toEqual(["all:1"]);
+    expect(missing("a", "a:1", "b")).toEqual(["all:1"]);
+    expect(missing("a", "a:1")).toEqual(["all:1", "127.0.0.2:1"]);
   });
 
   test("DiscoverySchedule tells whom it waits for after 2 s, then at doubling intervals up to a minute", () => {

@@ -292,12 +292,19 @@ describe("a member that announced its shutdown", () => {
   const evicted = (ring: Candidate[], isPrompt = true) => guardOf("a").decide(ring, 0, 0, isPrompt).evict;
 
   test("keeps its place while the others can spare it", () => {
-    expect(evicted([alive("a"), alive("b"), gone("c", GRACE_MS - 1)])).toEqual([]);
+    expect(evicted([alive("a"), alive("b"), gone("c", GRACE_MS - 1), alive("d")])).toEqual([]);
+  });
+
+  test("is evicted after one lease when every member holds every key", () => {
+    const { leaseMs } = MEMBERSHIP_DEFAULTS;
+
+    expect(evicted([alive("a"), alive("b"), gone("c", leaseMs - 1)])).toEqual([]);
+    expect(evicted([alive("a"), alive("b"), gone("c", leaseMs)])).toEqual(["c"]);
   });
 
   test("is evicted after one lease when another such member has just been evicted", () => {
     const guard = guardOf("a");
-    const ring = [alive("a"), alive("b"), gone("c", MEMBERSHIP_DEFAULTS.leaseMs)];
+    const ring = [alive("a"), alive("b"), gone("c", MEMBERSHIP_DEFAULTS.leaseMs), alive("d")];
     guard.note({ weight: 1, zone: "" }, 0, true);
 
     expect(guard.decide(ring, GRACE_MS - 1, 0, true).evict).toEqual(["c"]);

@@ -42,7 +42,11 @@ function makeFill(startedMs = Number.NEGATIVE_INFINITY, loadedVersion?: number) 
   const held: [string, Question][] = [];
   let nowMs = 0;
   const answer = (to: string, pull: Question) =>
-    fill.pulled(to as MemberId, answerPull(pull, nodes.get(to)!, false), at(nowMs));
+    fill.pulled(
+      to as MemberId,
+      answerPull(pull, { ...nodes.get(to)!, hasTrustedSnapshot: true }, false),
+      at(nowMs),
+    );
   const deliver = (isHeld: (to: string) => boolean) => {
     for (let batch = sent(a.outbox.take()); batch.length > 0; batch = sent(a.outbox.take())) {
       for (const [to, message] of batch) {

@@ -38,8 +38,8 @@ describe("Journal", () => {
       "bad: sees an outage: too many nodes are missing, and writes fail",
       "bad: founded a new cluster with no keys, without n2",
       "bad: founded a new cluster with the keys of 9 of 16384 slots, without n2",
-      "bad: discarded its data to join the new cluster",
-      "bad: discarded its data to join the new cluster, which is emptied too because both accepted writes",
+      "bad: discarded its data to join another cluster",
+      "bad: discarded its data to join another cluster, which empties the slots that this side changed",
       "good: sees the outage end",
     ]);
   });

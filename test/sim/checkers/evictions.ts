@@ -37,7 +37,9 @@ export function checkEviction(world: World, node: NodeProcess, member: MemberId)
   }
 }
 
-/** Whether the node is known to have exited: it shut down gracefully, or a later process runs on its machine. */
+/**
+ * Whether the node is known to have exited: it shut down gracefully, or a later process runs on its machine.
+ */
 function hasEnded(world: World, node: NodeProcess | undefined): boolean {
   if (node === undefined || node.isRunning) return false;
   const isLater = (other: NodeProcess) =>

@@ -1,16 +1,15 @@
 // The reasons for which a node discards entries by itself, in the words of the log, status and dashboard.
 
 import { SLOT_COUNT } from "../../base/ids.ts";
+import type { DiscardReason } from "../events.ts";
 
-const REASONS = {
+const REASONS: Readonly<Record<DiscardReason, string>> = {
   majorityLost: "the missing majority may have overwritten or deleted them",
   replicasLost: "most of their replicas were lost, and the remaining copies may be stale",
   isolated: "this node was cut off, and the nodes that could have gone on without it have all ended",
   superseded: "this node joins another cluster of the same name, which takes precedence",
   changedElsewhere: "the other side of a partition changed them",
-} as const;
-
-export type DiscardReason = keyof typeof REASONS;
+};
 
 /** A discard that is about to happen. It empties at most `slots` slots. */
 export interface Discard {

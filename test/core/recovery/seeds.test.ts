@@ -1,0 +1,41 @@
+import { expect, test } from "vitest";
+import { hasSeedMajority } from "../../../src/core/recovery/founding-rules.ts";
+import { SeedListing } from "../../../src/core/recovery/seed-listing.ts";
+import type { DiscoveryResult, ListedAddress } from "../../../src/core/state-machine.ts";
+
+type Answers = Record<string, ListedAddress["answer"]>;
+
+function seed(at: string, answers: Answers | undefined): DiscoveryResult {
+  const listed = answers && Object.entries(answers).map(([address, answer]) => ({ address, answer }));
+  return { at, met: [], isWhole: false, listed };
+}
+
+test.each<[boolean, string, Answers]>([
+  [true, "two of three machines answer", { "a:1": "node", "b:1": "node", "c:1": "silent" }],
+  [false, "one of two machines answers", { "a:1": "node", "b:1": "silent" }],
+  [false, "a firewall may be refusing", { "a:1": "node", "b:1": "refused", "c:1": "refused" }],
+  [false, "one machine has most nodes", { "a:1": "node", "a:2": "node", "b:1": "silent" }],
+  [true, "most ports of the only machine answer", { "a:1": "node", "a:2": "node", "a:3": "refused" }],
+])("hasSeedMajority is %s for a fixed list when %s", (expected, _, answers) => {
+  expect(hasSeedMajority(Object.entries(answers).map(([at, answer]) => seed(at, { [at]: answer })))).toBe(expected);
+});
+
+test("hasSeedMajority is true when a name lists one node and a pod without one", () => {
+  expect(hasSeedMajority([seed("cache:1", { "a:1": "node", "b:1": "refused" })])).toBe(true);
+});
+
+test.each<[boolean, string, string, Answers | undefined]>([
+  [true, "was removed from the name", "b:1", { "a:1": "node", "c:1": "refused" }],
+  [true, "ran on another port of a removed machine", "b:2", { "a:1": "node" }],
+  [false, "was never listed", "z:1", { "a:1": "node" }],
+  [false, "is still listed", "b:1", { "a:1": "node", "b:1": "refused" }],
+  [false, "may have handed over to a silent address", "b:1", { "a:1": "node", "c:1": "silent" }],
+  [false, "cannot be looked up", "b:1", undefined],
+])("isUnlisted is %s for a member that %s", (expected, _, address, answers) => {
+  const listing = new SeedListing();
+  listing.looked([seed("cache:1", { "a:1": "node", "b:1": "node" })]);
+
+  listing.looked([seed("cache:1", answers)]);
+
+  expect(listing.isUnlisted(address)).toBe(expected);
+});

@@ -1,0 +1,19 @@
+// `npm run model -- DEPTH [0.3.0]`: searches the recovery model from rings of one to five nodes.
+
+import { CURRENT, RELEASE_0_3 } from "./rules.ts";
+import { search } from "./search.ts";
+import { initialState, NODES_MAX } from "./state.ts";
+
+const depth = Number(process.argv[2] ?? 6);
+const rules = process.argv[3] === "0.3.0" ? RELEASE_0_3 : CURRENT;
+
+for (let size = 1; size <= NODES_MAX; size++) {
+  for (const seeds of ["list", "name"] as const) {
+    const { states, violations } = search(initialState(size, seeds), { rules, depth });
+    console.log(`ring of ${size}, seeds by ${seeds}, depth ${depth}: ${states} states expanded`);
+    for (const [invariant, history] of Object.entries(violations)) {
+      console.log(`  ${invariant}: ${history}`);
+      process.exitCode = 1;
+    }
+  }
+}
