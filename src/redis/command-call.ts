@@ -28,6 +28,8 @@ export class Call implements Waiter {
   readonly keyspace: Keyspace;
   /** Whether the call has marked its keys as busy. The connection's later calls on those keys must wait. */
   isOnKeys = false;
+  /** When the command started, on a monotonic clock; `undefined` if it was refused or only queued. */
+  startMs: number | undefined;
   /** Size of the values read, which may exceed the reply's size. Used to adapt the concurrency limit. */
   valueBytes = 0;
   readonly #listener: CallListener;

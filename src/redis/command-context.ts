@@ -5,6 +5,7 @@ import type { Access } from "../io/link.ts";
 import type { Tracker } from "./caching/tracking.ts";
 import type { ClusterMap } from "./cluster-map.ts";
 import type { Call } from "./command-call.ts";
+import type { CommandStatistics } from "./command-statistics.ts";
 import type { EditQueue } from "./commands/read-modify-write.ts";
 import type { Databases } from "./databases.ts";
 import type { KeyScan } from "./key-scan.ts";
@@ -20,7 +21,14 @@ import type { Session } from "./session.ts";
 
 /** Returns the counters that INFO reports, all zero. */
 export function newCounters() {
-  return { connectionsTotal: 0, commandsTotal: 0, rejectedTotal: 0, hitsTotal: 0, missesTotal: 0 };
+  return {
+    connectionsTotal: 0,
+    commandsTotal: 0,
+    rejectedTotal: 0,
+    hitsTotal: 0,
+    missesTotal: 0,
+    slowReadersTotal: 0,
+  };
 }
 
 /** The services that the Redis server offers to command handlers. */
@@ -40,6 +48,7 @@ export interface Services {
   localKeyCount(database: number): number;
   readonly map: ClusterMap;
   readonly counters: ReturnType<typeof newCounters>;
+  readonly statistics: CommandStatistics;
   /** Whether the server presents itself as a Redis Cluster. */
   readonly isCluster: boolean;
   /** Whether connections must authenticate. */

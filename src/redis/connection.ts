@@ -2,16 +2,19 @@
 //
 // Invariants:
 // 1. Replies are sent in request order.
-// 2. A request starts after all earlier ones have ended, except that requests on different keys may run
-//    concurrently. The connection sees the same results as if they ran serially, and a pipeline waits for the
-//    cluster once, not once per request.
+// 2. Requests take effect in the order sent: one starts after all earlier ones have ended. There are two
+//    exceptions. Consecutive reads of different keys run concurrently, and consecutive plain writes queue in
+//    `ordered-writes.ts`. With `isUnordered`, all requests on different keys run concurrently.
 // 3. Backpressure on input: at most `RUNNING_MAX` requests run, fewer if replies are large. The next request
 //    is parsed only when there is room, and the socket is paused while unparsed input waits. A connection's
 //    memory is therefore bounded, whatever the client sends.
-// 4. Backpressure on output: no request starts while the client is not reading its replies. If push messages
-//    pile up beyond `OUTPUT_BYTES_MAX`, the connection is closed.
+// 4. Backpressure on output: no request starts while the client is not reading its replies. `push-backlog.ts`
+//    bounds the push messages that pile up.
+// 5. When a request fails in an outage, the writes already received behind it fail without running.
+//    Otherwise each would wait for its own deadline in turn, and could overtake the failed one.
 
 import type { Socket } from "node:net";
+import { fastMonotonicMs } from "../io/clock.ts";
 import { ignoreError } from "../io/ignore-socket-error.ts";
 import { type Access, OPEN_ACCESS } from "../io/link.ts";
 import { checkAccess } from "./authorization.ts";
@@ -21,24 +24,43 @@ import { runHandler } from "./commands/transactions.ts";
 import { ReadWindow } from "./concurrency-window.ts";
 import { endSocket } from "./graceful-close.ts";
 import type { Keyspace } from "./keyspace.ts";
-import { type CommandSpec, fitsArity, isOnData } from "./protocol/command-table.ts";
-import { inNoDatabase, NOT_AN_INTEGER, selectError, unknownCommand, wrongArity } from "./protocol/errors.ts";
+import { type BatchPolicy, isPlainWrite, OrderedWrites } from "./ordered-writes.ts";
+import { type CommandSpec, fitsArity, isOnData, isWrite } from "./protocol/command-table.ts";
+import {
+  errorOf,
+  inNoDatabase,
+  isOutageReply,
+  NOT_AN_INTEGER,
+  NOT_RUN,
+  selectError,
+  unknownCommand,
+  wrongArity,
+} from "./protocol/errors.ts";
 import { parseInt64 } from "./protocol/numbers.ts";
-import { ErrorReply, type Protocol, QUEUED, type Reply, ReplyWriter } from "./protocol/reply.ts";
+import {
+  bytesOf,
+  ErrorReply,
+  type Protocol,
+  PushReply,
+  QUEUED,
+  type Reply,
+  ReplyWriter,
+} from "./protocol/reply.ts";
 import { Request } from "./protocol/request.ts";
 import { OVERSIZED, RequestError, type RequestLimits, RequestParser } from "./protocol/request-parser.ts";
+import type { PushBacklog } from "./push-backlog.ts";
 import { isSubscriber, type Queued, type Session, type Tracking } from "./session.ts";
 
 /** Concurrent requests per connection, if replies are small. Further requests wait. */
 const RUNNING_MAX = 512;
 /** Backpressure: with more unsent reply bytes than this, the connection starts no new requests. */
 const OUTPUT_BYTES_HIGH = 1024 * 1024;
-/** Unsent bytes above which a push message (Pub/Sub or invalidation) closes the connection. */
-const OUTPUT_BYTES_MAX = 32 * 1024 * 1024;
+/** A push message of this size is shared among its receivers. Smaller ones are sent in chunks of this size. */
+const PUSH_CHUNK_BYTES = 16 * 1024;
 /** Backpressure: with more unparsed input bytes than this, the connection stops reading from its socket. */
 const INPUT_BYTES_HIGH = 64 * 1024;
 /** Limits on the number and total size of the commands queued between MULTI and EXEC. */
-const QUEUE_MAX = 10_000;
+const QUEUE_MAX = 131_072;
 const QUEUE_BYTES_MAX = 32 * 1024 * 1024;
 /** Grace period for a closing connection. The socket is then destroyed, even if the client still sends. */
 const ENDING_MS_MAX = 2_000;
@@ -63,6 +85,10 @@ export interface Command {
 export interface ConnectionPorts {
   readonly services: Services;
   readonly limits: RequestLimits;
+  readonly backlog: PushBacklog;
+  /** Whether requests on different keys may take effect in any order. */
+  readonly isUnordered: boolean;
+  readonly batches: BatchPolicy;
   commandOf(request: Request): Command | undefined;
   /** Schedules {@link Connection.resume} and {@link Connection.flush} for the end of the event loop turn. */
   wake(connection: Connection): void;
@@ -102,6 +128,12 @@ export class Connection implements Session, CallListener {
   /** In-flight requests in order. A request that has ended waits for earlier ones. */
   readonly #running: Call[] = [];
   readonly #window = new ReadWindow(RUNNING_MAX);
+  readonly #writes: OrderedWrites;
+  /** Bytes received so far, and how many had been received at the latest outage (invariant 5). */
+  #receivedBytes = 0;
+  #outageBytes = 0;
+  /** Whether `#writer` holds a push message. */
+  #hasPush = false;
   readonly #busyKeys = new Set<string>();
   /** Number of running calls that have `isOnKeys` set. A call without that flag always runs alone. */
   #runningOnKeys = 0;
@@ -123,6 +155,7 @@ export class Connection implements Session, CallListener {
     this.id = id;
     this.#socket = socket;
     this.#ports = ports;
+    this.#writes = new OrderedWrites(ports.services.keyspace, ports.batches);
     this.#context = { session: this, services: ports.services };
     this.#access = ports.services.isSecured ? undefined : OPEN_ACCESS;
     this.#parser = new RequestParser(this.#access === undefined ? UNAUTHENTICATED_LIMITS : ports.limits);
@@ -155,10 +188,17 @@ export class Connection implements Session, CallListener {
   }
 
   push(reply: Reply): void {
-    if (this.#isClosed || this.#isEnding) return;
+    if (this.#isClosed || this.#isEnding || this.#socket.destroyed) return;
+    if (reply instanceof PushReply && bytesOf(reply) >= PUSH_CHUNK_BYTES) {
+      const { backlog } = this.#ports;
+      this.flush();
+      backlog.write(this.#socket, backlog.shared(reply, this.protocol));
+      return;
+    }
     this.#writer.write(reply, this.protocol);
-    if (this.#writer.length + this.#socket.writableLength > OUTPUT_BYTES_MAX) this.#socket.destroy();
-    else this.wake();
+    this.#hasPush = true;
+    if (this.#writer.length >= PUSH_CHUNK_BYTES) this.flush();
+    this.wake();
   }
 
   afterRunning(action: () => void): void {
@@ -178,6 +218,10 @@ export class Connection implements Session, CallListener {
   }
 
   callDone(call: Call): void {
+    if (call.startMs !== undefined) {
+      this.#ports.services.statistics.ended(call, fastMonotonicMs() - call.startMs, this);
+      if (!this.#ports.isUnordered && isOutageReply(call.reply)) this.#outageBytes = this.#receivedBytes;
+    }
     if (call === this.#starting) return;
     // The buffer of a value reply is reused after this method returns, so write the value or copy it now.
     if (call === this.#running[0] && call.reply instanceof Uint8Array) this.#writeEnded();
@@ -204,6 +248,7 @@ export class Connection implements Session, CallListener {
   #receive(chunk: Buffer): void {
     if (this.#isClosed || this.#isEnding) return;
     this.#parser.push(chunk);
+    this.#receivedBytes += chunk.length;
     this.lastMs = this.#ports.services.wallMs();
     this.#process();
     this.wake();
@@ -266,10 +311,11 @@ export class Connection implements Session, CallListener {
     services.counters.commandsTotal++;
     const command = this.#ports.commandOf(request);
     const spec = command?.spec ?? NO_SPEC;
-    const call = new Call(spec, request, this.#keyspaceFor(spec), this);
+    const call = new Call(spec, request, this.#keyspaceFor(spec, request), this);
     this.lastCommand = spec.name;
     const problem = this.#validate(command, request);
     if (command === undefined || problem !== undefined) {
+      if (command !== undefined) services.statistics.rejected(spec);
       // An invalid request inside MULTI makes EXEC fail.
       if (this.queue !== undefined) this.isQueueBroken = true;
       this.#next = { command: BARRIER, call };
@@ -282,10 +328,11 @@ export class Connection implements Session, CallListener {
     }
   }
 
-  #keyspaceFor(spec: CommandSpec): Keyspace {
-    const { services } = this.#ports;
+  #keyspaceFor(spec: CommandSpec, request: Request): Keyspace {
+    const { services, isUnordered } = this.#ports;
     const { tracking } = this;
-    if (tracking === undefined) return services.keyspace;
+    if (tracking === undefined)
+      return !isUnordered && isPlainWrite(spec, request) ? this.#writes : services.keyspace;
     const keyspace = services.tracker.keyspaceOf(this, spec.isReadOnly || spec.name === "exec");
     // CLIENT CACHING applies to the next command, or to a whole transaction.
     const isKept = spec.container === "client" || spec.name === "multi" || this.queue !== undefined;
@@ -351,13 +398,19 @@ export class Connection implements Session, CallListener {
   #mayStart({ isOnKeys }: Command, call: Call): boolean {
     const { length } = this.#running;
     if (length === 0) return true;
+    const first = this.#running[0]!;
+    if (isOnKeys && call.keyspace === this.#writes) return first.keyspace === this.#writes;
     if (!isOnKeys || this.#runningOnKeys < length) return false;
+    if (!this.#ports.isUnordered && !(call.spec.isReadOnly && first.spec.isReadOnly)) return false;
     return !call.sharesKey(this.#busyKeys);
   }
 
   #start(command: Command, call: Call): void {
     const isAlone = this.#running.length === 0;
+    const isBehindOutage = this.#receivedBytes - this.#parser.pendingBytes <= this.#outageBytes;
+    if (isBehindOutage && isWrite(call.spec)) call.done(errorOf(NOT_RUN, true));
     if (!call.isDone) {
+      call.startMs = fastMonotonicMs();
       // Set the request's database only now: an earlier EXEC may have run a SELECT since it was parsed.
       call.request.database = this.database;
       this.#starting = call;
@@ -370,7 +423,7 @@ export class Connection implements Session, CallListener {
     }
     if (call.isDone) call.keep();
     this.#running.push(call);
-    if (!command.isOnKeys) return;
+    if (!command.isOnKeys || call.keyspace === this.#writes) return;
     call.isOnKeys = true;
     this.#runningOnKeys++;
     call.addKeys(this.#busyKeys);
@@ -422,7 +475,9 @@ export class Connection implements Session, CallListener {
   /** Writes the buffered replies to the socket, and ends a closing connection that has no requests left. */
   flush(): void {
     if (this.#isClosed) return;
-    if (this.#writer.length > 0) this.#socket.write(this.#writer.take());
+    if (this.#hasPush) this.#ports.backlog.write(this.#socket, this.#writer.take());
+    else if (this.#writer.length > 0) this.#socket.write(this.#writer.take());
+    this.#hasPush = false;
     if (this.#isEnding && this.#running.length === 0) {
       this.#isClosed = true;
       endSocket(this.#socket, ENDING_MS_MAX);

@@ -70,7 +70,8 @@ export class PubSub {
   /** Delivers a message to this node's subscribers of a shard channel, and returns their number. */
   deliverSharded(channel: Uint8Array, payload: Uint8Array): number {
     const sessions = [...(this.#shardChannels.get(channelText(channel)) ?? [])];
-    for (const session of sessions) session.push(new PushReply(["smessage", channel, payload]));
+    const message = new PushReply(["smessage", channel, payload]);
+    for (const session of sessions) session.push(message);
     return sessions.length;
   }
 
@@ -103,14 +104,16 @@ export class PubSub {
   deliver(channel: Uint8Array, payload: Uint8Array): number {
     const name = channelText(channel);
     let receivers = 0;
+    const message = new PushReply(["message", channel, payload]);
     for (const session of this.#channels.get(name) ?? []) {
-      session.push(new PushReply(["message", channel, payload]));
+      session.push(message);
       receivers++;
     }
     for (const [pattern, sessions] of this.#patterns) {
       if (this.#globs.get(pattern)?.(name) !== true) continue;
+      const match = new PushReply(["pmessage", channelBytes(pattern), channel, payload]);
       for (const session of sessions) {
-        session.push(new PushReply(["pmessage", channelBytes(pattern), channel, payload]));
+        session.push(match);
         receivers++;
       }
     }

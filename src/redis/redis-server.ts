@@ -18,6 +18,7 @@ import {
 import { type Address, formatAddress } from "../base/address.ts";
 import type { Hashes } from "../base/hash.ts";
 import type { MemberId } from "../base/ids.ts";
+import { TRANSACTIONS } from "../core/capabilities.ts";
 import { type ClusterView, majorityOf } from "../core/cluster/cluster-view.ts";
 import type { Subscribers } from "../core/feeds/pub-sub-channels.ts";
 import type { Publish, RedisServerMessage, ShardPublish } from "../core/messages/redis-server.ts";
@@ -34,6 +35,7 @@ import { Tracker } from "./caching/tracking.ts";
 import { ClusterMap } from "./cluster-map.ts";
 import { COLLECTION_HANDLERS } from "./collections/collection-handlers.ts";
 import { type Handler, newCounters, type Services } from "./command-context.ts";
+import { CommandStatistics } from "./command-statistics.ts";
 import { BIT_COMMANDS } from "./commands/bit-commands.ts";
 import { CLUSTER_COMMANDS } from "./commands/cluster-commands.ts";
 import { CONNECTION_COMMANDS } from "./commands/connection-commands.ts";
@@ -52,10 +54,12 @@ import { endSocket } from "./graceful-close.ts";
 import { KeyScan } from "./key-scan.ts";
 import { CoreKeyspace, type CoreKeyspacePorts } from "./keyspace.ts";
 import { KeyspaceNotifications } from "./keyspace-notifications.ts";
+import { BatchPolicy } from "./ordered-writes.ts";
 import { COMMANDS, type CommandSpec } from "./protocol/command-table.ts";
 import { hashOfName, type Request } from "./protocol/request.ts";
 import { PubSub } from "./pub-sub.ts";
 import { PubSubQueries } from "./pub-sub-queries.ts";
+import { PushBacklog } from "./push-backlog.ts";
 import { ScriptCache } from "./scripts/script-cache.ts";
 import { ScriptLog } from "./scripts/script-log.ts";
 import { ScriptRunner } from "./scripts/script-runner.ts";
@@ -83,6 +87,7 @@ export interface RedisServerOptions {
   readonly credentials: Credentials;
   readonly gate: ConnectionGate;
   readonly isCluster: boolean;
+  readonly isUnordered: boolean;
   readonly valueBytesMax: number;
   readonly memoryBytes: number;
   readonly connectionsMax: number;
@@ -181,6 +186,13 @@ export class RedisServerHandle {
     );
     this.#map = new ClusterMap(view, address);
     this.#connectionPorts = {
+      backlog: new PushBacklog(() => this.#counters.slowReadersTotal++),
+      isUnordered: options.isUnordered,
+      // A transaction always writes to a quorum, and a single node has no round trips to save.
+      batches: new BatchPolicy(
+        options.memoryBytes,
+        () => write === "quorum" && this.#others().length > 0 && view.allSupport(TRANSACTIONS),
+      ),
       services: this.#services(),
       limits: {
         argumentsMax: ARGUMENTS_MAX,
@@ -403,6 +415,7 @@ export class RedisServerHandle {
       localKeyCount: this.#ports.localKeyCount,
       map: this.#map,
       counters: this.#counters,
+      statistics: new CommandStatistics(),
       isSecured: credentials.isSecured,
       accessOf: (name, secret) => credentials.accessOf(name, secret),
       onAuthFailed: ({ address }) => gate.recordAuthFailure(address),

@@ -46,6 +46,7 @@ export function newRedisServer(
   const options: RedisServerOptions = {
     ...{ valueBytesMax, memoryBytes, connectionsMax, read, write, credentials, gate },
     isCluster: redisCluster,
+    isUnordered: false,
     timeoutMs: replication.requestMsMax,
   };
   return new redis.RedisServer(redis.server, redis.address, options, {

@@ -129,7 +129,11 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "requests in flight per connection": ["redis RUNNING_MAX"],
   "keys in flight across all clients of a node": ["redis IN_FLIGHT_HIGH", "redis IN_FLIGHT_MAX"],
   "requested values not yet delivered, per connection": ["redis BYTES_MAX", "redis COUNT_FIRST"],
-  "unread replies of one client": ["redis OUTPUT_BYTES_HIGH", "redis OUTPUT_BYTES_MAX"],
+  "unread replies of one client": [
+    "redis OUTPUT_BYTES_HIGH",
+    "redis CONNECTION_BYTES_MAX",
+    "redis TOTAL_BYTES_MAX",
+  ],
   "reply size": ["redis REPLY_BYTES_MAX", "redis ELEMENT_BYTES", "redis KEYS_MAX"],
   "members of all collections that one command reads, as in `ZUNION`": [
     "redis/collections OPENED_MEMBERS_MAX",

@@ -37,11 +37,25 @@ export function localFailure(code: Failure["code"], message: string): Failure {
   return { kind: "failed", id: 0, code, message, applied: "no", elsewhere: false };
 }
 
+/** Whether an operation failed because the cluster did not answer it by its deadline. */
+export function isOutage({ code }: Failure): boolean {
+  return code === "ERR_NO_QUORUM" || code === "ERR_TIMEOUT" || code === "ERR_CLOSED";
+}
+
+/** Whether the reply reports an {@link isOutage} failure. */
+export function isOutageReply(reply: unknown): boolean {
+  return reply instanceof ErrorReply && /^(NOREPLICAS|TIMEOUT|CLUSTERDOWN) /.test(reply.text);
+}
+
+/** The failure of a write that waited in a pipeline behind a command that ran into an outage. */
+export const NOT_RUN: Failure = localFailure("ERR_NO_QUORUM", "An earlier command of the pipeline failed");
+
 /** Converts a failed cache operation into a Redis error reply. */
 export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
   const appliedNote = failure.applied === "maybe" ? "; the write may have been applied" : "";
   switch (failure.code) {
     case "ERR_NO_QUORUM":
+      if (failure === NOT_RUN) return new ErrorReply(`NOREPLICAS ${failure.message}: not written`);
       if (!isWrite) return new ErrorReply("CLUSTERDOWN Not enough replicas of the key can be reached");
       if (failure.applied === "no") return new ErrorReply("NOREPLICAS Not enough good replicas to write.");
       return new ErrorReply(`TIMEOUT Not enough replicas answered${appliedNote}`);
@@ -51,6 +65,10 @@ export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
       return new ErrorReply(`BUSY ${failure.message}${appliedNote}`);
     case "ERR_TOO_LARGE":
       return new ErrorReply(`${TOO_LONG}${appliedNote}`);
+    case "ERR_FULL":
+      return new ErrorReply(
+        `OOM command not allowed when used memory > 'maxmemory'. ${failure.message}${appliedNote}`,
+      );
     case "ERR_WRONG_TYPE":
       return new ErrorReply(WRONG_TYPE);
     case "ERR_NOT_A_NUMBER":
