@@ -2,6 +2,8 @@
 // application. The client keeps fetching events even if the application is slow, so they do not pile up on
 // the nodes. When the buffer is full, it is emptied and the application is told that it missed events (a
 // gap).
+//
+// The streams of one topic read one linked list, each from its own position, so an event is buffered once.
 
 import { type FeedItem, GAP } from "../../core/messages/subscriptions.ts";
 
@@ -27,6 +29,27 @@ export interface EventStream<T> extends AsyncIterableIterator<T>, AsyncDisposabl
   return(): Promise<IteratorResult<T>>;
 }
 
+/** An element of a topic's list of events. It is garbage once every stream has passed it. */
+export interface LoggedEvent {
+  readonly item: FeedItem;
+  /** The size of all events of the list, up to and including this one. */
+  readonly bytesTotal: number;
+  next?: LoggedEvent;
+  /** The decoded message if it is a string, which streams can share. Each gets its own copy of an object. */
+  text?: string;
+}
+
+/** Appends the items after `last`, and returns the new end of the list. */
+export function appendEvents(last: LoggedEvent, items: readonly FeedItem[]): LoggedEvent {
+  return items.reduce((before, item) => {
+    before.next = {
+      item,
+      bytesTotal: before.bytesTotal + ITEM_BYTES + item.key.length + item.payload.length,
+    };
+    return before.next;
+  }, last);
+}
+
 export interface BufferedStreamPorts<T> {
   readonly ready: Promise<boolean>;
   /** Converts an event for the application, or returns `undefined` to skip it. Throwing ends the stream. */
@@ -42,52 +65,50 @@ export interface Failure {
 export class BufferedStream<T> implements EventStream<T> {
   readonly ready: Promise<boolean>;
   readonly #ports: BufferedStreamPorts<T>;
-  /** The buffered events, as a FIFO queue of two stacks: pushed to `#newer`, popped from `#older`. */
-  #newer: FeedItem[] = [];
-  #older: FeedItem[] = [];
-  #bytes = 0;
+  /** The event before the first unread one; `undefined` once the stream has ended. */
+  #position: LoggedEvent | undefined;
   /** The resolve functions of the `next` calls that are waiting for an event. */
   readonly #waiting: (() => void)[] = [];
-  #isOver = false;
   #failure: Failure | undefined;
 
-  constructor(ports: BufferedStreamPorts<T>) {
+  constructor(position: LoggedEvent, ports: BufferedStreamPorts<T>) {
+    this.#position = position;
     this.#ports = ports;
     this.ready = ports.ready;
   }
 
-  push(items: readonly FeedItem[]): void {
-    for (const item of items) {
-      if (this.#bytes > 0 && this.#bytes + bytesOf(item) > BUFFERED_BYTES_MAX) {
-        this.#clear();
-        this.#append(GAP);
-      }
-      this.#append(item);
+  /** Announces the events from `first` to `last`. A gap replaces older unread ones beyond the limit. */
+  appended(first: LoggedEvent, last: LoggedEvent): void {
+    const position = this.#position;
+    if (position === undefined) return;
+    if (position.next !== first && last.bytesTotal - position.bytesTotal > BUFFERED_BYTES_MAX) {
+      const gap = { item: GAP, bytesTotal: first.bytesTotal, next: first };
+      this.#position = { ...gap, next: gap };
     }
     this.#wake();
   }
 
   /** Ends the stream and drops buffered events. If `failure` is given, `next` throws it. Idempotent. */
   end(failure?: Failure): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#position === undefined) return;
+    this.#position = undefined;
     this.#failure = failure;
-    this.#clear();
     this.#ports.onEnd(failure);
     this.#wake();
   }
 
   async next(): Promise<IteratorResult<T>> {
-    while (!this.#isOver) {
-      if (this.#older.length === 0) [this.#older, this.#newer] = [this.#newer.reverse(), []];
-      const item = this.#older.pop();
-      if (item === undefined) {
+    while (this.#position !== undefined) {
+      const event: LoggedEvent | undefined = this.#position.next;
+      if (event === undefined) {
         await new Promise<void>((resolve) => this.#waiting.push(resolve));
         continue;
       }
-      this.#bytes -= bytesOf(item);
+      this.#position = event;
+      if (event.item.type === "gap" && event.next?.item.type === "gap") continue;
       try {
-        const value = this.#ports.convert(item);
+        const value = (event.text as T | undefined) ?? this.#ports.convert(event.item);
+        if (typeof value === "string") event.text = value;
         if (value !== undefined) return { done: false, value };
       } catch (error) {
         this.end({ error });
@@ -112,23 +133,7 @@ export class BufferedStream<T> implements EventStream<T> {
     this.end();
   }
 
-  #append(item: FeedItem): void {
-    if (item.type === "gap" && (this.#newer.at(-1) ?? this.#older[0])?.type === "gap") return;
-    this.#newer.push(item);
-    this.#bytes += bytesOf(item);
-  }
-
-  #clear(): void {
-    this.#newer = [];
-    this.#older = [];
-    this.#bytes = 0;
-  }
-
   #wake(): void {
     for (const wake of this.#waiting.splice(0)) wake();
   }
-}
-
-function bytesOf({ key, payload }: FeedItem): number {
-  return ITEM_BYTES + key.length + payload.length;
 }

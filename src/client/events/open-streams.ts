@@ -1,24 +1,17 @@
-// The open `watch` and `subscribe` streams of one client. Each stream has a `Follower`, which long-polls the
-// nodes for events (`core/feeds/cluster-subscription.ts`), and a buffer that the application reads
-// (`event-stream.ts`).
+// The open `watch` and `subscribe` streams of one client. The streams of one topic share a subscription
+// (`shared-subscription.ts`), which long-polls the nodes through this client.
 
 import { CacheError } from "../../base/errors.ts";
-import {
-  type Addressee,
-  FOLLOWER_TICK_MS,
-  Follower,
-  type FollowerPorts,
-  type Poll,
-} from "../../core/feeds/cluster-subscription.ts";
+import { type Addressee, FOLLOWER_TICK_MS, type Poll } from "../../core/feeds/cluster-subscription.ts";
 import type { FeedItem, PollReply, Topic } from "../../core/messages/subscriptions.ts";
-import { allowManyListeners } from "../../io/abort-signals.ts";
-import { clearInterval, clearTimeout, setInterval, setTimeout } from "../../io/real-timers.ts";
+import { clearInterval, setInterval } from "../../io/real-timers.ts";
 import type { CallOptions } from "../api/arguments.ts";
 import { NO_ANSWER_YET } from "../connections/connection-pool.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { CallResult } from "../waiters.ts";
 import { StartGate } from "./delay-calls-until-subscribed.ts";
-import { BufferedStream, type EventStream, type Failure } from "./event-stream.ts";
+import type { EventStream, Failure } from "./event-stream.ts";
+import { SharedSubscription } from "./shared-subscription.ts";
 
 /** A change that `Cache.watch` reports. */
 export interface KeyEvent {
@@ -39,22 +32,11 @@ export interface SubscribeOptions extends CallOptions {
   readonly onGap?: (() => void) | undefined;
 }
 
-const REFUSALS = {
-  unsupported: [
-    "ERR_UNSUPPORTED",
-    "Cannot watch or subscribe until all nodes are upgraded: `ringhold status` lists the older nodes",
-  ],
-  full: [
-    "ERR_OVERLOADED",
-    "This client has too many watches and subscriptions: close some, or watch a prefix",
-  ],
-} as const;
-
 export class EventStreams {
   readonly #driver: ClientDriver;
   readonly #gate: StartGate;
-  /** The open streams: for each one, its poller and the function that ends it. */
-  readonly #open = new Map<Follower, (failure?: Failure) => void>();
+  /** The subscriptions that have a stream, by the type and name of their topic. */
+  readonly #open = new Map<string, SharedSubscription>();
   #timer: NodeJS.Timeout | undefined;
   #lastFeed = 0;
 
@@ -68,60 +50,18 @@ export class EventStreams {
   /** Opens a stream of events for a key, prefix or channel, and starts polling the nodes immediately. */
   open<T>(topic: Topic, options: CallOptions, convert: (item: FeedItem) => T | undefined): EventStream<T> {
     const { signal, timeout = this.#driver.options.timeoutMs } = options;
-    let resolve: (isOpen: boolean) => void;
-    let reject: (error: unknown) => void;
-    const ready = new Promise<boolean>((...settlers) => {
-      [resolve, reject] = settlers;
-    });
-    // Avoid an unhandled rejection if the application ignores `ready`. Iterating throws the same error.
-    ready.catch(() => {});
-    const fail = (error: unknown): void => stream.end({ error });
-    const onAbort = (): void => fail(signal?.reason);
-    const settle = (isOpen: boolean): void => {
-      clearTimeout(timer);
-      resolve(isOpen);
-      this.#gate.delete(opening);
-    };
-    const follower = new Follower(topic, this.#portsOf(fail), {
-      opened: () => settle(true),
-      items: (items) => {
-        this.#dropNearValues(items);
-        stream.push(items);
-      },
-      refused: (status) => fail(refusalOf(status)),
-    });
-    const opening = { topic, markLate: (): void => follower.markLate() };
-    const timer = setTimeout(() => {
-      follower.markLate();
-      settle(false);
-    }, timeout);
-    const onEnd = (failure: Failure | undefined): void => {
-      signal?.removeEventListener("abort", onAbort);
-      if (failure !== undefined) reject(failure.error);
-      follower.stop();
-      settle(false);
-      this.#open.delete(follower);
-      if (this.#open.size === 0) clearInterval(this.#timer);
-    };
-    const stream = new BufferedStream({ ready, convert, onEnd });
-
-    if (this.#open.size === 0) this.#timer = setInterval(() => this.#tick(), FOLLOWER_TICK_MS);
-    this.#open.set(follower, (failure) => stream.end(failure));
-    this.#gate.add(opening);
-    if (signal?.aborted === true) onAbort();
-    else if (signal !== undefined) allowManyListeners(signal).addEventListener("abort", onAbort);
-    follower.tick();
-    return stream;
+    const id = `${topic.type} ${topic.name}`;
+    return (this.#open.get(id) ?? this.#subscribe(id, topic)).open({ timeoutMs: timeout, signal, convert });
   }
 
   #tick(): void {
     const error = this.#driver.firstConnection.refusal();
     if (error !== undefined) this.#endAll({ error });
-    for (const follower of this.#open.keys()) follower.tick();
+    for (const subscription of this.#open.values()) subscription.tick();
   }
 
   #endAll(failure?: Failure): void {
-    for (const end of this.#open.values()) end(failure);
+    for (const subscription of this.#open.values()) subscription.end(failure);
   }
 
   /** Removes changed keys from the near cache, so that a `get` after an event sees the new value. */
@@ -130,20 +70,29 @@ export class EventStreams {
     near?.changed(items.filter(({ key }) => key !== "").map(({ key }) => hashes.hash32(key)));
   }
 
-  #portsOf(fail: (error: CacheError) => void): FollowerPorts {
+  #subscribe(id: string, topic: Topic): SharedSubscription {
     const { view } = this.#driver.core;
-    return {
+    const subscription: SharedSubscription = new SharedSubscription(topic, {
+      gate: this.#gate,
+      onItems: (items) => this.#dropNearValues(items),
+      onEnd: () => {
+        this.#open.delete(id);
+        if (this.#open.size === 0) clearInterval(this.#timer);
+      },
       ring: () => view.ring,
       isHealthy: (member) => view.isHealthy(member),
       nextFeed: () => ++this.#lastFeed,
       ask: (to, poll, then) =>
         this.#ask(to, poll, (result) => {
           if (!(result instanceof CacheError)) then(result as PollReply);
-          else if (result.code === "ERR_FORBIDDEN") fail(result);
-          else if (result.code === "ERR_UNSUPPORTED") fail(refusalOf("unsupported"));
+          else if (result.code === "ERR_FORBIDDEN") subscription.end({ error: result });
+          else if (result.code === "ERR_UNSUPPORTED") subscription.refuse("unsupported");
           else then(undefined);
         }),
-    };
+    });
+    if (this.#open.size === 0) this.#timer = setInterval(() => this.#tick(), FOLLOWER_TICK_MS);
+    this.#open.set(id, subscription);
+    return subscription;
   }
 
   #ask({ member, timeoutMs }: Addressee, poll: Poll, settle: (result: CallResult) => void): () => void {
@@ -157,9 +106,4 @@ export class EventStreams {
     const callId = driver.start({ ...poll, target }, deadlineMs, { neverShed: true, settle });
     return () => driver.cancel([callId]);
   }
-}
-
-function refusalOf(status: keyof typeof REFUSALS): CacheError {
-  const [code, message] = REFUSALS[status];
-  return new CacheError(code, message);
 }

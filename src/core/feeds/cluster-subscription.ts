@@ -93,6 +93,11 @@ export class Follower {
     this.#listener = listener;
   }
 
+  /** Whether the subscription is open on all the nodes that it needs. */
+  get isOpen(): boolean {
+    return this.#session?.opening === 0;
+  }
+
   /** Subscribes, or resubscribes if the cluster has changed. Also checks if failed members answer again. */
   tick(): void {
     this.#review();

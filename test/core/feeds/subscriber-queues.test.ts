@@ -1,6 +1,11 @@
 import { expect, test } from "vitest";
 import type { RingId } from "../../../src/base/ids.ts";
-import { BUFFERED_BYTES_MAX, BufferedStream } from "../../../src/client/events/event-stream.ts";
+import {
+  appendEvents,
+  BUFFERED_BYTES_MAX,
+  BufferedStream,
+  type LoggedEvent,
+} from "../../../src/client/events/event-stream.ts";
 import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
 import { Outbox } from "../../../src/core/cluster/outbox.ts";
 import { ALL_FEEDS_BYTES_MAX, FEEDS_MAX, FeedTable } from "../../../src/core/feeds/subscriber-queues.ts";
@@ -89,13 +94,17 @@ test("a user may open feeds only within its granted prefixes", () => {
 });
 
 test("BufferedStream replaces its items by a gap when the loop is too slow", async () => {
-  const stream = new BufferedStream({
+  let last: LoggedEvent = { item: GAP, bytesTotal: 0 };
+  const stream = new BufferedStream(last, {
     ready: Promise.resolve(true),
     convert: ({ type }) => type,
     onEnd: () => {},
   });
 
-  stream.push(Array.from({ length: BUFFERED_BYTES_MAX / 2 ** 20 }, () => MEGABYTE));
+  for (const item of Array.from({ length: BUFFERED_BYTES_MAX / 2 ** 20 }, () => MEGABYTE)) {
+    last = appendEvents(last, [item]);
+    stream.appended(last, last);
+  }
 
   expect([(await stream.next()).value, (await stream.next()).value]).toEqual(["gap", "message"]);
 });
