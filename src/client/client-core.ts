@@ -132,7 +132,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     const out: ClientEffect[] = [];
     switch (input.kind) {
       case "call":
-        this.recentWrites.started(input.callId, input.request, input.deadlineMs);
+        this.recentWrites.started(input.callId, input.request);
         this.#calls.start(input, now, out);
         break;
       case "gets":
@@ -143,7 +143,6 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
         this.#calls.cancel(input.callIds, now, out);
         break;
       case "extend":
-        this.recentWrites.extended(input.deadlineMs, now.monoMs);
         this.#calls.extend(input.callIds, input.deadlineMs);
         break;
       case "message":
@@ -165,6 +164,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
         this.#links.close(out);
         break;
     }
+    this.#calls.retryPolicy.publishOrder.flush(now, out);
     if (this.recentWrites.hasWritesInFlight)
       for (const effect of out)
         if (effect.kind === "settle") this.recentWrites.ended(effect.callId, now.monoMs);

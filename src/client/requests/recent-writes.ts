@@ -22,13 +22,11 @@ interface Table {
   readonly recentUntilMs: Float64Array;
 }
 
-/** Tracks which keys this client wrote recently. Per-key tracking starts at the first `includes` call. */
+/** Tracks which keys this client wrote recently. The first write allocates the table. */
 export class RecentWrites {
   /** For each write in flight, by call ID: the groups of hash slots that its keys belong to. */
   readonly #inFlight = new NumberMap<readonly number[]>();
   #table: Table | undefined;
-  /** The latest deadline of the writes that started before `#table` was created. Their keys are unknown. */
-  #untrackedUntilMs = Number.NEGATIVE_INFINITY;
 
   get hasWritesInFlight(): boolean {
     return this.#inFlight.size > 0;
@@ -36,10 +34,7 @@ export class RecentWrites {
 
   /** Whether this client may be writing the key, or may have written it within the last second. */
   includes(key: string, nowMs: number): boolean {
-    this.#table ??= {
-      writesInFlight: new Uint32Array(GROUPS + 1),
-      recentUntilMs: new Float64Array(GROUPS + 1).fill(this.#untrackedUntilMs + RECENT_WRITE_MS),
-    };
+    if (this.#table === undefined) return false;
     const { writesInFlight, recentUntilMs } = this.#table;
     const group = groupOf(key);
     if (writesInFlight[group]! + writesInFlight[ALL_KEYS]! > 0) return true;
@@ -47,25 +42,15 @@ export class RecentWrites {
   }
 
   /** Records the start of a call. Ignores calls that change no key. */
-  started(callId: number, request: CallRequest, deadlineMs: number): void {
+  started(callId: number, request: CallRequest): void {
     if (request.kind !== "write" && !changesAnyKey(request)) return;
-    if (this.#table === undefined) {
-      this.#untrackedUntilMs = Math.max(this.#untrackedUntilMs, deadlineMs);
-      return;
-    }
+    this.#table ??= {
+      writesInFlight: new Uint32Array(GROUPS + 1),
+      recentUntilMs: new Float64Array(GROUPS + 1).fill(Number.NEGATIVE_INFINITY),
+    };
     const groups = request.kind === "write" ? groupsOf(request) : [ALL_KEYS];
     for (const group of groups) this.#table.writesInFlight[group]!++;
     this.#inFlight.set(callId, groups);
-  }
-
-  /**
-   * Records a call's new deadline. The call may be a write from before per-key tracking started. While such a
-   * write may be running, all keys count as recent.
-   */
-  extended(deadlineMs: number, nowMs: number): void {
-    if (nowMs > this.#untrackedUntilMs) return;
-    this.#untrackedUntilMs = Math.max(this.#untrackedUntilMs, deadlineMs);
-    if (this.#table !== undefined) this.#markRecent(this.#table, ALL_KEYS, deadlineMs);
   }
 
   /** Records that a call ended or was cancelled. The keys that it wrote count as recent for one second. */
@@ -74,12 +59,8 @@ export class RecentWrites {
     if (groups === undefined || this.#table === undefined) return;
     for (const group of groups) {
       this.#table.writesInFlight[group]!--;
-      this.#markRecent(this.#table, group, nowMs);
+      this.#table.recentUntilMs[group] = nowMs + RECENT_WRITE_MS;
     }
-  }
-
-  #markRecent({ recentUntilMs }: Table, group: number, writtenMs: number): void {
-    recentUntilMs[group] = Math.max(recentUntilMs[group]!, writtenMs + RECENT_WRITE_MS);
   }
 }
 

@@ -25,6 +25,7 @@ import { type Attempts, isConditionalWrite } from "./attempts.ts";
 import { type Attempt, type Call, capabilityOf, isReplyTo } from "./call.ts";
 import type { DirectSets, FallbackReason } from "./fast-path-writes.ts";
 import { Outage } from "./outage-fail-fast.ts";
+import { PublishOrder } from "./publish-order.ts";
 import type { ReadGroup } from "./read-batch.ts";
 import type { Router } from "./router.ts";
 import type { ClientTiming } from "./timeouts-and-limits.ts";
@@ -33,6 +34,8 @@ import type { ClientTiming } from "./timeouts-and-limits.ts";
 const WAKE_MS_MAX = 500;
 /** When the retry budget is empty, a call waits this long before it asks for a token again. */
 const BUDGET_RETRY_MS = 50;
+/** How often an overdue message checks whether it has become its channel's oldest, which may fail over. */
+const FOLLOWER_CHECK_MS = 50;
 
 export interface RetryPolicyParts {
   readonly timing: ClientTiming;
@@ -51,6 +54,10 @@ export interface RetryPolicyParts {
 
 /** Drives each call through its attempts, in response to replies, timers and link changes. */
 export class RetryPolicy {
+  readonly publishOrder = new PublishOrder({
+    begin: (call, now, out) => this.begin(call, now, out),
+    send: (call, link, now, out) => this.#parts.attempts.send(call, link, now, out),
+  });
   readonly #parts: RetryPolicyParts;
   readonly #links: ConnectionPool;
   readonly #outage: Outage;
@@ -92,6 +99,10 @@ export class RetryPolicy {
   #attempt(call: Call, now: Now, out: ClientEffect[]): void {
     this.#waiting.delete(call);
     call.current = undefined;
+    if (this.publishOrder.holds(call)) {
+      this.#arm(call, call.deadlineMs);
+      return;
+    }
     const link = this.#parts.router.pick(call, now.monoMs);
     if (link === undefined) {
       this.#wait(call, now, out);
@@ -202,6 +213,10 @@ export class RetryPolicy {
   #attemptTimedOut(call: Call, now: Now, out: ClientEffect[]): void {
     const attempt = call.current;
     if (attempt === undefined) return;
+    if (this.publishOrder.isFollower(call)) {
+      this.#arm(call, now.monoMs + FOLLOWER_CHECK_MS);
+      return;
+    }
     const { link, sentMs } = attempt;
     if (call.target !== "") {
       if (link.lastHeardMs <= sentMs) link.isResponsive = false;
@@ -396,6 +411,7 @@ export class RetryPolicy {
   finish(call: Call, now: Now, out: ClientEffect[]): void {
     call.isSettled = true;
     this.#parts.over(call);
+    this.publishOrder.ended(call);
     this.#waiting.delete(call);
     this.unqueue(call);
     this.#parts.alarms.clear(call);
