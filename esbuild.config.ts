@@ -55,20 +55,15 @@ const builtinImports: Plugin = {
   },
 };
 
-/** Leaves out of a client's bundle the WebSocket server, and the loader of msgpackr's native addon. */
+/** Leaves out the WebSocket server from a client's bundle. */
 const smallClient: Plugin = {
   name: "small-client",
-  setup({ onResolve, onLoad }) {
+  setup({ onResolve }) {
     onResolve({ filter: /^ws$/ }, ({ importer }) =>
       basename(importer) === "link-dial.ts"
         ? { path: join(dirname(fileURLToPath(import.meta.resolve("ws"))), "lib", "websocket.js") }
         : undefined,
     );
-    onResolve({ filter: /^msgpackr$/ }, ({ path }) => ({ path, namespace: "portable" }));
-    onLoad({ filter: /./, namespace: "portable" }, () => ({
-      contents: `export { addExtension, Packr } from "msgpackr/pack";
-export { Unpackr } from "msgpackr/unpack";`,
-    }));
   },
 };
 
@@ -299,7 +294,9 @@ function licensesOf({ inputs }: Pick<Metafile, "inputs">): string {
 /** The types that a program can name, for ES modules and for CommonJS. */
 function buildTypes(): void {
   const all = join(ROOT, "node_modules", ".types");
-  execFileSync(join(ROOT, "node_modules", ".bin", "tsc"), ["-p", "src", "--outDir", all], {
+  // Not `.bin/tsc`: on Windows that is a script that only a shell can start.
+  const compiler = join(ROOT, "node_modules", "typescript", "bin", "tsc");
+  execFileSync(process.execPath, [compiler, "-p", "src", "--outDir", all], {
     stdio: "inherit",
   });
   const waiting = ENTRIES.map((path) => path.replace(/^src\/(.*)ts$/, "$1d.ts"));

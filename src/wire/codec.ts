@@ -6,12 +6,12 @@
 // (`msgpack-validation.ts`), then each field's type and range, and whether the sender may send that kind.
 // Byte arrays are decoded without copying. Unknown kinds are skipped, for forward compatibility.
 
-import { Packr, Unpackr } from "msgpackr";
 import type { Message } from "../core/messages/message.ts";
 import { PackedReader, PackedWriter } from "./column-packing.ts";
 import { columnsOf, readRun, writeRun } from "./columnar-messages.ts";
 import { check, InvalidField } from "./field-codecs.ts";
 import { FRAME_ITEMS_MAX } from "./limits.ts";
+import { Packr, Unpackr } from "./msgpack.ts";
 import { type ScanLimits, scanFrame } from "./msgpack-validation.ts";
 import { allowedFrom, codeOf, kindOf, packMessage, parseMessage, type Source } from "./schema.ts";
 

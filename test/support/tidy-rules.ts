@@ -99,7 +99,7 @@ function mayImport(from: string, to: string): boolean {
 const PURE_PACKAGES: Readonly<Record<string, readonly string[]>> = {
   base: [],
   core: [],
-  wire: ["msgpackr"],
+  wire: ["msgpackr", "msgpackr/index-no-eval"],
   client: [],
 };
 

@@ -5,8 +5,8 @@
 // A Map is encoded as a msgpack extension, because msgpack maps decode as plain objects. Extensions also
 // preserve -0 and a string's leading byte order mark. A value is copied first only if it needs conversion.
 
-import { addExtension, Packr, Unpackr } from "msgpackr";
 import { CacheError } from "../../base/errors.ts";
+import { addExtension, Packr, Unpackr } from "../../wire/msgpack.ts";
 import { packError, unpackError } from "./error-codec.ts";
 import { kindOf } from "./object-kinds.ts";
 import { packView, unpackView } from "./typed-arrays.ts";
@@ -31,9 +31,8 @@ const subjectOf = <T>({ subject }: StandIn<T>): T => subject;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-// Registers the msgpack extensions; `validate-msgpack.ts` must list the same types. Registration is global to
-// the process, but does not disturb other users of msgpackr: the `Packed` classes are private to this file,
-// and errors and typed arrays keep msgpackr's own format. Ringhold's other decoders reject all extensions.
+// Registers the msgpack extensions; `validate-msgpack.ts` must list the same types.
+// Ringhold's other decoders reject all extensions.
 addExtension({ Class: PackedMap, type: 0x6d, write: subjectOf, read: unpackMap });
 addExtension({ Class: PackedError, type: 0x65, write: subjectOf, read: unpackError });
 addExtension({
