@@ -12,6 +12,12 @@ import { Counters, msLeft, type Window } from "./internal/fixed-window-counters.
  */
 const WINDOW_MS_MIN = 1;
 
+/** For each cache, the window of the latest express-rate-limit limiter with each prefix. */
+const WINDOWS = new WeakMap<Cache, Map<string, number>>();
+/** Prefixes remembered per cache. Limiters with further ones are not checked for shared counters. */
+const PREFIXES_MAX = 1_024;
+const PREFIX_DEFAULT = "rl:";
+
 export interface RateLimitStoreOptions {
   readonly cache: Cache;
   /** Key prefix. Each limiter needs its own. @default "rl:" */
@@ -36,11 +42,13 @@ export class RateLimitStore {
   /** Tells express-rate-limit that the counters are shared between processes. */
   readonly localKeys = false;
   readonly prefix: string;
+  readonly #cache: Cache;
   readonly #view: Cache;
   readonly #counters: Counters;
   #windowMs = 60_000;
 
-  constructor({ cache, prefix = "rl:" }: RateLimitStoreOptions) {
+  constructor({ cache, prefix = PREFIX_DEFAULT }: RateLimitStoreOptions) {
+    this.#cache = cache;
     this.prefix = prefix;
     this.#view = cache.view(prefix);
     this.#counters = new Counters(this.#view);
@@ -48,6 +56,7 @@ export class RateLimitStore {
 
   init({ windowMs }: { readonly windowMs: number }): void {
     this.#windowMs = Math.max(WINDOW_MS_MIN, windowMs);
+    warnIfShared(this.#cache, this.prefix, windowMs);
   }
 
   async get(key: string): Promise<RateLimitInfo | undefined> {
@@ -71,6 +80,19 @@ export class RateLimitStore {
   resetAll(): Promise<void> {
     return this.#view.clear();
   }
+}
+
+/** Warns of limiters that share counters, unless a chosen prefix and equal windows show that it is meant. */
+function warnIfShared(cache: Cache, prefix: string, windowMs: number): void {
+  const windows = WINDOWS.get(cache) ?? new Map<string, number>();
+  const otherMs = windows.get(prefix);
+  if (windows.size < PREFIXES_MAX) WINDOWS.set(cache, windows.set(prefix, windowMs));
+  if (otherMs === undefined || (otherMs === windowMs && prefix !== PREFIX_DEFAULT)) return;
+  process.emitWarning(
+    `Two rate limiters (windows of ${otherMs} ms and ${windowMs} ms) count and reset the same keys, ${JSON.stringify(prefix)}: ` +
+      'give each its own prefix, as in new RateLimitStore({ cache, prefix: "rl:login:" })',
+    { type: "RingholdWarning" },
+  );
 }
 
 function infoOf({ count, endsAt }: Window): RateLimitInfo {

@@ -79,7 +79,7 @@ import {
   type Ttl,
   type WriteOptions,
 } from "./arguments.ts";
-import { traceCalls } from "./diagnostics.ts";
+import { traceCalls, traceFailure } from "./diagnostics.ts";
 import { invalidate } from "./invalidate.ts";
 import { type CacheOptions, type ConnectTarget, resolveClientOptions } from "./options.ts";
 import { CallerQueues } from "./per-key-wait-queues.ts";
@@ -381,6 +381,7 @@ export class Cache {
       plan.complete(await load({ ...context, key } as LoadContext<T>));
     const { loadTimeoutMs } = plan;
     const onError = (error: unknown): void => {
+      traceFailure({ operation: "refresh", key: name }, error);
       // Ignore errors of the `onError` handler itself: there is no caller to report them to.
       new Promise((resolve) => resolve(given.onError?.(error, { key }))).catch(() => undefined);
     };
@@ -795,7 +796,7 @@ export class Cache {
    * comes at least once and in order for its key, or a `gap` event says that changes may have been missed.
    *
    * @throws {CacheError} ERR_INVALID_ARGUMENT and ERR_CLOSED at once. While you iterate: ERR_FORBIDDEN;
-   * ERR_UNSUPPORTED until all nodes are upgraded; ERR_OVERLOADED beyond 4,096 watches and subscriptions
+   * ERR_UNSUPPORTED until all nodes are upgraded; ERR_OVERLOADED beyond 4,096 different keys and channels
    * @example
    * ```ts
    * const events = cache.watch({ prefix: "user:" });

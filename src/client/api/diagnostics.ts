@@ -5,7 +5,7 @@ import { tracingChannel } from "node:diagnostics_channel";
 
 /** Describes one call to subscribers of the tracing channel. Node.js adds `result` or `error` to it. */
 export interface CallEvent {
-  /** The name of the `Cache` method, such as `get`. */
+  /** The name of the `Cache` method, such as `get`; `refresh` or `store` for a background failure. */
   readonly operation: string;
   /** The full key, for single-key calls. */
   readonly key: string | undefined;
@@ -31,4 +31,11 @@ export function traceCalls<Client extends object>(
     Object.defineProperties(traced, { name: { value: operation }, length: { value: plain.length } });
     (prototype as Record<string, unknown>)[operation] = traced;
   }
+}
+
+/** Publishes a failure that no caller sees, as a call that starts and fails at once. */
+export function traceFailure(event: CallEvent, error: unknown): void {
+  if (!channel.hasSubscribers) return;
+  const traced: unknown = channel.tracePromise(() => Promise.reject(error), event);
+  (traced as Promise<never>).catch(() => undefined);
 }

@@ -33,7 +33,7 @@ export interface LoadOptions extends KeepOptions, CallOptions {
   readonly near?: boolean | undefined;
   /**
    * Called when a background refresh fails, which no caller would otherwise see. Its own errors are ignored.
-   * @default only counted, as `loadErrors`
+   * @default counted as `loadErrors`, and published on the diagnostics channel
    */
   readonly onError?: ((error: unknown, context: { readonly key: string }) => unknown) | undefined;
 }
@@ -59,9 +59,18 @@ export function resolveKeep({ ttl, staleFor, tags, pinned }: KeepOptions, defaul
   return {
     isPinned: pinned ?? defaults.isPinned,
     ttlMs: ttl === undefined ? defaults.ttlMs : checkLifetime(ttl),
-    staleMs: staleFor === undefined ? defaults.staleMs : checkDuration("staleFor", staleFor),
+    staleMs: staleFor === undefined ? defaults.staleMs : checkPeriod("staleFor", staleFor),
     tags: tags === undefined ? defaults.tags : [...new Set([...defaults.tags, ...checkTags(tags)])],
   };
+}
+
+/** Validates a duration for which 0 means "not at all". */
+function checkPeriod(name: string, period: Ttl): number {
+  return millisecondsOf(period) === 0 ? 0 : checkDuration(name, period);
+}
+
+function millisecondsOf(period: Ttl | undefined): number | undefined {
+  return typeof period === "string" ? parseDurationMs(period) : period;
 }
 
 export const NO_KEEP: KeepPlan = Object.freeze({ ttlMs: 0, staleMs: 0, tags: NO_TAGS, isPinned: false });
@@ -71,7 +80,7 @@ export function resolveLoad(given: LoadOptions, defaults: KeepPlan) {
   const keep = resolveKeep(given, defaults);
   if (given.onError !== undefined && typeof given.onError !== "function")
     throw invalidArgument("onError", "a function", given.onError);
-  const emptyMs = given.emptyFor === undefined ? 0 : checkDuration("emptyFor", given.emptyFor);
+  const emptyMs = given.emptyFor === undefined ? 0 : checkPeriod("emptyFor", given.emptyFor);
   return {
     loadTimeoutMs: given.loadTimeout === undefined ? 0 : checkDuration("loadTimeout", given.loadTimeout),
     complete: (result: unknown) => completeLoaded(result, keep, emptyMs),
@@ -109,7 +118,7 @@ class Loaded {
 
 /**
  * Wraps the result of `load` with storage options that are known only after loading. Omitted options come
- * from the call. With a `ttl` of 0 or less, the value is returned but not stored.
+ * from the call. With a `ttl` of 0 or less, or NaN, the value is returned but not stored.
  *
  * @example
  * ```ts
@@ -129,13 +138,19 @@ export function loaded<T>(value: T, options: KeepOptions & Pick<LoadOptions, "em
 
 function completeLoaded(result: unknown, keep: KeepPlan, emptyMs: number): LoadedValue {
   if (!(result instanceof Loaded)) return { ...keep, emptyMs, value: result, isStorable: true };
-  const { emptyFor, ttl } = result.options;
-  const ttlMs = typeof ttl === "string" ? parseDurationMs(ttl) : ttl;
-  const isStorable = !(typeof ttlMs === "number" && ttlMs <= 0);
+  const { emptyFor, ttl, staleFor } = result.options;
+  const isStorable = !isOver(ttl);
+  const periods = { ttl: isStorable ? ttl : undefined, staleFor: isOver(staleFor) ? 0 : staleFor };
   return {
-    ...resolveKeep(isStorable ? result.options : { ...result.options, ttl: undefined }, keep),
+    ...resolveKeep({ ...result.options, ...periods }, keep),
     isStorable,
-    emptyMs: emptyFor === undefined ? emptyMs : checkDuration("emptyFor", emptyFor),
+    emptyMs: isOver(emptyFor) ? 0 : checkPeriod("emptyFor", emptyFor ?? emptyMs),
     value: result.value,
   };
+}
+
+/** Whether a period that `load` computed leaves no time. A missing HTTP header, for example, gives NaN. */
+function isOver(period: Ttl | undefined): boolean {
+  const ms = millisecondsOf(period);
+  return typeof ms === "number" && !(ms > 0);
 }

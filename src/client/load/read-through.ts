@@ -13,6 +13,7 @@ import { freshUntil, hasMetadata, isNegativeOrPlaceholder, loadMsOf } from "../.
 import type { GetReply } from "../../core/messages/replies.ts";
 import { unlessAborted } from "../../io/abort-signals.ts";
 import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
+import { traceFailure } from "../api/diagnostics.ts";
 import { closedError } from "../driver/call-errors.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { CallReply } from "../state-machine-types.ts";
@@ -58,7 +59,10 @@ export class ReadThrough {
     });
     this.#loader = new Loader({
       call: async (request, timeoutMs) => {
-        const reply = await driver.call(request, limits(timeoutMs));
+        const reply = await driver.call(request, limits(timeoutMs)).catch((error: unknown) => {
+          if (request.kind === "write") traceFailure({ operation: "store", key: request.key }, error);
+          throw error;
+        });
         if (reply.kind === "claimed" && reply.status === "fresh") this.#recordExpiry(reply.key, reply);
         return reply;
       },
