@@ -9,9 +9,9 @@ import {
   formatAddress,
   isLoopbackHost,
   parseAddress,
-  parseSeeds,
   SEEDS_MAX,
 } from "../base/address.ts";
+import { parseJoinUrl } from "../base/cluster-url.ts";
 import { nearestName } from "../base/did-you-mean.ts";
 import { CacheError, invalidOption } from "../base/errors.ts";
 import type { MemberId } from "../base/ids.ts";
@@ -440,9 +440,15 @@ function resolveSeeds(join: string | readonly string[]): readonly string[] {
   const isList =
     typeof join === "string" || (Array.isArray(join) && join.every((part) => typeof part === "string"));
   if (!isList) throw invalidOption("join", "host:port addresses", join);
-  const result = parseSeeds(join);
-  if ("bad" in result) throw invalidOption("join", `at most ${SEEDS_MAX} addresses host:port`, result.bad);
-  return result.seeds;
+  const seeds = new Set(
+    [join].flat().flatMap((text) => {
+      const url = parseJoinUrl(text);
+      if ("expected" in url) throw invalidOption("join", url.expected, text);
+      return url.seeds;
+    }),
+  );
+  if (seeds.size > SEEDS_MAX) throw invalidOption("join", `at most ${SEEDS_MAX} addresses`, seeds.size);
+  return [...seeds];
 }
 
 function integer(name: string, value: number, min: number, max: number): number {

@@ -141,6 +141,13 @@ describe("A message", () => {
     }
   });
 
+  test.each([
+    [`ringhold://:${SECRET}@a`, "RINGHOLD_SECRET"],
+    ["ringholds://a", "certificates"],
+  ])("says where protection belongs when join is %j", (join, advice) => {
+    expect(() => resolveNodeOptions({ join }, () => "a")).toThrow(advice);
+  });
+
   test.each(["oops", "'a'", "// note", '"open', ",,"])(
     "names the line of a users file that has %s",
     (mistake) => {
