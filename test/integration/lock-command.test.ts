@@ -60,6 +60,8 @@ test.each([
   ["SIGTERM", 143],
   ["SIGINT", 130],
   ["SIGHUP", 129],
+  ["SIGQUIT", 131],
+  ["SIGALRM", 142],
 ] as const)("%s reaches the script's children, which keep the lock until they end", async (signal, exit) => {
   const { child, code } = lock("sh worker.sh & wait");
   await runningWorker();

@@ -9,7 +9,7 @@ import { QuietExit } from "../errors.ts";
 import { lifetime, option, timeout, withOptions } from "../options.ts";
 import { printMessage } from "../output/output.ts";
 import { ProcessGroup } from "../process/process-group.ts";
-import { exitCodeOfSignal, onSignals, untilInterrupted } from "../process/signals.ts";
+import { exitCodeOfSignal, FATAL_SIGNALS, onSignals, untilInterrupted } from "../process/signals.ts";
 import { clientCommand, withoutUndefined } from "./client-command.ts";
 
 interface LockCommandOptions extends ConnectionOptions {
@@ -38,7 +38,7 @@ export function lockCommand(): Command {
         "--kill-after <duration>",
         "time from SIGTERM to SIGKILL if the lock is lost (default a fifth of the lease)",
         {
-          parse: timeout,
+          parse: (text) => timeout(`${lifetime(text)}ms`),
         },
       ),
     ],
@@ -74,8 +74,10 @@ function runLocked(name: string, command: readonly string[], options: LockComman
       stop.throwIfAborted();
       if (code !== 0) throw new QuietExit(code);
     });
-  return untilInterrupted(run, ({ exitCode }) =>
-    group === undefined ? process.exit(exitCode) : group.signal("SIGKILL"),
+  return untilInterrupted(
+    run,
+    ({ exitCode }) => (group === undefined ? process.exit(exitCode) : group.signal("SIGKILL")),
+    FATAL_SIGNALS,
   );
 }
 

@@ -15,13 +15,13 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { deserialize, serialize } from "node:v8";
+import { escapeControls } from "../../base/escape-controls.ts";
 import { DATABASE_COUNT } from "../../base/redis-key-encoding.ts";
 import { CollectionValue } from "../../client/values/collection-value.ts";
 import { isWellFormed } from "../../client/values/validate-value.ts";
 import { decodeValue, encodeValue } from "../../client/values/value-codec.ts";
 import { COLLECTION_KINDS } from "../../core/collections/collection-format.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
-import { escapeControls } from "../output/escape-controls.ts";
 import { parseJson } from "../parse-value.ts";
 import { collectionContent, collectionIn } from "./collection-json.ts";
 import { type ExpiryOptions, expiryOf, isLifetimeField, shown } from "./entry-expiry.ts";

@@ -1,6 +1,7 @@
 // Live output for `status --watch` and `cluster start`. On a terminal it redraws a block of lines in place.
 // Otherwise it prints the status as plain text each time the status changes.
 
+import { escapeExceptColours } from "../../base/escape-controls.ts";
 import { sleep } from "../../io/real-timers.ts";
 
 /** Milliseconds between redraws: short enough to show a failure promptly, long enough to read. */
@@ -27,12 +28,12 @@ export async function redraw(options: {
     if (options.isLive) {
       const lines = await options.lines();
       if (signal.aborted) return;
-      const clipped = lines.map((line) => clip(line, stream.columns ?? 80));
+      const clipped = lines.map((line) => clip(escapeExceptColours(line), stream.columns ?? 80));
       stream.write(replaceLines(drawn, clipped));
       drawn = lines.length;
     } else {
       const line = await options.plain();
-      if (line !== last && !signal.aborted) stream.write(`${line}\n`);
+      if (line !== last && !signal.aborted) stream.write(`${escapeExceptColours(line)}\n`);
       last = line;
     }
     await sleep(options.intervalMs ?? REDRAW_MS, signal);

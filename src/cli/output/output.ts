@@ -2,12 +2,12 @@
 // honoured).
 
 import { styleText } from "node:util";
+import { escapeControls, escapeExceptColours, escapeWithinLines } from "../../base/escape-controls.ts";
 import { type Paint, plainPaint } from "../../base/text-table.ts";
 import { isFlagSet } from "../env-flags.ts";
-import { escapeControls, escapeWithinLines } from "./escape-controls.ts";
 
 export function printLine(text: string): void {
-  process.stdout.write(`${text}\n`);
+  process.stdout.write(`${escapeExceptColours(text)}\n`);
 }
 
 export function printJson(data: unknown): void {
@@ -22,7 +22,7 @@ export function printResult({ json }: { readonly json?: boolean }, data: unknown
 
 /** Prints a key on its own line. Control characters are escaped only if stdout is a terminal. */
 export function printKey(key: string): void {
-  printLine(process.stdout.isTTY ? escapeControls(key) : key);
+  process.stdout.write(`${process.stdout.isTTY ? escapeControls(key) : key}\n`);
 }
 
 /** Writes a message to stderr. Messages quote keys and input, so control characters are escaped. */

@@ -5,6 +5,15 @@ import { monotonicMs } from "../../io/clock.ts";
 import { QuietExit } from "../errors.ts";
 
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+/** The signals that would end a process without a handler. A name that a system lacks never fires there. */
+export const FATAL_SIGNALS = [
+  ...STOP_SIGNALS,
+  "SIGQUIT",
+  "SIGBREAK",
+  "SIGUSR2",
+  "SIGALRM",
+  "SIGXCPU",
+] as const;
 
 /**
  * A second signal within this time is ignored as a duplicate. Under npm, one Ctrl-C arrives twice: from the
@@ -18,16 +27,17 @@ export function exitCodeOfSignal(name: NodeJS.Signals): number {
 }
 
 /**
- * Runs `work` with an AbortSignal that aborts on the first SIGINT, SIGTERM or SIGHUP. The abort reason is a
+ * Runs `work` with an AbortSignal that aborts on the first of the `signals`. The abort reason is a
  * {@link QuietExit} with that signal's exit code. A second signal, over 500 ms later, calls `onSecond`.
  */
 export async function untilInterrupted(
   work: (signal: AbortSignal) => Promise<void>,
   onSecond: (first: QuietExit) => void = () => process.exit(1),
+  signals: readonly NodeJS.Signals[] = STOP_SIGNALS,
 ): Promise<void> {
   const controller = new AbortController();
   let firstMs = 0;
-  const stopListening = onSignals(STOP_SIGNALS, (name) => {
+  const stopListening = onSignals(signals, (name) => {
     if (!controller.signal.aborted) {
       firstMs = monotonicMs();
       controller.abort(new QuietExit(exitCodeOfSignal(name)));

@@ -2,6 +2,7 @@
 // fixed and variable data goes in fields, so that lines are searchable. Values and secrets are never logged.
 
 import { pino } from "pino";
+import { escapeWithinLines } from "../../base/escape-controls.ts";
 import { LogSink, stderrWriter } from "./log-sink.ts";
 
 /** The log levels, least verbose first. `"silent"` logs nothing. */
@@ -35,7 +36,9 @@ export function createLogger(
       { lines },
       "log lines were dropped here, because the log output was blocked",
     );
-  const logger = pino(options, destination ?? new LogSink(stderrWriter(), logGap));
+  const sink = destination ?? new LogSink(stderrWriter(), logGap);
+  // Lines quote keys and names, and JSON leaves some characters raw that a terminal acts on.
+  const logger = pino(options, { write: (line) => sink.write(escapeWithinLines(line)) });
   return logger;
 }
 

@@ -3,6 +3,8 @@
 
 /** Control characters, Unicode's line separators, and the overrides of the text's direction. */
 const CONTROLS = /[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu;
+// biome-ignore lint/suspicious/noControlCharactersInRegex: escape sequences are what is looked for
+const COLOUR = /(\x1b\[\d+m)/;
 const LAYOUT = /^(?:\t|\n|\r\n)/;
 
 /** Escapes control characters in the form `\u001b`. A line of JSON keeps its meaning when escaped. */
@@ -15,6 +17,14 @@ export function escapeWithinLines(text: string): string {
   return text.replaceAll(CONTROLS, (control: string, at: number) =>
     LAYOUT.test(text.slice(at, at + 2)) ? control : escapeOf(control),
   );
+}
+
+/** Like {@link escapeWithinLines}, but keeps colour codes. Stored text in the line must be quoted as JSON. */
+export function escapeExceptColours(text: string): string {
+  return text
+    .split(COLOUR)
+    .map((part, index) => (index % 2 === 0 ? escapeWithinLines(part) : part))
+    .join("");
 }
 
 function escapeOf(control: string): string {
