@@ -468,10 +468,15 @@ export class NodeCore implements Machine<Input, Effect> {
    * {@link NOT_ALONE} if the request must go through `step`. Changes only the entry's eviction statistics.
    * The caller must first report any event-loop stall, as it must before `step`.
    */
-  getAlone(key: string, read: ReadScope, realNow: Now): Entry | undefined | typeof NOT_ALONE {
+  getAlone(
+    key: string,
+    read: ReadScope,
+    realNow: Now,
+    select?: Uint8Array,
+  ): Entry | undefined | typeof NOT_ALONE {
     const now = this.#time.at(realNow);
     this.#idle.noteWork(now);
-    return this.#leapMs > 0 ? NOT_ALONE : this.#coordinator.reads.getAlone(key, read, now);
+    return this.#leapMs > 0 ? NOT_ALONE : this.#coordinator.reads.getAlone(key, read, now, select);
   }
 
   /** Returns a value's buffer to the store's pool once the reply is sent. Nothing else may refer to it. */

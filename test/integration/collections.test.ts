@@ -254,16 +254,24 @@ describe("A busy key", () => {
     );
   });
 
-  test("is named by the doctor if it is large", async () => {
+  test("is named by the doctor if it is large and rewritten whole", async () => {
     const sample = () => new Map(nodes.map((node) => [node.status().id, node.status()]));
     await cache.hash("large").set("a", "x".repeat(300_000));
-    await cache.hash("large and quiet").set("a", "x".repeat(300_000));
+    await cache.hash("large and patched").set("a", "x".repeat(300_000));
     const redis = await dial(nodes[0]!);
     for (const line of ["copy large large db 1", "select 1"]) await redis.ask(line);
     const before = sample();
 
-    for (const _ of range(8)) for (const key of ["large", "small"]) await cache.hash(key).increment("n");
-    for (const _ of range(8)) await redis.ask("hincrby large n 1");
+    for (const _ of range(8)) await cache.hash("large and patched").increment("n");
+    for (const _ of range(8))
+      for (const line of [
+        "select 0",
+        "hincrbyfloat large n 1",
+        "hincrbyfloat small n 1",
+        "select 1",
+        "hincrbyfloat large n 1",
+      ])
+        await redis.ask(line);
 
     await vi.waitFor(() =>
       expect(

@@ -1,5 +1,4 @@
-// The `ringhold doctor` check for hashes, sets and sorted sets that are large and often written. They are
-// costly because every change replicates the whole collection. Pure.
+// The `ringhold doctor` check for large collections that are often replicated whole. Pure.
 
 import { describeKey } from "../../base/redis-key-encoding.ts";
 import { formatBytes } from "../../base/units.ts";
@@ -28,7 +27,8 @@ export function checkCollections(
       const rate = (1_000 * writes) / ms;
       if (writes < WRITES_MIN || rate * bytes < BYTES_PER_SECOND_MIN) continue;
       const what = `the collection ${JSON.stringify(describeKey(key))} has ${formatBytes(bytes)} and is rewritten ${Math.ceil(rate)} times a second`;
-      const cure = "split it over several keys: every change replicates the whole collection";
+      const cure =
+        "split it over several keys, or avoid MULTI, scripts and pops on it: they rewrite all of it";
       findings.set(key, { degree: "risk", what, cure });
     }
   }

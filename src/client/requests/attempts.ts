@@ -14,6 +14,7 @@
 
 import type { IdTable } from "../../base/id-table.ts";
 import type { Alarms } from "../../base/timer-wheel.ts";
+import { PATCHES } from "../../core/capabilities.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { ReadScope } from "../../core/messages/values.ts";
 import { needsCurrent } from "../../core/replica/compute-write-effect.ts";
@@ -116,6 +117,7 @@ export class Attempts {
       read: view.defaultRead,
       write: view.defaultWrite,
       isDecidedThere: this.#isDecidedThere(call, link),
+      canSelect: request.kind === "get" && link.can(PATCHES),
     });
     out.push({ kind: "send", address: link.address, message });
     if (isHedge) return;

@@ -317,14 +317,17 @@ export function buildRequest(
     readonly write: "async" | "quorum" | "all";
     /** Whether the receiving node must run a conditional write itself instead of forwarding it. */
     readonly isDecidedThere: boolean;
+    /** Whether the receiving node can return part of a collection. If not, it is asked for all of it. */
+    readonly canSelect: boolean;
   },
 ): ClientRequest {
   const { request, opSeq, attemptCount: attempt } = call;
   const { notAfter, begunAt, clientId: opClient, isDecidedThere: isDecidedHere } = context;
   switch (request.kind) {
     case "get": {
-      const { key, want } = request;
-      return { kind: "get", id, key, read: scopeOf(request, context.read), want, notAfter };
+      const { key, want, select } = request;
+      const get = { kind: "get", id, key, read: scopeOf(request, context.read), want, notAfter } as const;
+      return select !== undefined && context.canSelect ? { ...get, select } : get;
     }
     case "write": {
       const { kind, key, change, write = context.write } = request;

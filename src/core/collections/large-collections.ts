@@ -1,5 +1,5 @@
-// Counts the writes to large hashes, sets and sorted sets, so that `ringhold doctor` can warn about them.
-// Every edit replicates the whole collection, so a large and busy one uses much bandwidth and CPU time.
+// Counts how often large collections are stored whole, so that `ringhold doctor` can warn about them. That
+// uses much bandwidth and CPU time. Patches do not count: their entries have only an outline.
 
 import { bareValue } from "../entry-metadata.ts";
 import type { Entry } from "../messages/values.ts";
@@ -15,7 +15,7 @@ const REPORTED_MS = 60_000;
 export interface LargeCollection {
   readonly key: string;
   readonly bytes: number;
-  /** How many versions of the key this node has stored since it began to track the key. */
+  /** How many whole versions of the key this node has stored since it began to track the key. */
   readonly writesTotal: number;
 }
 

@@ -29,11 +29,13 @@
 import type { ErrorCode } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { COLLECTIONS, EXACT, PURGES, TRANSACTIONS, TURNS } from "../capabilities.ts";
+import { COLLECTIONS, EXACT, PATCHES, PURGES, TRANSACTIONS, TURNS } from "../capabilities.ts";
+import { needsPatches } from "../capability-required-by-write.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import { wallMsOf } from "../cluster/hybrid-clock.ts";
+import { OUTLINE } from "../collections/selection.ts";
 import { hasMetadata } from "../entry-metadata.ts";
-import { PinnedCollections } from "../eviction/pinned-collection-size.ts";
+import { pinnedEditGrowth } from "../eviction/pinned-collection-size.ts";
 import { isPinning, pinnedGrowth } from "../eviction/pinned-write-size.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import { isTaggedIncrement, type TransactionItem } from "../messages/values.ts";
@@ -88,7 +90,6 @@ export class WriteRouter {
   readonly #requestContext: RequestContext;
   readonly #parts: WriteRouterParts;
   readonly #queues: KeyQueues;
-  readonly #pinnedCollections: PinnedCollections;
   /** In-flight writes by operation ID, so that retries that arrive at the same node can join them. */
   readonly #running = new RunningWrites();
   readonly #uncertain = new Set<string>();
@@ -100,7 +101,6 @@ export class WriteRouter {
     this.#context = parts.requestContext.context;
     this.#requestContext = parts.requestContext;
     this.#parts = parts;
-    this.#pinnedCollections = new PinnedCollections(this.#context.store);
     this.#queues = new KeyQueues(this.#context, {
       isUsualProposer: (slot) => this.#isActingPrimary(slot),
       valueBytesMax: () => this.#requestContext.state.valueBytesMax,
@@ -162,6 +162,8 @@ export class WriteRouter {
     }
     if ((change.type === "edit" || change.type === "reserve") && !this.#context.view.allSupport(COLLECTIONS))
       return this.#requestContext.olderMembers("change hashes, sets and sorted sets", COLLECTIONS);
+    if (!this.#context.view.allSupport(PATCHES) && needsPatches(change))
+      return this.#requestContext.olderMembers("store lists, expiring fields or over 65536 members", PATCHES);
     if (change.type === "commit") return this.#requestContext.olderMembers("run transactions", TRANSACTIONS);
     if (change.type === "set" && change.condition === "absent") {
       const clearedVersion = this.#context.store.clearedVersion(slotOfKey(request.key));
@@ -276,7 +278,7 @@ export class WriteRouter {
     const { key, change } = request;
     const bytes =
       change.type === "edit"
-        ? this.#pinnedCollections.growth(slot, key, change)
+        ? pinnedEditGrowth(key, change, () => store.peek(slot, key, OUTLINE))
         : pinnedGrowth(key, change, () => store.peek(slot, key));
     if (bytes <= 0) {
       this.#dispatch(running, now);

@@ -71,6 +71,8 @@ export interface ReadRoundRequest {
    * Otherwise the read waits for more replicas until its deadline.
    */
   readonly givesWay?: (() => boolean) | undefined;
+  /** The part of a collection that the replicas may answer with. Not for a Paxos prepare. */
+  readonly select?: Uint8Array | undefined;
   /** The Paxos ballot that the replicas are asked to promise. @default none */
   readonly promise?: EntryVersion & Pick<PromiseRequest, "others">;
 }
@@ -156,8 +158,21 @@ export class ReadRound implements Task {
     if (!this.#waiting.delete(from)) return;
     if (this.#list.includes(from)) this.#answers.set(from, reply);
     else this.#formerAnswers.set(from, reply);
+    if (this.#request.select !== undefined) this.#refreshOwn(reply, now);
     this.#askFormers(now);
     this.#maybeFinish(now);
+  }
+
+  /**
+   * Reads the local copy again if it has reached a peer's version meanwhile. A busy collection would
+   * otherwise seem to need read repair, which moves all of it.
+   */
+  #refreshOwn({ entry }: Answer["reply"], now: Now): void {
+    const { view, store } = this.#context;
+    const own = this.#answers.get(view.self)?.entry;
+    if (own === undefined || entry === undefined || own.version >= entry.version) return;
+    if (view.ring !== undefined && store.head(this.#request.slot, entry.key)?.version === entry.version)
+      this.#askMember(view.self, view.ring.id, now);
   }
 
   memberLost(member: MemberId, now: Now): void {
@@ -216,12 +231,13 @@ export class ReadRound implements Task {
   /** Sends the read or promise request to a member. The local replica answers synchronously. */
   #askMember(member: MemberId, ringId: RingId, now: Now): void {
     const { view, outbox, replica, acceptor } = this.#context;
-    const { key, opClient, opSeq, attempt, promise } = this.#request;
+    const { key, opClient, opSeq, attempt, promise, select } = this.#request;
     const isOwn = member === view.self;
     const isFormer = !this.#list.includes(member);
     const begunAt = isOwn ? this.#request.begunAt : toPeerBegunAt(view, member, this.#request.begunAt);
     const id = this.#id;
-    const message = { kind: "read", id, ringId, key, opClient, opSeq, attempt, begunAt } as const;
+    const whole = { kind: "read", id, ringId, key, opClient, opSeq, attempt, begunAt } as const;
+    const message = select === undefined ? whole : { ...whole, select };
     // A member that is no longer a replica of the key accepts no writes, so it is not asked for a Paxos
     // promise.
     const promising =

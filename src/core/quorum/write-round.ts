@@ -230,6 +230,7 @@ export class WriteRound implements Task {
     this.#waiting.add(member);
     this.#mayHold.add(member);
     this.#wasSent = true;
+    if (this.#isPatch()) this.#context.hints.sendBase(member, message.entry.key, now);
     outbox.peer(member, message);
   }
 
@@ -241,8 +242,8 @@ export class WriteRound implements Task {
     if (typeof writeBasis === "number")
       return { kind: "replicate", id, ringId, purpose: "client", entry, over: writeBasis, notAfter };
     // The fields are listed by hand because object spread is slow, and this is a hot path.
-    const { basis, baseVersion, baseOrigin, hadValue, operations } = writeBasis;
-    return {
+    const { basis, baseVersion, baseOrigin, hadValue, operations, patch } = writeBasis;
+    const message: Decide = {
       kind: "decide",
       id,
       ringId,
@@ -254,6 +255,12 @@ export class WriteRound implements Task {
       operations,
       notAfter,
     };
+    return patch === undefined ? message : { ...message, patch };
+  }
+
+  /** Whether the round sends a patch. Its entry then has only the outline of a collection. */
+  #isPatch(): boolean {
+    return typeof this.#basis !== "number" && this.#basis.patch !== undefined;
   }
 
   #isPaxos(): boolean {
@@ -268,6 +275,7 @@ export class WriteRound implements Task {
         this.#wasSent = true;
         this.#storedWarming.delete(from);
         (reply.counts ? this.#storedInSync : this.#storedWarming).add(from);
+        if (this.#isPatch()) this.#context.hints.caughtUp(from, this.#entry!); // a patch has an entry
         if (reply.counts) this.#storeOwn(now);
         break;
       case "newer":
@@ -276,7 +284,9 @@ export class WriteRound implements Task {
         // After a rejection in the first round, the replica holds no version of this write.
         if (this.#count === 1) this.#mayHold.delete(from);
         // The client already has its reply, but this replica holds a newer version: spread it by read repair.
-        if (this.#isAcknowledged) this.#repair(now);
+        // A replica that only lacks the base of a patch is left to hinted handoff.
+        if (this.#isAcknowledged && !(this.#isPatch() && reply.heldVersion < this.#entry!.version))
+          this.#repair(now);
         break;
       case "ring":
       case "notReplica":
@@ -445,9 +455,10 @@ export class WriteRound implements Task {
   /**
    * During rebalancing, also sends the write to the members that are about to gain the slot. This happens
    * only after the write is acknowledged. Otherwise a rejected write could become the newest version on a new
-   * replica. Anti-entropy repairs any such message that is lost.
+   * replica. Anti-entropy repairs any such message that is lost, and brings the changes made by patches.
    */
   #tellNewcomers(): void {
+    if (this.#isPatch()) return;
     const { view, outbox } = this.#context;
     for (const member of view.newcomers(this.#plan.slot)) {
       if (member === view.self || !view.isUsable(member)) continue;
@@ -466,7 +477,8 @@ export class WriteRound implements Task {
     const { view, hints } = this.#context;
     if (member === view.self || this.#entry === undefined) return;
     const { slot } = this.#plan;
-    if (this.#list.includes(view.self)) hints.add(member, { key: this.#entry.key, slot }, now);
+    if (this.#list.includes(view.self))
+      hints.add(member, { key: this.#entry.key, slot, version: this.#entry.version }, now);
     else hints.addSlot(member, slot, now);
   }
 }

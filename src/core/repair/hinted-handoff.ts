@@ -60,6 +60,10 @@ interface Hint {
   readonly storedMs: number;
   /** When the hint was last sent; -Infinity when it is not in flight. */
   sentMs: number;
+  /** When {@link Hints.sendBase} last sent the entry. */
+  baseSentMs?: number;
+  /** An upper bound on the versions of the key that the target has missed. */
+  version: number;
 }
 
 /** A `clear` request that a replica missed. The operation ID is 0 unless this node coordinated the clear. */
@@ -119,7 +123,11 @@ export class Hints {
   }
 
   /** Records that `member` missed a write of the key. If hints overflow, it must pull the whole slot. */
-  add(member: MemberId, hint: { readonly key: string; readonly slot: Slot }, now: Now): void {
+  add(
+    member: MemberId,
+    hint: { readonly key: string; readonly slot: Slot; readonly version?: number },
+    now: Now,
+  ): void {
     const target = this.#target(member);
     if (target.slotsToSync.has(hint.slot)) {
       // The replica must copy this whole slot anyway, so store no hint. Updating `overflowMs` makes this node
@@ -127,7 +135,12 @@ export class Hints {
       target.overflowMs = now.monoMs;
       return;
     }
-    if (target.hints.has(hint.key)) return;
+    const version = hint.version ?? this.#parts.store.newest(hint.slot);
+    const known = target.hints.get(hint.key);
+    if (known !== undefined) {
+      known.version = Math.max(known.version, version);
+      return;
+    }
     const bytes = bytesOf(hint.key);
     const { hintsPerTargetMax, hintBytesPerTargetMax } = this.#parts.options;
     const isFull = target.hints.size >= hintsPerTargetMax || target.bytes + bytes > hintBytesPerTargetMax;
@@ -137,7 +150,7 @@ export class Hints {
       this.#overflow(member, target, hint.slot, "overflow", now);
       return;
     }
-    target.hints.set(hint.key, { storedMs: now.monoMs, sentMs: Number.NEGATIVE_INFINITY, ...hint });
+    target.hints.set(hint.key, { storedMs: now.monoMs, sentMs: Number.NEGATIVE_INFINITY, ...hint, version });
     target.bytes += bytes;
     this.#bytes += bytes;
     this.#parts.outbox.event({ type: "hintStored", target: member });
@@ -146,6 +159,31 @@ export class Hints {
   /** Makes `member` copy the whole slot. Used when it missed a write that this node cannot replay. */
   addSlot(member: MemberId, slot: Slot, now: Now): void {
     this.#markForSync(this.#target(member), slot, now);
+  }
+
+  /**
+   * Sends a hinted entry just ahead of a patch that builds on it. The usual replay would not let a replica
+   * catch up with a busy collection: its entry arrives after the next patch, which the replica has refused.
+   */
+  sendBase(member: MemberId, key: string, now: Now): void {
+    const { store, view, outbox, nextId } = this.#parts;
+    const hint = this.#targets.get(member)?.hints.get(key);
+    if (hint === undefined || now.monoMs - (hint.baseSentMs ?? Number.NEGATIVE_INFINITY) <= REPLAY_TIMEOUT_MS)
+      return;
+    const entry = store.peek(hint.slot, key);
+    if (entry === undefined || view.ring === undefined) return;
+    hint.baseSentMs = now.monoMs;
+    hint.sentMs = now.monoMs;
+    outbox.peer(member, this.#messageWith(entry, { id: nextId(), ringId: view.ring.id }));
+  }
+
+  /** Drops the key's hint if the member has stored a version at least as new as all that it missed. */
+  caughtUp(member: MemberId, { key, version }: Entry): void {
+    const target = this.#targets.get(member);
+    const hint = target?.hints.get(key);
+    if (target === undefined || hint === undefined || version < hint.version) return;
+    this.#remove(target, key);
+    target.replayed++;
   }
 
   /** Whether this node has an undelivered hint for the key. */

@@ -137,7 +137,13 @@ export class Acceptor {
     else clock.observe(entry.version, now.wallMs);
     if (reply.status !== "stored") return reply;
     const held = message.basis === "held" ? undefined : store.head(slot, entry.key);
-    const merged = store.merge(slot, entry, now.wallMs);
+    const { patch: bytes, baseVersion: version, baseOrigin: origin } = message;
+    const merged = store.merge(
+      slot,
+      entry,
+      now.wallMs,
+      bytes && { patch: { base: { version, origin }, bytes } },
+    );
     if (merged.status === "full") return { ...reply, status: "full" };
     // The store may reject the entry because it has evicted a newer entry of the same slot. Anti-entropy then
     // checks whether this node needs the rejected entry. A tombstone from hinted handoff is exempt:

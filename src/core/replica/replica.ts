@@ -103,7 +103,7 @@ export class Replica {
     if (slots.isWarming(slot)) this.#parts.onDemand?.(slot);
     const known = operations.find(request.opClient, request.opSeq);
     if (request.opClient > 0) operations.fence(request.opClient, request.opSeq, request.attempt);
-    const entry = store.peek(slot, request.key);
+    const entry = store.peek(slot, request.key, request.select);
     // Count the read to delay the key's eviction. The other replicas get this read too, so they are not told.
     if (entry?.value !== undefined) store.countUse(slot, store.hashOf(request.key));
     const knowledge = known.version > 0 ? { version: known.version, outcome: known.number } : undefined;

@@ -24,10 +24,17 @@
 //    a version on some replica, it is answered only after a newer version is stored.
 // 6. Each prepare phase looks up its writes, even first attempts: a retry may have overtaken them. Fencing is
 //    not enough. A replica that missed the retry would store the proposal, and the next proposer adopt it.
+//
+// Rule 3 also allows delta replication: a proposal without a prepare phase carries only the change to a
+// collection (a patch). A replica that lacks the base gets the whole value by hinted handoff.
 
 import { assert } from "../../base/assert.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import type { RingId, Slot } from "../../base/ids.ts";
+import { PATCHES } from "../capabilities.ts";
+import { COLLECTION_MEMBERS_MAX, LEGACY_MEMBERS_MAX } from "../collections/collection-format.ts";
+import type { OpenCollection } from "../collections/open-collection.ts";
+import { OUTLINE } from "../collections/selection.ts";
 import { isFromLoader } from "../entry-metadata.ts";
 import type { Decide } from "../messages/replicas.ts";
 import type { WriteRequest } from "../messages/requests.ts";
@@ -49,7 +56,7 @@ import { mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
 import { needsCurrent, outcomeOf } from "../replica/compute-write-effect.ts";
 import { PROMISE_MS } from "../replica/paxos-promises.ts";
 import type { Now } from "../state-machine.ts";
-import { isBatched, isPrepared } from "../store/entry.ts";
+import { isBatched, isPrepared, isSameVersion } from "../store/entry.ts";
 import { type AppliedBatch, applyBatch, type ChangeOutcome } from "./apply-write-batch.ts";
 import { type Probed, probeBeforeDelete } from "./read-before-delete.ts";
 import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
@@ -156,11 +163,15 @@ export class Proposer implements WriteRoundOwner {
 
   #decideOnLocalCopy(now: Now): void {
     const { key, slot } = this.#plan;
-    const held = this.#context.transactions.seen(this.#context.store.peek(slot, key));
-    const decided = this.#decide(held, now);
+    const { store, transactions, view } = this.#context;
+    const mayPatch = this.#changes.every(isPatchable) && view.allSupport(PATCHES);
+    const stored = mayPatch ? store.openCollection?.(slot, key) : undefined;
+    const held = transactions.seen(store.peek(slot, key, stored && OUTLINE));
+    const decided = this.#decide(held, now, stored);
     if (decided === undefined) return;
     if (decided.content === undefined) {
-      this.#confirm(now);
+      if (stored === undefined) this.#confirm(now);
+      else this.#confirmVersion(held!, decided, now); // the store holds the collection
       return;
     }
     const { acceptor } = this.#context;
@@ -175,7 +186,7 @@ export class Proposer implements WriteRoundOwner {
    * Computes the batch's effect on `held`, the key's current entry. Writes past their deadline fail first.
    * Returns `undefined` if no write is left, or if an undecided transaction locks the key.
    */
-  #decide(held: Entry | undefined, now: Now): AppliedBatch | undefined {
+  #decide(held: Entry | undefined, now: Now, stored?: OpenCollection): AppliedBatch | undefined {
     if (!this.#failExpired(now)) return undefined;
     if (held !== undefined && isPrepared(held)) {
       this.#waitForTransaction(held, now);
@@ -185,6 +196,8 @@ export class Proposer implements WriteRoundOwner {
     return applyBatch(requests, held, {
       wallMs: now.wallMs,
       valueBytesMax: this.#plan.valueBytesMax,
+      membersMax: this.#context.view.allSupport(PATCHES) ? COLLECTION_MEMBERS_MAX : LEGACY_MEMBERS_MAX,
+      stored,
       alwaysWritesTombstone: this.#alwaysWritesTombstone,
       isInvalidated: (change) => {
         if (change.type !== "put" || change.condition !== "version" || !isFromLoader(change)) return false;
@@ -230,6 +243,16 @@ export class Proposer implements WriteRoundOwner {
     new ReadTask(this.#context, { key, slot, mode: "quorum", deadlineMs }, (result, at) => {
       if (result.status === "noQuorum") this.#failAll("ERR_NO_QUORUM", REASONS.noMajority, at);
       else this.#answerOrPrepare(result.entry, at);
+    }).start(now);
+  }
+
+  /** Like `#confirm`, but compares only versions, so that no replica sends its copy of a large collection. */
+  #confirmVersion(held: Entry, decided: AppliedBatch, now: Now): void {
+    const { key, slot, deadlineMs } = this.#plan;
+    new ReadTask(this.#context, { key, slot, mode: "quorum", deadlineMs, select: OUTLINE }, (result, at) => {
+      if (result.status === "noQuorum") this.#failAll("ERR_NO_QUORUM", REASONS.noMajority, at);
+      else if (result.entry?.value === undefined || !isSameVersion(result.entry, held)) this.#prepare(at);
+      else this.#answerAll(this.#outcomesOf(decided), at);
     }).start(now);
   }
 
@@ -412,7 +435,7 @@ export class Proposer implements WriteRoundOwner {
     const entry = { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt };
     const operations = isBatched(entry) ? decided.operations : [];
     const { baseVersion, baseOrigin, hadValue } = baseOf(held, now);
-    const writeBasis = { basis, baseVersion, baseOrigin, hadValue, operations };
+    const writeBasis = { basis, baseVersion, baseOrigin, hadValue, operations, patch: decided.patch };
     this.#mayBeStored = true;
     this.#send(entry, outcomes, writeBasis, now);
   }
@@ -528,6 +551,10 @@ export class Proposer implements WriteRoundOwner {
 /** Whether the write is the prepare step of a transaction's two-phase commit. */
 export function isPreparing({ request: { change } }: Pick<Change, "request">): boolean {
   return change.type === "put" && isPrepared(change);
+}
+
+function isPatchable({ request: { change } }: Change): boolean {
+  return change.type === "edit" || change.type === "touch";
 }
 
 function isPlain({ request: { change } }: Change): boolean {
