@@ -17,6 +17,8 @@ export type Operation =
       readonly read: ReadMode;
       /** Whether the result includes the entry's version. */
       readonly wantsVersion?: true;
+      /** The part of a collection to read. Only with `wantsVersion`. */
+      readonly select?: Uint8Array;
       readonly readFrom?: "nearest" | undefined;
     }
   | {

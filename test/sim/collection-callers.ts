@@ -14,6 +14,12 @@ import {
   packRecords,
   scorePayload,
 } from "../../src/core/collections/collection-format.ts";
+import {
+  byMembers,
+  packSelection,
+  parseSelected,
+  ranksBetween,
+} from "../../src/core/collections/selection.ts";
 import { asPinned } from "../../src/core/entry-metadata.ts";
 import { type Change, type CollectionEdit, VALUE_FORMAT } from "../../src/core/messages/values.ts";
 import { Callers } from "./callers.ts";
@@ -29,6 +35,8 @@ const CALLERS = 8;
 const PAUSE_MS_MAX = 120;
 /** Few members keep the search for a linearization small, and often leave a collection empty. */
 const MEMBERS = ["a", "b", "c"];
+/** Members outside the model. They make a collection large enough for stores to append patches to it. */
+const BALLAST = Array.from({ length: 8 }, (_, index) => String(index).padStart(40, "~"));
 /** The set whose members are each added once, and then popped. */
 const QUEUE_KEY = "collection-xqueue";
 /** The set to which each caller adds members of its own, and then removes them. */
@@ -46,10 +54,12 @@ interface Call {
 export class CollectionCallers extends Callers {
   readonly #histories = new Map<CollectionKind, (KeyOperation<string> & { readonly text: string })[]>();
   readonly #popped = new Set<string>();
+  readonly #isLarge: boolean;
   #fresh = 0;
 
-  constructor(world: World) {
+  constructor(world: World, isLarge = false) {
     super(world, "collector", "collections", 3);
+    this.#isLarge = isLarge;
     // These reads put the keys into the run's history, so that their replicas are compared at the end.
     for (const key of [...COLLECTION_KINDS.map(keyOf), QUEUE_KEY, OWN_KEY])
       this.read(this.clients[0]!, key, () => {});
@@ -72,7 +82,9 @@ export class CollectionCallers extends Callers {
     const call = { client, done: () => this.later(PAUSE_MS_MAX, () => this.#next(client)) };
     const kind = this.chance.pick(COLLECTION_KINDS)!;
     const choice = this.chance.below(10);
-    if (choice < 4) this.#edit(call, kind);
+    if (this.#isLarge && choice === 9)
+      this.#write(client, keyOf(kind), this.#editOf(kind, "put", BALLAST, 2), call.done);
+    else if (choice < 4) this.#edit(call, kind);
     else if (choice < 5) this.#readAll(call, kind);
     else if (choice < 6) this.#popInHistory(call, kind);
     else if (choice < 8) this.#addAndPop(call);
@@ -108,7 +120,9 @@ export class CollectionCallers extends Callers {
 
   #readAll({ client, done }: Call, kind: CollectionKind): void {
     const callMs = this.world.nowMs;
-    this.call(client, { f: "get", key: keyOf(kind), read: "quorum" }, (result) => {
+    const select = packSelection(kind, byMembers(MEMBERS.map(asciiBytes)), 0);
+    const part = this.#isLarge ? ({ wantsVersion: true, select } as const) : {};
+    this.call(client, { f: "get", key: keyOf(kind), read: "quorum", ...part }, (result) => {
       if (result.ok) {
         const text = textOf(membersOf(open(result.collection, kind)));
         this.#note(kind, { callMs, result, text: `read ${text}` }, (members) => textOf(members) === text);
@@ -171,8 +185,10 @@ export class CollectionCallers extends Callers {
       this.call(client, { f: "get", key, read: "quorum", wantsVersion: true }, (found) => {
         if (!found.ok || found.collection === undefined) return then(undefined, found);
         const collection = open(found.collection, kind);
-        const name = asciiText(collection.member(0));
-        collection.removeRanks(0, 1);
+        const [rank] = modelledRanks(collection);
+        if (rank === undefined) return then(undefined, found);
+        const name = asciiText(collection.member(rank));
+        collection.removeRanks(rank, rank + 1);
         const condition = { condition: "version", ifVersion: found.version! } as const;
         const put = { type: "put", ...collection.encode(), expiresAt: 0, ...condition } as const;
         this.#write(client, key, put, (result) => then(name, result));
@@ -234,9 +250,15 @@ function keyOf(kind: CollectionKind): string {
 }
 
 function open(value: Uint8Array | undefined, kind: CollectionKind): Collection {
-  return value === undefined
-    ? Collection.empty(kind)
-    : Collection.open({ format: VALUE_FORMAT.msgpack, value })!;
+  if (value === undefined) return Collection.empty(kind);
+  const content = { format: VALUE_FORMAT.msgpack, value };
+  return parseSelected(content)?.found ?? Collection.open(content)!;
+}
+
+function modelledRanks(collection: Collection): number[] {
+  return ranksBetween(0, collection.size).filter(
+    (rank) => !BALLAST.includes(asciiText(collection.member(rank))),
+  );
 }
 
 function membersOf(collection: Collection): Members {
@@ -245,10 +267,7 @@ function membersOf(collection: Collection): Members {
       ? collection.score(rank)
       : Number(asciiText(collection.payload(rank).subarray(1)));
   return Object.fromEntries(
-    Array.from({ length: collection.size }, (_, rank) => [
-      asciiText(collection.member(rank)),
-      numberAt(rank),
-    ]),
+    modelledRanks(collection).map((rank) => [asciiText(collection.member(rank)), numberAt(rank)]),
   );
 }
 

@@ -1,7 +1,9 @@
 // Mutants of hashes, sets and sorted sets. `controls.ts` lists them.
 
+import { slotOfKey } from "../../src/base/hash.ts";
 import type { WriteRequest } from "../../src/core/messages/requests.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
+import type { Store } from "../../src/core/store/store.ts";
 import type { Control } from "./controls.ts";
 import type { NodeFactory } from "./node-process.ts";
 import { WrappedNode } from "./wrapped-node.ts";
@@ -36,7 +38,33 @@ class ForgetfulReplica extends WrappedNode {
   }
 }
 
+/** A broken replica that applies a patch to whichever version it holds. */
+class CarelessReplica extends WrappedNode {
+  readonly #store: Store;
+
+  constructor(...made: Parameters<NodeFactory>) {
+    super(...made);
+    this.#store = made[1].store;
+  }
+
+  override step(input: Input, now: Now): readonly Effect[] {
+    if (input.kind !== "peer" || input.message.kind !== "decide" || input.message.patch === undefined)
+      return super.step(input, now);
+    const { key } = input.message.entry;
+    const held = this.#store.head(slotOfKey(key), key);
+    const base = held && { baseVersion: held.version, baseOrigin: held.origin };
+    return super.step({ ...input, message: { ...input.message, ...base } }, now);
+  }
+}
+
 export const COLLECTION_MUTANTS: readonly Control[] = [
+  {
+    name: "misplaced-patches",
+    title: "a replica applies a patch to another version than its base",
+    overrides: { isFull: true, createNode: (...made) => new CarelessReplica(...made) },
+    scenario: "large-collections",
+    catches: ["collections are linearizable", "no member is popped twice", "a repeat answers the same count"],
+  },
   {
     name: "repeated-edits",
     title: "a retried increment of a member is applied as a new one",

@@ -9,6 +9,7 @@ const SEED = 2;
 /** The scenarios that neither scenarios.test.ts nor a regression seed runs. */
 const OTHERWISE_UNTESTED = [
   "late-retries",
+  "large-collections",
   "long-cut",
   "surge",
   "gray",

@@ -229,6 +229,7 @@ export class CoreClient implements ClientMachine {
           want: operation.wantsVersion === true ? "entry" : "value",
           read: operation.read,
           readFrom: operation.readFrom,
+          ...(operation.select && { select: operation.select }),
         };
       case "claim":
         return { kind: "claim", key, isEarly: operation.isEarly, waitMs: operation.waitMs };

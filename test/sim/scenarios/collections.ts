@@ -10,7 +10,17 @@ export const collections: Scenario = {
   name: "collections",
   title:
     "A swarm of edits and pops of hashes, sets and sorted sets on full stores: they are linearizable, and each is applied once.",
-  run(make, seed) {
+  run: runOf(false),
+};
+
+export const largeCollections: Scenario = {
+  name: "large-collections",
+  title: "The same on collections that are read in parts, and whose changes are stored as patches.",
+  run: runOf(true),
+};
+
+function runOf(isLarge: boolean): Scenario["run"] {
+  return (make, seed) => {
     const { nodes, network, replication, faults, durationMs } = drawDensePlan(seed);
     const world = make({
       isFull: true,
@@ -22,7 +32,7 @@ export const collections: Scenario = {
     world.startClient("c1");
     // The workload also starts the writes that keep the stores full.
     world.startWorkload({ callers: 1, keys: 2, pauseMs: 400 });
-    const callers = new CollectionCallers(world);
+    const callers = new CollectionCallers(world, isLarge);
     world.network.profile = { ...world.network.profile, ...network };
     const end = scheduleFaults(world, faults);
     world.run(durationMs);
@@ -33,5 +43,5 @@ export const collections: Scenario = {
     world.run(9_000);
     callers.check();
     finish(world);
-  },
-};
+  };
+}

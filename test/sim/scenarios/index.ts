@@ -4,7 +4,7 @@ import type { Scenario } from "../run-seed.ts";
 import { loss, stalls } from "./bad-links.ts";
 import { calm } from "./calm.ts";
 import { clockOffset, clockOfPair } from "./clocks.ts";
-import { collections } from "./collections.ts";
+import { collections, largeCollections } from "./collections.ts";
 import { asyncCrash, behind, crash, fullRestart, heldLocks, rollingCrash } from "./crashes.ts";
 import { deaths } from "./deaths.ts";
 import { eviction } from "./eviction.ts";
@@ -75,6 +75,7 @@ export const SCENARIOS: readonly Scenario[] = [
   clearing,
   changes,
   collections,
+  largeCollections,
   loading,
   transfers,
   locks,
