@@ -31,6 +31,7 @@ const KEY_CLASSES: Readonly<Record<string, readonly CommandClass[]>> = {
   ...Object.fromEntries(
     [
       ...["spop", "smove", "zpopmin", "zpopmax", "zmpop", "zrangestore"],
+      ...["lpop", "rpop", "lmpop", "lmove", "rpoplpush"],
       ...["sunionstore", "sinterstore", "sdiffstore", "zunionstore", "zinterstore", "zdiffstore"],
     ].map((name) => [name, ["read", "write"] as const]),
   ),

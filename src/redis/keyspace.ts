@@ -17,6 +17,7 @@ import type { MemberId, Slot } from "../base/ids.ts";
 import { databaseOf, databasePrefix, SHORTENED_LENGTH_MIN } from "../base/redis-key-encoding.ts";
 import { DATABASES } from "../core/capabilities.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
+import { OUTLINE } from "../core/collections/selection.ts";
 import { bareValue, freshUntil } from "../core/entry-metadata.ts";
 import type { ClientReply, Failure, GetReply } from "../core/messages/replies.ts";
 import type {
@@ -31,6 +32,7 @@ import type { Input } from "../core/state-machine.ts";
 import { IN_USE_VERSION } from "../core/store/invalidation-rules.ts";
 import { isLongKey, storedChangeOf, storedKeyOf } from "../io/long-redis-keys.ts";
 import { clearTimeout, setTimeout } from "../io/real-timers.ts";
+import type { CollectionDrafts } from "./atomic/collection-drafts.ts";
 import { REDIS_CLIENT_HANDLE } from "./internal-client-id.ts";
 import { localFailure } from "./protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "./protocol/values.ts";
@@ -44,13 +46,21 @@ export interface Waiter {
   settle(answer: Answer): void;
 }
 
+/**
+ * What a read returns. Bytes are a selection (`core/collections/selection.ts`): the entry, with at least that
+ * part of a collection. A transaction's view answers a selection with a value that its `drafts` can open.
+ */
+export type Wanted = Want | Uint8Array;
+
 /** What commands read and write: the cluster's keys, or a transaction's view of them. */
 export interface Keyspace {
   /** Whether this is a transaction's private view, which no other client reads or writes. */
   readonly isPrivateView: boolean;
   /** Whether operations complete synchronously, as in a script, which runs in its own thread. */
   readonly isSynchronous?: boolean;
-  get(key: string, want: Want, waiter: Waiter, read?: ReadMode): void;
+  /** The decoded collections of a transaction's view. */
+  readonly drafts?: CollectionDrafts;
+  get(key: string, want: Wanted, waiter: Waiter, read?: ReadMode): void;
   write(key: string, change: Change, waiter: Waiter): void;
 }
 
@@ -60,7 +70,7 @@ export interface CoreKeyspacePorts {
    * Fast path for a read that this node can answer from its own store. Returns {@link NOT_ALONE} if a normal
    * request is needed instead. The entry's bytes are not a copy, so use or copy them at once.
    */
-  getAlone(key: string, read: ReadMode): Entry | undefined | typeof NOT_ALONE;
+  getAlone(key: string, read: ReadMode, select?: Uint8Array): Entry | undefined | typeof NOT_ALONE;
   /** Strips entry metadata, such as tags, from the value in a read reply. */
   withoutMetadata(reply: GetReply): GetReply;
   /** Whether this node knows that a database other than 0 is in use. */
@@ -148,7 +158,7 @@ export class CoreKeyspace implements Keyspace {
     return this.#ports.view;
   }
 
-  get(key: string, want: Want, waiter: Waiter, read: ReadMode | undefined = this.#ports.read): void {
+  get(key: string, want: Wanted, waiter: Waiter, read: ReadMode | undefined = this.#ports.read): void {
     if (isOrdinary(key)) {
       this.#get(key, want, waiter, read);
       return;
@@ -164,11 +174,13 @@ export class CoreKeyspace implements Keyspace {
     this.#start({ kind: "get", id: 0, key, read, want: "value", notAfter: 0 }, waiter, undefined, true);
   }
 
-  #get(key: string, want: Want, waiter: Waiter, read: ReadMode): void {
+  #get(key: string, wanted: Wanted, waiter: Waiter, read: ReadMode): void {
     this.#ports.metrics.hotKeys.read(key);
-    const alone = this.#ports.getAlone(key, read);
+    const want = typeof wanted === "string" ? wanted : "entry";
+    const select = typeof wanted === "string" ? undefined : wanted;
+    const alone = this.#ports.getAlone(key, read, want === "exists" ? OUTLINE : select);
     if (alone === NOT_ALONE) {
-      this.#start({ kind: "get", id: 0, key, read, want, notAfter: 0 }, waiter);
+      this.#start({ kind: "get", id: 0, key, read, want, select, notAfter: 0 }, waiter);
       return;
     }
     // Record a latency of 0: a local read is faster than the clock's resolution.

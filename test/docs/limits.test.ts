@@ -137,6 +137,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "reply size": ["redis REPLY_BYTES_MAX", "redis ELEMENT_BYTES", "redis KEYS_MAX"],
   "members of all collections that one command reads, as in `ZUNION`": [
     "redis/collections OPENED_MEMBERS_MAX",
+    "redis/collections OPENED_BYTES_MAX",
   ],
   "members requested with a negative count from `HRANDFIELD`, `SRANDMEMBER` or `ZRANDMEMBER`": [
     "redis/collections REPEATED_MAX",

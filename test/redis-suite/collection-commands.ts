@@ -1,4 +1,4 @@
-// Generates random hash, set and sorted set commands, and compares the replies of two servers. The commands
+// Generates random collection commands, and compares the replies of two servers. The commands
 // use a few keys and members, so that they meet ties, wrong types, empty results and invalid arguments.
 // They run in three databases, and on short and long keys.
 
@@ -29,9 +29,25 @@ zrevrangebylex lex <lex> <lex> <rangeOption>*|zrange lex <lex> <lex> bylex <rang
 zunion 2 <zs> <zs> <combine>*|zinter 2 <zs> <zs> <combine>*|zdiff 2 <zs> <zs> <combine>*|zunion <count> <zs>
 zunionstore <z> 2 <zs> <zs> <combine>*|zinterstore <z> 2 <zs> <zs> <combine>*|zdiffstore <z> 2 <zs> <zs>
 zintercard 2 <zs> <zs> <cardLimit>*
+lpush <l> <m> <m>*|rpush <l> <m> <m> <m>*|rpush <l> <m> <m> <m>*|lpushx <l> <m>|rpushx <l> <m> <m>*|lpop <l> <count>*
+rpop <l> <count>*|llen <l>|lrange <l> <rank> <rank>|lrange <l> 0 -1|lindex <l> <rank>|lset <l> <rank> <m>|lrem <l> <rank> <m>
+ltrim <l> <rank> <rank>|linsert <l> <where> <m> <m>|lpos <l> <m> <position>*|lmove <l> <l> <side> <side>
+rpoplpush <l> <l>|lmpop 2 <l> <l> <side>|lmpop 2 <l> <l> <side> count <count>
 type <any>|exists <any>|del <any>|get <any>|set text 1|incr <any>|expire <any> 100000|persist <any>|copy <h> <h> replace
 select <db>|move <any> <db>|copy <any> <any> db <db> replace|rename <z> <z>|scan 0 count 1000 type <type>|keys *|dbsize
 command getkeys <store> <z> 2 <zs> <zs>|command getkeys zmpop 2 <z> <z> min|command getkeys zinter 2 <z> <s> withscores
+`
+  .trim()
+  .split(/[|\n]/);
+
+/**
+ * Relative times would differ between the servers, so those commands only delete fields or find no expiry.
+ * The keys are separate, because a real server lists a hash with expiring fields in no fixed order.
+ */
+const FIELD_EXPIRY_TEMPLATES = `
+hexpireat <e> <at> <fields>|hexpireat <e> <at> <if> <fields>|hpexpireat <e> <atMs> <fields>|hexpire <e> 0 <fields>
+hpexpire <e> -1 <fields>|hpersist <e> <fields>|hexpiretime <e> <fields>|hpexpiretime <e> <fields>|httl <h> <fields>
+hpttl <h> <fields>|hset <e> a 1 b 2 <fv>*|hset <e> c 3 <fv>*|hincrby <e> <m> 1|hmget <e> a b c|hlen <e>|ttl <e>
 `
   .trim()
   .split(/[|\n]/);
@@ -46,11 +62,20 @@ const WORDS: Readonly<Record<string, readonly string[]>> = {
   h: ["h1", "h1", "h1", H2, H2, H2, "text"],
   s: ["s1", "s1", "s1", S2, S2, S2, S3, S3, "h1"],
   z: ["z1", "z1", "z1", "z1", Z2, Z2, Z2, Z3, Z3, "h1"],
+  e: ["e1", "e1", "e1", "e1", `${H2}e`, "lex"],
+  l: ["l1", "l1", "l1", "l1", "l2", "l2", `${H2}l`, "h1"],
+  side: ["left", "left", "right", "right", "x"],
+  where: ["before", "after", "x"],
+  position: ["rank <rank>", "count <count>", "maxlen <count>", "x"],
+  fields: ["fields 1 <m>", "fields 1 <m>", "fields 3 <m> <m> <m>", "fields 3 a b c", "fields 2 <m>"],
+  at: ["9000000000", "9000000001", "9000000002", "1", "x"],
+  atMs: ["9000000000000", "9000000003000", "1"],
+  if: ["nx", "xx", "gt", "lt"],
   zs: ["z1", Z2, Z3, "<s>"],
   db: ["0", "1", "15"],
-  type: ["hash", "set", "zset", "string"],
+  type: ["hash", "set", "zset", "list", "string"],
   store: ["zunionstore", "zinterstore", "zdiffstore"],
-  any: ["<h>", "<s>", "<z>"],
+  any: ["<h>", "<s>", "<z>", "<l>"],
   m: ["a", "b", "c", "d", "ab", "", "\xff\x00", "\xc3\xa9", "7"],
   v: ["", "x", "5", "-3", "007", "1.5", "\xff", "9223372036854775807", "9007199254740991"],
   fv: ["<m> <v>"],
@@ -103,8 +128,10 @@ export interface Comparison {
 export async function compareCommands(comparison: Comparison, count: number): Promise<string[]> {
   const { ours, theirs, chance } = comparison;
   const differences: string[] = [];
+  const canExpireFields = (await send(theirs, [["httl", "absent", "fields", "1", "a"]])).startsWith("*");
+  const templates = canExpireFields ? [...TEMPLATES, ...FIELD_EXPIRY_TEMPLATES] : TEMPLATES;
   for (let sent = 0; sent < count && differences.length < 10; sent++) {
-    const words = expand(chance.pick(TEMPLATES)!, comparison);
+    const words = expand(chance.pick(templates)!, comparison);
     const name = words[0]!;
     const requests = name === "spop" ? [words] : wrap(words, comparison);
     const mine = await send(ours, requests);

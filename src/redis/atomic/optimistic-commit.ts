@@ -11,6 +11,7 @@
 
 import { randomUUID } from "node:crypto";
 import { TRANSACTIONS } from "../../core/capabilities.ts";
+import { OUTLINE } from "../../core/collections/selection.ts";
 import type { Failure } from "../../core/messages/replies.ts";
 import type { Change, TransactionItem } from "../../core/messages/values.ts";
 import { recordKeyOf } from "../../core/replica/write-intents.ts";
@@ -161,7 +162,7 @@ export async function versionsOf(
 ): Promise<Map<string, number> | Failure> {
   const answers = await askAll(
     keys,
-    (key, waiter) => keyspace.get(key, "entry", waiter, "quorum"),
+    (key, waiter) => keyspace.get(key, OUTLINE, waiter, "quorum"),
     (answer) => (answer.kind === "got" ? { ...answer, value: NO_BYTES } : answer),
   );
   const versions = new Map<string, number>();

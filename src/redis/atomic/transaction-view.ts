@@ -6,12 +6,12 @@
 // read again when needed, and must still have the same version.
 
 import type { Failure, GetReply } from "../../core/messages/replies.ts";
-import type { Want } from "../../core/messages/requests.ts";
 import type { Change, Entry } from "../../core/messages/values.ts";
 import { decide } from "../../core/replica/compute-write-effect.ts";
-import type { Answer, Keyspace, Waiter } from "../keyspace.ts";
+import type { Answer, Keyspace, Waiter, Wanted } from "../keyspace.ts";
 import { localFailure } from "../protocol/errors.ts";
 import { NO_BYTES } from "../protocol/values.ts";
+import { CollectionDrafts } from "./collection-drafts.ts";
 
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -34,6 +34,7 @@ export type PendingWrite = Pick<Entry, "value" | "format" | "expiresAt">;
 export class KeyView implements Keyspace {
   readonly isPrivateView = true;
   readonly isSynchronous: boolean;
+  readonly drafts = new CollectionDrafts();
   readonly #ports: KeyViewPorts;
   /** The entries read so far. `value` is `undefined` if caching it would have exceeded `heldBytesMax`. */
   readonly #read = new Map<string, Omit<GetReply, "value"> & { readonly value: Uint8Array | undefined }>();
@@ -55,7 +56,9 @@ export class KeyView implements Keyspace {
 
   /** The buffered writes, by key. */
   get writeSet(): ReadonlyMap<string, PendingWrite> {
-    return new Map([...this.#written].map(([key, entry]) => [key, pendingWriteOf(entry)]));
+    return new Map(
+      [...this.#written].map(([key, entry]) => [key, pendingWriteOf(this.drafts.resolve(entry))]),
+    );
   }
 
   /** Registers `action` to run after the commit. It never runs if the attempt is abandoned. */
@@ -78,8 +81,9 @@ export class KeyView implements Keyspace {
     return this.#isTorn;
   }
 
-  get(key: string, _want: Want, waiter: Waiter): void {
-    this.#load(key, waiter, (entry) => waiter.settle(entry));
+  get(key: string, want: Wanted, waiter: Waiter): void {
+    const needsBytes = want === "value" || want === "entry";
+    this.#load(key, waiter, (entry) => waiter.settle(needsBytes ? this.drafts.resolve(entry) : entry));
   }
 
   write(key: string, change: Change, waiter: Waiter): void {

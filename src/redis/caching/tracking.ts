@@ -13,11 +13,10 @@
 import { slotOfKey } from "../../base/hash.ts";
 import { isShortenedKey, parseStoredKey } from "../../base/redis-key-encoding.ts";
 import type { ChangedKey } from "../../core/messages/redis-server.ts";
-import type { Want } from "../../core/messages/requests.ts";
 import type { Change, ReadMode } from "../../core/messages/values.ts";
 import { storedKeyOf } from "../../io/long-redis-keys.ts";
 import { clearTimeout, queueMicrotask, setTimeout } from "../../io/real-timers.ts";
-import type { Answer, CoreKeyspace, Keyspace, Waiter } from "../keyspace.ts";
+import type { Answer, CoreKeyspace, Keyspace, Waiter, Wanted } from "../keyspace.ts";
 import { PushReply, type Reply } from "../protocol/reply.ts";
 import { byteText, keyBytes } from "../protocol/values.ts";
 import { isSubscriber, type Session, type Tracking } from "../session.ts";
@@ -246,7 +245,7 @@ class TrackedKeyspace implements Keyspace {
     this.#tracksReads = tracksReads;
   }
 
-  get(key: string, want: Want, waiter: Waiter, read?: ReadMode): void {
+  get(key: string, want: Wanted, waiter: Waiter, read?: ReadMode): void {
     if (!this.#tracksReads) {
       this.#inner.get(key, want, waiter, read);
       return;

@@ -1,6 +1,6 @@
-// Shared code of the hash, set and sorted set commands: reads a command's keys, decodes their collections,
+// Shared code of the collection commands: reads a command's keys, decodes their collections,
 // and writes back those that the command changed. A command runs in one of three ways:
-// 1. A read-only command on one key is a plain read.
+// 1. A read-only command on one key reads only the members that it selects.
 // 2. A simple change, such as HSET, is sent in one request to the node that coordinates the key's writes.
 // 3. Any other command runs as a transaction, as if inside MULTI. A change to a key that is longer than 1,024
 //    bytes always runs this way.
@@ -12,18 +12,24 @@ import {
   type MemberRecord,
   packRecords,
 } from "../../core/collections/collection-format.ts";
+import {
+  OUTLINE,
+  packSelection,
+  parseSelected,
+  type Selected,
+  type Selection,
+  select,
+} from "../../core/collections/selection.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
-import type { Change, CollectionEdit } from "../../core/messages/values.ts";
-import { applyEdit, excessOf } from "../../core/write/collection-edits.ts";
+import { type Change, type CollectionEdit, VALUE_FORMAT } from "../../core/messages/values.ts";
+import { applyEdit, type CollectionLimits, excessOf } from "../../core/write/collection-edits.ts";
 import { type Call, callAll, failureOf, forAll } from "../command-call.ts";
 import type { KeyHandler } from "../command-context.ts";
-import type { Answer } from "../keyspace.ts";
+import type { Waiter } from "../keyspace.ts";
 import { isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { CommandError, errorOf, replyToError, WRONG_TYPE } from "../protocol/errors.ts";
 import type { Reply } from "../protocol/reply.ts";
-
-/** Maximum total members of the collections that one command reads. More would stall the node. */
-const OPENED_MEMBERS_MAX = 262_144;
+import { NOT_FOUND } from "../protocol/values.ts";
 
 /** A collection change that is sent as one write request, and a function that builds the Redis reply. */
 export interface NativeEdit {
@@ -33,27 +39,37 @@ export interface NativeEdit {
 
 export interface CollectionCommand {
   /** Converts the command to one write request on its first key; `undefined` if its options prevent that. */
-  native?(call: Call): NativeEdit | undefined;
-  /** Runs the command. If it throws a `CommandError`, it must do so before it saves any collection. */
+  native?(call: Call, wallMs: number): NativeEdit | undefined;
+  /** Runs the command. If it throws a `CommandError`, its changes are undone. */
   run(call: Call, keys: CommandKeys): Reply;
 }
 
-export type CollectionCommands = Readonly<Record<string, CollectionCommand>>;
+/** The members that a read needs, and a function that builds the Redis reply from them. */
+export type Query = readonly [Selection, (selected: Selected, wallMs: number) => Reply];
+
+/** A command that only reads the collection under its first key. */
+export interface ReadCommand {
+  readonly kind: CollectionKind;
+  query(call: Call): Query;
+}
+
+export type CollectionCommands = Readonly<Record<string, CollectionCommand | ReadCommand>>;
 
 /** Lets a command load and save the collections under its keys. A key is identified by argument index. */
 export class CommandKeys {
   /** The writes that the command has made, by key. */
   readonly writes = new Map<string, Change>();
-  readonly bytesMax: number;
+  readonly limits: CollectionLimits;
+  readonly wallMs: number;
   readonly #call: Call;
   readonly #entries: ReadonlyMap<string, GetReply>;
   readonly #opened = new Map<string, Collection>();
-  #openedMembers = 0;
 
-  constructor(call: Call, entries: ReadonlyMap<string, GetReply>, bytesMax: number) {
+  constructor(call: Call, entries: ReadonlyMap<string, GetReply>, { services }: Parameters<KeyHandler>[1]) {
     this.#call = call;
     this.#entries = entries;
-    this.bytesMax = bytesMax;
+    this.limits = { bytesMax: services.valueBytesMax, membersMax: COLLECTION_MEMBERS_MAX };
+    this.wallMs = services.wallMs();
   }
 
   /**
@@ -63,17 +79,20 @@ export class CommandKeys {
   open(index: number, ...kinds: readonly [CollectionKind, ...CollectionKind[]]): Collection {
     const key = this.#call.key(index);
     const entry = this.#entries.get(key)!; // all key arguments were read
-    const collection =
-      this.#opened.get(key) ?? (entry.found ? Collection.open(entry) : Collection.empty(kinds[0]));
+    const known = this.#opened.get(key);
+    const collection = known ?? (entry.found ? decode(this.#call, key, entry) : Collection.empty(kinds[0]));
     if (collection === undefined || !kinds.includes(collection.kind)) throw new CommandError(WRONG_TYPE);
+    if (known !== undefined) return known;
     this.#opened.set(key, collection);
-    // Count an empty collection as one member: an intersection still spends time on lookups in it.
-    this.#openedMembers += Math.max(1, collection.size);
-    if (this.#openedMembers > OPENED_MEMBERS_MAX)
-      throw new CommandError(
-        `ERR one command may read at most ${OPENED_MEMBERS_MAX} members of hashes, sets and sorted sets`,
-      );
+    collection.removeExpired(this.wallMs);
+    collection.begin();
     return collection;
+  }
+
+  /** Keeps or undoes the command's changes. Later commands of the transaction use the same collections. */
+  end(how: "commit" | "rollback"): void {
+    for (const collection of this.#opened.values()) collection[how]();
+    this.#opened.clear();
   }
 
   /** Writes the key's changed collection, and keeps its expiry. An empty collection deletes the key. */
@@ -89,37 +108,63 @@ export class CommandKeys {
   }
 
   #write(index: number, collection: Collection, expiresAt: number): void {
-    const excess = excessOf(collection, { bytesMax: this.bytesMax, membersMax: COLLECTION_MEMBERS_MAX });
+    const excess = excessOf(collection, this.limits);
     if (excess !== undefined) throw new CommandError(`ERR ${excess.message}`);
-    const put = { type: "put", ...collection.encode(), expiresAt, condition: "none", ifVersion: 0 } as const;
-    this.writes.set(this.#call.key(index), put);
+    const key = this.#call.key(index);
+    const value = this.#call.keyspace.drafts?.save(key, collection) ?? collection.encode().value;
+    const format = VALUE_FORMAT.msgpack;
+    this.writes.set(key, { type: "put", format, value, expiresAt, condition: "none", ifVersion: 0 });
   }
 }
 
-/** Builds a command's handler. If the command writes, the handler must be run inside a transaction. */
-export function keyHandlerOf(command: CollectionCommand): KeyHandler {
-  return (call, { services }) => {
+function decode({ keyspace: { drafts } }: Call, key: string, entry: GetReply): Collection | undefined {
+  return drafts === undefined ? Collection.open(entry) : drafts.open(key, entry);
+}
+
+/** Builds a command's handler. Unless it is a {@link ReadCommand}, it must be run inside a transaction. */
+export function keyHandlerOf(command: CollectionCommand | ReadCommand): KeyHandler {
+  if ("query" in command) return readHandlerOf(command);
+  return (call, context) => {
     const names = [...new Set(keyIndexes(call.spec, call.request).map((index) => call.key(index)))];
-    const run = (answers: readonly Answer[]): void => {
+    const entries = new Map<string, GetReply>();
+    // A transaction's view returns bytes that stay valid, so keep `forAll` from copying them.
+    const read = (key: string, waiter: Waiter): void =>
+      call.keyspace.get(key, OUTLINE, {
+        settle(answer) {
+          if (answer.kind === "got") entries.set(key, answer);
+          waiter.settle(answer.kind === "got" ? NOT_FOUND : answer);
+        },
+      });
+    forAll(call, names, read, (answers) => {
       const failure = failureOf(answers);
-      if (failure !== undefined) {
-        call.done(errorOf(failure, isWrite(call.spec)));
-        return;
-      }
-      const entries = new Map(names.map((key, index) => [key, answers[index] as GetReply]));
-      for (const { value } of entries.values()) call.valueBytes += value.length;
-      runAndWrite(command, call, new CommandKeys(call, entries, services.valueBytesMax));
-    };
-    // With one key, the value is used before its buffer is reused, so skip the copy that `forAll` makes.
-    if (names.length === 1) call.keyspace.get(names[0]!, "entry", { settle: (answer) => run([answer]) });
-    else forAll(call, names, (key, waiter) => call.keyspace.get(key, "entry", waiter), run);
+      if (failure === undefined) runAndWrite(command, call, new CommandKeys(call, entries, context));
+      else call.done(errorOf(failure, isWrite(call.spec)));
+    });
     return undefined;
+  };
+}
+
+function readHandlerOf({ kind, query }: ReadCommand): KeyHandler {
+  return (call, { services }) => {
+    const key = call.key(1);
+    const [selection, reply] = query(call);
+    const wallMs = services.wallMs();
+    const packed = packSelection(kind, selection, wallMs);
+    const isSendable =
+      packed.length <= services.valueBytesMax && selection.operands.length < COLLECTION_MEMBERS_MAX;
+    return call.get(key, isSendable ? (packed as never) : "entry", (entry) => {
+      const selected = parseSelected(entry);
+      const collection = selected?.found ?? (entry.found ? decode(call, key, entry) : Collection.empty(kind));
+      if (collection?.kind !== kind) throw new CommandError(WRONG_TYPE);
+      return reply(selected ?? select(collection, selection, wallMs), wallMs);
+    });
   };
 }
 
 function runAndWrite(command: CollectionCommand, call: Call, keys: CommandKeys): void {
   try {
     const reply = command.run(call, keys);
+    keys.end("commit");
     if (keys.writes.size === 0) call.done(reply);
     else
       callAll(
@@ -129,16 +174,9 @@ function runAndWrite(command: CollectionCommand, call: Call, keys: CommandKeys):
         () => reply,
       );
   } catch (error) {
+    keys.end("rollback");
     call.done(replyToError(error));
   }
-}
-
-/** Builds a command that only reads the collection under its first key. */
-export function reading(
-  kind: CollectionKind,
-  read: (collection: Collection, call: Call) => Reply,
-): CollectionCommand {
-  return { run: (call, keys) => read(keys.open(1, kind), call) };
 }
 
 /** Builds a command, such as HDEL, whose every form can be expressed as one write request on one key. */
@@ -146,10 +184,7 @@ export function editing(kind: CollectionKind, native: (call: Call) => NativeEdit
   const run = (call: Call, keys: CommandKeys): Reply => {
     const { edit, reply } = native(call);
     const collection = keys.open(1, kind);
-    const result = applyEdit(collection, edit, {
-      bytesMax: keys.bytesMax,
-      membersMax: COLLECTION_MEMBERS_MAX,
-    });
+    const result = applyEdit(collection, edit, keys.limits);
     if (typeof result === "object") throw new CommandError(`ERR ${result.message}`);
     if (result !== false) keys.save(1, collection);
     return reply(Number(result));
@@ -161,10 +196,10 @@ export function editing(kind: CollectionKind, native: (call: Call) => NativeEdit
 export function nativeEdit(
   kind: CollectionKind,
   operation: CollectionEdit["operation"],
-  records: readonly MemberRecord[],
+  target: readonly MemberRecord[] | Selection,
   by = 0,
 ): NativeEdit {
-  const members = packRecords(kind, records);
+  const members = "type" in target ? packSelection(kind, target, 0) : packRecords(kind, target);
   return {
     edit: { type: "edit", operation, members, by, ttlMs: 0, terms: undefined },
     reply: (result) => result,

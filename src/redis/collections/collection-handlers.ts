@@ -1,4 +1,4 @@
-// The handlers of the hash, set and sorted set commands for client connections. Each runs its command as a
+// The handlers of the collection commands for client connections. Each runs its command as a
 // plain read, as one write request, or as a transaction (see `collection-command-runner.ts`).
 
 import type { Failure } from "../../core/messages/replies.ts";
@@ -11,18 +11,23 @@ import { isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { errorOf } from "../protocol/errors.ts";
 import { ErrorReply, type Reply } from "../protocol/reply.ts";
 import { COLLECTION_COMMANDS } from "./collection-command-registry.ts";
-import { type CollectionCommand, keyHandlerOf } from "./collection-command-runner.ts";
+import { type CollectionCommand, keyHandlerOf, type ReadCommand } from "./collection-command-runner.ts";
+import { checkSourceSizes } from "./source-size-limit.ts";
 
 export const COLLECTION_HANDLERS: Readonly<Record<string, Handler>> = Object.fromEntries(
   Object.entries(COLLECTION_COMMANDS).map(([name, command]) => [name, handlerOf(command)]),
 );
 
-function handlerOf(command: CollectionCommand): Handler {
+function handlerOf(command: CollectionCommand | ReadCommand): Handler {
   const onKeyspace = keyHandlerOf(command);
+  if ("query" in command) return onKeyspace;
   const write = async (call: Call, context: Context): Promise<Reply> => {
     // A key over 1,024 bytes needs a transaction. Such a key is stored shortened, with the full key in the
     // entry's metadata, and a `native` edit (a single write request) would not write that metadata.
-    const native = call.spec.hasOneKey && isLongKey(call.key(1)) ? undefined : command.native?.(call);
+    const native =
+      call.spec.hasOneKey && isLongKey(call.key(1))
+        ? undefined
+        : command.native?.(call, context.services.wallMs());
     if (native !== undefined) {
       const key = call.key(1);
       const answer = await ask((waiter) => call.keyspace.write(key, native.edit, waiter));
@@ -31,10 +36,14 @@ function handlerOf(command: CollectionCommand): Handler {
     }
     return runAsTransaction(onKeyspace, call, context);
   };
+  const run: Handler = (call, context) =>
+    call.keyspace.isPrivateView ? onKeyspace(call, context) : write(call, context);
+  const checkAndRun = async (call: Call, context: Context): Promise<Reply> => {
+    await checkSourceSizes(call, context.services);
+    return runOne(call, run, call.keyspace, context);
+  };
   return (call, context) =>
-    call.keyspace.isPrivateView || (call.spec.isReadOnly && call.spec.hasOneKey)
-      ? onKeyspace(call, context)
-      : write(call, context);
+    (call.spec.lastKey < 0 || call.spec.keyCountAt > 0 ? checkAndRun : run)(call, context);
 }
 
 /**

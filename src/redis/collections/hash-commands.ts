@@ -4,7 +4,12 @@
 
 import { asciiBytes } from "../../base/ascii.ts";
 import { type Collection, textOf } from "../../core/collections/collection.ts";
-import { fieldPayload, type MemberRecord, NO_PAYLOAD } from "../../core/collections/collection-format.ts";
+import {
+  fieldOf,
+  fieldPayload,
+  type MemberRecord,
+  NO_PAYLOAD,
+} from "../../core/collections/collection-format.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import type { Call } from "../command-call.ts";
 import { CommandError, NOT_A_FLOAT, wrongArity } from "../protocol/errors.ts";
@@ -17,16 +22,18 @@ import {
   editing,
   type NativeEdit,
   nativeEdit,
-  reading,
 } from "./collection-command-runner.ts";
 import {
+  allRanks,
   listOf,
   lookUpAll,
   memberAt,
   randomCommand,
-  ranksBetween,
+  readingAll,
+  readingMembers,
   removeCommand,
   scanCommand,
+  sizeCommand,
   valueAt,
 } from "./shared-collection-commands.ts";
 
@@ -46,15 +53,7 @@ function payloadOf(value: Uint8Array): Uint8Array {
   return fieldPayload(formatOf(value), value);
 }
 
-const hsetnx: CollectionCommand = {
-  run(call, keys) {
-    const hash = keys.open(1, "hash");
-    if (hash.rankOf(call.args[2]!) >= 0) return 0;
-    hash.put(call.args[2]!, payloadOf(call.args[3]!));
-    keys.save(1, hash);
-    return 1;
-  },
-};
+const hsetnx = editing("hash", ({ args }) => nativeEdit("hash", "add", [[args[2]!, payloadOf(args[3]!)]]));
 
 const hincrby: CollectionCommand = {
   native(call) {
@@ -70,7 +69,7 @@ const hincrby: CollectionCommand = {
     const sum = current + by;
     if (!isInt64(sum)) throw new CommandError("ERR increment or decrement would overflow");
     const format = Number.isSafeInteger(Number(sum)) ? VALUE_FORMAT.number : VALUE_FORMAT.text;
-    hash.put(call.args[2]!, fieldPayload(format, asciiBytes(String(sum))));
+    putNumber(hash, call.args[2]!, format, String(sum));
     keys.save(1, hash);
     return sum;
   },
@@ -86,7 +85,7 @@ const hincrbyfloat: CollectionCommand = {
     if (current === undefined) throw new CommandError("ERR hash value is not a float");
     if (current === "infinite") throw new CommandError("ERR increment would produce NaN or Infinity");
     const sum = formatDecimal(addDecimals(current, by));
-    hash.put(call.args[2]!, fieldPayload(VALUE_FORMAT.text, asciiBytes(sum)));
+    putNumber(hash, call.args[2]!, VALUE_FORMAT.text, sum);
     keys.save(1, hash);
     return sum;
   },
@@ -96,13 +95,13 @@ const hincrbyfloat: CollectionCommand = {
 function numberText(hash: Collection, field: Uint8Array): string {
   const rank = hash.rankOf(field);
   if (rank < 0) return "0";
-  const payload = hash.payload(rank);
-  const isText = payload[0] !== VALUE_FORMAT.msgpack && payload.length <= NUMBER_BYTES_MAX;
-  return isText ? textOf(payload.subarray(1)) : "";
+  const { format, value } = fieldOf(hash.payload(rank));
+  return format !== VALUE_FORMAT.msgpack && value.length < NUMBER_BYTES_MAX ? textOf(value) : "";
 }
 
-function allRanks({ size }: Collection): number[] {
-  return ranksBetween(0, size);
+/** Stores the result of an increment, which keeps the field's expiry. */
+function putNumber(hash: Collection, field: Uint8Array, format: number, text: string): void {
+  hash.put(field, fieldPayload(format, asciiBytes(text), hash.expiresAt(hash.rankOf(field))));
 }
 
 export const HASH_COMMANDS: CollectionCommands = {
@@ -110,17 +109,17 @@ export const HASH_COMMANDS: CollectionCommands = {
   hset: editing("hash", putFields),
   hmset: editing("hash", (call) => ({ ...putFields(call), reply: () => OK })),
   hdel: removeCommand("hash"),
-  hget: reading("hash", (hash, call) => valueAt(hash, hash.rankOf(call.args[2]!))),
-  hmget: reading("hash", (hash, call) => lookUpAll(hash, call, (rank) => valueAt(hash, rank))),
-  hexists: reading("hash", (hash, call) => Number(hash.rankOf(call.args[2]!) >= 0)),
-  hlen: reading("hash", ({ size }) => size),
-  hstrlen: reading("hash", (hash, call) => {
+  hget: readingMembers("hash", (hash, call) => valueAt(hash, hash.rankOf(call.args[2]!))),
+  hmget: readingMembers("hash", (hash, call) => lookUpAll(hash, call, (rank) => valueAt(hash, rank))),
+  hexists: readingMembers("hash", (hash, call) => Number(hash.rankOf(call.args[2]!) >= 0)),
+  hlen: sizeCommand("hash"),
+  hstrlen: readingMembers("hash", (hash, call) => {
     const rank = hash.rankOf(call.args[2]!);
-    return rank < 0 ? 0 : hash.payload(rank).length - 1;
+    return rank < 0 ? 0 : fieldOf(hash.payload(rank)).value.length;
   }),
-  hkeys: reading("hash", (hash) => listOf(hash, allRanks(hash), false)),
-  hvals: reading("hash", (hash) => allRanks(hash).map((rank) => valueAt(hash, rank))),
-  hgetall: reading(
+  hkeys: readingAll("hash", (hash) => listOf(hash, allRanks(hash), false)),
+  hvals: readingAll("hash", (hash) => allRanks(hash).map((rank) => valueAt(hash, rank))),
+  hgetall: readingAll(
     "hash",
     (hash) => new MapReply(allRanks(hash).flatMap((rank) => [memberAt(hash, rank), valueAt(hash, rank)])),
   ),

@@ -1,6 +1,7 @@
 // The set commands, except unions, intersections and differences (`set-operation-commands.ts`).
 
 import { NO_PAYLOAD } from "../../core/collections/collection-format.ts";
+import { sampleRanks } from "../../core/collections/selection.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { SetReply } from "../protocol/reply.ts";
 import {
@@ -8,18 +9,19 @@ import {
   type CollectionCommands,
   editing,
   nativeEdit,
-  reading,
 } from "./collection-command-runner.ts";
 import {
+  allRanks,
+  atRandom,
   countAt,
   lookUpAll,
   memberAt,
   randomCommand,
-  randomRank,
-  randomRanks,
-  ranksBetween,
+  readingAll,
+  readingMembers,
   removeCommand,
   scanCommand,
+  sizeCommand,
 } from "./shared-collection-commands.ts";
 
 const sadd = editing("set", (call) =>
@@ -36,7 +38,7 @@ const spop: CollectionCommand = {
     const count = call.count === 3 ? countAt(call, 2) : undefined;
     const set = keys.open(1, "set");
     if (set.size === 0 || count === 0) return count === undefined ? null : new SetReply([]);
-    const ranks = count === undefined ? [randomRank(set.size)] : randomRanks(set.size, count);
+    const ranks = sampleRanks(set.size, atRandom(count ?? 1));
     const members = ranks.map((rank) => memberAt(set, rank));
     // Remove from the highest index down, so that a removal does not shift the members still to be removed.
     for (const rank of ranks.sort((a, b) => b - a)) set.removeRanks(rank, rank + 1);
@@ -62,13 +64,10 @@ const smove: CollectionCommand = {
 export const SET_COMMANDS: CollectionCommands = {
   ...{ sadd, spop, smove },
   srem: removeCommand("set"),
-  scard: reading("set", ({ size }) => size),
-  sismember: reading("set", (set, call) => Number(set.rankOf(call.args[2]!) >= 0)),
-  smismember: reading("set", (set, call) => lookUpAll(set, call, (rank) => Number(rank >= 0))),
-  smembers: reading(
-    "set",
-    (set) => new SetReply(ranksBetween(0, set.size).map((rank) => memberAt(set, rank))),
-  ),
+  scard: sizeCommand("set"),
+  sismember: readingMembers("set", (set, call) => Number(set.rankOf(call.args[2]!) >= 0)),
+  smismember: readingMembers("set", (set, call) => lookUpAll(set, call, (rank) => Number(rank >= 0))),
+  smembers: readingAll("set", (set) => new SetReply(allRanks(set).map((rank) => memberAt(set, rank)))),
   srandmember: randomCommand("set"),
   sscan: scanCommand("set"),
 };

@@ -1,16 +1,17 @@
 // Unions, intersections and differences of sets and sorted sets: SUNION, ZINTERSTORE and their families. The
 // sorted set commands also accept sets, whose members have the score 1.
 
-import { Collection, textOf } from "../../core/collections/collection.ts";
+import { Collection } from "../../core/collections/collection.ts";
 import { compareBytes, NO_PAYLOAD, scorePayload } from "../../core/collections/collection-format.ts";
+import { ranksBetween } from "../../core/collections/selection.ts";
 import type { Call } from "../command-call.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
-import { PairsReply, SetReply } from "../protocol/reply.ts";
-import { requireScore, scoreReply } from "../protocol/scores.ts";
+import { SetReply } from "../protocol/reply.ts";
+import { requireScore } from "../protocol/scores.ts";
 import type { CollectionCommand, CollectionCommands, CommandKeys } from "./collection-command-runner.ts";
-import { ranksBetween } from "./shared-collection-commands.ts";
-import { positiveAt } from "./sorted-set-commands.ts";
+import { allRanks, listOf, memberAt, positiveAt } from "./shared-collection-commands.ts";
+import { checkTotalSize } from "./source-size-limit.ts";
 
 type Operation = "union" | "inter" | "diff";
 /** What a command does with the result: returns its members, stores them, or counts them. */
@@ -22,9 +23,10 @@ interface Source {
   weight: number;
 }
 
-interface Scored {
-  readonly member: Uint8Array;
-  score: number;
+/** The result of an operation: a set, and the score of each member by rank. It has no object per member. */
+interface Combined {
+  readonly members: Collection;
+  readonly scores: number[];
 }
 
 interface Options {
@@ -42,7 +44,7 @@ const AGGREGATES: ReadonlyMap<string, Aggregate> = new Map([
   ["max", (total, score) => (score > total ? score : total)],
 ]);
 
-function combine(operation: Operation, sources: readonly Source[], aggregate: Aggregate = sum): Scored[] {
+function combine(operation: Operation, sources: readonly Source[], aggregate: Aggregate = sum): Combined {
   if (operation === "diff") return difference(sources);
   // Combine the smallest set first, as Redis does. The order affects the rounding of summed scores.
   const ordered = sources.toSorted((a, b) => a.collection.size - b.collection.size);
@@ -53,52 +55,70 @@ function weightedScore({ collection, weight }: Source, rank: number): number {
   return collection.kind === "set" ? weight : weight * collection.score(rank);
 }
 
-function membersOf(source: Source): Scored[] {
-  const { collection } = source;
-  return ranksBetween(0, collection.size).map((rank) => ({
-    member: collection.member(rank),
-    score: weightedScore(source, rank) || 0,
-  }));
-}
-
-function union(sources: readonly Source[], aggregate: Aggregate): Scored[] {
-  const found = new Map<string, Scored>();
-  for (const scored of sources.flatMap(membersOf)) {
-    const text = textOf(scored.member);
-    const known = found.get(text);
-    if (known === undefined) found.set(text, scored);
-    else known.score = aggregate(known.score, scored.score);
+/** The members of the source to which `scoreOf` gives a score. */
+function filter({ collection }: Source, scoreOf: (rank: number) => number | undefined): Combined {
+  const scores: number[] = [];
+  const members = Collection.empty("set");
+  for (let rank = 0; rank < collection.size; rank++) {
+    const score = scoreOf(rank);
+    if (score !== undefined) members.insert(scores.push(score) - 1, collection.member(rank), NO_PAYLOAD);
   }
-  return [...found.values()];
+  return { members, scores };
 }
 
-function intersection([smallest, ...others]: readonly Source[], aggregate: Aggregate): Scored[] {
-  return membersOf(smallest!).filter((scored) =>
-    others.every((source) => {
-      const rank = source.collection.rankOf(scored.member);
-      if (rank >= 0) scored.score = aggregate(scored.score, weightedScore(source, rank));
-      return rank >= 0;
-    }),
+function union(sources: readonly Source[], aggregate: Aggregate): Combined {
+  const scores: number[] = [];
+  const members = Collection.empty("set");
+  for (const source of sources)
+    for (let rank = 0; rank < source.collection.size; rank++) {
+      const member = source.collection.member(rank);
+      const score = weightedScore(source, rank) || 0;
+      const known = members.rankOf(member);
+      if (known < 0) members.insert(scores.push(score) - 1, member, NO_PAYLOAD);
+      else scores[known] = aggregate(scores[known]!, score);
+    }
+  return { members, scores };
+}
+
+function intersection([smallest, ...others]: readonly Source[], aggregate: Aggregate): Combined {
+  return filter(smallest!, (rank) => {
+    const member = smallest!.collection.member(rank);
+    let score = weightedScore(smallest!, rank) || 0;
+    for (const source of others) {
+      const found = source.collection.rankOf(member);
+      if (found < 0) return undefined;
+      score = aggregate(score, weightedScore(source, found));
+    }
+    return score;
+  });
+}
+
+function difference([first, ...others]: readonly Source[]): Combined {
+  const isExcluded = new Uint8Array(first!.collection.size);
+  for (const { collection } of others)
+    for (let rank = 0; rank < collection.size; rank++) {
+      const found = first!.collection.rankOf(collection.member(rank));
+      if (found >= 0) isExcluded[found] = 1;
+    }
+  return filter(first!, (rank) => (isExcluded[rank] === 1 ? undefined : weightedScore(first!, rank) || 0));
+}
+
+function openSources(keys: CommandKeys, indexes: readonly number[], kind: "set" | "sortedSet"): Source[] {
+  const collections = indexes.map((index) => keys.open(index, kind, "set"));
+  checkTotalSize(
+    collections.map(({ header }) => header),
+    keys.limits.bytesMax,
   );
-}
-
-function difference([first, ...others]: readonly Source[]): Scored[] {
-  const excluded = new Set(others.flatMap(membersOf).map(({ member }) => textOf(member)));
-  return membersOf(first!).filter(({ member }) => !excluded.has(textOf(member)));
-}
-
-function openSets(keys: CommandKeys, from: number, to: number): Source[] {
-  return ranksBetween(from, to).map((index) => ({ collection: keys.open(index, "set"), weight: 1 }));
+  return collections.map((collection) => ({ collection, weight: 1 }));
 }
 
 function setCommand(operation: Operation, output: "reply" | "store"): CollectionCommand {
   return {
     run(call, keys) {
-      const result = combine(operation, openSets(keys, output === "store" ? 2 : 1, call.count));
-      if (output === "reply") return new SetReply(result.map(({ member }) => member.slice()));
-      const target = Collection.empty("set");
-      for (const { member } of result) target.put(member, NO_PAYLOAD);
-      return keys.replace(1, target);
+      const indexes = ranksBetween(output === "store" ? 2 : 1, call.count);
+      const { members } = combine(operation, openSources(keys, indexes, "set"));
+      if (output === "store") return keys.replace(1, members);
+      return new SetReply(allRanks(members).map((rank) => memberAt(members, rank)));
     },
   };
 }
@@ -108,7 +128,7 @@ const sintercard: CollectionCommand = {
     const end = 2 + positiveAt(call, 1, "numkeys");
     if (end > call.count) throw new CommandError("ERR Number of keys can't be greater than number of args");
     const { limit } = optionsOf(call, end, { sources: [], operation: "inter", output: "count" });
-    return limited(combine("inter", openSets(keys, 2, end)).length, limit);
+    return limited(combine("inter", openSources(keys, ranksBetween(2, end), "set")).members.size, limit);
   },
 };
 
@@ -124,24 +144,22 @@ function sortedSetCommand(operation: Operation, output: Output): CollectionComma
       if (end <= first)
         throw new CommandError(`ERR at least 1 input key is needed for '${call.spec.name}' command`);
       if (end > call.count) throw new CommandError(SYNTAX_ERROR);
-      const sources = ranksBetween(first, end).map((index) => ({
-        collection: keys.open(index, "sortedSet", "set"),
-        weight: 1,
-      }));
+      const sources = openSources(keys, ranksBetween(first, end), "sortedSet");
       const { aggregate, withScores, limit } = optionsOf(call, end, { sources, operation, output });
       const result = combine(operation, sources, aggregate);
-      if (output === "count") return limited(result.length, limit);
-      result.sort((a, b) => (a.score === b.score ? compareBytes(a.member, b.member) : a.score - b.score));
-      if (output === "store") return keys.replace(1, sortedSetOf(result));
-      if (!withScores) return result.map(({ member }) => member.slice());
-      return new PairsReply(result.flatMap(({ member, score }) => [member.slice(), scoreReply(score)]));
+      if (output === "count") return limited(result.members.size, limit);
+      const set = sortedSetOf(result);
+      return output === "store" ? keys.replace(1, set) : listOf(set, allRanks(set), withScores);
     },
   };
 }
 
-function sortedSetOf(members: readonly Scored[]): Collection {
+function sortedSetOf({ members, scores }: Combined): Collection {
   const set = Collection.empty("sortedSet");
-  for (const { member, score } of members) set.put(member, scorePayload(score));
+  const order = (a: number, b: number): number =>
+    scores[a] === scores[b] ? compareBytes(members.member(a), members.member(b)) : scores[a]! - scores[b]!;
+  for (const rank of allRanks(members).sort(order))
+    set.insert(set.size, members.member(rank), scorePayload(scores[rank]!));
   return set;
 }
 

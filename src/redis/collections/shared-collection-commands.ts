@@ -1,36 +1,73 @@
-// Code shared by hashes, sets and sorted sets: building replies that list members, and the commands that work
-// alike on all three types (remove, pick at random, scan). A member's rank is its index in the collection.
+// Code shared by the kinds of collection: building replies that list members, and the commands that work
+// alike on several kinds (remove, pick at random, scan). A member's rank is its index in the collection.
 //
 // Replies contain copies of the members, because the buffer that holds the collection is reused afterwards.
 
 import { type Collection, textOf } from "../../core/collections/collection.ts";
-import { type CollectionKind, NO_PAYLOAD } from "../../core/collections/collection-format.ts";
+import { type CollectionKind, fieldOf, NO_PAYLOAD } from "../../core/collections/collection-format.ts";
+import {
+  byMembers,
+  byRanks,
+  ranksBetween,
+  type Selection,
+  selectionOf,
+} from "../../core/collections/selection.ts";
 import type { Call } from "../command-call.ts";
-import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
+import { CommandError, replyToError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, globOf } from "../protocol/glob.ts";
-import { PairsReply, type Reply } from "../protocol/reply.ts";
+import { parseInt64 } from "../protocol/numbers.ts";
+import { NULL_ARRAY, PairsReply, type Reply } from "../protocol/reply.ts";
 import { ReplyList } from "../protocol/reply-list.ts";
 import { formatScore, scoreReply } from "../protocol/scores.ts";
-import { type CollectionCommand, editing, nativeEdit } from "./collection-command-runner.ts";
+import {
+  type CollectionCommand,
+  editing,
+  nativeEdit,
+  type ReadCommand,
+} from "./collection-command-runner.ts";
 
 /** Maximum members that SRANDMEMBER and similar commands return for a negative count (allowing repeats). */
 const REPEATED_MAX = 262_144;
 
-/** Returns the integers from `from` up to, but not including, `to`, for use as member indexes. */
-export function ranksBetween(from: number, to: number): number[] {
-  const ranks: number[] = [];
-  for (let rank = from; rank < to; rank++) ranks.push(rank);
-  return ranks;
+/** ASCII up to this length goes into a reply as a string, which takes a fifth of a byte array's memory. */
+const TEXT_BYTES_MAX = 256;
+
+function copyOf(bytes: Uint8Array): Uint8Array | string {
+  if (bytes.length > TEXT_BYTES_MAX) return bytes.slice();
+  for (const byte of bytes) if (byte >= 0x80) return bytes.slice();
+  return textOf(bytes);
 }
 
-export function memberAt(collection: Collection, rank: number): Uint8Array {
-  return collection.member(rank).slice();
+export function memberAt(collection: Collection, rank: number): Reply {
+  return copyOf(collection.member(rank));
+}
+
+export function allRanks({ size }: Collection): number[] {
+  return ranksBetween(0, size);
+}
+
+/** Builds a command that reads the members that its arguments name. `found` has those that exist. */
+export function readingMembers(
+  kind: CollectionKind,
+  read: (found: Collection, call: Call) => Reply,
+): ReadCommand {
+  return { kind, query: (call) => [byMembers(call.args.slice(2)), ({ found }) => read(found, call)] };
+}
+
+export function readingAll(kind: CollectionKind, read: (collection: Collection) => Reply): ReadCommand {
+  return { kind, query: () => [byRanks(0, -1), ({ found }) => read(found)] };
+}
+
+export function sizeCommand(kind: CollectionKind): ReadCommand {
+  return { kind, query: () => [byRanks(1, 0), ({ size }) => size] };
 }
 
 /** The hash value or sorted set score of the member at index `rank`; `null` for -1 (member not found). */
 export function valueAt(collection: Collection, rank: number): Reply {
   if (rank < 0) return null;
-  return collection.kind === "hash" ? collection.payload(rank).slice(1) : scoreReply(collection.score(rank));
+  return collection.kind === "hash"
+    ? copyOf(fieldOf(collection.payload(rank)).value)
+    : scoreReply(collection.score(rank));
 }
 
 /** Builds a reply that lists the members at these indexes, with their values or scores if `withValues`. */
@@ -57,18 +94,11 @@ export function countAt(call: Call, index: number): number {
   return count;
 }
 
-/** Picks `count` distinct random indexes below `size` (Fisher-Yates), or all of them if there are too few. */
-export function randomRanks(size: number, count: number): number[] {
-  const ranks = ranksBetween(0, size);
-  if (count >= size) return ranks;
-  for (let index = 0; index < count; index++) {
-    const other = index + randomRank(size - index);
-    [ranks[index], ranks[other]] = [ranks[other]!, ranks[index]!];
-  }
-  return ranks.slice(0, count);
+export function atRandom(count: number): Selection {
+  return selectionOf("random", { start: randomRank(2 ** 32), count });
 }
 
-export function randomRank(size: number): number {
+function randomRank(size: number): number {
   return Math.floor(Math.random() * size);
 }
 
@@ -83,68 +113,118 @@ export function removeCommand(kind: CollectionKind): CollectionCommand {
   );
 }
 
-/** HRANDFIELD, SRANDMEMBER and ZRANDMEMBER. `option` is the word that adds values or scores to the reply. */
-export function randomCommand(kind: CollectionKind, option?: string): CollectionCommand {
+/** Builds ZMPOP or LMPOP, which pop from the first of their keys that exists. */
+export function multiPopCommand<E extends string>(
+  kind: CollectionKind,
+  ends: readonly E[],
+  popFrom: (collection: Collection, end: E, count: number) => Reply,
+): CollectionCommand {
   return {
     run(call, keys) {
-      if (call.count === 2) {
-        const collection = keys.open(1, kind);
-        return collection.size === 0 ? null : memberAt(collection, randomRank(collection.size));
+      const endAt = 2 + positiveAt(call, 1, "numkeys");
+      const end = ends.find((each) => each === call.option(endAt));
+      if (end === undefined) throw new CommandError(SYNTAX_ERROR);
+      const hasCount = call.count > endAt + 2 && call.option(endAt + 1) === "count";
+      const count = hasCount ? positiveAt(call, endAt + 2, "count") : 1;
+      if (call.count !== endAt + (hasCount ? 3 : 1)) throw new CommandError(SYNTAX_ERROR);
+      for (let index = 2; index < endAt; index++) {
+        const collection = keys.open(index, kind);
+        if (collection.size === 0) continue;
+        const popped = popFrom(collection, end, count);
+        keys.save(index, collection);
+        return [Buffer.from(call.args[index]!), popped];
       }
+      return NULL_ARRAY;
+    },
+  };
+}
+
+/** Parses a positive integer argument. `name` is what the error message calls the argument. */
+export function positiveAt(call: Call, index: number, name: string): number {
+  const value = parseInt64(call.word(index)) ?? 0n;
+  if (value < 1n) throw new CommandError(`ERR ${name} should be greater than 0`);
+  return Number(value);
+}
+
+/** HRANDFIELD, SRANDMEMBER and ZRANDMEMBER. `option` is the word that adds values or scores to the reply. */
+export function randomCommand(kind: CollectionKind, option?: string): ReadCommand {
+  return {
+    kind,
+    query(call) {
+      if (call.count === 2)
+        return [atRandom(1), ({ found }) => (found.size === 0 ? null : memberAt(found, 0))];
       if (call.count > 3 && option === undefined) throw new CommandError(SYNTAX_ERROR);
       const count = Number(call.integer(2));
       const withValues = call.count > 3;
       if (call.count > 4 || (withValues && call.option(3) !== option)) throw new CommandError(SYNTAX_ERROR);
       if (count < -REPEATED_MAX)
         throw new CommandError(`ERR value is out of range: a count must be at least -${REPEATED_MAX}`);
-      const collection = keys.open(1, kind);
-      const { size } = collection;
-      const ranks =
-        count >= 0 || size === 0
-          ? randomRanks(size, Math.abs(count))
-          : Array.from({ length: -count }, () => randomRank(size));
-      return listOf(collection, ranks, withValues);
+      return [
+        atRandom(Math.abs(count)),
+        ({ found, size }) => listOf(found, draw(found.size, { count, size }), withValues),
+      ];
     },
   };
 }
 
-/**
- * Builds HSCAN, SSCAN or ZSCAN. The reply has all matching members in one page, as in Redis for small
- * collections. Paging would save nothing, because a collection is stored and read as one value.
- */
-export function scanCommand(kind: CollectionKind): CollectionCommand {
+/** Draws ranks from a random sample. A negative count repeats them as `size` members would. */
+function draw(sampled: number, { count, size }: { count: number; size: number }): number[] {
+  const ranks = ranksBetween(0, sampled);
+  let used = 0;
+  return Array.from({ length: count < 0 && size > 0 ? -count : sampled }, () => {
+    const drawn = count < 0 ? randomRank(size) : used;
+    if (drawn < used) return ranks[drawn]!;
+    const other = used + randomRank(sampled - used);
+    [ranks[used], ranks[other]] = [ranks[other]!, ranks[used]!];
+    return ranks[used++]!;
+  });
+}
+
+/** Builds HSCAN, SSCAN or ZSCAN. The cursor is a member's hash, so any node can continue a scan. */
+export function scanCommand(kind: CollectionKind): ReadCommand {
   return {
-    run(call, keys) {
+    kind,
+    query(call) {
       if (!/^\d{1,20}$/.test(call.word(2))) throw new CommandError("ERR invalid cursor");
-      const collection = keys.open(1, kind);
-      if (collection.size === 0) return ["0", []];
-      const { matches, withValues } = scanOptions(call, kind);
-      const items: Reply[] = [];
-      for (let rank = 0; rank < collection.size; rank++) {
-        if (matches?.(textOf(collection.member(rank))) === false) continue;
-        items.push(memberAt(collection, rank));
-        if (withValues)
-          items.push(kind === "hash" ? valueAt(collection, rank) : formatScore(collection.score(rank)));
+      try {
+        const options = scanOptions(call, kind);
+        const selection = selectionOf("scan", { start: Number(call.word(2)), count: options.count });
+        return [selection, ({ found, position }) => [String(position), pageOf(found, options)]];
+      } catch (error) {
+        // As in Redis, invalid options are an error only if the key exists.
+        const refusal = replyToError(error);
+        return [byMembers([]), ({ size }) => (size === 0 ? ["0", []] : refusal)];
       }
-      return ["0", items];
     },
   };
+}
+
+function pageOf(found: Collection, { matches, withValues }: ScanOptions): Reply {
+  const items: Reply[] = [];
+  for (let rank = 0; rank < found.size; rank++) {
+    if (matches?.(textOf(found.member(rank))) === false) continue;
+    items.push(memberAt(found, rank));
+    if (withValues) items.push(found.kind === "hash" ? valueAt(found, rank) : formatScore(found.score(rank)));
+  }
+  return items;
 }
 
 interface ScanOptions {
   matches: ((text: string) => boolean) | undefined;
   withValues: boolean;
+  count: number;
 }
 
 function scanOptions(call: Call, kind: CollectionKind): ScanOptions {
-  const options: ScanOptions = { matches: undefined, withValues: kind !== "set" };
+  const options: ScanOptions = { matches: undefined, withValues: kind !== "set", count: 10 };
   for (let index = 3; index < call.count; index++) {
     const word = call.option(index);
     if (word === "novalues" && kind === "hash") options.withValues = false;
     else if (word === "match") {
       checkPattern(call.request.at(++index));
       options.matches = globOf(call.word(index));
-    } else if (word !== "count" || call.integer(++index) < 1n) throw new CommandError(SYNTAX_ERROR);
+    } else if (word === "count" && call.integer(++index) > 0n) options.count = Number(call.integer(index));
+    else throw new CommandError(SYNTAX_ERROR);
   }
   return options;
 }

@@ -3,9 +3,9 @@
 
 import type { Collection } from "../../core/collections/collection.ts";
 import { type MemberRecord, NO_PAYLOAD, scorePayload } from "../../core/collections/collection-format.ts";
+import { byMembers, ranksBetween } from "../../core/collections/selection.ts";
 import type { Call } from "../command-call.ts";
 import { CommandError, SYNTAX_ERROR, wrongArity } from "../protocol/errors.ts";
-import { parseInt64 } from "../protocol/numbers.ts";
 import { NULL_ARRAY, PairsReply, type Reply } from "../protocol/reply.ts";
 import { requireScore, scoreReply } from "../protocol/scores.ts";
 import {
@@ -13,16 +13,18 @@ import {
   type CollectionCommands,
   type NativeEdit,
   nativeEdit,
-  reading,
+  type ReadCommand,
 } from "./collection-command-runner.ts";
 import {
   countAt,
   lookUpAll,
   memberAt,
+  multiPopCommand,
   randomCommand,
-  ranksBetween,
+  readingMembers,
   removeCommand,
   scanCommand,
+  sizeCommand,
   valueAt,
 } from "./shared-collection-commands.ts";
 
@@ -56,9 +58,9 @@ function additionOf(call: Call): Addition {
 const zadd: CollectionCommand = {
   native(call): NativeEdit | undefined {
     const { flags, pairs } = additionOf(call);
-    if (flags.size === 0) {
+    if (flags.size === 0 || (flags.size === 1 && flags.has("nx"))) {
       const records = pairs.map(([member, score]): MemberRecord => [member, scorePayload(score)]);
-      return nativeEdit("sortedSet", "put", records);
+      return nativeEdit("sortedSet", flags.size === 0 ? "put" : "add", records);
     }
     const [member, by] = pairs[0]!;
     if (flags.size > 1 || !flags.has("incr") || !Number.isFinite(by)) return undefined;
@@ -93,17 +95,21 @@ function newScore(old: number | undefined, given: number, flags: ReadonlySet<str
   return (flags.has("gt") && score <= old) || (flags.has("lt") && score >= old) ? undefined : score;
 }
 
-function rankCommand(isReverse: boolean): CollectionCommand {
+function rankCommand(isReverse: boolean): ReadCommand {
   return {
-    run(call, keys) {
+    kind: "sortedSet",
+    query(call) {
       if (call.count > 4) throw new CommandError(wrongArity(call.spec.name).text);
       const withScore = call.count === 4;
       if (withScore && call.option(3) !== "withscore") throw new CommandError(SYNTAX_ERROR);
-      const set = keys.open(1, "sortedSet");
-      const rank = set.rankOf(call.args[2]!);
-      if (rank < 0) return withScore ? NULL_ARRAY : null;
-      const position = isReverse ? set.size - 1 - rank : rank;
-      return withScore ? [position, valueAt(set, rank)] : position;
+      return [
+        byMembers([call.args[2]!]),
+        ({ found, size, position }) => {
+          if (position < 0) return withScore ? NULL_ARRAY : null;
+          const rank = isReverse ? size - 1 - position : position;
+          return withScore ? [rank, valueAt(found, 0)] : rank;
+        },
+      ];
     },
   };
 }
@@ -132,38 +138,13 @@ function popCommand(end: End): CollectionCommand {
   };
 }
 
-const zmpop: CollectionCommand = {
-  run(call, keys) {
-    const endAt = 2 + positiveAt(call, 1, "numkeys");
-    const end = call.option(endAt);
-    if (end !== "min" && end !== "max") throw new CommandError(SYNTAX_ERROR);
-    const hasCount = call.count > endAt + 2 && call.option(endAt + 1) === "count";
-    const count = hasCount ? positiveAt(call, endAt + 2, "count") : 1;
-    if (call.count !== endAt + (hasCount ? 3 : 1)) throw new CommandError(SYNTAX_ERROR);
-    for (let index = 2; index < endAt; index++) {
-      const set = keys.open(index, "sortedSet");
-      if (set.size === 0) continue;
-      const popped = pop(set, end, count);
-      keys.save(index, set);
-      return [Buffer.from(call.args[index]!), popped];
-    }
-    return NULL_ARRAY;
-  },
-};
-
-/** Parses a positive integer argument. `name` is what the error message calls the argument. */
-export function positiveAt(call: Call, index: number, name: string): number {
-  const value = parseInt64(call.word(index)) ?? 0n;
-  if (value < 1n) throw new CommandError(`ERR ${name} should be greater than 0`);
-  return Number(value);
-}
-
 export const SORTED_SET_COMMANDS: CollectionCommands = {
-  ...{ zadd, zincrby: zadd, zmpop },
+  ...{ zadd, zincrby: zadd },
+  zmpop: multiPopCommand("sortedSet", ["min", "max"], pop),
   zrem: removeCommand("sortedSet"),
-  zcard: reading("sortedSet", ({ size }) => size),
-  zscore: reading("sortedSet", (set, call) => valueAt(set, set.rankOf(call.args[2]!))),
-  zmscore: reading("sortedSet", (set, call) => lookUpAll(set, call, (rank) => valueAt(set, rank))),
+  zcard: sizeCommand("sortedSet"),
+  zscore: readingMembers("sortedSet", (set, call) => valueAt(set, set.rankOf(call.args[2]!))),
+  zmscore: readingMembers("sortedSet", (set, call) => lookUpAll(set, call, (rank) => valueAt(set, rank))),
   zrank: rankCommand(false),
   zrevrank: rankCommand(true),
   zpopmin: popCommand("min"),

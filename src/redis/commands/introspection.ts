@@ -38,7 +38,7 @@ const CATEGORIES = [
 /** The ACL category of each command group. `OF_COMMAND` lists the exceptions. */
 const OF_GROUP: Readonly<Record<string, string>> = {
   ...{ string: "@string", bitmap: "@bitmap", generic: "@keyspace", connection: "@connection" },
-  ...{ hash: "@hash", set: "@set", "sorted-set": "@sortedset" },
+  ...{ hash: "@hash", list: "@list", set: "@set", "sorted-set": "@sortedset" },
   ...{ transactions: "@transaction", scripting: "@scripting" },
 };
 const OF_COMMAND: Readonly<Record<string, string>> = {

@@ -3,6 +3,7 @@
 
 import { DATABASE_COUNT } from "../../base/redis-key-encoding.ts";
 import { collectionKindOf } from "../../core/collections/collection-format.ts";
+import { OUTLINE } from "../../core/collections/selection.ts";
 import type { Failure, GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import { asMaybeApplied, type Call, callAll } from "../command-call.ts";
@@ -118,7 +119,7 @@ export function readType(keyspace: Keyspace, key: string, done: (name: string | 
   keyspace.get(key, "exists", {
     settle(answer) {
       const isPacked = answer.kind === "got" && answer.found && answer.format === VALUE_FORMAT.msgpack;
-      if (isPacked) keyspace.get(key, "value", { settle });
+      if (isPacked) keyspace.get(key, OUTLINE, { settle });
       else settle(answer);
     },
   });

@@ -1,0 +1,48 @@
+// Bounds the memory and time of a command that reads several whole collections, such as SUNION. The sizes are
+// read first, so that a command past the limit is refused before any member is fetched.
+
+import { type Header, headerOf } from "../../core/collections/collection-format.ts";
+import { OUTLINE } from "../../core/collections/selection.ts";
+import { askAll, type Call, failureOf } from "../command-call.ts";
+import type { Services } from "../command-context.ts";
+import type { Answer } from "../keyspace.ts";
+import { keyIndexes } from "../protocol/command-table.ts";
+import { CommandError, errorOf } from "../protocol/errors.ts";
+import { NOT_FOUND } from "../protocol/values.ts";
+
+/** Maximum total members of the collections that one command reads. More would stall the node. */
+const OPENED_MEMBERS_MAX = 524_288;
+/** Maximum total size of those collections, or twice the largest value if that is more. */
+const OPENED_BYTES_MAX = 16 * 1024 * 1024;
+/** This many values fit within the limit on bytes, so their sizes are not read first. */
+const UNCHECKED_KEYS_MAX = 2;
+
+type Size = Pick<Header, "count" | "byteLength">;
+
+/** @throws {CommandError} if the collections together are past the limit */
+export function checkTotalSize(sizes: readonly Size[], valueBytesMax: number): void {
+  const bytesMax = Math.max(OPENED_BYTES_MAX, UNCHECKED_KEYS_MAX * valueBytesMax);
+  // Count an empty collection as one member: an intersection still spends time on lookups in it.
+  const members = sizes.reduce((sum, { count }) => sum + Math.max(1, count), 0);
+  const bytes = sizes.reduce((sum, { byteLength }) => sum + byteLength, 0);
+  if (members <= OPENED_MEMBERS_MAX && bytes <= bytesMax) return;
+  const limit = members > OPENED_MEMBERS_MAX ? `${OPENED_MEMBERS_MAX} members` : `${bytesMax} bytes`;
+  throw new CommandError(`ERR one command may read at most ${limit} of collections: use fewer keys`);
+}
+
+/** Reads the stored sizes of the command's source keys. @throws {CommandError} if they are past the limit */
+export async function checkSourceSizes(call: Call, { keyspace, valueBytesMax }: Services): Promise<void> {
+  const indexes = keyIndexes(call.spec, call.request).slice(call.spec.name.endsWith("store") ? 1 : 0);
+  const keys = [...new Set(indexes.map((index) => call.key(index)))];
+  if (keys.length <= UNCHECKED_KEYS_MAX) return;
+  const sizes: Size[] = [];
+  const noteSize = (answer: Answer): Answer => {
+    if (answer.kind !== "got") return answer;
+    sizes.push(headerOf(answer) ?? { count: 0, byteLength: answer.value.length });
+    return NOT_FOUND;
+  };
+  const answers = await askAll(keys, (key, waiter) => keyspace.get(key, OUTLINE, waiter), noteSize);
+  const failure = failureOf(answers);
+  if (failure !== undefined) throw new CommandError(errorOf(failure, false).text);
+  checkTotalSize(sizes, valueBytesMax);
+}
