@@ -31,6 +31,6 @@ export const RETRY_MUTANTS: readonly Control[] = [
     title: "a retried commit reports a conflict although its transaction record may have expired",
     overrides: { createNode: ignoringAge("commit") },
     scenario: "late-retries",
-    catches: ["transactions are strictly serializable"],
+    catches: ["applied once", "transactions are strictly serializable"],
   },
 ];

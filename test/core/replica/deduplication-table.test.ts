@@ -101,3 +101,39 @@ describe("OperationTable against a Map", () => {
     );
   });
 });
+
+describe("OperationTable at its bound", () => {
+  const STORED = { version: 9, attempt: 1, number: 0, wasInSync: true };
+
+  test.each([1, 7, 1_024, 2_501])(
+    "hasDroppedSince covers every dropped record, and few others, with room for %i",
+    (size) => {
+      const table = new OperationTable(size);
+
+      for (let ms = 1; ms <= 3 * size; ms++) {
+        table.setTime(ms);
+        table.record(1, ms, STORED);
+
+        expect(table.hasDroppedSince(ms - size)).toBe(ms > size);
+        expect(table.hasDroppedSince(ms - size + 3)).toBe(false);
+      }
+    },
+  );
+
+  test.each<[string, (table: OperationTable) => void]>([
+    ["is dropped", (table) => table.record(3, 1, STORED)],
+    ["is retracted", (table) => table.retract(1, 2, 9)],
+    ["gets another version", (table) => table.record(1, 2, { ...STORED, version: 10 })],
+  ])("operationsOf returns no part of a batch when one of its writes %s", (_name, lose) => {
+    const table = new OperationTable(3);
+    const batch = { opClient: 2, opSeq: 1, version: 9 };
+    const writes = [1, 2].map((opSeq) => ({ opClient: 1, opSeq, attempt: 1, number: 0 }));
+    for (const { opClient, opSeq } of [...writes, batch]) table.record(opClient, opSeq, STORED);
+    table.link(batch, writes);
+    expect(table.operationsOf(batch)).toEqual(writes);
+
+    lose(table);
+
+    expect(table.operationsOf(batch)).toEqual([]);
+  });
+});

@@ -1,10 +1,13 @@
 // Clients with long timeouts lose their replies and are cut off. When they retry, other writes have
 // overflowed the deduplication tables, or transaction records have expired.
 
+import { slotOfKey } from "../../../src/base/hash.ts";
+import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import { CollectionCallers } from "../collection-callers.ts";
 import { finish } from "../judge.ts";
 import { prngFor } from "../randomness.ts";
 import type { Scenario } from "../run-seed.ts";
+import { Violation } from "../violation.ts";
 import type { World } from "../world.ts";
 
 const TIMEOUT_MS = 150_000;
@@ -43,6 +46,7 @@ export const lateRetries: Scenario = {
     for (let round = 0; round < 2; round++) {
       world.healAll();
       world.run(1_500 + chance.below(500));
+      commitOnce(world, `once${round}`);
       cutOff(world, chance.pick([0, 0, 1_000, 13_000])!);
       world.run(1_000 + chance.below(3_000));
     }
@@ -56,6 +60,18 @@ export const lateRetries: Scenario = {
     finish(world);
   },
 };
+
+/** Commits a new key. After a conflict the SDK runs a transaction again, so the key must then be absent. */
+function commitOnce(world: World, key: string): void {
+  const items = [{ key, ifVersion: 0, value: "committed" }];
+  const commit = { f: "commit", key: recordKeyOf(key), isWriting: true, items } as const;
+  world.clients.get("c1")?.call(commit, TIMEOUT_MS, (result) => {
+    const values = world.running.map(({ store }) => store?.peek(slotOfKey(key), key)?.value);
+    const isCommitted = values.some((value) => new TextDecoder().decode(value) === "committed");
+    if (isCommitted && result.ok && result.outcome === false)
+      throw new Violation("applied once", `the transaction on ${key} committed, and reported a conflict`);
+  });
+}
 
 /** Loses replies, then disconnects the clients. For `outageMs`, the nodes cannot reach each other either. */
 function cutOff(world: World, outageMs: number): void {
