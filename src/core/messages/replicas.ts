@@ -263,7 +263,7 @@ export interface PullReply {
   readonly kind: "pulled";
   readonly id: number;
   readonly status: "ok" | "ring";
-  /** Values and tombstones in slot order: at most 128 entries or 128 KiB, unless one entry is larger. */
+  /** Values and tombstones in slot order, within the limits of `repair/pull-handler.ts`. */
   readonly entries: readonly Entry[];
   /** How many of the requested slots, from the first, are now completely sent. */
   readonly slotsDone: number;

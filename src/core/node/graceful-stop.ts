@@ -69,6 +69,13 @@ export class GracefulStop {
     return staying.some((id) => this.#replied.has(id) && !cluster.isMissing(id));
   }
 
+  /** Whether a stopping member is transferring its slots. Its platform will kill it within seconds. */
+  get isAnyHandingOver(): boolean {
+    const { own, membership } = this.#parts.cluster;
+    if (this.#sinceMs !== undefined) return own.ringState === "leaving" || own.ringState === "left";
+    return [...this.#stopping.keys()].some((id) => membership.get(id)?.ringState === "leaving");
+  }
+
   /** Starts the graceful shutdown. Calling it again is harmless. */
   begin(now: Now): void {
     this.#sinceMs ??= now.monoMs;

@@ -293,7 +293,7 @@ export class PeerDispatcher {
         return;
       case "pulled":
         if (message.status === "ring") this.#sync(from, realNow);
-        fill.pulled(from, message, now);
+        fill.pulled(from, message, now, this.#parts.stop.isAnyHandingOver);
         return;
       case "catchUp":
         this.#parts.invalidationSync.sendUnconfirmed(from);
@@ -340,9 +340,10 @@ export class PeerDispatcher {
   #pull(from: MemberId, pull: Pull | PullLoaded | PullNewer, now: Now): void {
     const { clients, cluster: view, hints, outbox, purges, slots, store, uses } = this.#parts;
     this.#parts.invalidationSync.sendUnconfirmed(from);
+    const isHurried = this.#parts.stop.isAnyHandingOver;
     const answer = answerPull(
       pull,
-      { store, slots, view, purges, hasTrustedSnapshot: this.#parts.loaded.isTrusted },
+      { store, slots, view, purges, isHurried, hasTrustedSnapshot: this.#parts.loaded.isTrusted },
       clients.isServing(now),
     );
     // A node that pre-copies is no replica yet, and would refuse the lists.

@@ -41,6 +41,11 @@ export class PurgeLog {
   #start = 1;
   #droppedConfirmedMs = Number.NEGATIVE_INFINITY;
 
+  /** The sequence number of the oldest eviction that is still logged. */
+  get start(): number {
+    return this.#start;
+  }
+
   /** The sequence number that the next logged eviction will get. */
   get end(): number {
     return this.#end;

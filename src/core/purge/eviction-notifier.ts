@@ -12,7 +12,7 @@ import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { PurgeAck, Purged } from "../messages/eviction-notices.ts";
 import type { Now } from "../state-machine.ts";
-import type { Store } from "../store/store.ts";
+import type { HashedVersion, Store } from "../store/store.ts";
 import type { PurgeLog } from "./evicted-keys-log.ts";
 import { PACKED_ITEMS_MAX, packVersions, unpackVersions } from "./packed-keys.ts";
 
@@ -22,7 +22,7 @@ const RESEND_MS = 500;
 export interface PurgeNoticesParts {
   readonly log: PurgeLog;
   readonly store: Store;
-  readonly view: ClusterView;
+  readonly view: ClusterView & { can(member: MemberId, capability: string): boolean };
   readonly slots: SlotStates;
   readonly outbox: Outbox;
   readonly nextId: () => number;
@@ -45,6 +45,8 @@ interface Channel {
 export class PurgeNotices {
   readonly #parts: PurgeNoticesParts;
   readonly #channels = new Map<MemberId, Channel>();
+  /** The sequence number of the first eviction that was not yet considered for future replicas. */
+  #nextForNewcomers = 1;
 
   constructor(parts: PurgeNoticesParts) {
     this.#parts = parts;
@@ -59,6 +61,32 @@ export class PurgeNotices {
     const formers = view.isSettled ? [] : (view.previousRing?.members ?? []);
     for (const { id } of [...(view.ring?.members ?? []), ...formers])
       if (id !== view.self && view.isUsable(id)) this.#send(id, now);
+    this.#tellNewcomers();
+  }
+
+  /**
+   * A slot's owner also notifies the members that pre-copy it, once and without waiting for confirmation.
+   * Otherwise one eviction would change the slot's digest, and they would copy the whole slot again.
+   */
+  #tellNewcomers(): void {
+    const { log, view, outbox, nextId } = this.#parts;
+    const byMember = new Map<MemberId, HashedVersion[]>();
+    for (let number = Math.max(this.#nextForNewcomers, log.start); number < log.end; number++) {
+      const purged = log.at(number);
+      if (view.ring?.ownerOf(purged.slot) !== view.self) continue;
+      for (const member of view.newcomers(purged.slot)) {
+        if (!byMember.has(member)) byMember.set(member, []);
+        byMember.get(member)?.push(purged);
+      }
+    }
+    this.#nextForNewcomers = log.end;
+    for (const [member, all] of byMember) {
+      if (!view.isUsable(member) || !view.can(member, PURGES)) continue;
+      for (let at = 0; at < all.length; at += PACKED_ITEMS_MAX) {
+        const versions = packVersions(all.slice(at, at + PACKED_ITEMS_MAX));
+        outbox.peer(member, { kind: "purged", id: nextId(), versions });
+      }
+    }
   }
 
   ringChanged(): void {

@@ -119,8 +119,8 @@ export class CopyScheduler {
     this.#advanceAtMs = isIdle ? Number.POSITIVE_INFINITY : now.monoMs + this.#pauseMs;
   }
 
-  pulled(from: MemberId, reply: PullReply, now: Now): void {
-    const copy = this.#copies().find((job) => job.pulled(from, reply, now));
+  pulled(from: MemberId, reply: PullReply, now: Now, isHurried = false): void {
+    const copy = this.#copies().find((job) => job.pulled(from, reply, now, isHurried));
     if (copy?.isDone === true) this.advance(now);
   }
 

@@ -1,6 +1,6 @@
 // Answers a pull: another node's request to copy hash slots from this node's store. The handler keeps no
-// state. Keys are sent in order, and each request names the last key received. So after a lost reply or a
-// restart, only one request has to be repeated.
+// state. A small slot is sent whole. The keys of a large one are sent in order, and each request names the
+// last key received. So after a lost reply or a restart, only one request has to be repeated.
 
 import type { Slot } from "../../base/ids.ts";
 import type { Pull, PullLoaded, PullNewer, PullReply } from "../messages/replicas.ts";
@@ -12,10 +12,26 @@ import type { CopyParts } from "./slot-copy-job.ts";
 const ANSWER_BYTES_MAX = 128 * 1024;
 const ANSWER_ENTRIES_MAX = 128;
 
+/** The limits of a reply. A last slot that is sent whole can double its size. */
+interface Limits {
+  readonly bytesMax: number;
+  readonly entriesMax: number;
+}
+
+const USUAL: Limits = { bytesMax: ANSWER_BYTES_MAX, entriesMax: ANSWER_ENTRIES_MAX };
+/** With more entries, a reply could exceed the 512 that the protocol allows. */
+const HURRIED: Limits = { bytesMax: 4 * ANSWER_BYTES_MAX, entriesMax: 2 * ANSWER_ENTRIES_MAX };
+
+export interface PullParts extends Pick<CopyParts, "store" | "slots" | "view" | "purges"> {
+  readonly hasTrustedSnapshot?: boolean;
+  /** Whether a stopping member is waiting for the copy. */
+  readonly isHurried?: boolean;
+}
+
 /** Builds the reply to one pull. `isBusy`: whether this node is serving client requests. */
 export function answerPull(
   pull: Pull | PullLoaded | PullNewer,
-  parts: Pick<CopyParts, "store" | "slots" | "view" | "purges"> & { readonly hasTrustedSnapshot?: boolean },
+  parts: PullParts,
   isBusy: boolean,
 ): PullReply {
   const { store, slots, view, purges } = parts;
@@ -30,6 +46,12 @@ export function answerPull(
   const done: { slot: Slot; isEntitled: boolean; isSame: boolean }[] = [];
   let bytes = 0;
   let after = "";
+  const limits = parts.isHurried === true ? HURRIED : USUAL;
+  const hasRoom = (): boolean => bytes < limits.bytesMax && entries.length < limits.entriesMax;
+  const add = (entry: Entry): void => {
+    entries.push(entry);
+    bytes += bytesOf(entry);
+  };
   for (const [index, slot] of pull.slots.entries()) {
     // Of a trusted snapshot, offer every slot that has data, even one that now belongs to other members.
     const isLoaded =
@@ -45,18 +67,15 @@ export function answerPull(
       done.push({ slot, isEntitled: true, isSame: true });
       continue;
     }
-    const rest = keysAfter(store, slot, { after: cursor, since });
+    if (!hasRoom()) break;
+    const whole = cursor === "" && since === 0 ? entriesWithin(store, slot, limits) : undefined;
+    for (const entry of whole ?? []) add(entry);
+    const rest = whole === undefined ? keysAfter(store, slot, { after: cursor, since }) : [];
     let taken = 0;
-    while (
-      taken < rest.length &&
-      (entries.length === 0 || (bytes < ANSWER_BYTES_MAX && entries.length < ANSWER_ENTRIES_MAX))
-    ) {
-      const entry = store.peek(slot, rest[taken++]!)!; // nothing changed since its key was listed
-      entries.push(entry);
-      bytes += entry.key.length + (entry.value?.length ?? 0) + 32;
-    }
+    // The entry exists: nothing has changed since its key was listed.
+    while (taken < rest.length && hasRoom()) add(store.peek(slot, rest[taken++]!)!);
     if (taken < rest.length) {
-      after = taken > 0 ? rest[taken - 1]! : cursor;
+      after = rest[taken - 1]!;
       break;
     }
     done.push({ slot, isEntitled: true, isSame: false });
@@ -76,6 +95,23 @@ export function answerPull(
     isSame: done.map(({ isSame }) => isSame),
     after,
   };
+}
+
+/** All entries of the slot, which need no sorting and no lookups; `undefined` if they exceed the limits. */
+function entriesWithin(store: Store, slot: Slot, { bytesMax, entriesMax }: Limits): Entry[] | undefined {
+  if (store.digest(slot).count > entriesMax) return undefined;
+  const entries: Entry[] = [];
+  let bytes = 0;
+  for (const entry of store.entries(slot)) {
+    if (bytes >= bytesMax) return undefined;
+    entries.push(entry);
+    bytes += bytesOf(entry);
+  }
+  return entries;
+}
+
+function bytesOf({ key, value }: Entry): number {
+  return key.length + (value?.length ?? 0) + 32;
 }
 
 function keysAfter(store: Store, slot: Slot, { after, since }: { after: string; since: number }): string[] {

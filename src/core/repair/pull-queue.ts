@@ -40,6 +40,9 @@ const PAUSE_MS_MAX = 250;
 const REST_SHARE_MIN = 5;
 const REST_SHARE_MAX = 12;
 const REST_SHARE_STEP = 0.9;
+/** A copy that has run for this long holds up a deploy, so fast replies lower the multiple further. */
+const LONG_COPY_MS = 5_000;
+const LONG_REST_SHARE_MIN = 1;
 /** The pause after a reply is proportional to the reply's size, up to this size. */
 const FULL_REPLY_BYTES = 64 * 1024;
 const PAUSE_SCALE_MIN = 0.1;
@@ -98,6 +101,7 @@ export class CopySource {
   #slotsMax = SLOTS_START;
   /** An estimate of how many slots fit into one reply. Requesting more would compute digests in vain. */
   #slotsUseful = SLOTS_MAX;
+  #firstAskedMs: number | undefined;
   #quickestMs = Number.POSITIVE_INFINITY;
 
   /** @param isUrgent Whether client requests are waiting for the slot. */
@@ -200,10 +204,12 @@ export class CopySource {
     const scale = pauseScale(bytes + comparedBytes);
     const pauseMsMax = pauseScale(bytes) * PAUSE_MS_MAX;
     const pauseMs = delayMs <= DELAY_MS_QUIET || this.#promoted > 0 ? 0 : scale * delayMs;
+    this.#firstAskedMs ??= sentMs;
+    const restShareMin = nowMs - this.#firstAskedMs < LONG_COPY_MS ? REST_SHARE_MIN : LONG_REST_SHARE_MIN;
     this.#restShare =
       delayMs > DELAY_MS_BUSY
         ? Math.min(REST_SHARE_MAX, 1.5 * this.#restShare)
-        : Math.max(REST_SHARE_MIN, REST_SHARE_STEP * this.#restShare);
+        : Math.max(restShareMin, REST_SHARE_STEP * this.#restShare);
     this.restMs = Math.min(pauseMsMax, scale * this.#restShare * tookMs);
     this.nextMs = nowMs + Math.max(Math.min(pauseMsMax, pauseMs), rests ? this.restMs : 0);
   }

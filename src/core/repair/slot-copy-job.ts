@@ -24,7 +24,7 @@ import type { Promises } from "../replica/paxos-promises.ts";
 import type { PreparedValues } from "../replica/write-intent-resolver.ts";
 import type { Now } from "../state-machine.ts";
 import { isKept, isUnevictable } from "../store/entry.ts";
-import type { MergeResult } from "../store/store.ts";
+import type { EntryHead, MergeResult } from "../store/store.ts";
 import {
   type Asked,
   CopySource,
@@ -143,8 +143,8 @@ interface SlotAnswer {
   readonly reply: PullReply;
   /** The slot's index in the reply's per-slot arrays. */
   readonly index: number;
-  /** The keys received from the source, which may include keys of other slots. */
-  readonly keys: ReadonlySet<string>;
+  /** The local entries of the slot whose keys the source did not send. */
+  readonly unsent: readonly EntryHead[];
   readonly askedMs: number;
   /** The slot's newest local version when the transfer began. The transfer may omit keys written later. */
   readonly newest: number;
@@ -175,7 +175,7 @@ export class Copy {
   /** Whether this node is serving clients. If so, it sends one pull at a time and pauses after each reply. */
   #isThrottled = false;
   #restUntilMs = Number.NEGATIVE_INFINITY;
-  /** Whether clients are waiting for the slots of the last pull. */
+  /** Whether clients or a stopping member are waiting for the slots of the last pull. */
   #isUrgent = false;
   #askAgainMs = Number.NEGATIVE_INFINITY;
   #remaining: number;
@@ -364,8 +364,12 @@ export class Copy {
     outbox.peer(source.member, pull);
   }
 
-  /** Applies a pull reply and sends the next pull. Returns false when the reply was not for this job. */
-  pulled(from: MemberId, reply: PullReply, now: Now): boolean {
+  /**
+   * Applies a pull reply and sends the next pull. Returns false when the reply was not for this job.
+   *
+   * @param isHurried Whether a stopping member is waiting for the copy, which is then not throttled.
+   */
+  pulled(from: MemberId, reply: PullReply, now: Now, isHurried = false): boolean {
     const source = this.#sources.get(from);
     const asked = source?.asked;
     if (source === undefined || asked?.id !== reply.id) return false;
@@ -375,15 +379,17 @@ export class Copy {
       return true;
     }
     source.asked = undefined;
-    this.#isUrgent = this.#job.isUrgent(asked.slots[0]!);
+    this.#isUrgent = isHurried || this.#job.isUrgent(asked.slots[0]!);
     const rests = reply.isBusy && !this.#isUrgent;
     const { slotsDone } = reply;
     const comparedBytes = this.#job.isComparison ? COMPARISON_COST_BYTES * slotsDone : 0;
     source.answered(asked, { slotsDone, rests, bytes: costOf(reply.entries), comparedBytes }, now.monoMs);
+    if (isHurried) source.nextMs = now.monoMs;
     this.#restUntilMs = now.monoMs + source.restMs;
     this.#refreshSources();
+    const unsent = this.#unsent(source, asked, reply);
     this.#merge(source, reply.entries, asked.sentMs, now);
-    this.#slotsDone(source, asked, reply, now);
+    this.#slotsDone(source, asked, { reply, unsent }, now);
     if (reply.after !== "") {
       source.after = reply.after;
       const rest = asked.slots[reply.slotsDone];
@@ -497,9 +503,27 @@ export class Copy {
     if (!this.#job.isPreCopy && view.ring?.isReplica(slot, member) === true) lags(member, key, slot, now);
   }
 
-  #slotsDone(source: CopySource, { slots, sentMs }: Asked, reply: PullReply, now: Now): void {
-    const isSame = reply.isSame.every((each) => each);
-    const keys = isSame ? NO_KEYS : new Set([...source.partialKeys, ...reply.entries.map(({ key }) => key)]);
+  /**
+   * For each slot that the reply completes: the local entries whose keys the source did not send. Call it
+   * before the reply is merged, while a new slot is still empty and costs nothing to list.
+   */
+  #unsent({ partialKeys }: CopySource, { slots }: Asked, reply: PullReply): readonly EntryHead[][] {
+    let keys: ReadonlySet<string> | undefined;
+    return slots.slice(0, reply.slotsDone).map((slot, index) => {
+      if (this.#job.since > 0 || reply.isSame[index] === true || reply.entitled[index] !== true) return [];
+      return [...this.#parts.store.heads(slot)].filter(({ key }) => {
+        keys ??= new Set(reply.entries.map((entry) => entry.key));
+        return !keys.has(key) && !partialKeys.has(key);
+      });
+    });
+  }
+
+  #slotsDone(
+    source: CopySource,
+    { slots, sentMs }: Asked,
+    { reply, unsent }: { readonly reply: PullReply; readonly unsent: readonly EntryHead[][] },
+    now: Now,
+  ): void {
     const whole = { askedMs: sentMs, newest: Number.POSITIVE_INFINITY };
     const first = source.partialStart ?? whole;
     source.taken(reply.slotsDone);
@@ -522,7 +546,7 @@ export class Copy {
       if (isEntitled) {
         if (this.#job.isRequired(slot, source.member)) this.#copied[slot]! += 1;
         const { askedMs, newest } = index === 0 ? first : whole;
-        this.#adoptSlotState(source, slot, { reply, index, keys, askedMs, newest }, now);
+        this.#adoptSlotState(source, slot, { reply, index, unsent: unsent[index]!, askedMs, newest }, now);
       }
       if (this.#inFlight[slot] === 0) this.#assign(slot, now);
     }
@@ -535,15 +559,13 @@ export class Copy {
   #adoptSlotState(
     source: CopySource,
     slot: Slot,
-    { reply, index, keys, askedMs, newest }: SlotAnswer,
+    { reply, index, unsent, askedMs, newest }: SlotAnswer,
     now: Now,
   ): void {
     const { store, slots, purges } = this.#parts;
     // In an incremental pull (`since` > 0) the source omits old entries, so their absence means nothing.
     if (this.#job.since > 0) return;
     const floor = reply.floors[index] ?? 0;
-    const unsent =
-      reply.isSame[index] === true ? [] : [...store.heads(slot)].filter(({ key }) => !keys.has(key));
     const lacked = unsent.filter(({ version }) => version <= newest);
     this.#unmatched.sourceCopied(slot, { member: source.member, floor, askedMs }, lacked);
     // Hand off to the peer each entry that it lacks, unless the peer may have evicted that entry.
@@ -614,5 +636,3 @@ function costOf(entries: readonly Entry[]): number {
     0,
   );
 }
-
-const NO_KEYS: ReadonlySet<string> = new Set();

@@ -48,6 +48,16 @@ export function writeUtf8(text: string, words: Int32Array): void {
  * character becomes an argument of one call, so a long text would overflow the stack.
  */
 export function readUtf8(words: Int32Array, start: number, length: number): string {
+  const units = new Array<number>(length);
+  for (let at = 0; at < length; at++) {
+    const byte = (words[start + (at >> 2)]! >>> ((at & 3) * 8)) & 0xff;
+    if (byte >= 0x80) return readBeyondAscii(words, start, length);
+    units[at] = byte;
+  }
+  return String.fromCharCode.apply(null, units);
+}
+
+function readBeyondAscii(words: Int32Array, start: number, length: number): string {
   const units: number[] = [];
   let at = 0;
   const take = (): number => (words[start + (at >> 2)]! >>> ((at++ & 3) * 8)) & 0xff;

@@ -95,14 +95,16 @@ describe("CopySource", () => {
   test("rests for many times what the first answer took while callers are served, and for fewer with each quick one", () => {
     const source = makeSource(100_000);
 
-    const rests = Array.from({ length: 40 }, (_, index) => {
-      exchange(source, 1_000 * index, { tookMs: 2, rests: true });
-      return source.nextMs - 1_000 * index;
+    const rests = Array.from({ length: 50 }, (_, index) => {
+      exchange(source, 200 * index, { tookMs: 2, rests: true });
+      return source.nextMs - 200 * index;
     });
 
     expect(rests[0]).toBeCloseTo(2 * 12 * 0.9);
     expect(rests.toSorted((a, b) => b - a)).toEqual(rests);
-    expect(rests.at(-1)).toBe(10);
+    expect(rests[20]).toBe(10);
+    // After five seconds, the pauses shrink further.
+    expect(rests.at(-1)).toBe(2);
   });
 });
 

@@ -9,6 +9,7 @@ import type { Entry } from "../../../src/core/messages/values.ts";
 import { answerPull } from "../../../src/core/repair/pull-handler.ts";
 import { Copy, type CopyJob } from "../../../src/core/repair/slot-copy-job.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
+import { PULL_ENTRIES_MAX } from "../../../src/wire/limits.ts";
 import { at, entry, makeFixture, sent, version } from "../fixture.ts";
 
 const SLOT = slotOfKey("k");
@@ -327,4 +328,32 @@ describe("Copy", () => {
     expect(store.clearedVersion(SLOT)).toBe(version(4));
     expect(store.peek(SLOT, "k")).toBeUndefined();
   });
+});
+
+test.each([
+  [255, 1],
+  [256, 1],
+  [600, 1],
+  [40, 100_000],
+])("answerPull keeps a hurried reply within its limits for slots of %i values of %i bytes", (count, size) => {
+  const source = makeFixture(hashes);
+  const slots = [1, 2, 3] as Slot[];
+  const value = new Uint8Array(size);
+  for (const slot of slots)
+    for (let index = 0; index < count; index++)
+      source.store.merge(slot, entry({ key: `${slot}:${index}`, value }), at(1).wallMs);
+  const pull = {
+    kind: "pull",
+    id: 1,
+    ringId: source.ring.id,
+    isRehearsal: true,
+    slots,
+    digests: [],
+    after: "",
+  } as const;
+
+  const { entries } = answerPull(pull, { ...source, isHurried: true }, true);
+
+  expect(entries.length).toBeGreaterThan(0);
+  expect(entries.length).toBeLessThanOrEqual(Math.min(PULL_ENTRIES_MAX, 2 ** 20 / size));
 });
