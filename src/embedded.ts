@@ -59,7 +59,7 @@ export interface EmbeddedNode {
 export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode> {
   // Imported lazily, so that client-only programs do not load the server.
   const { startServer } = await import("./server/node.ts");
-  const server = await startServer(options);
+  const server = await startServer(options, undefined, { onBusyLoop: warn });
   await warnIfWorkersSplit(options);
   const { cluster } = options;
   const hashes = await loadHashes();

@@ -76,6 +76,8 @@ export interface NodeStatus {
   readonly snapshots?: SnapshotsStatus;
   /** The node's CPU quota and throttling. Missing if the node has no quota. Added after 0.2.0. */
   readonly cpu?: CpuStatus;
+  /** The mean event loop lag of an in-process node, while its application is busy. Added after 0.3.0. */
+  readonly busyLoopDelayMs?: number;
 }
 
 /** The CPU quota of the node's cgroup (container), and the kernel's counters of its enforcement. */

@@ -3,7 +3,7 @@
 // damaged hash slot is skipped entirely, because its lost part may hold tombstones (records of deletes).
 // Without those tombstones, deleted values could come back.
 
-import { type FileHandle, open } from "node:fs/promises";
+import { open } from "node:fs/promises";
 import type { InvalidationRules } from "../core/store/invalidation-rules.ts";
 import type { Store } from "../core/store/store.ts";
 import { readNow } from "../io/clock.ts";
@@ -31,6 +31,13 @@ import { type DamagedPiece, SlotLoader } from "./snapshot-slot-loader.ts";
 /** Bytes per file read. A larger frame is read in one larger chunk. */
 const CHUNK_BYTES = 1024 * 1024;
 
+/** Where a snapshot is read from: the methods of a file handle that the reader uses. */
+export interface SnapshotInput {
+  stat(): Promise<{ readonly size: number }>;
+  read(target: Buffer, offset: number, length: number, position: number): Promise<{ bytesRead: number }>;
+  close(): Promise<void>;
+}
+
 export interface Loaded {
   readonly head: SnapshotHead;
   readonly rules: readonly InvalidationRules[];
@@ -46,12 +53,12 @@ export interface Loaded {
 export class SnapshotReader {
   readonly file: string;
   readonly head: SnapshotHead;
-  readonly #handle: FileHandle;
+  readonly #handle: SnapshotInput;
   readonly #frames: FrameReader;
   readonly #end: SnapshotEnd;
   readonly #rules: readonly InvalidationRules[];
 
-  private constructor(file: string, handle: FileHandle, parts: Opened) {
+  private constructor(file: string, handle: SnapshotInput, parts: Opened) {
     this.#rules = parts.rules;
     this.file = file;
     this.#handle = handle;
@@ -61,8 +68,8 @@ export class SnapshotReader {
   }
 
   /** @throws {DamagedSnapshot} when the file is invalid or truncated; {NewerFormat} for a newer format */
-  static async open(file: string): Promise<SnapshotReader> {
-    const handle = await open(file, "r");
+  static async open(file: string, input?: SnapshotInput): Promise<SnapshotReader> {
+    const handle = input ?? (await open(file, "r"));
     try {
       return new SnapshotReader(file, handle, await openFrames(handle));
     } catch (error) {
@@ -112,7 +119,7 @@ interface Opened {
   readonly rules: readonly InvalidationRules[];
 }
 
-async function openFrames(handle: FileHandle): Promise<Opened> {
+async function openFrames(handle: SnapshotInput): Promise<Opened> {
   const { size } = await handle.stat();
   const first = await readAt(handle, 0, PREAMBLE_BYTES);
   checkFormat(first.length === PREAMBLE_BYTES, size === 0 ? "is empty" : "is not a snapshot");
@@ -138,7 +145,7 @@ function readEndFrame(bytes: Buffer): SnapshotEnd {
 
 /** Reads up to `length` bytes at `position`. @param room A buffer to reuse if it is large enough. */
 async function readAt(
-  handle: FileHandle,
+  handle: SnapshotInput,
   position: number,
   length: number,
   room: Buffer<ArrayBuffer> = Buffer.alloc(0),
@@ -177,14 +184,14 @@ interface Chunk {
 
 /** Reads frames sequentially, with read-ahead: the next chunk loads while the current one is parsed. */
 class FrameReader {
-  readonly #handle: FileHandle;
+  readonly #handle: SnapshotInput;
   /** The buffered part of the file, which starts at a frame boundary. */
   #chunk: Chunk;
   #offset = 0;
   /** The read-ahead of the next file chunk. It starts at the first frame that is incomplete in `#chunk`. */
   #next: Promise<Chunk> | undefined;
 
-  constructor(handle: FileHandle, position: number) {
+  constructor(handle: SnapshotInput, position: number) {
     this.#handle = handle;
     this.#chunk = { position, bytes: Buffer.alloc(0) };
   }
@@ -246,7 +253,7 @@ function completeFramesSize(bytes: Buffer): number {
 }
 
 /** Reads the tag and prefix invalidations. Without them, loading could bring back invalidated entries. */
-async function readRules(handle: FileHandle, end: SnapshotEnd): Promise<readonly InvalidationRules[]> {
+async function readRules(handle: SnapshotInput, end: SnapshotEnd): Promise<readonly InvalidationRules[]> {
   const rules: InvalidationRules[] = [];
   const frames = new FrameReader(handle, end.rulesAt);
   for (let frame = await frames.next(); frame.header.kind !== FRAME.end; frame = await frames.next()) {

@@ -3,7 +3,6 @@
 // of the time and barely affects p99 latency. Its only extra memory is two 1 MiB buffers: one is filled while
 // the other is written.
 
-import type { FileHandle } from "node:fs/promises";
 import type { Store } from "../core/store/store.ts";
 import { monotonicMs } from "../io/clock.ts";
 import { nextTurn, sleep } from "../io/real-timers.ts";
@@ -24,6 +23,12 @@ const SLEEP_MS_MIN = 2;
 /** Maximum invalidation rules per frame. */
 const RULES_MAX = 1_000;
 
+/** Where a snapshot is written: the methods of a file handle that the writer uses. */
+export interface SnapshotOutput {
+  write(bytes: Buffer, offset: number, length: number): Promise<{ bytesWritten: number }>;
+  datasync(): Promise<void>;
+}
+
 export interface WriteOptions {
   /** Whether the writer should sleep between bursts: clients are active and the snapshot is not urgent. */
   shouldThrottle(): boolean;
@@ -38,7 +43,7 @@ export interface Written {
 
 /** Writes a snapshot to the file, which the caller must then fsync. Rejects on an I/O error or an abort. */
 export async function writeSnapshot(
-  handle: FileHandle,
+  handle: SnapshotOutput,
   { store, head }: { readonly store: Store; readonly head: SnapshotHead },
   { shouldThrottle, signal }: WriteOptions,
 ): Promise<Written> {
@@ -66,14 +71,14 @@ export async function writeSnapshot(
 
 /** Writes buffers to the file in order. Runs fdatasync in the background, so the final fsync is short. */
 class Output {
-  readonly #handle: FileHandle;
+  readonly #handle: SnapshotOutput;
   #writing: Promise<void> = Promise.resolve();
   #syncing: Promise<void> = Promise.resolve();
   #isSyncing = false;
   /** Total bytes passed to {@link write}, including those not yet on disk. */
   bytes = 0;
 
-  constructor(handle: FileHandle) {
+  constructor(handle: SnapshotOutput) {
     this.#handle = handle;
   }
 

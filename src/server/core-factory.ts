@@ -16,7 +16,7 @@ import { readNow } from "../io/clock.ts";
 import type { NodeLogger } from "./observability/logger.ts";
 import type { ResolvedNodeOptions } from "./options.ts";
 import { entryAllocator } from "./resources/entry-allocator.ts";
-import type { Snapshots } from "./snapshots.ts";
+import type { RestoredStore } from "./restored-store.ts";
 
 /** The core (the node's I/O-free state machine) as the server uses it: {@link NodeCore}, or a test double. */
 export interface NodeMachine extends Machine<Input, Effect> {
@@ -46,8 +46,8 @@ export interface CoreSetup {
   readonly options: ResolvedNodeOptions;
   readonly hashes: Hashes;
   readonly logger: NodeLogger;
-  /** `undefined` when persistence is off. */
-  readonly snapshots: Snapshots | undefined;
+  /** `undefined` when the node starts without a snapshot or a data folder. */
+  readonly restored: RestoredStore | undefined;
 }
 
 /** Returns the state machine's options. A node that creates a cluster gets a new random cluster ID. */
@@ -79,7 +79,7 @@ export function coreOptions(
 
 /** Returns a factory for the node's state machine. It uses the store from a snapshot, if one was loaded. */
 export function realCore(
-  { options: { memoryBytes }, hashes, logger, snapshots }: CoreSetup,
+  { options: { memoryBytes }, hashes, logger, restored }: CoreSetup,
   watch: StoreWatch,
   onStore: (store: Store) => void,
 ): CreateCore {
@@ -88,9 +88,9 @@ export function realCore(
     const prng = new Prng(randomBytes(4).readUInt32LE());
     const changes = new ChangeLog(hashes, prng.uint32() >>> 1);
     const both = watchBoth(watch, changes);
-    const store = snapshots?.store ?? new SegmentStore({ bytesMax: memoryBytes }, hashes, both, memory);
-    snapshots?.watchWith(both);
+    const store = restored?.store ?? new SegmentStore({ bytesMax: memoryBytes }, hashes, both, memory);
+    restored?.watchWith(both);
     onStore(store);
-    return new NodeCore(options, { store, hashes, prng, changes, warm: snapshots?.warm }, now);
+    return new NodeCore(options, { store, hashes, prng, changes, warm: restored?.warm }, now);
   };
 }

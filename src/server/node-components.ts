@@ -18,17 +18,20 @@ import { InProcessReads } from "./in-process-reads.ts";
 import { ClientLinks } from "./links/client-links.ts";
 import { ClientRouter } from "./links/client-router.ts";
 import type { ConnectionGate } from "./links/connection-limiter.ts";
+import { lookUp } from "./links/dns.ts";
 import { LinkEndpoint, type LinkEndpointSetup } from "./links/link-endpoint.ts";
 import { PeerLinks } from "./links/peer-links.ts";
 import { PeerRouter } from "./links/peer-router.ts";
 import { nodeStopping } from "./links/rejection-replies.ts";
 import { liveMembers, SeedDiscovery } from "./links/seed-discovery.ts";
+import type { FinalState, NodeHosting } from "./node-hosting.ts";
 import { EventRecorder } from "./observability/events.ts";
 import type { NodeLogger } from "./observability/logger.ts";
 import { metricsPage } from "./observability/metrics.ts";
 import type { MetricsOptions } from "./observability/prometheus.ts";
 import { RequestMetrics } from "./observability/request-metrics.ts";
 import { type ListeningRedisServer, newRedisServer } from "./redis-wiring.ts";
+import { BusyLoopMonitor } from "./resources/busy-loop-monitor.ts";
 import { cpuQuota, readCpuStatus } from "./resources/cpu-quota.ts";
 import { ThrottleMonitor } from "./resources/throttle-monitor.ts";
 import { Denials } from "./security/acl-denial-log.ts";
@@ -45,6 +48,9 @@ export interface ShellSetup extends CoreSetup, LinkEndpointSetup {
   /** This node's advertised `host:port`. */
   readonly address: string;
   readonly createCore: CreateCore | undefined;
+  readonly hosting: NodeHosting;
+  /** `undefined` when persistence is off. */
+  readonly snapshots: Snapshots | undefined;
   /** The Redis server's listening socket and advertised address; `undefined` when it is disabled. */
   readonly redis: ListeningRedisServer | undefined;
 }
@@ -77,6 +83,10 @@ export class NodeComponents {
   readonly #dashboard: DashboardApi;
   /** `undefined` without a CPU quota. */
   readonly #throttling: ThrottleMonitor | undefined;
+  /** `undefined` for a node in a process of its own. */
+  readonly #busyLoop: BusyLoopMonitor | undefined;
+  /** `undefined` with a test double for the core. */
+  readonly #store: Store | undefined;
   #messagesDropped = 0;
   #loopLateMsMax = 0;
 
@@ -89,6 +99,7 @@ export class NodeComponents {
     this.#events = new EventRecorder(logger, options.onEvent);
     const quota = cpuQuota();
     this.#throttling = quota && new ThrottleMonitor(() => readCpuStatus(quota), logger);
+    this.#busyLoop = setup.hosting.onBusyLoop && new BusyLoopMonitor(setup.hosting.onBusyLoop);
     const watchers = new SlotWatchers({
       send: (member, message) => this.#peerRouter.tell(member, message),
       random: () => Math.floor(Math.random() * 2 ** 32),
@@ -100,12 +111,13 @@ export class NodeComponents {
         store = made;
       });
     this.#core = createCore(coreOptions(options, setup.address, generation), now);
+    this.#store = store;
     this.#dashboard = this.#newDashboard(() => store);
     this.#endpoint = this.#newEndpoint(setup, generation);
     this.#denials = new Denials(logger, monotonicMs);
     this.#clients = this.#newClientLinks(setup);
     this.#peers = this.#newPeerLinks(setup, generation);
-    this.#seedDiscovery = this.#newSeedDiscovery(setup.address);
+    this.#seedDiscovery = this.#newSeedDiscovery(setup);
     this.#driver = this.#newDriver(logger, listener);
     this.inProcessReads = new InProcessReads(this.#core, this.#driver, this.#requests);
 
@@ -128,6 +140,12 @@ export class NodeComponents {
     this.#startSnapshots();
     this.#rotation.start(server);
     if (this.#redis !== undefined) this.#driver.feed({ kind: "clientOpened", client: REDIS_CLIENT_HANDLE });
+  }
+
+  /** Lets the process exit while the node runs. */
+  unref(server: Server): void {
+    this.#driver.unref();
+    server.on("connection", (socket) => socket.unref()).unref();
   }
 
   /** The connection limiter, to which the HTTP routes report successful and failed authentications. */
@@ -165,7 +183,9 @@ export class NodeComponents {
     const members = this.#peerRouter.withBuilds(core.members);
     const disk = this.#snapshots === undefined ? {} : { snapshots: this.#snapshots.status };
     const cpu = this.#throttling === undefined ? {} : { cpu: this.#throttling.status };
-    const status = { ...core, members, traffic: this.#dashboard.own.traffic, ...disk, ...cpu };
+    const busyLoopDelayMs = this.#busyLoop?.delayMs;
+    const loop = busyLoopDelayMs === undefined ? {} : { busyLoopDelayMs };
+    const status = { ...core, members, traffic: this.#dashboard.own.traffic, ...disk, ...cpu, ...loop };
     const secrets = this.#rotation.status(members);
     return secrets === undefined ? status : { ...status, secrets };
   }
@@ -241,6 +261,12 @@ export class NodeComponents {
     return this.#core.lineage;
   }
 
+  /** The store with its snapshot header; `undefined` while the node is not in sync. */
+  finalState({ name: node, cluster }: ShellSetup["options"]): FinalState | undefined {
+    const [store, lineage, wallMs] = [this.#store, this.lineage, Math.floor(this.#core.wallMs(readNow()))];
+    return store && lineage && { store, head: { ...lineage, cluster, node, wallMs }, stop: this.stopKind };
+  }
+
   /** See {@link NodeCore.stopKind}. */
   get stopKind(): NodeCore["stopKind"] {
     return this.#core.stopKind;
@@ -294,7 +320,7 @@ export class NodeComponents {
         address: setup.address,
         clientId: 0,
         replicas: options.replicas,
-        isWarm: (setup.snapshots?.warm.genesisId ?? "") !== "",
+        isWarm: (setup.restored?.warm.genesisId ?? "") !== "",
       },
       genesisId: () => this.#core.genesisId,
       standing: () => this.#core.standing?.(readNow()),
@@ -333,9 +359,10 @@ export class NodeComponents {
     });
   }
 
-  #newSeedDiscovery(ownAddress: string): SeedDiscovery {
+  #newSeedDiscovery({ address, hosting }: ShellSetup): SeedDiscovery {
     return new SeedDiscovery({
-      ownAddress,
+      ownAddress: address,
+      lookUp: hosting.lookUp ?? lookUp,
       hasCluster: () => this.genesisId !== "",
       liveMembers: () => liveMembers(this.genesisId, this.status()),
       meet: (at, ip) =>
@@ -369,6 +396,7 @@ export class NodeComponents {
       onBeat: (lateMs) => {
         this.#loopLateMsMax = Math.max(this.#loopLateMsMax, lateMs);
         this.#dashboard.own.beat(lateMs);
+        if (this.#peers.openCount > 0) this.#busyLoop?.sample({ lateMs, nowMs: monotonicMs() });
         this.#checkThrottling();
         listener.onChange();
       },

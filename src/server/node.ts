@@ -23,12 +23,14 @@ import { pageAnswer } from "./dashboard/routes.ts";
 import type { InProcessReads } from "./in-process-reads.ts";
 import { advertisedAddress, bindAddress, holdConnections, listen } from "./links/listen.ts";
 import { NodeComponents, type ShellSetup } from "./node-components.ts";
+import type { FinalState, NodeHosting } from "./node-hosting.ts";
 import { nameByAddress } from "./node-name.ts";
 import { createHttpServer, type HttpPages, servePages, type Verdict } from "./observability/http.ts";
 import { createLogger, type NodeLogger, neverThrowing } from "./observability/logger.ts";
 import { isWildcardHost, type NodeOptions, type ResolvedNodeOptions, resolveNodeOptions } from "./options.ts";
 import { warnIfMemoryLimitLow } from "./resources/entry-allocator.ts";
 import { affordableConnections } from "./resources/file-descriptors.ts";
+import { RestoredStore } from "./restored-store.ts";
 import { Credentials } from "./security/credentials.ts";
 import { secureContext } from "./security/tls.ts";
 import type { Snapshots } from "./snapshots.ts";
@@ -58,6 +60,8 @@ export interface RunningServer {
    * failed final snapshot. Never rejects.
    */
   readonly ended: Promise<Error | undefined>;
+  /** Set once the node has stopped, if its entries can start a successor. */
+  readonly finalState: FinalState | undefined;
   /** Returns the current status of this node and its view of the cluster, as served at `/status`. */
   status(): NodeStatus;
   /** The node's current secrets and certificates, for clients in the same process. */
@@ -90,8 +94,12 @@ export interface RunningServer {
  * @param createCore Replaces the core, for tests.
  * @throws {CacheError} ERR_INVALID_OPTION for an invalid option, or an address that cannot be bound
  */
-export async function openServer(options: NodeOptions = {}, createCore?: CreateCore): Promise<RunningServer> {
-  return NodeServer.open(resolveNodeOptions(options, nameByAddress), createCore);
+export async function openServer(
+  options: NodeOptions = {},
+  createCore?: CreateCore,
+  hosting: NodeHosting = {},
+): Promise<RunningServer> {
+  return NodeServer.open(resolveNodeOptions(options, nameByAddress), createCore, hosting);
 }
 
 /**
@@ -106,9 +114,10 @@ export async function openServer(options: NodeOptions = {}, createCore?: CreateC
 export async function startServer(
   options: NodeOptions = {},
   createCore?: CreateCore,
+  hosting: NodeHosting = {},
 ): Promise<RunningServer> {
   const resolved = resolveNodeOptions(options, nameByAddress);
-  const server = await NodeServer.open(resolved, createCore);
+  const server = await NodeServer.open(resolved, createCore, hosting);
   try {
     await server.readyWithin(resolved.readyTimeoutMs);
     return server;
@@ -134,13 +143,18 @@ class NodeServer implements RunningServer {
   readonly #ended = deferred<Error | undefined>();
   /** Makes the pending `readyWithin` call reject. It is `undefined` while no such call is pending. */
   #failStart: ((error: CacheError) => void) | undefined;
+  finalState: FinalState | undefined;
   #isReady = false;
   #bug: Error | undefined;
   #stopping: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
 
   /** Loads the credentials and the snapshot, then binds the ports and builds the node. */
-  static async open(options: ResolvedNodeOptions, createCore?: CreateCore): Promise<NodeServer> {
+  static async open(
+    options: ResolvedNodeOptions,
+    createCore: CreateCore | undefined,
+    hosting: NodeHosting,
+  ): Promise<NodeServer> {
     const hashes = await loadHashes();
     const logger = neverThrowing(options.logger ?? createLogger(options.logLevel, options.name));
     // Load credentials before listening: a node with invalid credential files must never be reachable.
@@ -151,12 +165,16 @@ class NodeServer implements RunningServer {
       logger.warn(facts, "connectionsMax is reduced because the open file limit is low: raise ulimit -n");
     }
     warnIfMemoryLimitLow(options.memoryBytes, logger);
+    const setup = { options, hashes, logger };
+    const data = createCore === undefined ? options.data : undefined;
+    const restored = (data ?? hosting.inherited) === undefined ? undefined : new RestoredStore(setup);
+    if (hosting.inherited !== undefined) await restored?.load(await hosting.inherited());
     const snapshots =
-      options.data === undefined || createCore !== undefined
+      data === undefined
         ? undefined
-        : await (await import("./snapshots.ts")).Snapshots.open(options.data, { options, hashes, logger });
+        : restored && (await (await import("./snapshots.ts")).Snapshots.open(data, restored, setup));
     try {
-      const prepared = { options, credentials, connectionsMax, hashes, logger, createCore, snapshots };
+      const prepared = { ...setup, credentials, connectionsMax, createCore, hosting, restored, snapshots };
       return await NodeServer.#listen(prepared);
     } catch (error) {
       await snapshots?.finish(undefined);
@@ -218,6 +236,7 @@ class NodeServer implements RunningServer {
       onAuthenticated: (remoteAddress) => this.#shell.gate.markAuthenticated(remoteAddress),
     });
     this.#shell.start(http);
+    if (setup.hosting.isUnref) this.#shell.unref(http);
     logger.info({ address, seeds: options.seeds, cluster: options.cluster }, "listening");
   }
 
@@ -347,11 +366,13 @@ class NodeServer implements RunningServer {
     // No final snapshot after a bug: the state may be corrupt.
     const lineage = this.#bug === undefined ? this.#shell.lineage : undefined;
     const stopKind = this.#bug === undefined ? this.#shell.stopKind : undefined;
+    const finalState = lineage && this.#shell.finalState(this.#options);
     this.#shell.closePeers();
     await until(() => this.#shell.peerLinkCount === 0, CLOSE_MS_MAX);
     this.#shell.stop();
     this.#http.closeAllConnections();
     const snapshotFailure = await this.#snapshots?.finish(lineage, stopKind);
+    this.finalState = finalState;
     this.#logger.info({}, "stopped");
     const error = this.#bug ?? this.#closedError();
     this.#ready.reject(error);

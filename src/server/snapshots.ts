@@ -3,32 +3,19 @@
 // the log, status and metrics, and the next one runs on schedule.
 
 import { CacheError } from "../base/errors.ts";
-import type { Hashes } from "../base/hash.ts";
-import type { MemberId } from "../base/ids.ts";
 import type { NodeCore } from "../core/node-core.ts";
 import type { SnapshotsStatus } from "../core/status.ts";
-import { SegmentStore } from "../core/store/segment-store.ts";
-import { NO_WATCH, type Store, type StoreWatch } from "../core/store/store.ts";
-import type { StopKind, WarmStart } from "../core/warm-start.ts";
-import { DataFolder, type FolderOwner, folderError } from "../disk/data-folder.ts";
+import type { StopKind } from "../core/warm-start.ts";
+import { DataFolder, folderError } from "../disk/data-folder.ts";
 import { type WriteOptions, type Written, writeSnapshot } from "../disk/snapshot-writer.ts";
 import { readStopRecord, writeStopRecord } from "../disk/stop-record.ts";
 import { monotonicMs, readNow } from "../io/clock.ts";
 import { clearTimeout, setTimeout } from "../io/real-timers.ts";
 import type { NodeLogger } from "./observability/logger.ts";
 import type { ResolvedNodeOptions } from "./options.ts";
-import { entryAllocator } from "./resources/entry-allocator.ts";
-
-const NOTHING: WarmStart = Object.freeze({ genesisId: "", wallMs: 0, members: [], rules: [] });
+import type { OpenSnapshot, RestoredStore, SnapshotsSetup } from "./restored-store.ts";
 
 const STOPPING = "This node is stopping, and will write a final snapshot";
-
-/** The node's options and services that snapshots depend on. */
-interface SnapshotsSetup {
-  readonly options: ResolvedNodeOptions;
-  readonly hashes: Hashes;
-  readonly logger: NodeLogger;
-}
 
 /** What the snapshot writer needs from the running node. */
 export interface SnapshotSource {
@@ -42,13 +29,12 @@ export interface SnapshotSource {
 
 /** Loads the newest snapshot at startup, and schedules and writes new ones. */
 export class Snapshots {
-  /** The node's store, filled from the snapshot if there was one. */
-  readonly store: Store;
-  readonly warm: WarmStart;
+  readonly #restored: RestoredStore;
   readonly #folder: DataFolder;
   readonly #options: ResolvedNodeOptions;
   readonly #logger: NodeLogger;
-  readonly #watch: LateWatch;
+  /** How the node that wrote the loaded file stopped. */
+  #previousStop: StopKind | undefined;
   #source: SnapshotSource | undefined;
   #timer: NodeJS.Timeout | undefined;
   #writing: Promise<Written> | undefined;
@@ -59,31 +45,30 @@ export class Snapshots {
   /** Aborted when the node stops. */
   readonly #abort = new AbortController();
 
-  private constructor(
-    parts: { readonly folder: DataFolder; readonly store: Store; readonly watch: LateWatch },
-    warm: WarmStart,
-    { options, logger }: SnapshotsSetup,
-  ) {
-    this.#folder = parts.folder;
-    this.store = parts.store;
-    this.#watch = parts.watch;
-    this.warm = warm;
+  private constructor(folder: DataFolder, restored: RestoredStore, { options, logger }: SnapshotsSetup) {
+    this.#folder = folder;
+    this.#restored = restored;
     this.#options = options;
     this.#logger = logger;
   }
 
-  /** Locks the folder and loads the newest snapshot. @throws {CacheError} when the folder is unusable */
-  static async open(path: string, setup: SnapshotsSetup): Promise<Snapshots> {
-    const { options, hashes, logger } = setup;
-    const { name: node, cluster, memoryBytes } = options;
-    const owner = { node, cluster };
-    const folder = await DataFolder.open(path, owner);
+  /**
+   * Locks the folder, and loads its newest snapshot unless `restored` is filled already.
+   *
+   * @throws {CacheError} when the folder is unusable
+   */
+  static async open(path: string, restored: RestoredStore, setup: SnapshotsSetup): Promise<Snapshots> {
+    const folder = await DataFolder.open(path, { node: setup.options.name, cluster: setup.options.cluster });
     try {
-      const watch = new LateWatch();
-      const memory = entryAllocator(logger, monotonicMs);
-      const store = new SegmentStore({ bytesMax: memoryBytes }, hashes, watch, memory);
-      const warm = await load(folder, owner, store, logger);
-      return new Snapshots({ folder, store, watch }, warm, setup);
+      const newest = await openNewest(folder, setup);
+      const snapshots = new Snapshots(folder, restored, setup);
+      if (newest !== undefined && restored.warm.genesisId === "") {
+        await restored.load(newest);
+        snapshots.#previousStop = restored.warm.stop;
+      } else await newest?.reader.close();
+      // From now on this node may acknowledge writes that the snapshot lacks.
+      if ((await readStopRecord(folder.path)) === "clean") await writeStopRecord(folder.path, undefined);
+      return snapshots;
     } catch (error) {
       await folder.close();
       throw error;
@@ -94,11 +79,6 @@ export class Snapshots {
     const problem = this.#folder.takeoverError?.message ?? this.#problem;
     const totals = { writtenTotal: this.#writtenTotal, failuresTotal: this.#failuresTotal };
     return problem === undefined ? totals : { ...totals, problem };
-  }
-
-  /** Sets the listener that is told of all changes to the store from now on. */
-  watchWith(watch: StoreWatch): void {
-    this.#watch.target = watch;
   }
 
   /** Starts writing a snapshot every `snapshotEvery`. */
@@ -129,7 +109,7 @@ export class Snapshots {
     await this.#writing?.catch(() => {});
     const failure = lineage === undefined ? undefined : await this.#writeLast(lineage);
     // A node that never ran leaves the record of the stop before it.
-    const kind = this.#source === undefined ? this.warm.stop : stop;
+    const kind = this.#source === undefined ? this.#previousStop : stop;
     if (kind === "outlived" || (kind === "clean" && failure === undefined)) await this.#recordStop(kind);
     await this.#folder
       .close()
@@ -177,7 +157,7 @@ export class Snapshots {
     try {
       await this.#folder.add(wallMs, async (handle) => {
         const head = { ...lineage, cluster, node, wallMs };
-        written = await writeSnapshot(handle, { store: this.store, head }, options);
+        written = await writeSnapshot(handle, { store: this.#restored.store, head }, options);
       });
     } catch (error) {
       if (isStopping()) throw new Error(STOPPING);
@@ -199,58 +179,15 @@ export class Snapshots {
   }
 }
 
-async function load(
+async function openNewest(
   folder: DataFolder,
-  owner: FolderOwner,
-  store: Store,
-  logger: NodeLogger,
-): Promise<WarmStart> {
-  const onDamaged = (file: string, reason: string) =>
-    logger.error({ file, reason }, "a snapshot is unusable: falling back to the previous one, if any");
+  { options, logger }: SnapshotsSetup,
+): Promise<OpenSnapshot | undefined> {
   let isNewest = true;
-  const reader = await folder.newest(owner, (...damage) => {
+  const reader = await folder.newest({ node: options.name, cluster: options.cluster }, (file, reason) => {
     isNewest = false;
-    onDamaged(...damage);
+    logger.error({ file, reason }, "a snapshot is unusable: falling back to the previous one, if any");
   });
-  if (reader === undefined) return NOTHING;
-  const beganMs = monotonicMs();
-  try {
-    const { head, rules, entries, bytes, slotsDamaged, preparedKeys } = await reader.load(store);
-    const ms = Math.round(monotonicMs() - beganMs);
-    const facts = { file: reader.file, entries, bytes, ms };
-    if (slotsDamaged === 0) logger.info(facts, "snapshot loaded");
-    else logger.error({ ...facts, slotsDamaged }, "snapshot loaded, except for damaged slots");
-    // The next lines put the node's current name in the saved member list, in case the node was renamed.
-    const id = owner.node as MemberId; // checked with the options
-    const members = head.members.filter((member) => member.id !== id || head.node === id);
-    const renamed = members.map((member) => (member.id === head.node ? { ...member, id } : member));
-    const recorded = await readStopRecord(folder.path);
-    // From now on this node may acknowledge writes that the snapshot lacks.
-    if (recorded === "clean") await writeStopRecord(folder.path, undefined);
-    const stop = recorded === "clean" && (!isNewest || slotsDamaged > 0) ? undefined : recorded;
-    return { genesisId: head.genesisId, wallMs: head.wallMs, members: renamed, rules, preparedKeys, stop };
-  } finally {
-    await reader.close();
-  }
-}
-
-/** Forwards store changes to a listener that is set later: the store is created before its listener. */
-class LateWatch implements StoreWatch {
-  target = NO_WATCH;
-
-  watches(slot: Parameters<StoreWatch["watches"]>[0]): boolean {
-    return this.target.watches(slot);
-  }
-
-  changed(...change: Parameters<StoreWatch["changed"]>): void {
-    this.target.changed(...change);
-  }
-
-  gone(...change: Parameters<StoreWatch["gone"]>): void {
-    this.target.gone(...change);
-  }
-
-  cleared(...change: Parameters<StoreWatch["cleared"]>): void {
-    this.target.cleared(...change);
-  }
+  const recorded = await readStopRecord(folder.path);
+  return reader && { reader, stop: recorded === "clean" && !isNewest ? undefined : recorded };
 }

@@ -80,6 +80,12 @@ export class Driver {
     this.#scheduler.arm(this.#ports.now().monoMs);
   }
 
+  /** Lets the process exit while the state machine runs. Call it after {@link start}. */
+  unref(): void {
+    this.#heartbeat?.unref();
+    this.#scheduler.keepAlive(false);
+  }
+
   /** Stops the state machine permanently: it gets no more inputs and causes no more I/O. Idempotent. */
   stop(): void {
     this.#isStopped = true;

@@ -137,7 +137,10 @@ function checkSettings(statuses: readonly NodeStatus[]): readonly Finding[] {
 }
 
 /** Checks one node's clock skew and event loop lag. */
-function checkClockAndLag({ id, clockSkewMs }: NodeStatus, lagMs: number): readonly Finding[] {
+function checkClockAndLag(
+  { id, clockSkewMs, busyLoopDelayMs }: NodeStatus,
+  lagMs: number,
+): readonly Finding[] {
   const findings: Finding[] = [];
   if (Math.abs(clockSkewMs) > SKEW_MS_MAX) {
     const side = clockSkewMs > 0 ? "ahead of" : "behind";
@@ -145,7 +148,14 @@ function checkClockAndLag({ id, clockSkewMs }: NodeStatus, lagMs: number): reado
     const cure = "let the machine set its clock by NTP (chrony, timesyncd)";
     findings.push({ degree: "wrong", what, cure });
   }
-  if (lagMs > LAG_MS_MAX) {
+  if (busyLoopDelayMs !== undefined) {
+    const what = `the application's event loop delays replication on ${id} by ${formatDuration(busyLoopDelayMs)} on average`;
+    findings.push({
+      degree: "risk",
+      what,
+      cure: "use createCache() without inProcess, or a separate cluster",
+    });
+  } else if (lagMs > LAG_MS_MAX) {
     const what = `${id} stalled for ${formatDuration(lagMs)}: its clients waited or failed over`;
     findings.push({ degree: "risk", what, cure: "give it a core of its own, and memory that does not swap" });
   }

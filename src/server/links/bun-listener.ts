@@ -9,7 +9,7 @@ import { CacheError } from "../../base/errors.ts";
 
 /**
  * Makes a plain TCP server accept connections and pass them to the HTTP server `server`. Replaces the
- * `listen`, `address` and `close` methods of `server`.
+ * `listen`, `address`, `unref` and `close` methods of `server`.
  *
  * @throws {CacheError} ERR_UNSUPPORTED on a version of Bun whose HTTP server cannot be passed a connection
  */
@@ -27,6 +27,7 @@ export function listenThroughTcpServer(server: Server): void {
   Object.assign(server, {
     listen: tcp.listen.bind(tcp),
     address: tcp.address.bind(tcp),
+    unref: tcp.unref.bind(tcp),
     close() {
       tcp.close();
       return closeHttp();

@@ -1,0 +1,24 @@
+// What the program around a node can set beyond the node's options, and what a stopped node leaves to it.
+
+import type { Store } from "../core/store/store.ts";
+import type { StopKind } from "../core/warm-start.ts";
+import type { SnapshotHead } from "../disk/snapshot-metadata.ts";
+import type { OpenSnapshot } from "./restored-store.ts";
+
+export interface NodeHosting {
+  /** Resolves the names of seeds. @default the system's resolver */
+  readonly lookUp?: ((host: string) => Promise<readonly string[]>) | undefined;
+  /** Opens the final state of the node's previous process, which is newer than any in the data folder. */
+  readonly inherited?: (() => Promise<OpenSnapshot>) | undefined;
+  /** Whether the process may exit while the node runs. Only for a node without peers. */
+  readonly isUnref?: boolean | undefined;
+  /** Set if the node shares an application's event loop. Called once if that loop delays replication. */
+  readonly onBusyLoop?: ((message: string) => void) | undefined;
+}
+
+/** What a stopped node would write to its final snapshot. */
+export interface FinalState {
+  readonly store: Store;
+  readonly head: SnapshotHead;
+  readonly stop: StopKind | undefined;
+}
