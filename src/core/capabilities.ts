@@ -51,11 +51,13 @@ export const INVALIDATE_UP_TO = "invalidate-up-to";
 
 /**
  * The node takes part in graceful shutdown and in recovery from a lost majority
- * (`recovery/majority-loss-recovery.ts`).
+ * (`node/recovery/majority-loss-recovery.ts`).
  */
 export const RECOVERY = "recovery";
 
-/** The node merges clusters slot by slot (`recovery/cluster-merge.ts`), and knows new nodes' probation. */
+/**
+ * The node merges clusters slot by slot (`node/recovery/cluster-merge.ts`), and knows new nodes' probation.
+ */
 export const MERGE = "merge";
 
 /**

@@ -43,6 +43,10 @@ import { ViewLease } from "./node/membership-lease.ts";
 import { MovedSlotCleanup } from "./node/moved-slot-cleanup.ts";
 import { OutageMonitor } from "./node/outage-monitor.ts";
 import { PeerDispatcher } from "./node/peer-dispatcher.ts";
+import type { ClusterMerge } from "./node/recovery/cluster-merge.ts";
+import type { IsolationGuard } from "./node/recovery/isolation-guard.ts";
+import type { Recovery } from "./node/recovery/majority-loss-recovery.ts";
+import { createRecoveryComponents } from "./node/recovery/recovery-components.ts";
 import { RingLifecycle } from "./node/ring-lifecycle.ts";
 import { SafetyCheck, type SafetyVerdict } from "./node/safe-to-stop-check.ts";
 import { ClusterTime } from "./node/skew-corrected-clock.ts";
@@ -56,10 +60,6 @@ import type { TaskContext } from "./quorum/in-flight-tasks.ts";
 import { NOT_ALONE } from "./read/reads.ts";
 import { Probation } from "./rebalance/probation.ts";
 import { changeStatus } from "./rebalance/ring-change-status.ts";
-import type { ClusterMerge } from "./recovery/cluster-merge.ts";
-import type { IsolationGuard } from "./recovery/isolation-guard.ts";
-import type { Recovery } from "./recovery/majority-loss-recovery.ts";
-import { createRecoveryComponents } from "./recovery/recovery-components.ts";
 import { CopyScheduler } from "./repair/copy-scheduler.ts";
 import { Hints } from "./repair/hinted-handoff.ts";
 import { CatchUp } from "./repair/missed-write-catch-up.ts";
@@ -406,10 +406,10 @@ export class NodeCore implements Machine<Input, Effect> {
 
   /** Whether this node has copied its slots and serves requests: it is `active`, or on probation. */
   get isReady(): boolean {
-    return this.#isActive || (this.#probation.isReady && this.#cluster.ring !== undefined);
+    return this.#isActive() || (this.#probation.isReady && this.#cluster.ring !== undefined);
   }
 
-  get #isActive(): boolean {
+  #isActive(): boolean {
     return this.#cluster.own.ringState === "active";
   }
 
@@ -418,7 +418,9 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#merge.standing(now);
   }
 
-  /** How far this node's newest snapshot can be trusted if the node stops now; `undefined` as after a crash. */
+  /**
+   * How far this node's newest snapshot can be trusted if the node stops now; `undefined` as after a crash.
+   */
   get stopKind(): StopKind | undefined {
     if (this.#stop.isOutlived || this.#isolation.mayBeBehind) return "outlived";
     if (this.lineage !== undefined) return "clean";
@@ -731,10 +733,10 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#clockWatch.review();
     this.#clock.review(now);
     this.#promises.review(now.monoMs);
-    if (this.#isActive && this.#slots.warmingCount === 0)
+    if (this.#isActive() && this.#slots.warmingCount === 0)
       this.#transactions.resume(this.#loaded.preparedKeys, now);
     this.#transactions.tick(now);
-    if (this.#isActive && this.#cluster.isSettled) this.#loaded.settled();
+    if (this.#isActive() && this.#cluster.isSettled) this.#loaded.settled();
     this.#foreignSlots.dropSome();
     this.#outage.review(now);
     this.#recovery.review(now);

@@ -143,9 +143,9 @@ export interface NodeOptions {
    */
   readonly stopTimeout?: number | string | undefined;
   /**
-   * When the surviving nodes resume service after half of the nodes or more are lost. `"replaced"`: once new
-   * nodes have replaced the missing ones. `"always"`: without waiting for replacements. `"never"`: they wait
-   * for the missing nodes. Resuming can empty the cache, and in a network partition both sides may resume.
+   * When the surviving nodes resume service after half of the nodes or more are lost. `"replaced"`: once
+   * there is evidence that the missing nodes are gone. `"always"`: without evidence, so both sides of a
+   * partition resume. `"never"`: they wait for the missing nodes. Resuming can empty the cache.
    * Use the same value on all nodes.
    * @default "replaced"
    */
@@ -154,7 +154,7 @@ export interface NodeOptions {
    * How long a new node must last before the cluster relies on it, in ms or as `"20s"`. Meanwhile it is ready
    * and serves clients, but enters the ring only to replace a member. A longer time catches later crashes of
    * a bad release, and delays added capacity.
-   * @default "20s" with `createCache` or if `join` is one DNS name, where a platform starts nodes; otherwise 0
+   * @default "20s" with `createCache` or if `join` is one DNS name; otherwise 0
    */
   readonly probation?: number | string | undefined;
   /**

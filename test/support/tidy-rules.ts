@@ -61,7 +61,7 @@ const CORE_ROWS: readonly (readonly string[])[] = [
   ["collections"],
   ["ring", "membership", "store"],
   ["cluster"],
-  ["purge"],
+  ["purge", "recovery"],
   ["replica"],
   ["repair", "eviction"],
   ["quorum", "rebalance"],

@@ -17,12 +17,12 @@ import { isInRing } from "../messages/members.ts";
 import type { CommandReply, Failure, FollowReply, Topology } from "../messages/replies.ts";
 import type { ClientRequest, FollowRequest } from "../messages/requests.ts";
 import type { NodeCoreOptions } from "../options.ts";
-import type { Recovery } from "../recovery/majority-loss-recovery.ts";
 import type { ClientHandle, Input, Now } from "../state-machine.ts";
 import type { ChangeLog } from "../store/change-log.ts";
 import { updateOf } from "../topology-updates.ts";
 import { Admission } from "./admission-control.ts";
 import type { Cluster } from "./cluster.ts";
+import type { Recovery } from "./recovery/majority-loss-recovery.ts";
 import type { RingLifecycle } from "./ring-lifecycle.ts";
 
 /** The most request ids in one `overloaded` reply. */

@@ -20,8 +20,6 @@ import type { ClearReplica, Pull, PullLoaded, PullNewer, Replicate } from "../me
 import type { PurgeNotices } from "../purge/eviction-notifier.ts";
 import type { PurgeHistory } from "../purge/missing-key-causes.ts";
 import { FIRST_REPLICA_MS } from "../quorum/write-round.ts";
-import type { ClusterMerge } from "../recovery/cluster-merge.ts";
-import type { IsolationGuard } from "../recovery/isolation-guard.ts";
 import type { CopyScheduler } from "../repair/copy-scheduler.ts";
 import type { Hints } from "../repair/hinted-handoff.ts";
 import type { CatchUp } from "../repair/missed-write-catch-up.ts";
@@ -36,6 +34,8 @@ import type { Cluster } from "./cluster.ts";
 import { hasForgedVersion, type Offence, Quarantine } from "./faulty-peer-quarantine.ts";
 import type { GracefulStop } from "./graceful-stop.ts";
 import type { Heartbeats } from "./heartbeats.ts";
+import type { ClusterMerge } from "./recovery/cluster-merge.ts";
+import type { IsolationGuard } from "./recovery/isolation-guard.ts";
 import type { SafetyCheck } from "./safe-to-stop-check.ts";
 import type { SnapshotData } from "./snapshot-restore-state.ts";
 

@@ -1,11 +1,11 @@
 // Wires together the components that decide which cluster a node belongs to, and which of its data it trusts.
 
-import { Bootstrap, type BootstrapParts } from "../node/bootstrap.ts";
-import type { Now } from "../state-machine.ts";
+import { SeedListing } from "../../recovery/seed-listing.ts";
+import type { Now } from "../../state-machine.ts";
+import { Bootstrap, type BootstrapParts } from "../bootstrap.ts";
 import { ClusterMerge, type ClusterMergeParts } from "./cluster-merge.ts";
 import { IsolationGuard } from "./isolation-guard.ts";
 import { Recovery } from "./majority-loss-recovery.ts";
-import { SeedListing } from "./seed-listing.ts";
 
 export interface RecoveryComponents {
   readonly bootstrap: Bootstrap;

@@ -1,5 +1,5 @@
 // Merges two clusters of one name that meet after a partition, a recovery or a separate start.
-// `merge-rules.ts` decides which gives way. Each node of that cluster moves over by itself.
+// `recovery/merge-rules.ts` decides which gives way. Each node of that cluster moves over by itself.
 //
 // Invariants:
 // 1. A node that leaves its cluster discards all its entries. It keeps its tag and prefix invalidations,
@@ -7,16 +7,20 @@
 // 2. Before the node joins, the winner empties the slots that the node's side changed while both clusters
 //    existed, because the winner's entries there may be stale. It loses nothing else.
 
-import { areRivals, foundedMsOf, isRecovered, isSameSplit } from "../../base/cluster-id.ts";
-import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
-import { MERGE, RECOVERY } from "../capabilities.ts";
-import { stampOf } from "../cluster/hybrid-clock.ts";
-import type { Forget, ForgetSlots } from "../messages/node-info.ts";
-import type { Heartbeats } from "../node/heartbeats.ts";
-import { forgetSlot, forgettingVersion, isForgettingVersion } from "../replica/clear-after-majority-loss.ts";
-import type { ClusterStanding, NodeIdentity, Now } from "../state-machine.ts";
+import { areRivals, foundedMsOf, isRecovered, isSameSplit } from "../../../base/cluster-id.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../../../base/ids.ts";
+import { MERGE, RECOVERY } from "../../capabilities.ts";
+import { stampOf } from "../../cluster/hybrid-clock.ts";
+import type { Forget, ForgetSlots } from "../../messages/node-info.ts";
+import { canMerge, mustYield } from "../../recovery/merge-rules.ts";
+import {
+  forgetSlot,
+  forgettingVersion,
+  isForgettingVersion,
+} from "../../replica/clear-after-majority-loss.ts";
+import type { ClusterStanding, NodeIdentity, Now } from "../../state-machine.ts";
+import type { Heartbeats } from "../heartbeats.ts";
 import type { Recovery, RecoveryParts } from "./majority-loss-recovery.ts";
-import { canMerge, mustYield } from "./merge-rules.ts";
 
 const FORGET_RESEND_MS = 200;
 
@@ -125,7 +129,9 @@ export class ClusterMerge {
     return 2 * inTouch.length > members.length && !isolation.mayBeBehind ? "serving" : "unsure";
   }
 
-  /** Only a node that holds every slot can tell. A recovered cluster is empty for a reason, and so is used. */
+  /**
+   * Only a node that holds every slot can tell. A recovered cluster is empty for a reason, and so is used.
+   */
   #isUnused(): boolean {
     const { bootstrap, cluster, slots, store } = this.#parts;
     const { ring, self } = cluster;

@@ -6,18 +6,18 @@
 // - A member from the other side answers that has its data and still accepts this node. All is well.
 // - No such member is left in the ring. The node empties its slots.
 
-import { type MemberId, SLOT_COUNT } from "../../base/ids.ts";
-import { RECOVERY } from "../capabilities.ts";
-import type { Outbox } from "../cluster/outbox.ts";
-import type { SlotStates } from "../cluster/slot-states.ts";
-import type { Cluster } from "../node/cluster.ts";
-import type { Heartbeats } from "../node/heartbeats.ts";
-import type { NodeCoreOptions } from "../options.ts";
-import { forgetSlot, forgettingVersion } from "../replica/clear-after-majority-loss.ts";
-import type { Now } from "../state-machine.ts";
-import type { Store } from "../store/store.ts";
-import { canOthersGoOn } from "./copy-trust-rules.ts";
-import type { SeedListing } from "./seed-listing.ts";
+import { type MemberId, SLOT_COUNT } from "../../../base/ids.ts";
+import { RECOVERY } from "../../capabilities.ts";
+import type { Outbox } from "../../cluster/outbox.ts";
+import type { SlotStates } from "../../cluster/slot-states.ts";
+import type { NodeCoreOptions } from "../../options.ts";
+import { canOthersGoOn } from "../../recovery/copy-trust-rules.ts";
+import type { SeedListing } from "../../recovery/seed-listing.ts";
+import { forgetSlot, forgettingVersion } from "../../replica/clear-after-majority-loss.ts";
+import type { Now } from "../../state-machine.ts";
+import type { Store } from "../../store/store.ts";
+import type { Cluster } from "../cluster.ts";
+import type { Heartbeats } from "../heartbeats.ts";
 
 export interface IsolationGuardParts {
   readonly options: NodeCoreOptions;
@@ -33,7 +33,9 @@ interface Isolation {
   readonly sinceMs: number;
   /** The members that were cut off together with this node, including itself. */
   readonly companions: readonly MemberId[];
-  /** This node's generation. It changes when the node is evicted or changes clusters, which ends the guard. */
+  /**
+   * This node's generation. It changes when the node is evicted or changes clusters, which ends the guard.
+   */
   readonly generation: number;
 }
 

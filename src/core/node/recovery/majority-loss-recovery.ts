@@ -1,5 +1,6 @@
-// Recovery from a lost majority. When `majority-loss-rules.ts` allows it, and no seed has shown a cluster that
-// serves, one survivor founds a new cluster. The other survivors then join it (`cluster-merge.ts`).
+// Recovery from a lost majority. When `recovery/majority-loss-rules.ts` allows it, and no seed has shown a
+// cluster that serves, one survivor founds a new cluster. The other survivors then join it
+// (`cluster-merge.ts`).
 //
 // The new cluster has a new ID, so no message of the old one reaches it, and the two never form a quorum
 // together. Evicting the missing members instead would let both sides of a partition evict each other.
@@ -7,22 +8,27 @@
 // The founder keeps only slots of which it holds every acknowledged write: those with one or two replicas,
 // where each write needs them all. All other slots are emptied (`replica/clear-after-majority-loss.ts`).
 
-import { isSameMachine } from "../../base/address.ts";
-import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
-import { RECOVERY } from "../capabilities.ts";
-import type { Outbox } from "../cluster/outbox.ts";
-import type { SlotStates } from "../cluster/slot-states.ts";
-import { isInRing } from "../messages/members.ts";
-import type { Bootstrap } from "../node/bootstrap.ts";
-import type { Cluster } from "../node/cluster.ts";
-import type { NodeCoreOptions } from "../options.ts";
-import { forgetSlot, forgettingVersion } from "../replica/clear-after-majority-loss.ts";
-import type { DiscoveryResult, Now } from "../state-machine.ts";
-import type { Store } from "../store/store.ts";
-import { canVouch } from "./copy-trust-rules.ts";
+import { isSameMachine } from "../../../base/address.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../../../base/ids.ts";
+import { RECOVERY } from "../../capabilities.ts";
+import type { Outbox } from "../../cluster/outbox.ts";
+import type { SlotStates } from "../../cluster/slot-states.ts";
+import { isInRing } from "../../messages/members.ts";
+import type { NodeCoreOptions } from "../../options.ts";
+import { canVouch } from "../../recovery/copy-trust-rules.ts";
+import {
+  type Census,
+  type Evidence,
+  isMajorityLost,
+  recoveryDelayMs,
+} from "../../recovery/majority-loss-rules.ts";
+import type { SeedListing } from "../../recovery/seed-listing.ts";
+import { forgetSlot, forgettingVersion } from "../../replica/clear-after-majority-loss.ts";
+import type { DiscoveryResult, Now } from "../../state-machine.ts";
+import type { Store } from "../../store/store.ts";
+import type { Bootstrap } from "../bootstrap.ts";
+import type { Cluster } from "../cluster.ts";
 import type { IsolationGuard } from "./isolation-guard.ts";
-import { type Census, type Evidence, isMajorityLost, recoveryDelayMs } from "./majority-loss-rules.ts";
-import type { SeedListing } from "./seed-listing.ts";
 
 /** The surviving nodes attempt recovery in ID order, each this long after the one before. */
 const TAKEOVER_MS = 3_000;
