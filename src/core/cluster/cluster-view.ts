@@ -26,6 +26,8 @@ export interface ClusterView {
    * too many of the slot's replicas restart at once (`replica/clear-after-majority-loss.ts`).
    */
   mayBeClearedElsewhere?(slot: Slot): boolean;
+  /** Whether the member has restarted and is copying its data again, or has just finished. */
+  hasRestarted?(member: MemberId): boolean;
   /** Members that will gain the slot in the next ring change. They already receive copies of its writes. */
   newcomers(slot: Slot): readonly MemberId[];
   /** Whether the member is in the ring, even if it is dead. False if it left, was evicted, or is unknown. */

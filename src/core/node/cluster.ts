@@ -263,6 +263,10 @@ export class Cluster implements ClusterView {
     return records.flatMap(({ id, ringState }) => (ringState === "joining" && this.isUsable(id) ? [id] : []));
   }
 
+  hasRestarted(member: MemberId): boolean {
+    return this.#restartedUntilMs.has(member);
+  }
+
   mayBeClearedElsewhere(slot: Slot): boolean {
     if (this.#restartedUntilMs.size === 0) return false;
     const list = this.#ring?.preferenceList(slot) ?? [];

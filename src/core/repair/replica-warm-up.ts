@@ -170,17 +170,30 @@ export class Warming {
       waitsForLeft: () => this.#isLeftAwaited,
       isUrgent,
       done: (slot, sources, at, copied) => {
-        // A replica that never finished copying was in no quorum, so it counts as a source with nothing to
-        // add. That says nothing about the writes of the rings before it gained the slot.
-        const isOwnBlank = slots.isGained(slot) && previous.isReplica(slot, this.#parts.view.self);
+        // After overlapping ring changes a slot can have few sources although only one replica was lost.
         const isVouched =
-          canVouch({ trusted: sources + Number(isOwnBlank), replicas: previous.copies }) &&
-          canVouch({ trusted: copied, replicas: holders.copiesMin ?? ring.copies });
+          canVouch({ trusted: copied, replicas: previous.copies }) ||
+          (copied > 0 &&
+            !this.#parts.loaded?.isFullRestart &&
+            this.#countLost(slot, ring, sources - copied) < majorityOf(previous.copies));
         if (!isVouched && this.#hasSnapshots()) this.#unsourcedSlots.push(slot);
         else this.#settle(slot, { isVouched, copies: copied }, at);
       },
     });
     this.copy.advance(now);
+  }
+
+  /**
+   * Counts the slot's present and earlier replicas that have lost their copy, this node included. `filling`
+   * replicas have gained the slot and are still copying it, and so have lost nothing.
+   */
+  #countLost(slot: Slot, ring: Ring, filling: number): number {
+    const { slots, view } = this.#parts;
+    const lacking = this.#holders.ofFilling(slot, ring).filter((member) => {
+      if (this.copy?.hasCopied(slot, member) === true) return false;
+      return ring.isReplica(slot, member) || !view.isUsable(member) || view.hasRestarted?.(member) === true;
+    });
+    return lacking.length - filling + Number(!slots.isGained(slot));
   }
 
   #settle(slot: Slot, found: { readonly isVouched: boolean; readonly copies: number }, now: Now): void {

@@ -204,6 +204,10 @@ export class Copy {
     return this.#remaining;
   }
 
+  hasCopied(slot: Slot, member: MemberId): boolean {
+    return this.#sources.get(member)?.status[slot] === SLOT_COPIED;
+  }
+
   get entriesReceived(): number {
     return this.#entriesReceived;
   }
@@ -493,8 +497,7 @@ export class Copy {
     const { view, lags } = this.#parts;
     if (this.#job.isPreCopy) return;
     for (const member of view.ring?.preferenceList(slot) ?? []) {
-      const isCopied = this.#sources.get(member)?.status[slot] === SLOT_COPIED;
-      if (member !== view.self && !isCopied) lags(member, key, slot, now);
+      if (member !== view.self && !this.hasCopied(slot, member)) lags(member, key, slot, now);
     }
   }
 
