@@ -2,11 +2,10 @@
 // call also serves as the callback object (`Waiter`) for its own read, which saves an allocation per GET.
 
 import type { Failure, GetReply } from "../core/messages/replies.ts";
-import type { Want } from "../core/messages/requests.ts";
 import type { Change } from "../core/messages/values.ts";
 import { setImmediate } from "../io/real-timers.ts";
 import { ReadWindow } from "./concurrency-window.ts";
-import type { Answer, Keyspace, Waiter } from "./keyspace.ts";
+import type { Answer, Keyspace, Waiter, Wanted } from "./keyspace.ts";
 import { type CommandSpec, isWrite, keyIndexes } from "./protocol/command-table.ts";
 import { CommandError, errorOf, replyToError } from "./protocol/errors.ts";
 import { requireInt64 } from "./protocol/numbers.ts";
@@ -157,7 +156,7 @@ export class Call implements Waiter {
   }
 
   /** Reads a key, and ends the call with the reply that `convert` builds from the result. */
-  get(key: string, want: Want, convert: (reply: GetReply) => Reply): undefined {
+  get(key: string, want: Wanted, convert: (reply: GetReply) => Reply): undefined {
     this.#convert = convert as Convert;
     this.keyspace.get(key, want, this);
   }

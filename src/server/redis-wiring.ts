@@ -71,11 +71,11 @@ function localReader(core: NodeMachine, driver: Driver): RedisServerPorts["getAl
   const clearCachedNow = (): void => {
     cachedNow = undefined;
   };
-  return (key: string, read: ReadMode): Entry | undefined | typeof NOT_ALONE => {
+  return (key: string, read: ReadMode, select?: Uint8Array): Entry | undefined | typeof NOT_ALONE => {
     if (cachedNow === undefined) {
       cachedNow = driver.look();
       queueMicrotask(clearCachedNow);
     }
-    return cachedNow === undefined ? NOT_ALONE : core.getAlone(key, read, cachedNow);
+    return cachedNow === undefined ? NOT_ALONE : core.getAlone(key, read, cachedNow, select);
   };
 }

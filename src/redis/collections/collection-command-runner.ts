@@ -152,7 +152,7 @@ function readHandlerOf({ kind, query }: ReadCommand): KeyHandler {
     const packed = packSelection(kind, selection, wallMs);
     const isSendable =
       packed.length <= services.valueBytesMax && selection.operands.length < COLLECTION_MEMBERS_MAX;
-    return call.get(key, isSendable ? (packed as never) : "entry", (entry) => {
+    return call.get(key, isSendable ? packed : "entry", (entry) => {
       const selected = parseSelected(entry);
       const collection = selected?.found ?? (entry.found ? decode(call, key, entry) : Collection.empty(kind));
       if (collection?.kind !== kind) throw new CommandError(WRONG_TYPE);
