@@ -41,13 +41,8 @@ jobs:
       - run: npm ci
       - name: Name the repository in package.json, which provenance requires
         run: npm pkg set repository.type=git "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
-      - name: Publish to npm's default registry
-        run: |
-          registry=$(npm config get registry)
-          npm config set "${registry#*:}:_authToken" "$NPM_TOKEN"
-          npm publish --provenance --access public
-        env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+      # Trusted publishing: npm 11.5.1 or later exchanges this job's OIDC token for a short-lived one.
+      - run: npm publish --provenance --access public
 
   image:
     needs: ci
@@ -59,6 +54,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: docker/setup-qemu-action@v3
       - uses: docker/setup-buildx-action@v3
       - uses: docker/login-action@v3
         with:
@@ -74,6 +70,7 @@ jobs:
         with:
           context: .
           file: cluster/deploy/Dockerfile
+          platforms: linux/amd64,linux/arm64
           push: true
           provenance: true
           sbom: true

@@ -19,8 +19,8 @@ spec:
     metadata:
       labels: { app: app }
     spec:
-      # RINGHOLD_STOP_TIMEOUT (20 s by default), plus time for the application's own shutdown.
-      terminationGracePeriodSeconds: 45
+      # RINGHOLD_STOP_TIMEOUT (20 s by default), plus preStop and the application's own shutdown.
+      terminationGracePeriodSeconds: 50
       automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true
@@ -55,6 +55,10 @@ spec:
             - { name: RINGHOLD_LOG_LEVEL, value: warn }
             # The address that the example application listens on.
             - { name: HOST, value: "$(POD_IP)" }
+          # Keep serving until the Service has stopped sending requests to this pod. Needs Kubernetes 1.30.
+          lifecycle:
+            preStop:
+              sleep: { seconds: 5 }
           resources:
             # RINGHOLD_MEMORY, 192 MiB of overhead for the node, and 320 MiB for the application.
             requests: { cpu: 500m, memory: 768Mi }
@@ -83,7 +87,7 @@ spec:
   publishNotReadyAddresses: true
   selector: { app: app }
   ports:
-    - { name: ringhold, port: 7400 }
+    - { name: ringhold, port: 7400, appProtocol: tcp }
 ---
 apiVersion: v1
 kind: Service
@@ -92,7 +96,7 @@ metadata:
 spec:
   selector: { app: app }
   ports:
-    - { name: http, port: 80, targetPort: http }
+    - { name: http, port: 80, targetPort: http, appProtocol: http }
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -2,9 +2,10 @@
 // tests in test/deploy run the files.
 
 import { readFileSync } from "node:fs";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseBytes } from "../../src/base/units.ts";
 import { allRows, codesIn, readPage } from "../support/pages.ts";
+import { hasProgram, run } from "../support/programs.ts";
 import { ringhold } from "../support/run-command.ts";
 
 const read = (name: string) => readFileSync(new URL(`../../cluster/deploy/${name}`, import.meta.url), "utf8");
@@ -45,4 +46,38 @@ test("The chart and its instructions name one version, which is not behind the p
 
   expect(chart.localeCompare(version, "en", { numeric: true })).toBeGreaterThanOrEqual(0);
   expect(read("README.md")).toContain(`/ringhold:${chart}"`);
+});
+
+test("The chart's schema has every value of values.yaml", () => {
+  const { properties } = JSON.parse(read("chart/values.schema.json"));
+
+  expect(Object.keys(properties)).toEqual(expect.arrayContaining(read("chart/values.yaml").match(/^\w+/gm)!));
+});
+
+describe.runIf(await hasProgram("helm", ["version"]))("helm template", () => {
+  const render = (values: string) =>
+    run(
+      "helm",
+      ["template", "cluster/deploy/chart", "--set", "image.repository=image", "--values", "-"],
+      values,
+    );
+
+  test.each([
+    "stopTimeoutSeconds: 120s",
+    "memoryMiB: 2048Mi",
+    "memory: 2Gi",
+    "nodes: three",
+    'redis: { enabled: "false" }',
+    "persistence: { size: 4 }",
+  ])("refuses %s", async (values) => {
+    await expect(render(values)).rejects.toThrow(new RegExp(`schema.*${values.split(":")[0]}`, "s"));
+  });
+
+  test.each([
+    ['memoryMiB: "2048"', '"2048mb"'],
+    ["env: { RINGHOLD_VALUE_BYTES_MAX: 16777216 }", '"16777216"'],
+    ["env: { RINGHOLD_RECOVER: never }", '"never"'],
+  ])("renders %s as %s", async (values, text) => {
+    expect(await render(values)).toContain(`value: ${text}`);
+  });
 });

@@ -11,7 +11,7 @@ nodes: 3
 memoryMiB: 1024
 # The CPU request of each node. A node uses at most one core, and has no CPU limit.
 cpu: "1"
-# How long a stopping node may take to hand over its keys. The pod gets 60 s more, for the final snapshot.
+# How long a stopping node may take to hand over its keys. The pod gets 65 s more, for preStop and a snapshot.
 stopTimeoutSeconds: 120
 
 # The name of a Secret that has the cluster secret under the key `secret`. Without it, the chart generates one.

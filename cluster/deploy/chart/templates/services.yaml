@@ -1,4 +1,5 @@
 # Clients connect to this name, which leads to the nodes that are ready.
+# `appProtocol: tcp` makes a service mesh pass connections through, instead of routing them as HTTP or Redis.
 apiVersion: v1
 kind: Service
 metadata:
@@ -7,9 +8,9 @@ metadata:
 spec:
   selector: {{ include "ringhold.selector" . }}
   ports:
-    - { name: ringhold, port: 7400 }
+    - { name: ringhold, port: 7400, appProtocol: tcp }
     {{- if .Values.redis.enabled }}
-    - { name: redis, port: 6379 }
+    - { name: redis, port: 6379, appProtocol: tcp }
     {{- end }}
 ---
 # The nodes find each other through this name. They need it before their pods are ready.
@@ -23,4 +24,4 @@ spec:
   publishNotReadyAddresses: true
   selector: {{ include "ringhold.selector" . }}
   ports:
-    - { name: ringhold, port: 7400 }
+    - { name: ringhold, port: 7400, appProtocol: tcp }

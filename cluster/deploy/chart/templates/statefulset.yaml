@@ -18,7 +18,7 @@ spec:
       labels: {{ include "ringhold.selector" . }}
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
-      terminationGracePeriodSeconds: {{ add .Values.stopTimeoutSeconds 60 }}
+      terminationGracePeriodSeconds: {{ add .Values.stopTimeoutSeconds 65 }}
       automountServiceAccountToken: false
       # A Service named ringhold would otherwise add variables that start with RINGHOLD_.
       enableServiceLinks: false
@@ -62,11 +62,15 @@ spec:
             - { name: RINGHOLD_DATA, value: /data/snapshots }
             {{- end }}
             {{- range $variable, $value := .Values.env }}
-            - { name: {{ quote $variable }}, value: {{ quote $value }} }
+            - { name: {{ quote $variable }}, value: {{ kindIs "float64" $value | ternary (toJson $value) $value | quote }} }
             {{- end }}
           resources:
             requests: { cpu: {{ quote .Values.cpu }}, memory: {{ $memory }} }
             limits: { memory: {{ $memory }} }
+          # Keep serving until the Service has stopped sending new connections to this pod.
+          lifecycle:
+            preStop:
+              exec: { command: [sleep, "5"] }
           # A node loads its snapshot before it listens.
           startupProbe:
             httpGet: { path: /healthz, port: ringhold }
