@@ -29,10 +29,16 @@ jobs:
       - run: bash .ci/run
 
   lts:
-    name: npm test on the current LTS
-    runs-on: ubuntu-latest
+    name: npm test on the current LTS, ${{ matrix.os }}
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-latest, macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
+      # Tests compare the manual and recorded replies byte for byte.
+      - run: git config --global core.autocrlf false
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
@@ -40,6 +46,12 @@ jobs:
         with:
           node-version: lts/*
       - run: npm ci
+      - name: Check that a local cluster starts, serves a key and stops
+        shell: bash
+        run: |
+          RINGHOLD_DETACH=1 npm start
+          node dist/src/cli/main.js set greeting hello
+          node dist/src/cli/main.js cluster stop
       - run: npm test
 
   image:

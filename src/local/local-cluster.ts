@@ -14,7 +14,8 @@ import { closeSync, openSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { NodeStatus } from "../core/status.ts";
 import { monotonicMs } from "../io/clock.ts";
-import { identifyProcess, type ProcessState, processState, signalProcess } from "../io/os-process.ts";
+import { identifyProcess, processState, signalProcess } from "../io/os-process.ts";
+import type { ProcessState } from "../io/process-info.ts";
 import { readText } from "../io/text-file.ts";
 import { secretLines, secretsInVariable } from "../server/security/secret.ts";
 import { sendCommand } from "./admin-command.ts";
@@ -472,6 +473,7 @@ export class LocalCluster {
       const child = spawn(program!, [...words, ...nodeArguments(state, entry, seeds)], {
         stdio: ["ignore", log, log],
         detached: state.owner === undefined,
+        windowsHide: true,
         env: { ...nodeEnvironment(), ...environment },
       });
       // Ignore spawn errors here: the wait for readiness reports a process that did not start.
@@ -509,6 +511,8 @@ export class LocalCluster {
   }
 
   #signal(name: string, signal: NodeJS.Signals): void {
+    if (process.platform === "win32" && (signal === "SIGSTOP" || signal === "SIGCONT"))
+      throw new LocalClusterError("Windows cannot pause or resume a node: use `ringhold cluster kill`");
     const entry = findNode(this.#readOrThrow().nodes, name);
     if (entry.process === undefined || !signalProcess(entry.process, signal)) {
       throw new LocalClusterError(

@@ -1,6 +1,6 @@
 // Stops node processes together: SIGTERM, and SIGKILL for those that exceed the time limit of their shutdown.
 
-import { parseDurationMs } from "../base/units.ts";
+import { parseDurationSetting } from "../base/units.ts";
 import { type ProcessIdentity, processState, signalProcess } from "../io/os-process.ts";
 import { resolveNodeOptions } from "../server/options.ts";
 import { waitFor } from "./wait.ts";
@@ -15,7 +15,7 @@ const LEAVE_MS = 300_000;
 /** Returns the longest time that a graceful shutdown may take for a node with these arguments. */
 export function stopMsMax(nodeArguments: readonly string[], hasData: boolean): number {
   const given = nodeArguments.findLast((_, index) => nodeArguments[index - 1] === "--stop-timeout") ?? "";
-  const stopTimeout = /^\d+$/.test(given) ? Number(given) : parseDurationMs(given);
+  const stopTimeout = parseDurationSetting(given).ms;
   const handoverMs = nodeArguments.includes("--leave-on-stop")
     ? LEAVE_MS
     : (stopTimeout ?? resolveNodeOptions({}, () => "node").stopTimeoutMs);

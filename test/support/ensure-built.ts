@@ -1,7 +1,7 @@
 // Vitest's global setup (vitest.config.ts). Tests of real processes run the compiled `ringhold` command. The
 // setup compiles it first if it is missing or older than the sources.
 
-import { execFile } from "node:child_process";
+import { exec } from "node:child_process";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -16,7 +16,7 @@ export const COMMAND = join(ROOT, "dist", "src", "cli", "main.js");
 /** Builds the project if needed. Called by Vitest. @throws when the sources do not compile */
 export async function setup(): Promise<void> {
   if (isUpToDate()) return;
-  const build = promisify(execFile)("npm", ["run", "build"], { cwd: ROOT });
+  const build = promisify(exec)("npm run build", { cwd: ROOT });
   await build.catch((error: { stdout: string; stderr: string }) => {
     throw new Error(`The sources do not compile:\n${error.stdout}${error.stderr}`);
   });
