@@ -92,6 +92,12 @@ export function evictPair(make: WorldMaker, seed: number, begin: (pair: EvictedP
     .slice(0, 2)
     .sort();
   const others = [...world.nodes.keys()].filter((id) => !pair.includes(id as MemberId));
+  // No replica can vouch for a key whose majority is evicted, so such a key may become a miss, once.
+  for (const key of world.history.byKey().keys()) {
+    if (!pair.every((id) => world.rings.replicasOf(world.node("n1").ringId, key).includes(id))) continue;
+    const emptying = { f: "delete", key, write: "quorum" } as const;
+    world.history.begin(`eviction ${key}`, "many", emptying, world.nowMs).type = "info";
+  }
   const heal = world.partition([...pair, "few"], [...others, "many"]);
   let stopReading = () => {};
   const startReading = () => {
