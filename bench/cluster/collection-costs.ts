@@ -32,7 +32,12 @@ function procNumber(pid: number, file: string, name: string): number {
   return Number(new RegExp(`${name}:\\s*(\\d+)`).exec(readFileSync(`/proc/${pid}/${file}`, "utf8"))?.[1]);
 }
 
-async function fill(redis: Client, head: readonly string[], size: number, wordsOf: (index: number) => (string | number)[]): Promise<void> {
+async function fill(
+  redis: Client,
+  head: readonly string[],
+  size: number,
+  wordsOf: (index: number) => (string | number)[],
+): Promise<void> {
   for (let from = 0; from < size; from += 8_192)
     await redis.call(...head, ...range(Math.min(8_192, size - from), from).flatMap(wordsOf));
 }
@@ -55,12 +60,16 @@ async function measureCalls(clients: readonly Client[], pids: readonly number[],
     ZINCRBY: (size, member) => redis("zincrby", `z${size}`, 100, member),
     "hash.get": (size, member) => cache.hash(`h${size}`).get(member),
     "hash.set": (size, member) => cache.hash(`h${size}`).set(member, 10_000_000 + turn),
-    "setOf.add and delete": (size) => cache.setOf(`s${size}`)[turn % 2 === 0 ? "add" : "delete"](memberOf(-1)),
+    "setOf.add and delete": (size) =>
+      cache.setOf(`s${size}`)[turn % 2 === 0 ? "add" : "delete"](memberOf(-1)),
     "sortedSet.increment": (size, member) => cache.sortedSet(`z${size}`).increment(member, 100),
   };
   const count = 2 * Math.ceil(Number(callsText) / ROUNDS / 2);
   for (const [name, call] of Object.entries(calls)) {
-    const [bytes, micros] = [[0, 0], [0, 0]];
+    const [bytes, micros] = [
+      [0, 0],
+      [0, 0],
+    ];
     // Round 0 is a warm-up.
     for (let round = 0; round <= ROUNDS; round++)
       for (const [index, size] of SIZES.entries()) {

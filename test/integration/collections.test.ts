@@ -149,6 +149,7 @@ describe("An export", () => {
     ['sadd export:4 "\\xff"', '"packed"'],
     ["zadd export:5 inf a", '"packed"'],
     ["hset export:6 2 a 1 b", '"packed"'],
+    ["rpush export:7 b a b", '"list":["b","a","b"]'],
   ])("carries %s unchanged", async (command, part) => {
     const key = command.split(" ")[1]!;
     await (await dial(nodes[0]!)).ask(command);

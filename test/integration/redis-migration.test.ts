@@ -60,9 +60,10 @@ test.runIf(HAS_REDIS).each(["no", "yes"])(
     // `redis-cli --pipe` exits with 1 when it has counted errors.
     const stdout = await run("sh", ["-c", `${variables}\n${recipe}true`]);
 
-    expect(stdout).toContain("errors: 2,");
+    expect(stdout).toContain("errors: 1,");
     expect(await node.cache().getMany(keys)).toEqual(keys);
-    expect(await node.cache().getMany(["hash", "set", "sorted"])).toEqual([
+    expect(await node.cache().getMany(["list", "hash", "set", "sorted"])).toEqual([
+      { type: "list", entries: [["a"]] },
       { type: "hash", entries: [["a", "1"]] },
       { type: "set", entries: [["a"]] },
       { type: "sortedSet", entries: [["a", 1.5]] },

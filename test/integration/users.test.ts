@@ -427,6 +427,12 @@ describe("Users of collections", () => {
   test("also need read for a Redis command that returns or copies members", async () => {
     const forms: readonly (readonly [readonly CommandClass[], readonly string[]])[] = [
       [["read"], ["hgetall Kh", "sunion Ks Kt", "sintercard 1 Ks", "zrange Kz 0 -1", "zunion 2 Kz Ks"]],
+      [["read"], ["lrange Kl 0 -1", "lindex Kl 0", "lpos Kl a", "llen Kl", "httl Kh fields 1 a"]],
+      [["write"], ["lpush Kl a", "ltrim Kl 0 9", "hexpire Kh 60 fields 1 a", "hpersist Kh fields 1 a"]],
+      [
+        ["read", "write"],
+        ["lpop Kl", "rpop Kl", "lmpop 1 Kl left", "lmove Kl Km left left", "rpoplpush Kl Km"],
+      ],
       [["write"], ["hset Kh a 1", "hdel Kh a", "sadd Ks a", "zadd Kz 1 a", "zremrangebyrank Kz 0 0"]],
       [
         ["read", "write"],

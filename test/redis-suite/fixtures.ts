@@ -1,30 +1,24 @@
-// A proxy that `run.sh` puts between Redis' own test suite and a node. Some tests create a list only to
-// provoke WRONGTYPE, but a node has no lists. The proxy therefore emulates LPUSH, RPUSH, RPOP and LRANGE with
-// an array stored through the SDK, which Redis commands cannot read. It also accepts and ignores the settings
+// A proxy that `run.sh` puts between Redis' own test suite and a node. It accepts and ignores the settings
 // for collection encodings, because a node has only one encoding. It forwards all other requests unchanged.
 
 import { connect as connectTcp, createServer, type Socket } from "node:net";
-import { type Cache, connect } from "../../src/index.ts";
 import { Request } from "../../src/redis/protocol/request.ts";
 import { RequestError, RequestParser } from "../../src/redis/protocol/request-parser.ts";
 import { replyEnd } from "./reply-end.ts";
 
-const FIXTURES = /^(lpush|rpush|rpop|lrange)$/i;
 const ENCODING_SETTING = /^(?:hash|set|zset)-max-\w+-(?:entries|value)$/;
 const LIMITS = { argumentsMax: 65_536, argumentBytesMax: 2 ** 24, requestBytesMax: 2 ** 26 };
 
 class Passage {
   readonly #client: Socket;
   readonly #door: Socket;
-  readonly #cache: Cache;
   readonly #parser = new RequestParser(LIMITS);
   #replies = "";
   #onReply: () => void = () => {};
   #isBusy = false;
 
-  constructor(client: Socket, doorPort: number, cache: Cache) {
+  constructor(client: Socket, doorPort: number) {
     this.#client = client;
-    this.#cache = cache;
     this.#door = connectTcp(doorPort, "127.0.0.1");
     this.#door.on("data", (chunk) => {
       this.#replies += chunk.toString("latin1");
@@ -51,10 +45,6 @@ class Passage {
 
   async #handle(request: readonly Buffer[]): Promise<void> {
     const [name, key, ...items] = request.map(String);
-    if (name !== undefined && key !== undefined && FIXTURES.test(name)) {
-      this.#client.write(await this.#onList(name.toLowerCase(), key, items));
-      return;
-    }
     if (name?.toLowerCase() === "config" && ENCODING_SETTING.test(items[0] ?? "")) {
       this.#client.write(key === "set" ? "+OK\r\n" : `*2\r\n+${items[0]}\r\n+128\r\n`);
       return;
@@ -62,22 +52,6 @@ class Passage {
     const parts = request.flatMap((arg) => [Buffer.from(`$${arg.length}\r\n`), arg, Buffer.from("\r\n")]);
     this.#door.write(Buffer.concat([Buffer.from(`*${request.length}\r\n`), ...parts]));
     this.#client.write(await this.#reply(), "latin1");
-  }
-
-  async #onList(name: string, key: string, items: readonly string[]): Promise<string> {
-    const bulk = (item: string) => `$${Buffer.byteLength(item)}\r\n${item}\r\n`;
-    const found = await this.#cache.get<unknown>(key);
-    const held = Array.isArray(found) ? found.map(String) : [];
-    if (name === "lrange") return `*${held.length}\r\n${held.map(bulk).join("")}`;
-    if (name === "rpop") {
-      const item = held.pop();
-      if (held.length > 0) await this.#cache.set(key, held);
-      else await this.#cache.delete(key);
-      return item === undefined ? "$-1\r\n" : bulk(item);
-    }
-    const all = name === "lpush" ? [...[...items].reverse(), ...held] : [...held, ...items];
-    await this.#cache.set(key, all);
-    return `:${all.length}\r\n`;
   }
 
   async #reply(): Promise<string> {
@@ -97,9 +71,8 @@ class Passage {
   }
 }
 
-const [url = "", redis = ""] = process.argv.slice(2);
-const cache = await connect(url);
-const server = createServer((socket) => new Passage(socket, Number(redis.split(":").at(-1)), cache));
+const [redis = ""] = process.argv.slice(2);
+const server = createServer((socket) => new Passage(socket, Number(redis.split(":").at(-1))));
 server.listen(0, "127.0.0.1", () => {
   const address = server.address();
   console.log(typeof address === "object" ? address?.port : "");

@@ -3,8 +3,8 @@
 # external mode, and prints per unit how many tests passed and which did not. Needs tclsh, apt-get with a way to Debian, and a built dist.
 #
 # usage: test/redis-suite/run.sh [--plain] [UNIT ...]      (default: unit/type/{string,incr,hash,set,zset} unit/expire)
-# Some tests begin with a key that holds a list, or with a CONFIG SET of an encoding limit. A proxy (fixtures.ts) stores such keys through the
-# SDK, as arrays, accepts those settings, and passes every other request on as it is. With --plain there is no proxy, and those tests fail.
+# Some tests begin with a CONFIG SET of an encoding limit. A proxy (fixtures.ts) accepts those settings,
+# and passes every other request on as it is. With --plain there is no proxy, and those tests fail.
 # Where the suite cannot be fetched it says so and exits with 77.
 set -uo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -63,8 +63,7 @@ done
 port=$(sed -n 's/.*"redis":"127\.0\.0\.1:\([0-9]*\)".*/\1/p' "$ready")
 [ -n "$port" ] || { cat "$work/node.log"; exit 1; }
 if [ -n "$fixtures" ]; then
-  url=$(sed -n 's/.*"url":"\([^"]*\)".*/\1/p' "$ready")
-  (cd "$root" && exec node --import tsx test/redis-suite/fixtures.ts "$url" "127.0.0.1:$port") >"$work/proxy.port" 2>"$work/proxy.log" &
+  (cd "$root" && exec node --import tsx test/redis-suite/fixtures.ts "127.0.0.1:$port") >"$work/proxy.port" 2>"$work/proxy.log" &
   proxy_pid=$!
   for _ in $(seq 100); do
     [ -s "$work/proxy.port" ] && break

@@ -116,11 +116,23 @@ describe("Collection", () => {
     ["hash", "c90000000b43010000000001016102" + "0337", [["a", 7]]],
     ["set", "c90000000c43010100000002016100" + "016200", [["a"], ["b"]]],
     ["sortedSet", "c90000001143010200000001016108" + "3ff8000000000000", [["a", 1.5]]],
+    ["list", "c90000000c43010300000002016100" + "016100", [["a"], ["a"]]],
   ] as const)("keeps the format of a %s", (type, hex, entries) => {
     const records = entries.map(([name, number]) => recordOf(type, name, number));
 
     expect(Buffer.from(packRecords(type, records)).toString("hex")).toBe(hex);
     expect(decodeValue(0, Buffer.from(hex, "hex"))).toEqual({ type, entries });
+  });
+
+  test("keeps the format of a hash with an expiring field", () => {
+    const time = "42b0000000000000";
+    const hex = `c90000001b43020000000001${time}01610a83${time}37`;
+    const hash = Collection.empty("hash");
+
+    hash.put(Buffer.from("a"), fieldPayload(3, Buffer.from("7"), 2 ** 44));
+
+    expect(Buffer.from(hash.encode().value!).toString("hex")).toBe(hex);
+    expect(decodeValue(0, Buffer.from(hex, "hex"))).toEqual({ type: "hash", entries: [["a", 7, 2 ** 44]] });
   });
 
   // Set FUZZ_RUNS=1000000 to try more inputs.

@@ -6,11 +6,30 @@ import { asciiBytes, asciiText } from "../../../src/base/ascii.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { Collection } from "../../../src/core/collections/collection.ts";
-import { COLLECTION_KINDS, COLLECTION_MEMBERS_MAX, type CollectionKind, fieldPayload, type MemberRecord, NO_PAYLOAD, packRecords, scorePayload } from "../../../src/core/collections/collection-format.ts";
+import {
+  COLLECTION_KINDS,
+  COLLECTION_MEMBERS_MAX,
+  type CollectionKind,
+  fieldPayload,
+  type MemberRecord,
+  NO_PAYLOAD,
+  packRecords,
+  scorePayload,
+} from "../../../src/core/collections/collection-format.ts";
 import { applyPatch, patchOf } from "../../../src/core/collections/collection-patch.ts";
 import { outlineOf, wholeValueOf } from "../../../src/core/collections/open-collection.ts";
 import { RankList } from "../../../src/core/collections/rank-list.ts";
-import { boundOf, byMembers, byRanks, packSelection, parseSelected, parseSelection, ranksBetween, select, selectionOf } from "../../../src/core/collections/selection.ts";
+import {
+  boundOf,
+  byMembers,
+  byRanks,
+  packSelection,
+  parseSelected,
+  parseSelection,
+  ranksBetween,
+  select,
+  selectionOf,
+} from "../../../src/core/collections/selection.ts";
 import { asPinned } from "../../../src/core/entry-metadata.ts";
 import type { CollectionEdit, Entry } from "../../../src/core/messages/values.ts";
 import { isLive } from "../../../src/core/store/entry.ts";
@@ -24,7 +43,8 @@ import { Trio } from "../trio.ts";
 const hashes = await loadHashes();
 const SLOT = slotOfKey("k");
 const hex = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString("hex");
-const namesOf = (found: Collection): string[] => ranksBetween(0, found.size).map((rank) => asciiText(found.member(rank)));
+const namesOf = (found: Collection): string[] =>
+  ranksBetween(0, found.size).map((rank) => asciiText(found.member(rank)));
 
 function recordOf(kind: CollectionKind, id: number, expiresAt = 0): MemberRecord {
   const payload = kind === "hash" ? fieldPayload(1, asciiBytes("value"), expiresAt) : scorePayload(expiresAt);
@@ -43,7 +63,8 @@ function change(collection: Collection, chance: Prng): Uint8Array {
   for (let left = chance.below(4); left > 0; left--) {
     const rank = chance.below(collection.size);
     const record = recordOf(collection.kind, chance.below(900), chance.below(3) * 2 * WALL_MS);
-    if (chance.below(4) === 0) collection.removeRanks(rank, Math.min(collection.size, rank + chance.below(3)));
+    if (chance.below(4) === 0)
+      collection.removeRanks(rank, Math.min(collection.size, rank + chance.below(3)));
     else if (collection.kind === "list") collection.insert(rank, ...record);
     else collection.put(...record);
   }
@@ -51,7 +72,10 @@ function change(collection: Collection, chance: Prng): Uint8Array {
 }
 
 function adding(...ids: readonly number[]): CollectionEdit {
-  const members = packRecords("set", ids.map((id) => recordOf("set", id)));
+  const members = packRecords(
+    "set",
+    ids.map((id) => recordOf("set", id)),
+  );
   return { type: "edit", operation: "put", members, by: 0, ttlMs: 0, terms: undefined };
 }
 
@@ -90,7 +114,9 @@ describe.each(COLLECTION_KINDS)("A %s", (kind) => {
 
   test("survives damaged patches and selections", () => {
     const operands = [boundOf(0, "before"), boundOf(1, "after")];
-    const damage = fc.array(fc.tuple(fc.nat(), fc.constantFrom(0, 1, 2, 5, 8, 0x7f, 0x80, 0xff)), { maxLength: 3 });
+    const damage = fc.array(fc.tuple(fc.nat(), fc.constantFrom(0, 1, 2, 5, 8, 0x7f, 0x80, 0xff)), {
+      maxLength: 3,
+    });
     const types = fc.constantFrom("members", "rank", "score", "lex", "scan", "random");
     const property = fc.property(fc.nat(), types, damage, (seed, type, changes) => {
       const collection = filled(kind, 12);
@@ -113,7 +139,8 @@ describe.each(COLLECTION_KINDS)("A %s", (kind) => {
     const store = new SegmentStore({ bytesMax: 192 * 1024, segmentBytes: 2_048 }, hashes);
     const placeholder = isPinned ? asPinned({ format: 0, value: NO_PAYLOAD }).value : NO_PAYLOAD;
     const open = { placeholder, collection: filled(kind, 400) };
-    const at = (n: number, value: Uint8Array | undefined): Entry => entry({ format: 0, value, version: version(n) });
+    const at = (n: number, value: Uint8Array | undefined): Entry =>
+      entry({ format: 0, value, version: version(n) });
     store.merge(SLOT, at(0, wholeValueOf(open)), WALL_MS);
 
     for (let round = 1; round < 500; round++) {
@@ -126,7 +153,10 @@ describe.each(COLLECTION_KINDS)("A %s", (kind) => {
       if (round % 7 === 0) store.sweep(WALL_MS + round * 60_000, 10);
 
       const whole = wholeValueOf(open);
-      expect([hex(store.peek(SLOT, "k")?.value), store.head(SLOT, "k")?.size]).toEqual([hex(whole), whole?.length]);
+      expect([hex(store.peek(SLOT, "k")?.value), store.head(SLOT, "k")?.size]).toEqual([
+        hex(whole),
+        whole?.length,
+      ]);
     }
     expect(store.stats().evictionsTotal).toBeGreaterThan(100);
     expect(store.stats().pinnedBytes).toBeLessThan(2 * open.collection.byteLength);
@@ -143,7 +173,10 @@ test("SegmentStore.merge refuses a patch of another version or with another resu
   const next = { ...base, version: version(2), value: outlineOf({ placeholder: NO_PAYLOAD, collection }) };
   const bytes = patchOf(collection);
 
-  for (const patch of [{ base: { ...base, version: version(1) }, bytes }, { base, bytes: Buffer.concat([bytes, bytes]) }])
+  for (const patch of [
+    { base: { ...base, version: version(1) }, bytes },
+    { base, bytes: Buffer.concat([bytes, bytes]) },
+  ])
     expect(store.merge(SLOT, next, WALL_MS, { patch }).status).toBe("newer");
 
   expect(store.openCollection(SLOT, "k")?.collection.size).toBe(400);
@@ -162,7 +195,12 @@ test("a scan returns each lasting member once, while the set grows and another r
     set = Collection.open(set.encode())!;
   }
 
-  expect(pages.flat().filter((name) => !name.includes("-")).sort()).toEqual(lasting.sort());
+  expect(
+    pages
+      .flat()
+      .filter((name) => !name.includes("-"))
+      .sort(),
+  ).toEqual(lasting.sort());
   expect(Math.max(...pages.map(({ length }) => length))).toBeLessThan(110);
 });
 
@@ -174,10 +212,15 @@ test("reads skip expired fields, and the store frees a hash with its last field"
   const named = byMembers(["m1", "m3"].map(asciiBytes));
 
   for (const selection of [named, byRanks(0, -1), selectionOf("scan"), selectionOf("random", { count: 1 })]) {
-    const { found, size } = parseSelected(store.peek(SLOT, "k", packSelection("hash", selection, WALL_MS + 2))!)!;
+    const { found, size } = parseSelected(
+      store.peek(SLOT, "k", packSelection("hash", selection, WALL_MS + 2))!,
+    )!;
     expect([namesOf(found), size]).toEqual([["m3"], 1]);
   }
-  for (const [ms, count] of [[2, 1], [3, 0]] as const) {
+  for (const [ms, count] of [
+    [2, 1],
+    [3, 0],
+  ] as const) {
     expect(Number(isLive(store.peek(SLOT, "k")!, WALL_MS + ms))).toBe(count);
     store.sweep(WALL_MS + ms, 100);
     expect(store.stats().entries).toBe(count);
@@ -201,10 +244,19 @@ describe("Three replicas of a set of 5,000 members", () => {
     trio.write(key, adding(...ranksBetween(0, 5_000)));
     trio.sent.length = 0;
     const sizes = () => ["a", "b", "c"].map((member) => Collection.open(trio.entryIn(member, key)!)?.size);
-    const sentWhole = () => trio.sent.filter(({ message }) => encodeFrame([message]).length > 300).map(({ to }) => to);
+    const sentWhole = () =>
+      trio.sent.filter(({ message }) => encodeFrame([message]).length > 300).map(({ to }) => to);
     const readSize = (): number | undefined => {
       const select = packSelection("set", byMembers([]), WALL_MS);
-      const request = { kind: "get", id: 99, key, read: "quorum", want: "value", select, notAfter: 0 } as const;
+      const request = {
+        kind: "get",
+        id: 99,
+        key,
+        read: "quorum",
+        want: "value",
+        select,
+        notAfter: 0,
+      } as const;
       trio.coordinator.reads.get(request, { type: "client", client: 1, id: 99 }, trio.now);
       trio.deliver();
       const reply = trio.reply(99);
@@ -216,11 +268,18 @@ describe("Three replicas of a set of 5,000 members", () => {
   test("exchange no whole value for an edit, a touch, an edit without effect, or a read", () => {
     const { trio, key, sizes, sentWhole, readSize } = setUp();
 
-    const ids = [adding(-1), { type: "touch", ttlMs: 9_000 } as const, adding(-1)].map((each) => trio.write(key, each));
+    const ids = [adding(-1), { type: "touch", ttlMs: 9_000 } as const, adding(-1)].map((each) =>
+      trio.write(key, each),
+    );
 
-    expect(ids.map((id) => trio.reply(id))).toMatchObject([{ outcome: 1 }, { outcome: true }, { outcome: false }]);
+    expect(ids.map((id) => trio.reply(id))).toMatchObject([
+      { outcome: 1 },
+      { outcome: true },
+      { outcome: false },
+    ]);
     expect([readSize(), sizes(), sentWhole()]).toEqual([5_001, [5_001, 5_001, 5_001], []]);
-    for (const { message } of trio.sent) expect(message).toHaveProperty(message.kind === "read" ? "select" : "patch");
+    for (const { message } of trio.sent)
+      expect(message).toHaveProperty(message.kind === "read" ? "select" : "patch");
   });
 
   test("send the whole value once, and only to the replica that missed a patch", () => {
@@ -244,7 +303,8 @@ describe("Three replicas of a set of 5,000 members", () => {
 
   test("add a member that only the coordinator's stale copy still has", () => {
     const { trio, key, sizes } = setUp();
-    for (const member of ["b", "c"]) trio.put(member, entry({ key, ...filled("set", 4_000).encode(), version: version(1_500) }));
+    for (const member of ["b", "c"])
+      trio.put(member, entry({ key, ...filled("set", 4_000).encode(), version: version(1_500) }));
 
     const id = trio.write(key, adding(4_500));
     trio.run(200);
