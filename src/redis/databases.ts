@@ -21,8 +21,11 @@ export interface KeyRange {
 export class Databases {
   readonly #keyspace: CoreKeyspace;
   readonly #scan: KeyScan;
+  readonly #hasOthers: () => boolean;
 
-  constructor(keyspace: CoreKeyspace, scan: KeyScan) {
+  /** @param hasOthers Whether a database other than 0 is in use. */
+  constructor(keyspace: CoreKeyspace, scan: KeyScan, hasOthers: () => boolean) {
+    this.#hasOthers = hasOthers;
     this.#keyspace = keyspace;
     this.#scan = scan;
   }
@@ -66,8 +69,9 @@ export class Databases {
 
   /** Deletes the database's keys that existed when the call began. */
   async flush(database: number): Promise<void> {
-    // Other databases are flushed by invalidating their key prefix. Database 0 has none, so clear its slots.
-    if (database === 0) return this.#scan.clear({ isEveryDatabase: false });
+    // A database is flushed by invalidating its key prefix. If database 0 is the only one, clear the slots.
+    const isShared = this.#hasOthers() && this.#keyspace.lackOfDatabases() === undefined;
+    if (database === 0 && !isShared) return this.#scan.clear({ isEveryDatabase: false });
     this.check(database);
     const upTo = (version: number): Promise<Answer> =>
       ask((waiter) => this.#keyspace.invalidate(databasePrefix(database), version, waiter));

@@ -34,10 +34,14 @@ interface Position {
 
 interface ScanRange {
   readonly slots: readonly Slot[];
+  /** How many of the slots to scan at once. @default 1 */
+  readonly span?: number;
   readonly limit: number;
   readonly prefix: string;
 }
 
+/** A page starts with this many slots, and then takes as many as it expects to need. */
+const SPAN_FIRST = 128;
 const HASHES = 2 ** 32;
 /** Size of the cursor cache. The oldest entries are dropped first. */
 const POSITIONS_MAX = 4_096;
@@ -70,12 +74,16 @@ export class KeyScan {
     let position = await this.#positionOf(cursor);
     const slots = this.#scope();
     const keys: string[] = [];
+    let span = SPAN_FIRST;
     // A cursor holds the hash of the page's last key. If an earlier key has the same hash, read on until the
     // cursor is unambiguous. The store's index holds only a limited number of keys per hash, so the loop
     // ends.
     while (position.slot < SLOT_COUNT && (keys.length < count || this.#isAmbiguous(position))) {
       const limit = Math.min(SCAN_KEYS_MAX, Math.max(10, count - keys.length));
-      position = await this.#advance(position, { slots, limit, prefix }, keys);
+      const before = keys.length;
+      position = await this.#advance(position, { slots, span, limit, prefix }, keys);
+      const expected = Math.ceil((span * (count - keys.length)) / Math.max(1, keys.length - before));
+      span = Math.min(SLOT_COUNT, Math.max(SPAN_FIRST, keys.length === before ? 16 * span : expected));
     }
     return { keys, cursor: position.slot >= SLOT_COUNT ? 0 : this.#cursorOf(position) };
   }
@@ -123,7 +131,7 @@ export class KeyScan {
   }
 
   async countInSlot(slot: number): Promise<number> {
-    const member = this.#replicaOf(slot as Slot, new Set());
+    const member = this.#replicaPicker(new Set())(slot as Slot);
     const answer = await ask((waiter) =>
       this.#keyspace.count(member, { slots: [slot as Slot], database: 0 }, waiter),
     );
@@ -175,12 +183,16 @@ export class KeyScan {
     return "";
   }
 
-  /** Scans up to `SLOTS_MAX` slots from `position`, appends their keys, and returns the new position. */
-  async #advance(position: Position, { slots, limit, prefix }: ScanRange, keys: string[]): Promise<Position> {
+  /** Scans up to `span` slots from `position`, appends their keys, and returns the new position. */
+  async #advance(
+    position: Position,
+    { slots, span = 1, limit, prefix }: ScanRange,
+    keys: string[],
+  ): Promise<Position> {
     const from = slots.findIndex((slot) => slot >= position.slot);
     if (from === -1) return { slot: SLOT_COUNT, after: "" };
-    const part = slots.slice(from, from + SLOTS_MAX);
-    const end = slots[from + SLOTS_MAX] ?? SLOT_COUNT;
+    const part = slots.slice(from, from + span);
+    const end = slots[from + span] ?? SLOT_COUNT;
     const pages: { slots: readonly Slot[]; reply: ScanReply }[] = [];
     await this.#eachBatch(
       (member, batch, waiter) => {
@@ -198,13 +210,12 @@ export class KeyScan {
       const slot = batch[reply.slotsDone];
       if (slot !== undefined && slot < next.slot) next = { slot, after: reply.after };
     }
-    for (const { reply } of pages) {
-      for (const key of reply.keys) {
-        const slot = slotOfKey(key);
-        if (slot < next.slot || (slot === next.slot && key <= next.after)) keys.push(key);
-      }
-    }
-    return next;
+    const listed = pages
+      .flatMap(({ reply }) => reply.keys.map((after): Position => ({ slot: slotOfKey(after), after })))
+      .filter(({ slot, after }) => slot < next.slot || (slot === next.slot && after <= next.after))
+      .sort((a, b) => a.slot - b.slot);
+    for (const { after } of listed.slice(0, limit)) keys.push(after);
+    return listed.length > limit ? listed[limit - 1]! : next;
   }
 
   /** Sends each batch of hash slots to one of its replicas. Retries a failed batch on other replicas. */
@@ -218,7 +229,7 @@ export class KeyScan {
     for (let round = 0; left.length > 0; round++) {
       const failed: Slot[] = [];
       let problem: Answer | undefined;
-      const batches = batchesOf(left, (slot) => this.#replicaOf(slot, avoided), SLOTS_MAX);
+      const batches = batchesOf(left, this.#replicaPicker(avoided), SLOTS_MAX);
       await Promise.all(
         batches.map(async ({ to: member, items: batch }) => {
           const answer = await ask((waiter) => start(member, batch, waiter));
@@ -238,15 +249,21 @@ export class KeyScan {
     }
   }
 
-  /** Picks a replica of the slot, preferably this node. Replicas in `avoided` are the last resort. */
-  #replicaOf(slot: Slot, avoided: Set<MemberId>): MemberId {
+  /**
+   * Returns a function that picks a slot's first usable replica: a later one may still lack an acknowledged
+   * write. Replicas in `avoided` are the last resort.
+   */
+  #replicaPicker(avoided: Set<MemberId>): (slot: Slot) => MemberId {
     const { view } = this.#keyspace;
-    const list = view.ring?.preferenceList(slot) ?? [];
-    const usable = list.filter((member) => view.isUsable(member) && view.mayBeInSync(member));
-    const fresh = usable.filter((member) => !avoided.has(member));
-    if (fresh.length === 0) for (const member of usable) avoided.delete(member);
-    const candidates = fresh.length > 0 ? fresh : usable;
-    return candidates.find((member) => member === view.self) ?? candidates[0] ?? view.self;
+    const { ring } = view;
+    const ids = (ring?.members ?? []).map(({ id }) => id);
+    const usable = new Set(ids.filter((id) => view.isUsable(id) && view.mayBeInSync(id)));
+    return (slot) => {
+      const list = ring?.preferenceList(slot) ?? [];
+      for (const member of list) if (usable.has(member) && !avoided.has(member)) return member;
+      for (const member of list) avoided.delete(member);
+      return list.find((member) => usable.has(member)) ?? view.self;
+    };
   }
 }
 

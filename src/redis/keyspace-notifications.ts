@@ -15,6 +15,7 @@ import { clearInterval, clearTimeout, queueMicrotask, setInterval, setTimeout } 
 import { notificationOf } from "./key-change-to-notification.ts";
 import { GAP_CHANNEL, NotificationFlags } from "./notification-channels.ts";
 import { CommandError } from "./protocol/errors.ts";
+import { unescapedKey } from "./protocol/values.ts";
 import type { PubSub } from "./pub-sub.ts";
 import type { Session } from "./session.ts";
 
@@ -166,12 +167,12 @@ export class KeyspaceNotifications {
     const mayRead = ({ access }: Session): boolean =>
       access !== undefined && mayUseKey(access.grants, "read", key);
     if (this.flags.has("K")) {
-      const channel = Buffer.from(`__keyspace@${database}__:${key}`);
+      const channel = Buffer.concat([Buffer.from(`__keyspace@${database}__:`), unescapedKey(key)]);
       if (!pubSub.notify(channel, Buffer.from(event), mayRead)) this.#publishGap();
     }
 
     if (this.flags.has("E"))
-      pubSub.notify(Buffer.from(`__keyevent@${database}__:${event}`), Buffer.from(key), mayRead);
+      pubSub.notify(Buffer.from(`__keyevent@${database}__:${event}`), unescapedKey(key), mayRead);
   }
 
   #publishGap(): void {

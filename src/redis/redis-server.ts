@@ -411,7 +411,7 @@ export class RedisServerHandle {
       scriptLog: new ScriptLog(logger, this.#ports.nowMs),
       tracker: this.#tracker,
       sweep,
-      databases: new Databases(this.#keyspace, sweep),
+      databases: new Databases(this.#keyspace, sweep, this.#ports.hasDatabases),
       localKeyCount: this.#ports.localKeyCount,
       map: this.#map,
       counters: this.#counters,

@@ -190,7 +190,7 @@ test("A key may have 60 KiB, and counts concurrent increments through all nodes"
 
   expect(counts.sort()).toEqual(clients.map((_, index) => `:${index + 1}\r\n`));
   expect(await scanAll(clients[0]!, "type", "string")).toEqual([key]);
-  expect(await send(clients[0]!, ["get", `${key}k`])).toMatch(/^-ERR keys must have from 1 to 61440 bytes/);
+  expect(await send(clients[0]!, ["get", `${key}k`])).toMatch(/^-ERR keys may have at most 61440 bytes/);
 });
 
 describe("Collections", () => {

@@ -116,11 +116,11 @@ describe("Scripts", () => {
   });
 
   test.each([
-    ["'LPUSH', 'k', 1", "Unknown Redis command called from script: 'LPUSH'"],
+    ["'BLPOP', 'k', 1", "Unknown Redis command called from script: 'BLPOP'"],
     ["'object', 'nothing', 'k'", "Unknown Redis command called from script: 'object nothing'"],
     ["'a' .. string.char(13, 10) .. '+b'", "Unknown Redis command called from script: 'a  +b'"],
     ["string.rep('x', 1000)", `Unknown Redis command called from script: '${"x".repeat(128)}'`],
-    ["'keys', '*'", "This Redis command is not allowed from script: 'keys'"],
+    ["'flushdb'", "This Redis command is not allowed from script: 'flushdb'"],
   ])("name the command that they cannot call: %s", async (args, error) => {
     const redis = await dial(node);
 

@@ -101,7 +101,7 @@ describe("The Redis server", () => {
     expect(await redis.ask("ping")).toBe("+PONG\r\n");
   });
 
-  test("keeps values that are no text, and refuses keys that are none", async () => {
+  test("keeps values that are no text, and refuses keys that are too long", async () => {
     await fresh();
     const bytes = Uint8Array.of(0xff, 0, 0x0d, 0x0a, 0xfe);
     redis.write(encode([Buffer.from("SET"), Buffer.from("bytes"), bytes]));
@@ -110,9 +110,9 @@ describe("The Redis server", () => {
     expect(await redis.ask("get bytes")).toBe(`$5\r\n${Buffer.from(bytes).toString("latin1")}\r\n`);
     expect(await node.cache().get("bytes")).toEqual(bytes);
     redis.write(encode([Buffer.from("GET"), bytes]));
-    expect(await redis.reply()).toBe("-ERR keys must be valid UTF-8\r\n");
+    expect(await redis.reply()).toBe("$-1\r\n");
     redis.write(encode([Buffer.from("GET"), Buffer.alloc(61_441, 97)]));
-    expect(await redis.reply()).toMatch(/^-ERR keys must have from 1 to 61440 bytes/);
+    expect(await redis.reply()).toMatch(/^-ERR keys may have at most 61440 bytes/);
   });
 
   test("answers WRONGTYPE for values that only the SDK knows", async () => {

@@ -13,7 +13,7 @@
 // 4. A client may retry a clear. The retry reuses the earlier attempt's version if any replica knows it, so
 //    later writes survive. A replica that has answered the retry's version query rejects earlier attempts.
 
-import type { MemberId, RingId, Slot } from "../../base/ids.ts";
+import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { majorityOf, toPeerBegunAt } from "../cluster/cluster-view.ts";
 import type { ClearReplica, ClearReplicaReply } from "../messages/replicas.ts";
 import type { ClearReply } from "../messages/replies.ts";
@@ -40,12 +40,13 @@ export class ClearTask implements Task {
   #newest = 0;
   /** If the client is retrying: the version that its earlier attempt cleared up to. 0 if none is known. */
   #earlierVersion = 0;
-  #acknowledged = new Map<Slot, Set<MemberId>>();
+  /** For each member, a flag for every slot that it has acknowledged while in sync. */
+  readonly #acknowledged = new Map<MemberId, Uint8Array>();
   #byMember = new Map<MemberId, Slot[]>();
   readonly #waiting = new Set<MemberId>();
   /** The peers that have acknowledged the clear, whether or not they are in sync. */
   readonly #cleared = new Set<MemberId>();
-  readonly #clearedSlots = new Set<Slot>();
+  readonly #clearedSlots = new Uint8Array(SLOT_COUNT);
   #sentMs = 0;
   /** Whether a client's retry has superseded this attempt, which then skips hinted handoff. */
   #isFenced = false;
@@ -78,16 +79,16 @@ export class ClearTask implements Task {
       return;
     }
     const { view } = this.#context;
-    this.#acknowledged = new Map(this.#request.slots.map((slot) => [slot, new Set()]));
+    this.#acknowledged.clear();
     this.#byMember = new Map();
     this.#waiting.clear();
     this.#cleared.clear();
-    this.#clearedSlots.clear();
+    this.#clearedSlots.fill(0);
     for (const slot of this.#request.slots) {
       for (const member of view.ring?.preferenceList(slot) ?? []) {
-        const slots = this.#byMember.get(member) ?? [];
-        slots.push(slot);
-        this.#byMember.set(member, slots);
+        const slots = this.#byMember.get(member);
+        if (slots === undefined) this.#byMember.set(member, [slot]);
+        else slots.push(slot);
       }
     }
     this.#send(now);
@@ -132,7 +133,7 @@ export class ClearTask implements Task {
   #mayClearOwn(slot: Slot): boolean {
     const { ring, self } = this.#context.view;
     const isOnly = ring?.preferenceList(slot).length === 1;
-    return ring?.isReplica(slot, self) === true && (isOnly || this.#clearedSlots.has(slot));
+    return ring?.isReplica(slot, self) === true && (isOnly || this.#clearedSlots[slot] === 1);
   }
 
   clearReplied(from: MemberId, reply: ClearReplicaReply, now: Now): void {
@@ -147,17 +148,18 @@ export class ClearTask implements Task {
       this.#giveUp(now);
     }
     if (reply.status !== "ok") return;
-    for (const [index, slot] of slots.entries()) {
-      if (reply.counts[index] === true) this.#acknowledged.get(slot)?.add(from);
-    }
+    const flags = this.#acknowledged.get(from) ?? new Uint8Array(SLOT_COUNT);
+    this.#acknowledged.set(from, flags);
+    for (let index = 0; index < slots.length; index++)
+      if (reply.counts[index] === true) flags[slots[index]!] = 1;
     if (this.#version === 0) {
       this.#newest = Math.max(this.#newest, reply.newest);
       this.#earlierVersion = Math.max(this.#earlierVersion, reply.known);
       this.#context.clock.observe(reply.newest, now.wallMs);
     } else if (from !== this.#context.view.self) {
       this.#cleared.add(from);
-      const newlyCleared = slots.filter((slot) => !this.#clearedSlots.has(slot));
-      for (const slot of newlyCleared) this.#clearedSlots.add(slot);
+      const newlyCleared = slots.filter((slot) => this.#clearedSlots[slot] === 0);
+      for (const slot of newlyCleared) this.#clearedSlots[slot] = 1;
       this.#clearOwn(newlyCleared, now);
     }
   }
@@ -215,9 +217,12 @@ export class ClearTask implements Task {
   #hasQuorum(): boolean {
     const { ring } = this.#context.view;
     if (ring === undefined) return false;
-    return this.#request.slots.every(
-      (slot) => (this.#acknowledged.get(slot)?.size ?? 0) >= majorityOf(ring.preferenceList(slot).length),
-    );
+    const acknowledged = [...this.#acknowledged.values()];
+    return this.#request.slots.every((slot) => {
+      let count = 0;
+      for (const flags of acknowledged) count += flags[slot]!;
+      return count >= majorityOf(ring.preferenceList(slot).length);
+    });
   }
 
   timer(now: Now): void {
@@ -236,7 +241,7 @@ export class ClearTask implements Task {
   memberRestarted(member: MemberId): void {
     if (this.#isAnswered || this.#version === 0) return;
     this.#cleared.delete(member);
-    for (const members of this.#acknowledged.values()) members.delete(member);
+    this.#acknowledged.delete(member);
   }
 
   /** Stops the clear, and reports failure unless a result was already reported. */

@@ -34,10 +34,13 @@ export function scanSlots(
   const isWanted = (key: string): boolean => key.startsWith(request.prefix) && databaseOf(key) === database;
   for (const [index, slot] of request.slots.entries()) {
     if (!mayAnswer(slot) || heads >= SCAN_HEADS_MAX) break;
+    if (store.countIn(database, slot) === 0) {
+      slotsDone++;
+      continue;
+    }
     const cursor = index === 0 ? request.after : "";
     const found: string[] = [];
-    const isEmpty = database !== 0 && store.countIn(database, slot) === 0;
-    for (const head of isEmpty ? [] : store.heads(slot)) {
+    for (const head of store.heads(slot)) {
       heads++;
       const isLiveNow = head.size !== undefined && !isExpired(head, wallMs) && !isRecordKey(head.key);
       if (isLiveNow && head.key > cursor && isWanted(head.key)) found.push(head.key);

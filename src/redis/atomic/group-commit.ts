@@ -6,7 +6,9 @@
 
 import { monotonicMs } from "../../io/clock.ts";
 import { sleep } from "../../io/real-timers.ts";
+import { asMaybeApplied } from "../command-call.ts";
 import type { Context } from "../command-context.ts";
+import { GroupDelete } from "./group-delete.ts";
 import { release, reserve } from "./key-reservations.ts";
 import { type AtomicRun, attempt, type Outcome } from "./optimistic-commit.ts";
 import type { KeyView } from "./transaction-view.ts";
@@ -83,17 +85,27 @@ class GroupCommit {
   async #commitBatch(): Promise<Outcome<readonly unknown[]>> {
     const { atomic } = this.#jobs[0]!;
     const { keyspace } = atomic.context.services;
+    const group = new GroupDelete(atomic.keyspace);
+    // Only a job that runs alone may give up atomicity.
+    const groupDelete = (): GroupDelete | undefined => (this.#count === 1 ? group : undefined);
     for (let round = 0; round < ROUNDS_MAX; round++) {
       const reserved = this.#contended.length === 0 ? [] : await reserve(keyspace, this.#contended);
       if (round > 0 && reserved.length === 0)
         await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** (round - 1)));
-      const outcome = await attempt({ ...atomic, run: (view, context) => this.#run(view, context) }, round);
+      const outcome = await attempt(
+        { ...atomic, run: (view, context) => this.#run(view, context) },
+        round,
+        groupDelete,
+      );
       // Committing a key ends its reservation, so only the keys that were not committed need a release.
       const committed = outcome?.kind === "done" ? this.#written : [];
       release(
         keyspace,
         reserved.filter((key) => !committed.includes(key)),
       );
+      if (group.hasBegun) this.#batchMax = 1;
+      if (group.hasBegun && outcome?.kind === "failed")
+        return { kind: "failed", failure: asMaybeApplied(outcome.failure) };
       if (outcome !== undefined) return outcome;
       this.#contended = this.#written;
     }

@@ -20,6 +20,7 @@ import { ask, askAll } from "../command-call.ts";
 import type { Context, Services } from "../command-context.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { NO_BYTES } from "../protocol/values.ts";
+import { type GroupDelete, planGroupDelete } from "./group-delete.ts";
 import { KeyView, type PendingWrite } from "./transaction-view.ts";
 
 /**
@@ -56,8 +57,16 @@ export type Outcome<T> =
   | { readonly kind: "busy" }
   | { readonly kind: "failed"; readonly failure: Failure };
 
-/** Runs the commands once and tries to commit. Returns `undefined` if a conflict requires a retry. */
-export async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<Outcome<T> | undefined> {
+/**
+ * Runs the commands once and tries to commit. Returns `undefined` if a conflict requires a retry.
+ *
+ * @param groupDelete Returns what commits too many deletes for a transaction; `undefined` to refuse them.
+ */
+export async function attempt<T>(
+  atomic: AtomicRun<T>,
+  round: number,
+  groupDelete: () => GroupDelete | undefined,
+): Promise<Outcome<T> | undefined> {
   const { keyspace, context, watched } = atomic;
   const { services } = context;
   const nowMs = services.wallMs();
@@ -75,6 +84,15 @@ export async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<O
   if ([...watched].some(([key, version]) => (versions.get(key) ?? version) !== version))
     return { kind: "changed" };
   if (view.isTorn) return undefined;
+  if (view.dropped.size > 0 || writeSet.size > TRANSACTION_KEYS_MAX) {
+    const plan = planGroupDelete(view);
+    const group = watched.size === 0 && canWriteSeveral(services, plan.rest.size) ? groupDelete() : undefined;
+    if (group === undefined) return { kind: "several" };
+    const ended = await group.run(plan, () => commitRest(keyspace, plan.rest, versions));
+    if (ended !== "written") return ended === "changed" ? undefined : { kind: "failed", failure: ended };
+    view.done();
+    return { kind: "done", result };
+  }
   const isOnlyRead = writeSet.size === 0;
   const skipsValidation = isOnlyRead && round >= READ_ROUNDS_MAX;
   // Keys that were only read must be checked for changes. Written keys are checked by the commit itself.
@@ -135,6 +153,16 @@ async function commitAll(
   const answer = await ask((waiter) => keyspace.write(recordKeyOf(randomUUID()), change, waiter));
   if (answer.kind === "failed") return answer;
   return answer.kind === "written" && answer.outcome === true ? "written" : "changed";
+}
+
+/** Commits a write set that fits in a transaction, by compare-and-set if it has one key. */
+async function commitRest(
+  keyspace: Keyspace,
+  writeSet: ReadonlyMap<string, PendingWrite>,
+  versions: ReadonlyMap<string, number>,
+): Promise<"written" | "changed" | Failure> {
+  const committed = await commit(keyspace, writeSet, versions);
+  return committed === "several" ? commitAll(keyspace, itemsOf(writeSet, [], versions)) : committed;
 }
 
 /** Commits a write set of at most one key by compare-and-set. */

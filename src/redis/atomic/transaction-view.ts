@@ -35,6 +35,8 @@ export class KeyView implements Keyspace {
   readonly isPrivateView = true;
   readonly isSynchronous: boolean;
   readonly drafts = new CollectionDrafts();
+  /** Keys that a script deleted without reading them. They are not in the write set (`group-delete.ts`). */
+  readonly dropped = new Set<string>();
   readonly #ports: KeyViewPorts;
   /** The entries read so far. `value` is `undefined` if caching it would have exceeded `heldBytesMax`. */
   readonly #read = new Map<string, Omit<GetReply, "value"> & { readonly value: Uint8Array | undefined }>();
@@ -59,6 +61,11 @@ export class KeyView implements Keyspace {
     return new Map(
       [...this.#written].map(([key, entry]) => [key, pendingWriteOf(this.drafts.resolve(entry))]),
     );
+  }
+
+  /** The entry that was read under the key, before any write; `undefined` if the key was not read. */
+  asRead(key: string): Pick<Entry, "value" | "format" | "version"> | undefined {
+    return this.#read.get(key);
   }
 
   /** Registers `action` to run after the commit. It never runs if the attempt is abandoned. */
@@ -91,6 +98,11 @@ export class KeyView implements Keyspace {
   }
 
   #load(key: string, waiter: Waiter, use: (entry: GetReply) => void): void {
+    if (this.dropped.delete(key)) {
+      // The key is used again, so its delete becomes an ordinary write.
+      this.write(key, { type: "delete" }, { settle: () => this.#load(key, waiter, use) });
+      return;
+    }
     const known = this.#written.get(key) ?? this.#read.get(key);
     if (known?.value !== undefined) {
       use(this.#live({ ...known, value: known.value }));

@@ -1,5 +1,5 @@
-// SETBIT and GETBIT, which treat a string as a bit array with the most significant bit first, and LCS
-// (longest common subsequence).
+// SETBIT, GETBIT, BITCOUNT and BITPOS, which treat a string as a bit array with the most significant bit
+// first, and LCS (longest common subsequence).
 
 import type { GetReply } from "../../core/messages/replies.ts";
 import { type Call, callAll } from "../command-call.ts";
@@ -41,6 +41,68 @@ const setbit: KeyHandler = (call, context) => {
     const mask = 1 << (7 - (offset & 7));
     value[offset >> 3] = bit === "1" ? value[offset >> 3]! | mask : value[offset >> 3]! & ~mask;
     return { reply: bitAt(old, offset), write: keepingTtl(stored, value) };
+  });
+};
+
+/** A range of BITCOUNT or BITPOS. Both ends are included, and negative ones count from the end. */
+interface BitRange {
+  readonly start: number;
+  readonly end: number;
+  readonly unitBits: 1 | 8;
+}
+
+/** Parses `[start [end [BYTE | BIT]]]` from argument `at` on. */
+function bitRange(call: Call, at: number): BitRange {
+  if (call.count > at + 3) throw new CommandError(SYNTAX_ERROR);
+  const start = call.count > at ? Number(call.integer(at)) : 0;
+  const end = call.count > at + 1 ? Number(call.integer(at + 1)) : -1;
+  const unit = call.count > at + 2 ? call.option(at + 2) : "byte";
+  if (unit !== "byte" && unit !== "bit") throw new CommandError(SYNTAX_ERROR);
+  return { start, end, unitBits: unit === "bit" ? 1 : 8 };
+}
+
+/** The offset of the range's first bit in the value, and the offset after its last. */
+function bitBounds({ start, end, unitBits }: BitRange, value: Uint8Array): readonly [number, number] {
+  const units = (8 * value.length) / unitBits;
+  const indexOf = (position: number): number => (position < 0 ? Math.max(0, units + position) : position);
+  return [unitBits * indexOf(start), unitBits * Math.min(units, indexOf(end) + 1)];
+}
+
+const ONES_IN_BYTE = Uint8Array.from(
+  { length: 256 },
+  (_, byte) => byte.toString(2).replaceAll("0", "").length,
+);
+
+const bitcount: KeyHandler = (call) => {
+  if (call.count === 3) throw new CommandError(SYNTAX_ERROR);
+  const range = bitRange(call, 2);
+  return call.get(call.key(1), "value", (reply) => {
+    const value = stringOf(reply) ?? NO_BYTES;
+    if (range.start < 0 && range.start > range.end) return 0;
+    const [from, to] = bitBounds(range, value);
+    let count = 0;
+    for (let at = from; at < to; ) {
+      const isWholeByte = at % 8 === 0 && at + 8 <= to;
+      count += isWholeByte ? ONES_IN_BYTE[value[at / 8]!]! : bitAt(value, at);
+      at += isWholeByte ? 8 : 1;
+    }
+    return count;
+  });
+};
+
+const bitpos: KeyHandler = (call) => {
+  const bit = Number(call.integer(2));
+  if (bit !== 0 && bit !== 1) throw new CommandError("ERR The bit argument must be 1 or 0.");
+  const range = bitRange(call, 3);
+  return call.get(call.key(1), "value", (reply) => {
+    const value = stringOf(reply);
+    if (value === undefined) return bit === 1 ? -1 : 0;
+    const [from, to] = bitBounds(range, value);
+    const byteWithout = bit === 1 ? 0 : 0xff;
+    for (let at = from; at < to; at += at % 8 === 0 && value[at / 8] === byteWithout ? 8 : 1)
+      if (bitAt(value, at) === bit) return at;
+    // A range without an end continues with zeros after the value.
+    return bit === 0 && call.count <= 4 && from < to ? to : -1;
   });
 };
 
@@ -154,4 +216,4 @@ function traceBack(
   return { text, matches };
 }
 
-export const BIT_COMMANDS: Readonly<Record<string, KeyHandler>> = { getbit, setbit, lcs };
+export const BIT_COMMANDS: Readonly<Record<string, KeyHandler>> = { getbit, setbit, bitcount, bitpos, lcs };

@@ -236,9 +236,10 @@ export const KEY_COMMANDS: Readonly<Record<string, KeyHandler>> = {
   rename: copyTo("rename"),
   renamenx: copyTo("renamenx"),
   "object|encoding": object(encodingOf),
-  // OBJECT FREQ always replies 0, because the store does not expose its access counts.
-  "object|freq": object(() => 0),
-  "object|idletime": object(() => 0),
+  "object|freq": object(
+    () => new ErrorReply("ERR An LFU maxmemory policy is not selected, access frequency not tracked."),
+  ),
+  "object|idletime": object(() => new ErrorReply("ERR Ringhold evicts by S3-FIFO, idle time not tracked.")),
   "object|refcount": object(() => 1),
   "memory|usage": memoryUsage,
 };

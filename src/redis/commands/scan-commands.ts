@@ -8,12 +8,12 @@ import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, globOf, globPrefix } from "../protocol/glob.ts";
 import { ErrorReply } from "../protocol/reply.ts";
 import { ReplyList } from "../protocol/reply-list.ts";
-import { byteText, keyBytes, keyPrefix } from "../protocol/values.ts";
+import { byteText, keyBytes, keyPrefix, unescapedKey } from "../protocol/values.ts";
 import { readType } from "./keys.ts";
 
 const COUNT_DEFAULT = 10;
 /** Upper limit on the COUNT option of SCAN. A larger COUNT is reduced to this value. */
-const COUNT_MAX = 1_000;
+export const COUNT_MAX = 1_000;
 
 const scan: Handler = async (call, { services, session }) => {
   const cursor = call.word(1);
@@ -81,7 +81,8 @@ const keys: Handler = async (call, { services, session }) => {
       if (found.has(key) || !hasGrantedPrefix(session.access?.grants, key) || !matches(byteText(key)))
         continue;
       found.add(key);
-      list.add(key);
+      // A string takes less memory than bytes. Only a key with a zero can be an escaped one.
+      list.add(key.includes("\0") ? unescapedKey(key) : key);
     }
     if (found.size > KEYS_MAX) return new ErrorReply(`ERR more than ${KEYS_MAX} keys match: use SCAN`);
     cursor = page.cursor;

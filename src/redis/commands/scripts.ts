@@ -1,9 +1,9 @@
 // EVAL, EVALSHA, their read-only forms, and SCRIPT. A script runs on a snapshot of its keys, and its writes
 // are committed atomically (`atomic/optimistic-commit.ts`). A script that fails halfway writes nothing,
-// whereas Redis would keep its earlier writes.
+// whereas Redis would keep its earlier writes. `atomic/group-delete.ts` commits very many deletes.
 
 import { slotOfKey } from "../../base/hash.ts";
-import type { GetReply } from "../../core/messages/replies.ts";
+import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { runAtomically } from "../atomic/group-commit.ts";
 import { KeyView } from "../atomic/transaction-view.ts";
 import { ask, type Call } from "../command-call.ts";
@@ -13,18 +13,17 @@ import { ErrorReply, OK, RawReply, type Reply } from "../protocol/reply.ts";
 import type { Script } from "../scripts/script-cache.ts";
 import { errorLine } from "../scripts/status-and-error-replies.ts";
 import { parseReceiversKey, type ScriptRun } from "../scripts/worker-messages.ts";
+import { ScriptInputs } from "./script-inputs.ts";
+import { TOO_MANY_WRITES } from "./transactions.ts";
 
 /** Maximum runs of a script. A script that needs a key not in KEYS is run again once that key is fetched. */
 const DISCOVERIES_MAX = 100;
-/** Limit on the total size of the values that one script reads. */
-const ENTRIES_BYTES_MAX = 32 * 1024 * 1024;
 
 interface Evaluation {
   readonly script: Script;
   readonly isReadOnly: boolean;
   readonly keys: readonly Buffer[];
-  /** The script's KEYS as strings, each with the internal prefix of its database. */
-  readonly names: readonly string[];
+  readonly inputs: ScriptInputs;
   readonly database: number;
   readonly args: readonly Buffer[];
 }
@@ -36,22 +35,21 @@ function evaluate(findScript: (call: Call, context: Context) => Script, isReadOn
     const keys = call.args.slice(3, 3 + keyCount);
     const names = call.keys(3, 3 + keyCount);
     const evaluation = {
-      ...{ script, keys, names, database: call.request.database, args: call.args.slice(3 + keyCount) },
+      ...{ script, keys, database: call.request.database, args: call.args.slice(3 + keyCount) },
+      inputs: new ScriptInputs(names, context),
       isReadOnly: isReadOnly || isMarkedReadOnly(script.source),
     };
     if (context.services.isCluster && new Set(names.map(slotOfKey)).size > 1)
       throw new CommandError("CROSSSLOT Keys in request don't hash to the same slot");
     if (call.keyspace instanceof KeyView) return runOn(call.keyspace, context, evaluation);
+    const writes = evaluation.isReadOnly || names.length > TRANSACTION_KEYS_MAX ? [] : names;
     const outcome = await runAtomically({
-      ...{ keyspace: call.keyspace, context, watched: new Map(), writes: evaluation.isReadOnly ? [] : names },
+      ...{ keyspace: call.keyspace, context, watched: new Map(), writes },
       run: (view, frozen) => runOn(view, frozen, evaluation),
     });
     if (outcome.kind === "done") return outcome.result;
     if (outcome.kind === "failed") return errorOf(outcome.failure, true);
-    if (outcome.kind === "several")
-      return new ErrorReply(
-        "ERR the script writes too many keys, or some nodes must be upgraded to support multi-key writes",
-      );
+    if (outcome.kind === "several") return TOO_MANY_WRITES;
     return new ErrorReply("BUSY The script conflicted with concurrent writes on every attempt: retry");
   };
 }
@@ -94,15 +92,16 @@ function isMarkedReadOnly(source: string): boolean {
 /** Runs the script, and reruns it whenever it needs a key not yet fetched. Buffers its writes in `view`. */
 async function runOn(view: KeyView, context: Context, evaluation: Evaluation): Promise<Reply> {
   const { session, services } = context;
-  const { script, isReadOnly } = evaluation;
-  const entries = new Map<string, GetReply>();
+  const { script, isReadOnly, inputs } = evaluation;
+  const { entries, existing, pages } = inputs;
   const receivers = new Map<string, number>();
-  const problem = await read(view, evaluation.names, entries);
+  const problem = await inputs.begin(view);
   if (problem !== undefined) return problem;
   const run: ScriptRun = {
     keys: evaluation.keys.map((key) => key.toString("latin1")),
     args: evaluation.args.map((arg) => arg.toString("latin1")),
-    ...{ entries, receivers, isReadOnly, nowMs: services.wallMs(), valueBytesMax: services.valueBytesMax },
+    ...{ entries, existing, pages, receivers },
+    ...{ isReadOnly, nowMs: services.wallMs(), valueBytesMax: services.valueBytesMax },
     seed: Math.floor(Math.random() * 2 ** 31),
     ...{ access: session.access, protocol: session.protocol },
     ...{ database: evaluation.database, isCluster: services.isCluster },
@@ -118,6 +117,7 @@ async function runOn(view: KeyView, context: Context, evaluation: Evaluation): P
         const put = { type: "put", ...entry, condition: "none", ifVersion: 0 } as const;
         await ask((waiter) => view.write(key, put, waiter));
       }
+      for (const key of result.dropped) view.dropped.add(key);
       for (const { channel, payload, isSharded } of result.published)
         view.whenDone(() => services.pubSub.publish(channel, payload, isSharded));
       return new RawReply(result.reply);
@@ -126,29 +126,12 @@ async function runOn(view: KeyView, context: Context, evaluation: Evaluation): P
       const { channel, isSharded } = parseReceiversKey(key);
       receivers.set(key, services.pubSub.receiversOf(channel, isSharded));
     }
-    const problem = await read(view, result.keys, entries);
+    const problem = await inputs.fetch(view, result);
     if (problem !== undefined) return problem;
   }
   return new ErrorReply(
     `ERR the script reads too many undeclared keys (the limit is about ${DISCOVERIES_MAX}): pass them in KEYS`,
   );
-}
-
-/** Reads the keys into `entries`. Returns an error if a read fails or the values are too large. */
-async function read(
-  view: KeyView,
-  keys: readonly string[],
-  entries: Map<string, GetReply>,
-): Promise<ErrorReply | undefined> {
-  const answers = await Promise.all(keys.map((key) => ask((waiter) => view.get(key, "entry", waiter))));
-  for (const [index, answer] of answers.entries()) {
-    if (answer.kind === "failed") return errorOf(answer, false);
-    // Copy the value: `postMessage` would clone its whole backing buffer.
-    if (answer.kind === "got") entries.set(keys[index]!, { ...answer, value: new Uint8Array(answer.value) });
-  }
-  const bytes = [...entries.values()].reduce((sum, { value }) => sum + value.length, 0);
-  if (bytes <= ENTRIES_BYTES_MAX) return undefined;
-  return new ErrorReply(`ERR the values that a script reads may total at most ${ENTRIES_BYTES_MAX} bytes`);
 }
 
 const byText = (call: Call, { services }: Context): Script => services.scriptCache.add(call.args[1]!);

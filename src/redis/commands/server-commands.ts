@@ -1,17 +1,20 @@
-// Server management commands: INFO, CONFIG, TIME, WAIT, DBSIZE, FLUSHALL.
+// Server management commands: INFO, CONFIG, SLOWLOG, TIME, WAIT, DBSIZE, FLUSHALL.
 
 import { mayUse } from "../../base/acl-grants.ts";
 import { DATABASE_COUNT } from "../../base/redis-key-encoding.ts";
 import { type Context, type Handler, newCounters, type Services } from "../command-context.ts";
+import { SLOW_ENTRIES_MAX } from "../command-statistics.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, matchesGlob } from "../protocol/glob.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
-import { ErrorReply, MapReply, OK, timeReply, VerbatimReply } from "../protocol/reply.ts";
+import { MapReply, OK, timeReply, VerbatimReply } from "../protocol/reply.ts";
 import { REDIS_VERSION } from "../protocol/version.ts";
 
 type Section = readonly (readonly [name: string, value: string | number])[];
 
 const NOTIFY_SETTING = "notify-keyspace-events";
+const SLOW_MICROS_SETTING = "slowlog-log-slower-than";
+const SLOW_ENTRIES_SETTING = "slowlog-max-len";
 
 function infoSections({ services }: Context): Readonly<Record<string, Section>> {
   const status = services.status();
@@ -57,6 +60,7 @@ function infoSections({ services }: Context): Readonly<Record<string, Section>> 
       ["total_connections_received", counters.connectionsTotal],
       ["total_commands_processed", counters.commandsTotal],
       ["rejected_connections", counters.rejectedTotal],
+      ["client_output_buffer_limit_disconnections", counters.slowReadersTotal],
       ["expired_keys", store.expirationsTotal],
       ["evicted_keys", store.evictionsTotal],
       ["keyspace_hits", counters.hitsTotal],
@@ -74,6 +78,7 @@ function infoSections({ services }: Context): Readonly<Record<string, Section>> 
       ["master_replid", services.runId],
       ["master_repl_offset", 0],
     ],
+    commandstats: services.statistics.fields(),
     cluster: [["cluster_enabled", services.isCluster ? 1 : 0]],
     keyspace: keyspaceSection(services),
   };
@@ -102,9 +107,10 @@ function visibleSections(context: Context): Readonly<Record<string, Section>> {
 const info: Handler = (call, context) => {
   const sections = visibleSections(context);
   const wanted = new Set(call.optionsFrom(1));
-  const isAll = wanted.size === 0 || ["all", "default", "everything"].some((word) => wanted.has(word));
+  const isAll = wanted.has("all") || wanted.has("everything");
+  const isDefault = wanted.size === 0 || wanted.has("default");
   const texts = Object.entries(sections)
-    .filter(([name]) => isAll || wanted.has(name))
+    .filter(([name]) => isAll || wanted.has(name) || (isDefault && name !== "commandstats"))
     .map(([name, section]) => {
       const title = `# ${name[0]!.toUpperCase()}${name.slice(1)}`;
       return `${[title, ...section.map(([field, value]) => `${field}:${value}`)].join("\r\n")}\r\n`;
@@ -112,7 +118,7 @@ const info: Handler = (call, context) => {
   return new VerbatimReply(texts.join("\r\n"));
 };
 
-/** The settings that CONFIG GET reports. CONFIG SET can change only `notify-keyspace-events`. */
+/** The settings that CONFIG GET reports. */
 function configValues(services: Services): Readonly<Record<string, string>> {
   return {
     appendonly: "no",
@@ -125,6 +131,8 @@ function configValues(services: Services): Readonly<Record<string, string>> {
     port: String(services.port),
     "proto-max-bulk-len": String(services.valueBytesMax),
     save: "",
+    [SLOW_MICROS_SETTING]: String(services.statistics.slowMicros),
+    [SLOW_ENTRIES_SETTING]: String(services.statistics.slowEntriesMax),
     timeout: "0",
   };
 }
@@ -138,15 +146,39 @@ const configGet: Handler = (call, { services }) => {
 };
 
 const configSet: Handler = (call, { services }) => {
-  if (call.count !== 4 || call.option(2) !== NOTIFY_SETTING)
-    return new ErrorReply(
-      "ERR CONFIG SET is not supported, except for notify-keyspace-events alone: use the node's startup options",
+  const { statistics, notifications } = services;
+  const name = call.count === 4 ? call.option(2) : undefined;
+  if (name === NOTIFY_SETTING) notifications.flags.set(call.word(3));
+  else if (name === SLOW_MICROS_SETTING) statistics.slowMicros = Number(call.integer(3));
+  else if (name === SLOW_ENTRIES_SETTING) {
+    const count = Number(call.integer(3));
+    if (count < 0 || count > SLOW_ENTRIES_MAX)
+      throw new CommandError(`ERR ${name} must be from 0 to ${SLOW_ENTRIES_MAX}`);
+    statistics.slowEntriesMax = count;
+    statistics.slowLog.splice(count);
+  } else {
+    throw new CommandError(
+      "ERR CONFIG SET is not supported, except for notify-keyspace-events or one slowlog setting: use the node's startup options",
     );
-  services.notifications.flags.set(call.word(3));
+  }
   return OK;
 };
 
-const resetStat: Handler = (_call, { services: { counters } }) => {
+const slowLogGet: Handler = (call, { services }) => {
+  if (call.count > 3) throw new CommandError(SYNTAX_ERROR);
+  const count = call.count === 3 ? parseInt64(call.word(2)) : 10n;
+  if (count === undefined || count < -1n)
+    throw new CommandError("ERR count should be greater than or equal to -1");
+  return services.statistics.slowLog.slice(0, count < 0n ? undefined : Number(count));
+};
+
+const slowLogReset: Handler = (_call, { services }) => {
+  services.statistics.slowLog.length = 0;
+  return OK;
+};
+
+const resetStat: Handler = (_call, { services: { counters, statistics } }) => {
+  statistics.resetCounts();
   Object.assign(counters, newCounters());
   return OK;
 };
@@ -177,6 +209,9 @@ export const SERVER_COMMANDS: Readonly<Record<string, Handler>> = {
   "config|get": configGet,
   "config|resetstat": resetStat,
   "config|set": configSet,
+  "slowlog|get": slowLogGet,
+  "slowlog|len": (_call, { services }) => services.statistics.slowLog.length,
+  "slowlog|reset": slowLogReset,
   dbsize: (call, { services }) => services.databases.count(call.request.database),
   flushall: flush,
   flushdb: flush,

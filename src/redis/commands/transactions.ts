@@ -4,7 +4,8 @@
 //   abandoned.
 // - A transaction is not atomic if it flushes a database, or has more keys than the cluster can commit
 //   together. Its commands then run in order with no other command of the connection in between, and other
-//   clients may see partial results. Such a transaction is refused if the connection uses WATCH.
+//   clients may see partial results, and consecutive deletes in any order. Such a transaction is refused if
+//   the connection uses WATCH.
 // - In cluster mode, keys in different slots are refused, as in Redis Cluster. Standalone mode accepts them,
 //   because tools written for a single server send such transactions to save round trips.
 
@@ -17,12 +18,14 @@ import { Call, type CallListener } from "../command-call.ts";
 import type { Context, Handler } from "../command-context.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { type CommandSpec, isWrite, keyIndexes } from "../protocol/command-table.ts";
-import { CommandError, errorOf } from "../protocol/errors.ts";
+import { CommandError, errorOf, isOutageReply, NOT_RUN } from "../protocol/errors.ts";
 import { bytesOf, ErrorReply, NULL_ARRAY, OK, REPLY_BYTES_MAX, type Reply } from "../protocol/reply.ts";
 import { endTransaction, type Queued } from "../session.ts";
 
 /** A transaction whose commands complete synchronously yields to the event loop after this long. */
 const BLOCKING_MS_MAX = 5;
+/** Consecutive deletes of this many keys run concurrently in a transaction that is not atomic. */
+const CONCURRENT_DELETES_MAX = 512;
 /** Keys that one connection may watch. */
 const WATCHED_MAX = 1_000;
 
@@ -38,6 +41,11 @@ const SIDE_EFFECT_COMMANDS: ReadonlySet<string> = new Set([
 /** The error that replaces EXEC's remaining replies once their total is too large. The commands still run. */
 const TOO_LARGE = new ErrorReply(
   `ERR the command has run, but the replies are over ${REPLY_BYTES_MAX} bytes`,
+);
+
+/** The error for a script whose writes cannot be committed. */
+export const TOO_MANY_WRITES = new ErrorReply(
+  "ERR the script writes too many keys, or some nodes must be upgraded to support multi-key writes",
 );
 
 const multi: Handler = (_call, { session }) => {
@@ -85,7 +93,12 @@ export function transactionCommands(
     endTransaction(session);
     if (isQueueBroken) return new ErrorReply("EXECABORT Transaction discarded because of previous errors.");
     assignDatabases(queue, session.database);
-    return runTransaction({ queue, watched, keyspace: call.keyspace, context, handlerOf });
+    const replies = await runTransaction({ queue, watched, keyspace: call.keyspace, context, handlerOf });
+    // The time of the queued commands counts towards EXEC.
+    if (Array.isArray(replies))
+      for (const [index, { spec }] of queue.entries())
+        context.services.statistics.count(spec, replies[index], 0);
+    return replies;
   };
   return { multi, discard, watch, unwatch, exec };
 }
@@ -200,6 +213,8 @@ async function runAtomic(transaction: Transaction, writes: readonly string[]): P
       return (await runWhere(transaction, (queued) => !isOnKeys(queued), outcome.result)).items;
     case "changed":
       return NULL_ARRAY;
+    case "several":
+      return TOO_MANY_WRITES;
     case "failed":
       return errorOf(outcome.failure, writes.length > 0);
     default:
@@ -214,15 +229,37 @@ async function runWhere(
   replies = new Replies(),
 ): Promise<Replies> {
   let sinceMs = readNow().monoMs;
-  for (const [index, queued] of queue.entries()) {
-    if (!isMatch(queued)) continue;
+  let isInOutage = false;
+  const run = (queued: Queued): Promise<Reply> | Reply =>
+    isInOutage && isWrite(queued.spec)
+      ? errorOf(NOT_RUN, true)
+      : runOne(queued, handlerOf(queued.spec), keyspace, context);
+  for (let index = 0, count = 1; index < queue.length; index += count) {
+    count = keyspace.isPrivateView ? 1 : Math.max(1, countDeletes(queue, index));
+    if (!isMatch(queue[index]!)) continue;
     if (readNow().monoMs - sinceMs > BLOCKING_MS_MAX) {
       await new Promise((resolve) => setImmediate(resolve));
       sinceMs = readNow().monoMs;
     }
-    replies.set(index, await runOne(queued, handlerOf(queued.spec), keyspace, context));
+    const results = await Promise.all(queue.slice(index, index + count).map(run));
+    for (const [offset, reply] of results.entries()) replies.set(index + offset, reply);
+    isInOutage ||= results.some(isOutageReply);
   }
   return replies;
+}
+
+/** Counts the consecutive deletes of distinct keys that start at index `from`. */
+function countDeletes(queue: readonly Queued[], from: number): number {
+  const keys = new Set<string>();
+  let to = from;
+  for (; to < queue.length && keys.size < CONCURRENT_DELETES_MAX; to++) {
+    const { spec, request } = queue[to]!;
+    if (spec.name !== "del" && spec.name !== "unlink") break;
+    const own = keyIndexes(spec, request).map((index) => request.text(index));
+    if (own.some((key) => keys.has(key))) break;
+    for (const key of own) keys.add(key);
+  }
+  return to - from;
 }
 
 function isOnKeys({ spec }: Queued): boolean {

@@ -55,6 +55,8 @@ const LINES = `
 append|3|write denyoom fast|1 1 1|RW insert||string|2.0.0|Append a value to a key
 asking|1|fast|0 0 0|||cluster|3.0.0|Sent by cluster clients after an -ASK redirect
 auth|-2|noscript loading stale fast no_auth allow_busy|0 0 0|||connection|1.0.0|Authenticate to the server
+bitcount|-2|readonly|1 1 1|RO access||bitmap|2.6.0|Count set bits in a string
+bitpos|-3|readonly|1 1 1|RO access||bitmap|2.8.7|Find first bit set or clear in a string
 client|-2||0 0 0|||connection|2.4.0|A container for client connection commands
 client caching|3|noscript loading stale|0 0 0|||connection|6.0.0|Instruct the server about tracking or not keys in the next request
 client getname|2|noscript loading stale|0 0 0|||connection|2.6.9|Get the current connection name
@@ -178,6 +180,11 @@ setbit|4|write denyoom|1 1 1|RW access update||bitmap|2.2.0|Sets or clears the b
 setex|4|write denyoom|1 1 1|OW update||string|2.0.0|Set the value and expiration of a key
 setnx|3|write denyoom fast|1 1 1|OW insert||string|1.0.0|Set the value of a key, only if the key does not exist
 setrange|4|write denyoom|1 1 1|RW update||string|2.2.0|Overwrite part of a string at key starting at the specified offset
+slowlog|-2||0 0 0|||server|2.2.12|A container for slow log commands
+slowlog get|-2|admin loading stale|0 0 0||request_policy:all_nodes nondeterministic_output|server|2.2.12|Get the slow log's entries
+slowlog help|2|loading stale|0 0 0|||server|6.2.0|Show helpful text about the different subcommands
+slowlog len|2|admin loading stale|0 0 0||request_policy:all_nodes response_policy:agg_sum nondeterministic_output|server|2.2.12|Get the slow log's length
+slowlog reset|2|admin loading stale|0 0 0||request_policy:all_nodes response_policy:all_succeeded|server|2.2.12|Clear all entries from the slow log
 spublish|3|pubsub loading stale fast|1 1 1|not_key||pubsub|7.0.0|Post a message to a shard channel
 ssubscribe|-2|pubsub noscript loading stale|1 -1 1|not_key||pubsub|7.0.0|Listen for messages published to the given shard channels
 strlen|2|readonly fast|1 1 1|RO||string|2.2.0|Get the length of the value stored in a key

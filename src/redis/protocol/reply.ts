@@ -141,7 +141,8 @@ export function bytesOf(reply: Reply): number {
   return partsOf(reply).reduce<number>((sum, part) => sum + bytesOf(part), ELEMENT_BYTES);
 }
 
-function partsOf(reply: Reply): readonly Reply[] {
+/** The elements of an aggregate reply; none for any other. */
+export function partsOf(reply: Reply): readonly Reply[] {
   if (Array.isArray(reply)) return reply as readonly Reply[];
   if (reply instanceof MapReply || reply instanceof SetReply || reply instanceof PushReply)
     return reply.items;

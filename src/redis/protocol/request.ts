@@ -73,9 +73,9 @@ export class Request {
     const from = this.#from(index);
     const to = this.#to(index);
     let bits = 0;
-    for (let at = from; at < to; at++) bits |= this.#buffer[at]!;
-    // Fast path: a short, non-empty ASCII key needs no further validation.
-    const isPlain = bits < 0x80 && to - from <= PLAIN_MAX && to > from && this.#buffer[from] !== 0;
+    for (let at = from; at < to; at++) bits |= this.#buffer[at] || 0x80;
+    // Fast path: a short, non-empty ASCII key without zero bytes needs no further validation.
+    const isPlain = bits < 0x80 && to - from <= PLAIN_MAX && to > from;
     if (!isPlain) return keyOfClient(this.at(index), this.database);
     const key = index === 1 ? this.firstKeyText : this.#buffer.toString("latin1", from, to);
     return this.database === 0 ? key : databasePrefix(this.database) + key;

@@ -1,7 +1,10 @@
-// Conversion between the bytes of Redis clients and the cache's keys and values. A key is UTF-8 text of
-// 1 byte to 60 KiB; other keys are refused, never altered. A value may be any bytes. It is stored as text if
-// it is valid UTF-8, so that SDK clients read a string, and as bytes otherwise. A number stored by an SDK
+// Conversion between the bytes of Redis clients and the cache's keys and values. A value is stored as text
+// if it is valid UTF-8, so that SDK clients read a string, and as bytes otherwise. A number stored by an SDK
 // client reads as its decimal text.
+//
+// The cache's keys are non-empty text. Any other Redis key is escaped: its longest start that is valid UTF-8,
+// then `BINARY_MARK`, then one character for each remaining byte. Key prefixes and ASCII hash tags thus keep
+// their meaning. Snapshots contain escaped keys, so this encoding must never change.
 
 import { isUtf8 } from "node:buffer";
 import { clientKeyOf, databaseOf, databasePrefix } from "../../base/redis-key-encoding.ts";
@@ -10,6 +13,10 @@ import type { GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
 import { LONG_KEY_BYTES_MAX } from "../../io/long-redis-keys.ts";
 import { CommandError, WRONG_TYPE } from "./errors.ts";
+
+const BINARY_MARK = "\0bin:";
+/** After the mark, a zero or non-ASCII byte becomes the character with this code plus the byte. */
+const ESCAPE_BASE = 0x100;
 
 export const NO_BYTES: Uint8Array = new Uint8Array(0);
 
@@ -26,33 +33,63 @@ export const NOT_FOUND: GetReply = Object.freeze({
 
 /**
  * Decodes a key sent by a client, and adds the internal prefix of its database.
- * @throws {CommandError} if the key is empty, too long, not UTF-8 or reserved
+ * @throws {CommandError} if the key is too long or reserved
  */
 export function keyOfClient(bytes: Buffer, database: number): string {
-  const { length } = bytes;
-  if (length === 0 || length > LONG_KEY_BYTES_MAX)
-    throw new CommandError(`ERR keys must have from 1 to ${LONG_KEY_BYTES_MAX} bytes, received ${length}`);
-  if (!isUtf8(bytes)) throw new CommandError("ERR keys must be valid UTF-8");
-  const key = databasePrefix(database) + bytes.toString("utf8");
+  const text = bytes.length > LONG_KEY_BYTES_MAX ? undefined : keyText(bytes);
+  const length = Buffer.byteLength(text ?? bytes);
+  if (length > LONG_KEY_BYTES_MAX)
+    throw new CommandError(`ERR keys may have at most ${LONG_KEY_BYTES_MAX} bytes, received ${length}`);
+  const key = databasePrefix(database) + text;
   if (databaseOf(key) === database) return key;
   throw new CommandError("ERR keys that begin with \\x00db:NN: are reserved for the other databases");
 }
 
-/** Converts an internal key to the bytes that a client sees, by removing its database prefix. */
+function keyText(bytes: Buffer): string {
+  const head = validStart(bytes);
+  const rest = bytes.subarray(Buffer.byteLength(head));
+  if (rest.length === 0 && head !== "" && !head.includes(BINARY_MARK)) return head;
+  const characters = Array.from(rest, (byte) =>
+    String.fromCharCode(byte === 0 || byte >= 0x80 ? ESCAPE_BASE + byte : byte),
+  );
+  return head + BINARY_MARK + characters.join("");
+}
+
+/** Decodes the longest start of the bytes that is valid UTF-8. */
+function validStart(bytes: Buffer): string {
+  if (isUtf8(bytes)) return bytes.toString();
+  // Decoding replaces the first invalid sequence, so the bytes differ within three of its start.
+  const replaced = Buffer.from(bytes.toString());
+  let end = 0;
+  while (bytes[end] === replaced[end]) end++;
+  while (!isUtf8(bytes.subarray(0, end))) end--;
+  return bytes.toString("utf8", 0, end);
+}
+
+/** Converts an internal key to the bytes that a client sees, without its database prefix. */
 export function keyBytes(key: string): Buffer {
-  return Buffer.from(clientKeyOf(key));
+  return unescapedKey(clientKeyOf(key));
+}
+
+/** The bytes of a key that has no database prefix. */
+export function unescapedKey(key: string): Buffer {
+  const at = key.lastIndexOf(BINARY_MARK);
+  if (at === -1) return Buffer.from(key);
+  // Latin-1 keeps the low byte of each character.
+  return Buffer.concat([
+    Buffer.from(key.slice(0, at)),
+    Buffer.from(key.slice(at + BINARY_MARK.length), "latin1"),
+  ]);
 }
 
 /** A key's bytes as Latin-1 text, so that patterns compare bytes as Redis does. */
 export function byteText(key: string): string {
-  for (let index = 0; index < key.length; index++)
-    if (key.charCodeAt(index) >= 0x80) return Buffer.from(key).toString("latin1");
-  return key;
+  return /^[ -~]*$/.test(key) ? key : unescapedKey(key).toString("latin1");
 }
 
-/** Decodes a key prefix, given as one character per byte, as UTF-8. Drops an incomplete last character. */
+/** The text that starts every key with this prefix, which is given as one character per byte. */
 export function keyPrefix(text: string): string {
-  return new TextDecoder("utf-8", { ignoreBOM: true }).decode(Buffer.from(text, "latin1"), { stream: true });
+  return validStart(Buffer.from(text, "latin1"));
 }
 
 /** Chooses the format in which to store a value: text if it is valid UTF-8, otherwise bytes. */

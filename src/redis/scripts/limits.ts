@@ -4,6 +4,8 @@
 export const SCRIPT_BYTES_MAX = 64 * 1024 * 1024;
 /** Limit on the Lua instructions of one script. Reaching it takes a few tenths of a second. */
 export const SCRIPT_STEPS_MAX = 50_000_000;
+/** Limit on the distinct keys of one script. Commands beyond it fail. */
+export const SCRIPT_KEYS_MAX = 262_144;
 /** Maximum `redis.log` messages per script run. Further messages are dropped. */
 export const LOGGED_MAX = 16;
 /** A longer `redis.log` message is truncated. */

@@ -11,16 +11,25 @@ import { BIT_COMMANDS } from "../commands/bit-commands.ts";
 import { KEY_COMMANDS } from "../commands/keys.ts";
 import { EditQueue } from "../commands/read-modify-write.ts";
 import { STRING_COMMANDS } from "../commands/strings.ts";
+import type { Answer } from "../keyspace.ts";
 import { COMMANDS, type CommandSpec, fitsArity, isWrite, specOf } from "../protocol/command-table.ts";
 import { NOT_AN_INTEGER, replyToError, selectError } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
-import { ErrorReply, OK, PONG, type Reply, ReplyWriter, timeReply } from "../protocol/reply.ts";
+import { ErrorReply, OK, PONG, partsOf, type Reply, ReplyWriter, timeReply } from "../protocol/reply.ts";
 import { Request } from "../protocol/request.ts";
-import { NOT_FOUND } from "../protocol/values.ts";
+import { keyOfClient, NOT_FOUND } from "../protocol/values.ts";
 import { errorTable, replyOf, utf8Bytes, valueOfReply } from "./conversions.ts";
+import { SCRIPT_KEYS_MAX } from "./limits.ts";
 import type { LuaValue } from "./lua.ts";
 import { formatNumber } from "./number-format.ts";
-import { type Published, receiversKey, type ScriptRun } from "./worker-messages.ts";
+import {
+  type Listing,
+  listingKey,
+  type Missing,
+  type Published,
+  receiversKey,
+  type ScriptRun,
+} from "./worker-messages.ts";
 
 const HANDLERS: Readonly<Record<string, KeyHandler>> = {
   ...STRING_COMMANDS,
@@ -43,12 +52,18 @@ export class Run {
   readonly #run: ScriptRun;
   readonly #view: KeyView;
   readonly #missingKeys = new Set<string>();
+  readonly #missingListings = new Map<string, Listing>();
+  /** The deleted keys whose entries were not fetched. */
+  readonly #dropped = new Set<string>();
+  readonly #size: Int32Array;
   readonly #missingChannels = new Set<string>();
   readonly #published: Published[] = [];
   /** The selected database. As in Redis, a script's SELECT does not affect its connection. */
   #database: number;
 
-  constructor(run: ScriptRun) {
+  /** @param size Receives the number of keys or members that the script handles: see `script-runner.ts`. */
+  constructor(run: ScriptRun, size: Int32Array) {
+    this.#size = size;
     this.#run = run;
     this.#database = run.database;
     const { nowMs, valueBytesMax, entries } = run;
@@ -62,10 +77,15 @@ export class Run {
     });
   }
 
-  /** Keys and channels that the script used but that were not prefetched. If any, the script must rerun. */
-  get missing(): { readonly keys: readonly string[]; readonly channels: readonly string[] } | undefined {
-    const [keys, channels] = [[...this.#missingKeys], [...this.#missingChannels]];
-    return keys.length + channels.length === 0 ? undefined : { keys, channels };
+  /** What the script used that was not prefetched. If there is any, the script must rerun. */
+  get missing(): Missing | undefined {
+    const missing = {
+      keys: [...this.#missingKeys],
+      deletes: [...this.#dropped].filter((key) => !this.#run.existing.has(key)),
+      listings: [...this.#missingListings.values()],
+      channels: [...this.#missingChannels],
+    };
+    return Object.values(missing).some(({ length }) => length > 0) ? missing : undefined;
   }
 
   result(value: LuaValue) {
@@ -75,7 +95,12 @@ export class Run {
     const writes = [...this.#view.writeSet].map(
       ([key, one]) => [key, { ...one, value: one.value && copyBytes(one.value) }] as const,
     );
-    return { reply: copyBytes(writer.take()), writeSet: new Map(writes), published: this.#published };
+    return {
+      reply: copyBytes(writer.take()),
+      writeSet: new Map(writes),
+      dropped: [...this.#dropped],
+      published: this.#published,
+    };
   }
 
   /** Executes a command for `redis.call` or `redis.pcall`. An error is returned as an `{err}` table. */
@@ -88,7 +113,12 @@ export class Run {
     const spec = specOf(request);
     const problem = this.#validate(spec, request);
     if (problem !== undefined) return errorTable(problem);
-    return valueOfReply(this.#reply(spec!, request), this.protocol);
+    request.database = this.#database;
+    const reply = this.#reply(spec!, request);
+    const keys = this.#run.entries.size + Math.max(this.#missingKeys.size, this.#dropped.size);
+    if (keys > SCRIPT_KEYS_MAX) return errorTable(`ERR a script may use at most ${SCRIPT_KEYS_MAX} keys`);
+    Atomics.store(this.#size, 0, Math.max(Atomics.load(this.#size, 0), keys, partsOf(reply).length));
+    return valueOfReply(reply, this.protocol);
   }
 
   #validate(spec: CommandSpec | undefined, request: Request): string | undefined {
@@ -113,12 +143,45 @@ export class Run {
         return timeReply(this.#run.nowMs);
       case "select":
         return this.#select(request.text(1));
+      case "keys":
+      case "scan":
+        return this.#list(spec, request);
       case "publish":
       case "spublish":
         return this.#publish(request.at(1), request.at(2), spec.name === "spublish");
       default:
         return this.#onKeys(spec, request);
     }
+  }
+
+  /** KEYS or SCAN, without the keys that the script has deleted. */
+  #list({ name }: CommandSpec, { all, database }: Request): Reply {
+    const listing = { database, words: [name, ...all.slice(1).map((arg) => arg.toString("latin1"))] };
+    const page = this.#run.pages.get(listingKey(listing));
+    if (page === undefined) this.#missingListings.set(listingKey(listing), listing);
+    if (page?.error !== undefined) return new ErrorReply(page.error);
+    const keys = (page?.keys ?? [])
+      .map((key) => Buffer.from(key, "latin1"))
+      .filter((key) => !this.#isDeleted(keyOfClient(key, database)));
+    return name === "keys" ? keys : [page?.cursor ?? "0", keys];
+  }
+
+  #isDeleted(key: string): boolean {
+    let isDeleted = this.#dropped.has(key);
+    const settle = (answer: Answer): void => {
+      isDeleted = answer.kind === "got" && !answer.found;
+    };
+    if (this.#run.entries.has(key)) this.#view.get(key, "exists", { settle });
+    return isDeleted;
+  }
+
+  /** Deletes a key without needing its value. Returns whether it existed. */
+  #delete(key: string): boolean {
+    if (this.#isDeleted(key)) return false;
+    const isFetched = this.#run.entries.has(key);
+    if (isFetched) this.#view.write(key, { type: "delete" }, { settle: () => {} });
+    else this.#dropped.add(key);
+    return isFetched || this.#run.existing.get(key) === true;
   }
 
   #select(text: string): Reply {
@@ -138,7 +201,6 @@ export class Run {
   }
 
   #onKeys(spec: CommandSpec, request: Request): Reply {
-    request.database = this.#database;
     const call = new Call(spec, request, this.#view, { callDone: () => {} });
     const { nowMs, valueBytesMax, isCluster } = this.#run;
     const services = {
@@ -149,6 +211,8 @@ export class Run {
       edits: new EditQueue(),
     };
     try {
+      if (spec.name === "del" || spec.name === "unlink")
+        return call.keys(1).filter((key) => this.#delete(key)).length;
       const result = HANDLERS[spec.name]!(call, { services });
       if (result !== undefined) call.done(result);
     } catch (error) {
@@ -161,6 +225,8 @@ export class Run {
 
 const KEYLESS_COMMANDS: ReadonlySet<string> = new Set([
   "echo",
+  "keys",
+  "scan",
   "ping",
   "time",
   "select",

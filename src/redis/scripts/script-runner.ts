@@ -9,11 +9,13 @@
 
 import { Worker } from "node:worker_threads";
 import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
-import { KILLED, SCRIPT_BYTES_MAX } from "./limits.ts";
+import { KILLED, SCRIPT_BYTES_MAX, SCRIPT_KEYS_MAX } from "./limits.ts";
 import type { ScriptJob, ScriptResult } from "./worker-messages.ts";
 
 /** Time limit for one script. The worker thread is terminated when a script exceeds it. */
 export const SCRIPT_MS_MAX = 1_000;
+/** A script gets one more millisecond for this many keys or members: about ten times what they take. */
+const KEYS_PER_MS = 5;
 /** When a script is killed, queued scripts that have waited this long fail with BUSY instead of running. */
 const WAIT_MS_MAX = 2_000;
 /** Timeout for a new thread's first job, which includes loading Lua and the commands. */
@@ -39,6 +41,8 @@ export class ScriptRunner {
   #thread: Worker | undefined;
   /** Unfinished jobs in arrival order. The first `#posted` of them have been sent to the worker thread. */
   readonly #jobs: Waiting[] = [];
+  /** Written by the thread: how many keys or members the running script handles. */
+  readonly #size = new Int32Array(new SharedArrayBuffer(4));
   #posted = 0;
   #lastId = 0;
   #isUp = false;
@@ -89,12 +93,22 @@ export class ScriptRunner {
    */
   #abortAfter(limitMs: number): NodeJS.Timeout {
     return setTimeout(() => {
-      this.#timer = setTimeout(() => this.#replace(TIMED_OUT), limitMs / 2);
+      this.#timer = setTimeout(() => this.#extendOrAbort(0), limitMs / 2);
     }, limitMs / 2);
   }
 
+  /** Gives the running script the time that its size earns beyond `grantedMs`, or terminates it. */
+  #extendOrAbort(grantedMs: number): void {
+    const run = this.#jobs[0]?.job.run;
+    const given = run === undefined ? 0 : Math.max(run.keys.length, run.entries.size + run.existing.size);
+    const size = Math.min(SCRIPT_KEYS_MAX, Math.max(given, Atomics.load(this.#size, 0)));
+    const earnedMs = Math.floor(size / KEYS_PER_MS);
+    if (earnedMs <= grantedMs) this.#replace(TIMED_OUT);
+    else this.#timer = setTimeout(() => this.#extendOrAbort(earnedMs), earnedMs - grantedMs);
+  }
+
   #start(): Worker {
-    const thread = new Worker(this.#program!, { eval: true, resourceLimits: LIMITS });
+    const thread = new Worker(this.#program!, { eval: true, resourceLimits: LIMITS, workerData: this.#size });
     thread.unref();
     this.#isUp = false;
     thread.on("message", (result: ScriptResult) => this.#take(thread, result));

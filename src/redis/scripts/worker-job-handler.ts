@@ -37,9 +37,17 @@ export class ScriptHost {
   #run: Run | undefined;
   #messages: Logged["messages"][number][] = [];
   #dropped = 0;
+  readonly #size: Int32Array;
+
+  /** @param size Shared with the main thread: how many keys or members the running script handles. */
+  constructor(size: Int32Array = new Int32Array(1)) {
+    this.#size = size;
+  }
 
   take(job: ScriptJob): ScriptResult {
+    Atomics.store(this.#size, 0, 0);
     const result = this.#execute(job);
+    this.#run = undefined;
     if (this.#messages.length === 0) return result;
     const logged = { messages: this.#messages, dropped: this.#dropped };
     this.#messages = [];
@@ -49,7 +57,7 @@ export class ScriptHost {
 
   #execute({ id, sha, source, run }: ScriptJob): ScriptResult {
     const lua = this.#vm();
-    this.#run = run === undefined ? undefined : new Run(run);
+    this.#run = run === undefined ? undefined : new Run(run, this.#size);
     try {
       const code = withoutShebang(source);
       const [outcome, value, line] = lua.call([sha, code, run?.keys, run?.args, run?.seed]);
@@ -125,7 +133,7 @@ export class ScriptHost {
   }
 }
 
-const NOTHING = { reply: new Uint8Array(0), writeSet: new Map(), published: [] };
+const NOTHING = { reply: new Uint8Array(0), writeSet: new Map(), dropped: [], published: [] };
 
 /** Removes a script's `#!` line, which is not valid Lua. Keeps the newline, so line numbers do not shift. */
 function withoutShebang(source: string): string {

@@ -22,6 +22,10 @@ export interface ScriptRun {
   readonly args: readonly string[];
   /** The entries fetched for the script so far. */
   readonly entries: ReadonlyMap<string, GetReply>;
+  /** Whether each key of a large group exists. That is all that deleting it needs. */
+  readonly existing: ReadonlyMap<string, boolean>;
+  /** The results of KEYS and SCAN, by {@link listingKey}. */
+  readonly pages: ReadonlyMap<string, KeyPage>;
   /** This node's subscriber counts for the channels that the script has used, by {@link receiversKey}. */
   readonly receivers: ReadonlyMap<string, number>;
   readonly nowMs: number;
@@ -34,6 +38,32 @@ export interface ScriptRun {
   /** The database in which the script starts. */
   readonly database: number;
   readonly isCluster: boolean;
+}
+
+/** A KEYS or SCAN command: its lower-case name and its arguments, as Latin-1 text. */
+export interface Listing {
+  readonly database: number;
+  readonly words: readonly string[];
+}
+
+/** The result of a {@link Listing}. The keys are Latin-1 text. */
+export interface KeyPage {
+  readonly cursor: string;
+  readonly keys: readonly string[];
+  readonly error?: string;
+}
+
+export function listingKey({ database, words }: Listing): string {
+  return JSON.stringify([database, words]);
+}
+
+/** What a script used that its job did not include. */
+export interface Missing {
+  readonly keys: readonly string[];
+  /** Keys of which DEL needs to know whether they exist. */
+  readonly deletes: readonly string[];
+  readonly listings: readonly Listing[];
+  readonly channels: readonly string[];
 }
 
 /** A message to publish after the script's writes are committed. */
@@ -65,10 +95,11 @@ export type ScriptResult = { readonly id: number; readonly logged?: Logged } & (
       /** The serialized reply. */
       readonly reply: Uint8Array;
       readonly writeSet: ReadonlyMap<string, PendingWrite>;
+      /** The keys that were deleted without being read. */
+      readonly dropped: readonly string[];
       readonly published: readonly Published[];
     }
-  /** The script used keys or channels that the job did not include. */
-  | { readonly kind: "missing"; readonly keys: readonly string[]; readonly channels: readonly string[] }
+  | ({ readonly kind: "missing" } & Missing)
   /** The script failed; `text` is the error reply as a Latin-1 string. */
   | { readonly kind: "failed"; readonly text: string }
 );

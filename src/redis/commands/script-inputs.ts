@@ -1,0 +1,154 @@
+// Fetches what a script needs from the cluster: entries, pages of KEYS and SCAN, and the existence of keys
+// that it only deletes. A run reports what it lacked (`scripts/worker-messages.ts`), and is then repeated.
+
+import type { GetReply } from "../../core/messages/replies.ts";
+import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
+import type { KeyView } from "../atomic/transaction-view.ts";
+import { askAll, failureOf } from "../command-call.ts";
+import type { Context } from "../command-context.ts";
+import type { Answer, Waiter } from "../keyspace.ts";
+import { specOf } from "../protocol/command-table.ts";
+import { errorOf, localFailure } from "../protocol/errors.ts";
+import { ErrorReply } from "../protocol/reply.ts";
+import { Request } from "../protocol/request.ts";
+import { NOT_FOUND } from "../protocol/values.ts";
+import { type KeyPage, type Listing, listingKey, type Missing } from "../scripts/worker-messages.ts";
+import { COUNT_MAX, LISTING_COMMANDS } from "./scan-commands.ts";
+import { runOne } from "./transactions.ts";
+
+/** Limit on the total size of the values that one script reads, and likewise of the keys that it lists. */
+const ENTRIES_BYTES_MAX = 32 * 1024 * 1024;
+/** The memory that a listed key takes beside its bytes. */
+const LISTED_KEY_BYTES = 64;
+/** A script that goes on scanning gets this many times as many pages before each further run. */
+const PAGES_GROWTH = 16;
+/** A script that still lacks values after this many runs gets those of all its KEYS, however many. */
+const LAZY_RUNS_MAX = 4;
+
+const TOO_LARGE = localFailure(
+  "ERR_INVALID_ARGUMENT",
+  `the values that a script reads may total at most ${ENTRIES_BYTES_MAX} bytes`,
+);
+
+/** The inputs of one EVAL. Its methods return an error if a read fails or the inputs are too large. */
+export class ScriptInputs {
+  readonly entries = new Map<string, GetReply>();
+  readonly existing = new Map<string, boolean>();
+  readonly pages = new Map<string, KeyPage>();
+  readonly #declared: readonly string[];
+  readonly #context: Context;
+  #valueBytes = 0;
+  #listedBytes = 0;
+  #pagesAhead = 1;
+  #runs = 0;
+
+  constructor(declared: readonly string[], context: Context) {
+    this.#declared = declared;
+    this.#context = context;
+  }
+
+  /** Starts an attempt. What an earlier one knew of a large group is kept: it may have deleted the keys. */
+  begin(view: KeyView): Promise<ErrorReply | undefined> {
+    this.entries.clear();
+    this.#valueBytes = 0;
+    this.#runs = 0;
+    if (this.existing.size === 0) {
+      this.pages.clear();
+      this.#listedBytes = 0;
+      this.#pagesAhead = 1;
+    }
+    // A script with very many KEYS usually deletes them, and needs none of their values.
+    return this.#read(view, this.#declared.length > TRANSACTION_KEYS_MAX ? [] : this.#declared);
+  }
+
+  async fetch(view: KeyView, { keys, deletes, listings }: Missing): Promise<ErrorReply | undefined> {
+    for (const listing of listings) {
+      await this.#list(listing);
+      if (this.#listedBytes > ENTRIES_BYTES_MAX)
+        return new ErrorReply(
+          `ERR the keys that a script lists may total at most ${ENTRIES_BYTES_MAX} bytes`,
+        );
+    }
+    if (listings.length > 0) this.#pagesAhead *= PAGES_GROWTH;
+    const isGroup = this.existing.size + deletes.length > TRANSACTION_KEYS_MAX;
+    const isUnread = (key: string): boolean => isGroup && view.asRead(key) === undefined;
+    const problem = await this.#lookUp(view, deletes.filter(isUnread));
+    const others =
+      ++this.#runs >= LAZY_RUNS_MAX && keys.length > 0 ? [...deletes, ...this.#declared] : deletes;
+    return problem ?? this.#read(view, [...keys, ...others.filter((key) => !this.existing.has(key))]);
+  }
+
+  #read(view: KeyView, keys: readonly string[]): Promise<ErrorReply | undefined> {
+    const unread = [...new Set(keys)].filter((key) => !this.entries.has(key));
+    return readEach(
+      unread,
+      (key, waiter) => view.get(key, "entry", waiter),
+      (key, reply) => {
+        this.#valueBytes += reply.value.length;
+        if (this.#valueBytes > ENTRIES_BYTES_MAX) return TOO_LARGE;
+        // Copy the value: `postMessage` would clone its whole backing buffer.
+        this.entries.set(key, { ...reply, value: new Uint8Array(reply.value) });
+        return reply;
+      },
+    );
+  }
+
+  #lookUp(view: KeyView, keys: readonly string[]): Promise<ErrorReply | undefined> {
+    const { keyspace } = this.#context.services;
+    return readEach(
+      keys,
+      (key, waiter) => keyspace.get(key, "exists", waiter),
+      (key, reply) => {
+        this.existing.set(key, reply.found && !view.dropped.has(key));
+        return reply;
+      },
+    );
+  }
+
+  async #list({ database, words: [name = "", first = "", ...options] }: Listing): Promise<void> {
+    let argument = first;
+    for (let count = 0; count < this.#pagesAhead && this.#listedBytes <= ENTRIES_BYTES_MAX; count++) {
+      const listing = { database, words: [name, argument, ...options] };
+      const page = await this.#page(listing);
+      this.pages.set(listingKey(listing), page);
+      for (const key of page.keys) this.#listedBytes += LISTED_KEY_BYTES + key.length;
+      if (page.cursor === "0") return;
+      argument = page.cursor;
+    }
+  }
+
+  async #page({ database, words }: Listing): Promise<KeyPage> {
+    const isScan = words[0] === "scan";
+    // COUNT is only a hint, and every page costs round trips.
+    const args = isScan && words.length % 2 === 0 ? [...words, "count", String(COUNT_MAX)] : words;
+    const request = Request.of(args.map((word) => Buffer.from(word, "latin1")));
+    request.database = database;
+    const spec = specOf(request)!; // the script's thread has checked it
+    const context = this.#context;
+    const reply = await runOne(
+      { spec, request },
+      LISTING_COMMANDS[spec.name]!,
+      context.services.keyspace,
+      context,
+    );
+    if (reply instanceof ErrorReply) return { cursor: "0", keys: [], error: reply.text };
+    const [cursor, keys] = (isScan ? reply : ["0", reply]) as [string, (Buffer | string)[]];
+    return { cursor, keys: keys.map((key) => Buffer.from(key).toString("latin1")) };
+  }
+}
+
+/** Reads the keys with bounded concurrency. `take` returns its reply, or a failure to stop the reads. */
+async function readEach(
+  keys: readonly string[],
+  get: (key: string, waiter: Waiter) => void,
+  take: (key: string, reply: GetReply) => Answer,
+): Promise<ErrorReply | undefined> {
+  const answers = await askAll(
+    keys,
+    (key, waiter) =>
+      get(key, { settle: (answer) => waiter.settle(answer.kind === "got" ? take(key, answer) : answer) }),
+    (answer) => (answer.kind === "got" ? NOT_FOUND : answer),
+  );
+  const failure = failureOf(answers);
+  return failure && errorOf(failure, false);
+}

@@ -1,0 +1,129 @@
+// The ways in which cache libraries delete a group of entries, on three nodes.
+
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import type { EmbeddedNode } from "../../src/index.ts";
+import { encode, type RawRedis } from "../support/raw-redis.ts";
+import { closeDialled, dial, PATIENT_NODE, startThree, stopNodes } from "../support/redis-nodes.ts";
+import { send } from "../support/redis-words.ts";
+
+type Words = readonly string[];
+
+const EACH = "local n = 0 for _, key in ipairs";
+const DELETE = "n = n + redis.call('del', key)";
+const MEMBERS = `${EACH}(redis.call('smembers', KEYS[1])) do`;
+const SCAN = `local n, at = 0, '0'
+repeat
+  local page = redis.call('scan', at, 'match', ARGV[1])
+  if #page[2] > 0 then n = n + redis.call('unlink', unpack(page[2])) end
+  at = page[1]
+until at == '0'
+return n`;
+
+/** Commands that delete the keys `GROUP:N`, which the set `GROUP` names. The last replies with their count. */
+const FLUSHES: Readonly<Record<string, (group: string, keys: Words) => readonly Words[]>> = {
+  "A script on its KEYS": (group, keys) => [
+    [
+      "eval",
+      `${EACH}(KEYS) do ${DELETE} redis.call('srem', ARGV[1], key) end return n`,
+      `${keys.length}`,
+      ...keys,
+      group,
+    ],
+  ],
+  "A script on SMEMBERS": (group) => [
+    ["eval", `${MEMBERS} ${DELETE} end redis.call('del', KEYS[1]) return n`, "1", group],
+  ],
+  "A script that reads TTLs": (group) => [
+    [
+      "eval",
+      `${MEMBERS} if redis.call('ttl', key) > 0 then ${DELETE} end end redis.call('del', KEYS[1]) return n`,
+      "1",
+      group,
+    ],
+  ],
+  "A script on the command KEYS": (group) => [
+    ["eval", `${EACH}(redis.call('keys', ARGV[1])) do ${DELETE} end return n`, "0", `${group}:*`],
+  ],
+  "A script on SCAN": (group) => [["eval", SCAN, "0", `${group}:*`]],
+  MULTI: (_group, keys) => [["multi"], ...keys.map((key) => ["del", key]), ["exec"]],
+};
+
+let nodes: readonly EmbeddedNode[];
+let groups = 0;
+
+afterEach(closeDialled);
+
+/** Stores a group of entries that expire, and its index, which does not. */
+async function storeGroup(redis: RawRedis, length: number): Promise<readonly [string, Words]> {
+  const group = `g${groups++}`;
+  const keys = Array.from({ length }, (_, index) => `${group}:${index}`);
+  expect(await send(redis, ["sadd", group, ...keys])).toBe(`:${length}\r\n`);
+  await nodes[0]!.cache().setMany(
+    keys.map((key) => [key, "old"] as const),
+    { ttl: "1h", timeout: 20_000 },
+  );
+  return [group, keys];
+}
+
+async function expectFlush(name: string, size: number): Promise<void> {
+  const [redis, other] = [await dial(nodes[0]!), await dial(nodes[1]!)];
+  const [group, keys] = await storeGroup(redis, size);
+  await redis.ask(`set ${group}-other v`);
+  const commands = FLUSHES[name]!(group, keys);
+
+  redis.write(Buffer.concat(commands.map((words) => encode(words.map((word) => Buffer.from(word))))));
+  let reply = "";
+  for (const _ of commands) reply = await redis.reply();
+
+  expect(reply).toBe(name === "MULTI" ? `*${size}\r\n${":1\r\n".repeat(size)}` : `:${size}\r\n`);
+  expect(await send(other, ["exists", ...keys], ["exists", `${group}-other`])).toBe(":0\r\n:1\r\n");
+}
+
+describe("With free memory", () => {
+  beforeAll(async () => {
+    nodes = await startThree(PATIENT_NODE);
+  });
+  afterAll(stopNodes);
+
+  for (const name of Object.keys(FLUSHES)) {
+    test.each([100, name === "MULTI" ? 10_001 : 1_001])(`${name} deletes all of %i entries`, (size) =>
+      expectFlush(name, size),
+    );
+    test(`${name} deletes all of 100,000 entries`, { tags: "soak" }, () => expectFlush(name, 100_000));
+  }
+
+  test("A script leaves no entry outside its index, when entries are added during the flush", async () => {
+    const [redis, writer] = [await dial(nodes[0]!), await dial(nodes[1]!)];
+    const [group, keys] = await storeGroup(redis, 500);
+    const flush = FLUSHES["A script on SMEMBERS"]!(group, keys);
+
+    const flushing = send(redis, ...flush);
+    for (let index = 480; index < 520; index++)
+      await send(writer, ["set", `${group}:${index}`, "new"], ["sadd", group, `${group}:${index}`]);
+    await flushing;
+    await send(redis, ...flush);
+
+    expect(await redis.ask(`keys ${group}:*`)).toBe("*0\r\n");
+  });
+
+  test("MULTI sees a script's deletes, and keeps a key that it sets after them", async () => {
+    const redis = await dial(nodes[0]!);
+    const [group, [first = "", second = ""]] = await storeGroup(redis, 200);
+
+    await send(redis, ["multi"], ["eval", SCAN, "0", `${group}:*`], ["get", first], ["set", second, "new"]);
+
+    expect(await redis.ask("exec")).toBe("*3\r\n:200\r\n$-1\r\n+OK\r\n");
+    expect(await send(redis, ["mget", first, second])).toBe("*2\r\n$-1\r\n$3\r\nnew\r\n");
+  });
+
+  test.each([`${DELETE} end error('no')`, `${DELETE} redis.call('set', key .. '+', 1) end`])(
+    "A script deletes nothing when it fails or sets too many keys: %s",
+    async (body) => {
+      const redis = await dial(nodes[0]!);
+      const [group, keys] = await storeGroup(redis, 200);
+
+      expect(await send(redis, ["eval", `${MEMBERS} ${body}`, "1", group])).toMatch(/^-ERR/);
+      expect(await send(redis, ["exists", ...keys])).toBe(":200\r\n");
+    },
+  );
+});
