@@ -126,9 +126,6 @@ function replacing(filter: RegExp, contents: string): Plugin {
   return { name: filter.source, setup: ({ onLoad }) => onLoad({ filter }, () => ({ contents })) };
 }
 
-/** The background process runs no Redis server, so it does not need that module. */
-const withoutRedis = replacing(/redis[\\/]redis-server\.ts$/, "");
-
 /** Puts the finished page for browsers where the sources would build it. */
 function pageInPlace(page: Page): Plugin {
   return replacing(/dashboard[\\/]page\.ts$/, `export const page = async () => (${JSON.stringify(page)});`);
@@ -184,7 +181,7 @@ async function buildForNode(page: Page): Promise<void> {
     build({ ...split, ...inMemory, entryPoints: ENTRIES, plugins }),
     // One file each: the local cache's process may outlive the installation that started it.
     build({
-      ...{ ...shared, ...inMemory, format: "esm", plugins: [withoutRedis, luaFile, pageInPlace(page)] },
+      ...{ ...shared, ...inMemory, format: "esm", plugins: [luaFile, ...plugins] },
       entryPoints: { "parts/lua-thread": THREAD_MAIN, "parts/local-cache": HOST_MAIN },
     }),
     build({ ...split, entryPoints: ["src/cli/main.ts"], outdir: OUT, plugins }),
@@ -246,19 +243,17 @@ function reexport(path: string, names: readonly string[]): string {
 async function buildSelfContained(page: Page): Promise<Metafile["inputs"]> {
   const external = [...PACKAGES.filter((name) => !BUILT_IN.includes(name)), ...WS_ADDONS];
   const program = { ...shared, format: "cjs", minify: true, write: false } as const;
-  const [thread, host] = await Promise.all([
-    build({ ...program, entryPoints: [THREAD_MAIN], external, plugins: [luaInPlace] }),
-    // The local cache's process has no `node_modules`, so all dependencies are built in.
-    build({
-      ...{ ...program, entryPoints: [HOST_MAIN], external: [...WS_ADDONS, "msgpackr-extract"] },
-      plugins: [withoutRedis, pageInPlace(page)],
-    }),
-  ]);
+  const thread = await build({ ...program, entryPoints: [THREAD_MAIN], external, plugins: [luaInPlace] });
+  const threadSource = `export const threadProgram = () => ${JSON.stringify(thread.outputFiles[0]!.text)};`;
+  // The background process has no `node_modules`, so all dependencies are built in.
+  const host = await build({
+    ...{ ...program, entryPoints: [HOST_MAIN], external: [...WS_ADDONS, "msgpackr-extract"] },
+    plugins: [replacing(/worker-source\.ts$/, threadSource), pageInPlace(page)],
+  });
   const quality = { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } };
   const packedHost = brotliCompressSync(host.outputFiles[0]!.contents, quality).toString("base64");
   const hostSource = `import { brotliDecompressSync } from "node:zlib";
 export const hostProgram = () => brotliDecompressSync(Buffer.from("${packedHost}", "base64"));`;
-  const threadSource = `export const threadProgram = () => ${JSON.stringify(thread.outputFiles[0]!.text)};`;
   const library = await build({
     ...{ ...split, entryPoints: ENTRIES, outdir: SELF_CONTAINED, external },
     plugins: [

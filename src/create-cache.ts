@@ -1,5 +1,5 @@
-// `createCache`: environment variables decide whether the cache is local to the machine, embedded in the
-// process or remote, so the same application code runs everywhere. The backends are in hosting/.
+// `createCache`: environment variables decide whether the cache is local to the machine, replicated by a
+// node on each machine or remote, so the same application code runs everywhere. The backends are in hosting/.
 
 import { createHash } from "node:crypto";
 import { inspect } from "node:util";
@@ -24,7 +24,7 @@ interface Registration {
 
 /**
  * Returns the application's cache. With RINGHOLD_URL it is a client of that cluster. With RINGHOLD_JOIN it
- * runs a node in this process, which joins those seeds. With neither, the processes of this application on
+ * uses this machine's node, which joins those seeds. With neither, the processes of this application on
  * this machine share a local cache. Calls with the same settings return the same cache until it is closed.
  *
  * If the cluster is unreachable, it emits a process warning and returns a cache that keeps trying.
@@ -87,7 +87,7 @@ async function openCache(
   return new Cache(driver, undefined, () => onClose(close));
 }
 
-/** Opens a remote, local or embedded cache. Imports the last two lazily, as they load the server code. */
+/** Opens a remote, local or embedded cache. Imports the last two lazily, as a client needs neither. */
 async function openBackend(settings: Settings): Promise<Backend> {
   // Rejects invalid client options before a node is started.
   resolveClientOptions("url" in settings ? settings.url : "localhost", settings.client);
@@ -99,7 +99,12 @@ async function openBackend(settings: Settings): Promise<Backend> {
     settings.kind === "local"
       ? (await import("./hosting/local-backend.ts")).openLocalBackend
       : (await import("./hosting/embedded-backend.ts")).openEmbeddedBackend;
-  return open({ client, node: settings.node, waits: settings.client.lazy !== true });
+  return open({
+    client,
+    node: settings.node,
+    isInProcess: settings.isInProcess,
+    waits: settings.client.lazy !== true,
+  });
 }
 
 /** Retries connecting until `connectTimeout`, as nodes may be starting. Stops if they reject the client. */

@@ -4,15 +4,22 @@ import { existsSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join, sep } from "node:path";
 
 /** The facts about a process that identify its application. */
-export type ProcessFacts = Pick<NodeJS.Process, "argv" | "env" | "cwd">;
+export type ProcessFacts = Pick<NodeJS.Process, "argv" | "env" | "cwd"> & {
+  readonly execArgv?: readonly string[];
+};
 
 /**
  * Returns the same text in all processes of one application: the cluster name if there is one, or else the
- * application's folder. Tests (NODE_ENV=test) count as another application.
+ * application's folder. Tests count as another application.
  */
 export function applicationOf(facts: ProcessFacts, cluster: string | undefined): string {
   const name = cluster ?? applicationFolder(facts);
-  return facts.env.NODE_ENV === "test" ? `${name} (test)` : name;
+  return isTestRun(facts) ? `${name} (test)` : name;
+}
+
+/** Whether a test runner started the process. Jest and Vitest set NODE_ENV, and `node --test` does not. */
+export function isTestRun({ env, execArgv = [] }: ProcessFacts): boolean {
+  return env.NODE_ENV === "test" || env.NODE_TEST_CONTEXT !== undefined || execArgv.includes("--test");
 }
 
 /** The nearest folder with a package.json above the entry script, or else the script's own folder. */

@@ -1,47 +1,76 @@
-// Spawns a background process that outlives this one, to run the cache shared by an application's processes.
+// Spawns a host as a background process that outlives this one.
 //
 // The process manager PM2 kills all descendants of a worker. So a short-lived launcher starts the background
 // process and exits at once (a double fork). The background process is then no longer a descendant.
 //
-// The background process inherits no environment variables except LD_LIBRARY_PATH. NODE_OPTIONS,
-// NODE_UNIQUE_ID or the variables of `node --watch` would make it act as a part of the application.
+// It inherits no file descriptor, and no environment variables except the temp folder and LD_LIBRARY_PATH.
+// NODE_OPTIONS, NODE_UNIQUE_ID or the variables of `node --watch` would make it act as a part of the
+// application. Its program and its plan, which holds the secret, travel through a pipe.
 
 import { spawn } from "node:child_process";
 import type { Socket } from "node:net";
-import { basename } from "node:path";
+import { tmpdir } from "node:os";
+import { resolve } from "node:path";
 import { ignoreError } from "../io/ignore-socket-error.ts";
-import { type HostPlan, readLine, type StartReport } from "./local-cache-messages.ts";
+import { HostChannel } from "./host-channel.ts";
+import type { HostPlan } from "./host-messages.ts";
 
 /**
- * The script of a short-lived launcher, which spawns the cache process and exits. The launcher's file
- * descriptor 3 is a pipe to this process, and becomes the cache process's stdin and stdout. The launcher's
- * stdin cannot serve as that pipe, because Node.js closes a child's stdin when the child exits.
+ * The launcher's file descriptor 3 is a pipe to this process, and becomes the host's stdin and stdout. The
+ * launcher's stdin cannot serve as that pipe, because Node.js closes a child's stdin when the child exits.
+ * Node.js passes on high descriptors that it has inherited, so each is covered with the null device.
  */
-const LAUNCHER = `require("node:child_process")
-  .spawn(process.execPath, ["-", process.argv[1]], { detached: true, stdio: [3, 3, "ignore"] })
-  .unref()`;
+const LAUNCHER = `const fs = require("node:fs"), stdio = [3, 3, "ignore"];
+for (const fd of fs.existsSync("/dev/fd") ? fs.readdirSync("/dev/fd") : []) if (fd > 15) stdio[fd] = 2;
+require("node:child_process").spawn(process.execPath, ["-e", ...process.argv.slice(1)],
+  { detached: true, windowsHide: true, stdio: Array.from(stdio, (each) => each ?? "ignore") }).unref()`;
 
-/** Spawns the local cache's process and resolves to its startup report; `undefined` if it sent none. */
-export async function startBackgroundHost(plan: HostPlan): Promise<StartReport | undefined> {
-  // In Electron or a single executable application, `execPath` would start the application, not Node.js.
-  if (!/^node(js)?[-\d.]*$/.test(basename(process.execPath))) return undefined;
+/**
+ * Reads one line, because a pipe on Windows cannot be closed in one direction, and runs the program in it.
+ */
+const LOADER = `{ const parts = [];
+do {
+  const part = Buffer.alloc(65536), length = require("node:fs").readSync(0, part);
+  if (length === 0) process.exit(1);
+  parts.push(part.subarray(0, length));
+} while (parts.at(-1).at(-1) !== 10);
+const [plan, program] = JSON.parse(Buffer.concat(parts));
+globalThis.hostPlan = plan;
+process.title = process.argv[1];
+new Function(program)() }`;
+
+/** Whether the executable is Node.js. In Electron or a single executable, it would start the application. */
+export function isNodeExecutable(path: string): boolean {
+  return /(^|[\\/])node(js)?[-\d.]*(\.exe)?$/i.test(path);
+}
+
+/** Spawns a candidate for host, and resolves after the election; to false if no process could take part. */
+export async function maybeStartBackgroundHost(plan: HostPlan): Promise<boolean> {
+  if (!isNodeExecutable(process.execPath)) return false;
   const { hostProgram } = await import("./host-program.ts");
-  let channel: Socket | undefined;
+  let channel: HostChannel | undefined;
   try {
-    const launcher = spawn(process.execPath, ["-e", LAUNCHER, JSON.stringify(plan)], {
-      cwd: "/",
-      env: { LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH },
-      detached: true,
-      stdio: ["ignore", "ignore", "ignore", "pipe"],
-    }).on("error", ignoreError);
-    if (launcher.pid === undefined) return undefined;
-    channel = launcher.stdio[3] as Socket;
-    channel.on("error", ignoreError).unref().end(hostProgram());
-    return await readLine<StartReport>(channel);
+    const line = `${JSON.stringify([plan, hostProgram().toString()])}\n`;
+    const temp = resolve(tmpdir());
+    const launcher = spawn(
+      process.execPath,
+      ["-e", LAUNCHER, LOADER, `ringhold cache of ${plan.application}`],
+      {
+        cwd: "/",
+        env: { LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH, TMPDIR: temp, TEMP: temp },
+        detached: true,
+        windowsHide: true,
+        stdio: ["ignore", "ignore", "ignore", "pipe"],
+      },
+    ).on("error", ignoreError);
+    if (launcher.pid === undefined) return false;
+    channel = new HostChannel(launcher.stdio[3] as Socket, true);
+    channel.socket.write(line);
+    return (await channel.receive()) !== undefined;
   } catch {
     // Spawning can throw, for example when Node's permission model forbids child processes.
-    return undefined;
+    return false;
   } finally {
-    channel?.destroy();
+    channel?.close();
   }
 }

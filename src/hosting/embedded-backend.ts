@@ -1,76 +1,147 @@
-// The backend of `createCache` when RINGHOLD_JOIN is set: runs a node in this process that joins those seeds.
+// The backend of `createCache` when RINGHOLD_JOIN is set: this machine's node, which joins those seeds. It
+// runs in a host (node-host.ts), or else in this process.
 
+import { resolve } from "node:path";
 import { CacheError } from "../base/errors.ts";
-import { monotonicMs } from "../io/clock.ts";
-import { sleep } from "../io/real-timers.ts";
-import type { RunningServer } from "../server/node.ts";
-import { type NodeOptions, type ResolvedNodeOptions, resolveNodeOptions } from "../server/options.ts";
-import { type Backend, type BackendPlan, ownClientOptions } from "./backend.ts";
-import { Siblings } from "./local-node-registry.ts";
-import { placeNode } from "./port-conflict-fallback.ts";
+import { pemText } from "../io/pem.ts";
+import {
+  type NodeOptions,
+  PROBATION_MS_DEFAULT,
+  type ResolvedNodeOptions,
+  resolveNodeOptions,
+} from "../server/options.ts";
+import { isTlsFiles } from "../server/security/tls.ts";
+import { applicationOf, isTestRun } from "./application-identity.ts";
+import { ApplicationLog } from "./application-log.ts";
+import {
+  type Backend,
+  type BackendPlan,
+  nodeClientOptions,
+  ownClientOptions,
+  START_MS_MAX,
+} from "./backend.ts";
+import { HostAttachment, type NoHost } from "./host-attachment.ts";
+import { credentialsOf } from "./host-keys.ts";
+import { placesOf } from "./listen-address-discovery.ts";
 import { stopOnSignals } from "./stop-on-signals.ts";
+import { warn } from "./warn.ts";
 
 /** How long `createCache` waits for its node to join. Forming a new cluster through DNS takes 5 s. */
 const READY_TIMEOUT_MS_DEFAULT = 10_000;
-const POLL_MS = 50;
+/** The longest delay of a timer. */
+const FOREVER_MS = 2 ** 31 - 1;
+
+interface MemberPlan extends BackendPlan {
+  readonly resolved: ResolvedNodeOptions;
+  /** This machine's listed addresses, followed by one with any free port. */
+  readonly places: readonly NodeOptions[];
+  readonly waitMs: number;
+}
 
 /**
- * Starts the node, and resolves once it has joined the cluster or `readyTimeout` has passed. After a timeout,
- * the node keeps trying to join in the background.
+ * Finds or starts the node, and resolves once it has joined the cluster or `readyTimeout` has passed. After a
+ * timeout, the node keeps trying to join.
  *
  * @throws {CacheError} ERR_INVALID_OPTION; ERR_UNAUTHORIZED or ERR_PROTOCOL when every seed refuses the node
  */
-export async function openEmbeddedBackend({ client, node, waits }: BackendPlan): Promise<Backend> {
-  const options = { readyTimeout: READY_TIMEOUT_MS_DEFAULT, ...node };
-  const resolved = resolveNodeOptions(options, () => "unnamed");
-  const siblings = new Siblings(resolved.cluster, resolved.seeds);
-  const waitMs = waits ? resolved.readyTimeoutMs || Number.POSITIVE_INFINITY : 0;
-  const server = await joinCluster({ options, resolved, siblings }, monotonicMs() + waitMs);
-  const forgetSignals = stopOnSignals(server);
-  void server.ended.then(forgetSignals);
-  server.ready.then(
-    () => void server.ended.then(siblings.add(server.address)),
-    // Ignore the rejection, which means that the node stopped before it joined the cluster.
-    () => {},
-  );
-  return { client: ownClientOptions(server, client), release: () => server.stop() };
+export async function openEmbeddedBackend(given: BackendPlan): Promise<Backend> {
+  const node = { readyTimeout: READY_TIMEOUT_MS_DEFAULT, probation: PROBATION_MS_DEFAULT, ...given.node };
+  const resolved = resolveNodeOptions(node, () => "unnamed");
+  const waitMs = given.waits ? Math.ceil(resolved.readyTimeoutMs) || FOREVER_MS : 0;
+  const plan = { ...given, node, resolved, waitMs, places: await placesOf(node, resolved) };
+  // `onEvent` is called synchronously with each of the node's events, so it cannot cross to another process.
+  const isInProcess = given.isInProcess || node.onEvent !== undefined;
+  return (isInProcess ? undefined : await maybeUseHosts(plan)) ?? startInProcess(plan);
 }
 
-interface JoinPlan {
-  readonly options: NodeOptions;
-  readonly resolved: ResolvedNodeOptions;
-  readonly siblings: Siblings;
-}
-
-async function joinCluster(plan: JoinPlan, deadlineMs: number): Promise<RunningServer> {
-  const { options, resolved, siblings } = plan;
-  const extraSeeds = siblings.addresses().filter((address) => !resolved.seeds.includes(address));
-  const server = await placeNode({ ...options, join: [...resolved.seeds, ...extraSeeds] }, resolved);
-  const settled = new AbortController();
-  void Promise.allSettled([server.ready]).then(() => settled.abort());
-  while (!settled.signal.aborted && monotonicMs() < deadlineMs) {
-    await sleep(POLL_MS, settled.signal);
-    const errors = server.seedErrors();
-    const refusal = refusalOf([...errors.values()]);
-    // The extra seeds are nodes of other workers on this machine. A new cluster forms only when all seeds
-    // answer, so this node is stuck if such a worker has exited. A stuck node is restarted below, without the
-    // seed of that worker.
-    const isStuck = extraSeeds.some((seed) => errors.has(seed) && !siblings.addresses().includes(seed));
-    if (refusal === undefined && !isStuck) continue;
-    await server.stop();
-    if (refusal !== undefined) throw refusal;
-    return joinCluster(plan, deadlineMs);
+/** Resolves to `undefined` if this process can have no host. */
+async function maybeUseHosts(plan: MemberPlan): Promise<Backend | undefined> {
+  const { node, resolved, client, waitMs } = plan;
+  const credentials = credentialsOf(node);
+  const hosts = await attachToHosts(plan);
+  const [own] = hosts;
+  if (own === undefined) return undefined;
+  const release = async (): Promise<void> => void (await Promise.all(hosts.map((host) => host.leave())));
+  const problem = await own.waitUntil("ready", waitMs);
+  if (isMisconfigured(problem)) {
+    await release();
+    throw problem;
   }
-  return server;
+  // Other seeds may belong to another cluster, so they are used only if the node's address can change.
+  const address = own.latest?.address;
+  const isFixed = plan.places.some(({ listen, advertise = listen }) => advertise === address);
+  const seeds = [...(address === undefined ? [] : [address]), ...(isFixed ? [] : resolved.seeds)];
+  return {
+    client: nodeClientOptions({ url: seeds.join(), zone: resolved.zone, credentials }, client),
+    release,
+  };
 }
 
-/** Returns an error if every seed node rejected this node. Only a configuration change can fix that. */
-function refusalOf(errors: readonly Error[]): CacheError | undefined {
-  const isRefusal = (error: Error): error is CacheError =>
-    error instanceof CacheError && (error.code === "ERR_UNAUTHORIZED" || error.code === "ERR_PROTOCOL");
-  if (!errors.every(isRefusal) || errors[0] === undefined) return undefined;
-  const reasons = errors.map(({ message }) => message).join("; ");
-  return new CacheError(errors[0].code, `The cluster refuses this process's node: ${reasons}`, {
-    cause: errors[0],
+/**
+ * If several addresses of this machine are listed, the first processes get a node each. Later ones use all
+ * those nodes, so that none stops in a reload.
+ */
+async function attachToHosts(plan: MemberPlan): Promise<readonly HostAttachment[]> {
+  const listed = plan.places.slice(0, -1);
+  const taken: NodeOptions[] = [];
+  for (const place of listed.length > 1 ? listed : []) {
+    const host = await attach(plan, [place], true);
+    if (host instanceof HostAttachment) return [host];
+    if (host === "taken") taken.push(place);
+  }
+  const choices = taken.length > 0 ? taken : listed.slice(0, 1);
+  const hosts = await Promise.all(
+    choices.map((place) => attach(plan, [place, ...plan.places.slice(-1)], false)),
+  );
+  return hosts.filter((host) => host instanceof HostAttachment);
+}
+
+async function attach(
+  { node, resolved }: MemberPlan,
+  places: readonly NodeOptions[],
+  isExclusive: boolean,
+): Promise<HostAttachment | NoHost | Error> {
+  const listen = places[0]?.listen ?? "";
+  const application = `${applicationOf(process, node.cluster)} at ${listen}`;
+  // Port 0 does not tell the nodes of two clusters apart.
+  const topic = `node of ${resolved.cluster} at ${listen} ${listen.endsWith(":0") ? resolved.seeds : ""}`;
+  const plan = { application, topic, node: portable(node), places, isTest: isTestRun(process) };
+  const host = new HostAttachment(plan, { log: new ApplicationLog(node), isExclusive });
+  const problem = await host.waitUntil("listening", START_MS_MAX);
+  if (problem === undefined) return host;
+  await host.leave();
+  if (isMisconfigured(problem) && problem.details.systemCode !== "EADDRINUSE") throw problem;
+  return problem;
+}
+
+function isMisconfigured(problem: unknown): problem is CacheError {
+  return problem instanceof CacheError && problem.code !== "ERR_UNREACHABLE";
+}
+
+/** Returns the options as JSON can carry them to a process with another working directory. */
+function portable({ logger: _logger, logLevel: _level, ...options }: NodeOptions): NodeOptions {
+  const { data, secretFile, usersFile, tls } = options;
+  return {
+    ...options,
+    data: data && resolve(data),
+    secretFile: secretFile && resolve(secretFile),
+    usersFile: usersFile && resolve(usersFile),
+    tls:
+      tls &&
+      (isTlsFiles(tls)
+        ? { certFile: resolve(tls.certFile), keyFile: resolve(tls.keyFile), caFile: resolve(tls.caFile) }
+        : { cert: pemText(tls.cert), key: pemText(tls.key), ca: pemText(tls.ca) }),
+  };
+}
+
+async function startInProcess({ node, places, client, waitMs }: MemberPlan): Promise<Backend> {
+  const { joinCluster } = await import("./join-cluster.ts");
+  const server = await joinCluster(node, {
+    placement: { places, gives: "taken", warn, hosting: { onBusyLoop: warn } },
+    formerPeers: [],
+    isShared: false,
+    signal: waitMs === 0 ? AbortSignal.abort() : AbortSignal.timeout(waitMs),
   });
+  void server.ended.then(stopOnSignals(server));
+  return { client: ownClientOptions(server, client), release: () => server.stop() };
 }

@@ -1,4 +1,4 @@
-// Elects the one process that hosts an application's local cache, without timeouts.
+// Elects the one process that hosts an application's node, without timeouts.
 //
 // Each candidate process listens on its own Unix socket in a shared temp folder. To become the host, it
 // creates a claim: a symbolic link to its socket, with a number as its name. The process with the highest
@@ -14,29 +14,26 @@
 
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, lutimesSync, readdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
+import { existsSync, readdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import { connect, type Server, type Socket } from "node:net";
 import { join } from "node:path";
-import { wallMs } from "../io/clock.ts";
 import { ignoreError } from "../io/ignore-socket-error.ts";
 
 /** The errors of a connection to a socket whose process has ended. */
 const DEAD = ["ECONNREFUSED", "ECONNRESET", "ENOENT"];
 
-/** The symbolic link and socket that mark this process as the elected host of the local cache. */
+/** The symbolic link and socket that mark this process as the elected host. */
 export interface Claim {
   /** Whether the claim's files still exist. If one was deleted, another process may become the host. */
   isHeld(): boolean;
-  /** Updates the timestamps of the election's files, so that temp file cleaners do not delete them. */
-  touch(): void;
 }
 
-/** Connects to the process that hosts the local cache; resolves to `undefined` if there is none. */
+/** Connects to the host; resolves to `undefined` if there is none. */
 export function connectToHost(folder: string): Promise<Socket | undefined> {
   return connectToClaim(folder, highestClaim(folder));
 }
 
-/** Tries to become the process that hosts the local cache. Resolves to `undefined` if another one is. */
+/** Tries to become the host. Resolves to `undefined` if another one is. */
 export async function maybeClaim(folder: string, server: Server): Promise<Claim | undefined> {
   const previous = highestClaim(folder);
   const rival = await connectToClaim(folder, previous);
@@ -53,17 +50,16 @@ export async function maybeClaim(folder: string, server: Server): Promise<Claim 
   }
   if (highestClaim(folder) !== previous + 1) return undefined;
   for (const older of claimsIn(folder).filter((claim) => claim <= previous)) removeClaim(folder, older);
-  const files = [join(folder, own), join(folder, name)] as const;
-  return {
-    isHeld: () => targetOf(files[0]) === name && existsSync(files[1]),
-    touch: () => {
-      for (const file of files) lutimesSync(file, wallMs() / 1000, wallMs() / 1000);
-    },
-  };
+  return { isHeld: () => targetOf(join(folder, own)) === name && existsSync(join(folder, name)) };
 }
 
-async function connectToClaim(folder: string, claim: number): Promise<Socket | undefined> {
-  const socket = connect(join(folder, String(claim))).on("error", ignoreError);
+function connectToClaim(folder: string, claim: number): Promise<Socket | undefined> {
+  return maybeConnect(join(folder, String(claim)));
+}
+
+/** Connects to a Unix socket or a named pipe; resolves to `undefined` if nothing listens there. */
+export async function maybeConnect(path: string): Promise<Socket | undefined> {
+  const socket = connect({ path }).on("error", ignoreError);
   try {
     await once(socket, "connect");
     return socket;

@@ -1,31 +1,23 @@
-// The program of the background process that hosts a local cache. Its argument is a `HostPlan` in JSON.
+// The program of a host's background process. It prints a line once the election is over.
 
 import { writeSync } from "node:fs";
-import { CacheError } from "../base/errors.ts";
-import { encodeLine, type HostPlan, type StartReport } from "./local-cache-messages.ts";
-import { LocalHost } from "./local-cache-server.ts";
+import type { HostPlan } from "./host-messages.ts";
+import { NodeHost } from "./node-host.ts";
 
-async function main(plan: HostPlan): Promise<void> {
-  process.title = `ringhold cache of ${plan.application}`;
-  const host = await LocalHost.maybeStart(plan);
-  for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, () => void host?.stop());
-  report({});
-  await host?.ended;
-}
+/** Set by the loader in background-process.ts. */
+declare const hostPlan: HostPlan;
 
-function report(message: StartReport): void {
+async function main(): Promise<void> {
+  const starting = NodeHost.maybeStart(hostPlan);
+  for (const signal of ["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT"])
+    process.on(signal, async () => (await starting)?.signal());
+  const host = await starting;
   try {
-    writeSync(1, encodeLine(message));
+    writeSync(1, "\n");
   } catch {
     // Ignore the failed write: the parent process has exited, but other processes may still use the cache.
   }
+  await host?.ended;
 }
 
-function reportFailure(error: unknown): void {
-  if (!(error instanceof CacheError)) throw error;
-  report({ error: { code: error.code, message: error.message, details: error.details } });
-}
-
-void main(JSON.parse(process.argv.at(-1) ?? "") as HostPlan)
-  .catch(reportFailure)
-  .then(() => process.exit());
+void main().then(() => process.exit());

@@ -3,16 +3,47 @@
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { isIPv4 } from "node:net";
-import { type Address, DEFAULT_PORT, isIpAddress, isLoopbackHost, parseAddress } from "../base/address.ts";
+import {
+  type Address,
+  DEFAULT_PORT,
+  formatAddress,
+  isIpAddress,
+  isLoopbackHost,
+  parseAddress,
+} from "../base/address.ts";
 import { localAddresses } from "../io/local-addresses.ts";
 import { lookUp } from "../server/links/dns.ts";
+import { isWildcardHost, type NodeOptions, type ResolvedNodeOptions } from "../server/options.ts";
+
+/** Returns the listen addresses to try, in order. The last uses port 0, so the OS picks a free port. */
+export async function placesOf(given: NodeOptions, resolved: ResolvedNodeOptions): Promise<NodeOptions[]> {
+  const listens = given.listen === undefined ? await defaultListens(resolved) : [resolved.listen];
+  // `listens` is never empty.
+  const first = listens[0]!;
+  let { advertise } = resolved;
+  if (advertise === undefined && isWildcardHost(first.host))
+    advertise = { host: (await ownAddresses(resolved.seeds))[0]!.host, port: 0 };
+  const at = (listen: Address, advertised: Address | undefined): NodeOptions => ({
+    listen: formatAddress(listen),
+    advertise: advertised && formatAddress(advertised),
+  });
+  const free = at({ ...first, port: 0 }, advertise && { ...advertise, port: 0 });
+  return [...listens.map((listen) => at(listen, advertise)), free];
+}
+
+async function defaultListens({ advertise, seeds }: ResolvedNodeOptions): Promise<readonly Address[]> {
+  if (advertise === undefined) return ownAddresses(seeds);
+  if (isLoopbackHost(advertise.host)) return [advertise];
+  // Listen on all interfaces: behind NAT, the advertised address is not one of this machine's.
+  return [{ host: advertise.host.includes(":") ? "::" : "0.0.0.0", port: advertise.port }];
+}
 
 /**
  * Returns one or more addresses on which this node could listen, the best first. If some seed addresses
  * belong to this machine, returns those: a new cluster forms only when a node answers at every seed address.
  * Otherwise returns the local IP address that routes to a seed, with that seed's port.
  */
-export async function ownAddresses(seeds: readonly string[]): Promise<readonly Address[]> {
+async function ownAddresses(seeds: readonly string[]): Promise<readonly Address[]> {
   const parsed = seeds.flatMap((seed) => parseAddress(seed) ?? []);
   const all = (await Promise.all(parsed.map(resolveSeed))).flat();
   // Prefer non-loopback addresses. A machine's own name often resolves to loopback, which other machines

@@ -12,6 +12,8 @@ import { rendezvousFolder } from "./shared-temp-folder.ts";
 
 interface Sibling extends ProcessIdentity {
   readonly address: string;
+  /** Whether the node runs in a host, and not inside one worker. */
+  readonly isShared?: boolean;
 }
 
 /** Registers and lists the embedded nodes on this machine. The list is empty without a usable temp folder. */
@@ -24,27 +26,36 @@ export class Siblings {
 
   /** Returns the addresses of the registered nodes. Unregisters and omits those whose process has exited. */
   addresses(): readonly string[] {
+    return this.#live().map(({ address }) => address);
+  }
+
+  /** The number of registered nodes that run inside a worker. */
+  inProcessCount(): number {
+    return this.#live().filter(({ isShared }) => isShared !== true).length;
+  }
+
+  #live(): readonly Sibling[] {
     const files = attempt(() => {
       const folder = rendezvousFolder(this.#topic);
       return readdirSync(folder).map((name) => join(folder, name));
     });
-    return (files ?? []).flatMap((file) => attempt(() => liveAddressIn(file)) ?? []);
+    return (files ?? []).flatMap((file) => attempt(() => liveSiblingIn(file)) ?? []);
   }
 
   /** Registers a node of this process that has joined a cluster. Returns a function that unregisters it. */
-  add(address: string): () => void {
+  add(address: string, isShared: boolean): () => void {
     const file = attempt(() => {
       const path = join(rendezvousFolder(this.#topic), encodeURIComponent(address));
-      writeFileSync(path, JSON.stringify({ ...identifyProcess(process.pid), address }));
+      writeFileSync(path, JSON.stringify({ ...identifyProcess(process.pid), address, isShared }));
       return path;
     });
     return () => attempt(() => file !== undefined && rmSync(file));
   }
 }
 
-function liveAddressIn(file: string): string | undefined {
+function liveSiblingIn(file: string): Sibling | undefined {
   const sibling = JSON.parse(readFileSync(file, "utf8")) as Sibling;
-  if (processState(sibling) !== "gone") return sibling.address;
+  if (processState(sibling) !== "gone") return sibling;
   rmSync(file);
   return undefined;
 }

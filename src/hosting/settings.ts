@@ -19,16 +19,33 @@ const TEXT_OPTIONS = [
 /** Node options that an environment variable can set; a value of only digits is parsed as a number. */
 const NUMBER_OPTIONS = ["weight", "replicas", "memory", "valueBytesMax"] satisfies (keyof NodeOptions)[];
 /** Node options that an environment variable can set as a duration. */
-const DURATION_OPTIONS = ["deadGrace", "snapshotEvery", "stopTimeout"] satisfies (keyof NodeOptions)[];
+const DURATION_OPTIONS = [
+  "deadGrace",
+  "snapshotEvery",
+  "stopTimeout",
+  "probation",
+] satisfies (keyof NodeOptions)[];
 
 /** Options of `createCache`: those of `connect`, and those of a node that it may start. */
 export interface CreateCacheOptions extends CacheOptions {
   /**
-   * Whether the process may exit while the cache is open. An embedded node always keeps the process alive,
-   * whatever this option says.
+   * Whether the process may exit while the cache is open. A cluster's node in this process always keeps
+   * it alive, whatever this option says.
    * @default true
    */
   readonly unref?: boolean | undefined;
+  /**
+   * Whether the node runs in this process instead of a background process. That saves a process, but the node
+   * then shares this event loop and ends with this process. Ignored when RINGHOLD_URL is set.
+   * @default RINGHOLD_IN_PROCESS, or false
+   */
+  readonly inProcess?: boolean | undefined;
+  /**
+   * Whether calls with the same options return the same object. A library that closes its cache passes
+   * `false`, and gets a client of its own for the same keys.
+   * @default true
+   */
+  readonly shared?: boolean | undefined;
   /** Options for the cache node that `createCache` may start. Ignored when RINGHOLD_URL is set. */
   readonly node?: Omit<NodeOptions, (typeof RESERVED)[number]> | undefined;
 }
@@ -36,14 +53,21 @@ export interface CreateCacheOptions extends CacheOptions {
 /** The kind of cache (remote, embedded or local), with its client and node options, not yet validated. */
 export type Settings =
   | { readonly kind: "remote"; readonly client: CacheOptions; readonly url: string }
-  | { readonly kind: "embedded" | "local"; readonly client: CacheOptions; readonly node: NodeOptions };
+  | {
+      readonly kind: "embedded" | "local";
+      readonly client: CacheOptions;
+      readonly node: NodeOptions;
+      readonly isInProcess: boolean;
+    };
 
 type Variables = (name: string) => string | undefined;
 
 /** @throws {CacheError} ERR_INVALID_OPTION for settings that conflict, or a file that cannot be read */
 export function resolveSettings(options: CreateCacheOptions, environment: NodeJS.ProcessEnv): Settings {
   if (!isObject(options)) throw invalidOption("options", "an object", typeof options);
-  const { node = {}, ...given } = options;
+  const { node = {}, inProcess, shared, ...given } = options;
+  for (const [name, value = false] of Object.entries({ inProcess, shared }))
+    if (typeof value !== "boolean") throw invalidOption(name, "true or false", value);
   if (!isObject(node)) throw invalidOption("node", "an object", node);
   const reserved = RESERVED.find((name) => name in defined(node));
   if (reserved !== undefined)
@@ -61,11 +85,17 @@ export function resolveSettings(options: CreateCacheOptions, environment: NodeJS
 
   const { secret, user, tls, ...anonymous } = client;
   const common = { ...nodeVariables(variable, node), ...defined(node), cluster: client.cluster };
-  if (join === undefined) return { kind: "local", client: anonymous, node: common };
+  const isInProcess = inProcess ?? isSwitchedOn("RINGHOLD_IN_PROCESS", environment);
+  if (join === undefined) return { kind: "local", client: anonymous, node: common, isInProcess };
   if (user !== undefined) throw conflict("user", "Option user needs RINGHOLD_URL: a node has full access");
   if (tls && common.tls === undefined)
     throw conflict("tls", "Option tls is for RINGHOLD_URL: give the node its certificates in node.tls");
-  return { kind: "embedded", client: anonymous, node: { ...common, ...nodeSecret(secret, variable), join } };
+  return {
+    kind: "embedded",
+    client: anonymous,
+    node: { ...common, ...nodeSecret(secret, variable), join },
+    isInProcess,
+  };
 }
 
 const INSTEAD = "use RINGHOLD_JOIN, RINGHOLD_SECRET_FILE, or the options cluster and secret of createCache";
@@ -80,6 +110,14 @@ export function unitRemarks(settings: Settings, environment: NodeJS.ProcessEnv):
     const { ms, remark } = parseDurationSetting(environment[name] ?? "");
     return remark !== undefined && settings.node[option] === ms ? [`${name}: ${remark}`] : [];
   });
+}
+
+/** Reads a variable that is on or off. @throws {CacheError} ERR_INVALID_OPTION for any other value */
+export function isSwitchedOn(name: string, environment: NodeJS.ProcessEnv): boolean {
+  const text = environment[name]?.trim() ?? "";
+  if (/^(1|true|yes|on)$/i.test(text)) return true;
+  if (/^(0|false|no|off|)$/i.test(text)) return false;
+  throw invalidOption(name, "1 or 0", text);
 }
 
 function variableName(option: string): string {

@@ -1,15 +1,15 @@
-// Graceful shutdown for an application without signal handlers. On SIGTERM or SIGINT, each embedded node
+// Graceful shutdown for an application without signal handlers. On SIGTERM or SIGINT, each in-process node
 // transfers its slots if the other nodes need its replicas, and stops. Then the signal ends the process. The
 // caches stay open meanwhile and fail over to other nodes. An application that handles the signal must call
 // `cache.close()` itself.
 
 import { constants } from "node:os";
-import { setTimeout } from "../io/real-timers.ts";
+import { monotonicMs } from "../io/clock.ts";
 import type { RunningServer } from "../server/node.ts";
 
 const SIGNALS = ["SIGTERM", "SIGINT"] as const;
 /** How long to ignore a repeat of the signal. Under npm, one Ctrl-C arrives twice: npm forwards it too. */
-const ECHO_MS = 500;
+export const ECHO_MS = 500;
 /** The `globalThis` key of the set of running nodes, so that all copies of this package share one set. */
 const NODES = Symbol.for("ringhold.nodes");
 
@@ -21,7 +21,7 @@ export function stopOnSignals(server: RunningServer): () => void {
   const onSignal = (signal: NodeJS.Signals): void => {
     // This listener has already been removed. A remaining listener is the application's, or that of another
     // embedded node. Leave the shutdown to that listener. The last node's listener stops all nodes.
-    if (process.listenerCount(signal) === 0) void stopAndExit([...nodes], signal);
+    if (process.listenerCount(signal) === 0) void stopAndExit(signal);
   };
   // Some libraries handle a signal only if no other listener is registered. So this listener runs first and
   // is removed at once, before those libraries count the listeners.
@@ -32,12 +32,24 @@ export function stopOnSignals(server: RunningServer): () => void {
   };
 }
 
-async function stopAndExit(nodes: readonly RunningServer[], signal: NodeJS.Signals): Promise<void> {
-  const ignore = (): void => {};
-  process.on(signal, ignore);
-  setTimeout(() => process.off(signal, ignore), ECHO_MS);
-  await Promise.allSettled(nodes.map((node) => node.stop()));
-  process.off(signal, ignore).kill(process.pid, signal);
+/** Stops the in-process nodes, waits for the `others` too, and then lets the signal end the process. */
+export async function stopAndExit(
+  signal: NodeJS.Signals,
+  others: readonly Promise<void>[] = [],
+): Promise<void> {
+  const nodes = (globalThis as { [NODES]?: Set<RunningServer> })[NODES] ?? [];
+  const echoEndsMs = monotonicMs() + ECHO_MS;
+  const onRepeat = (): void => {
+    if (monotonicMs() >= echoEndsMs) raise(signal);
+  };
+  process.on(signal, onRepeat);
+  await Promise.allSettled([...others, ...[...nodes].map((node) => node.stop())]);
+  raise(signal);
+}
+
+function raise(signal: NodeJS.Signals): void {
+  // A process that a signal ends emits no `exit`.
+  process.removeAllListeners("exit").removeAllListeners(signal).kill(process.pid, signal);
   // The signal just sent normally ends the process. But PID 1 in a container ignores it, so exit explicitly.
   process.exit(128 + constants.signals[signal]);
 }

@@ -3,9 +3,12 @@
 import type { Store } from "../core/store/store.ts";
 import type { StopKind } from "../core/warm-start.ts";
 import type { SnapshotHead } from "../disk/snapshot-metadata.ts";
+import type { NodeLogger } from "./observability/logger.ts";
 import type { OpenSnapshot } from "./restored-store.ts";
 
 export interface NodeHosting {
+  /** Returns the logger for a node of this name, in place of the options' one. */
+  readonly loggerOf?: ((name: string) => NodeLogger) | undefined;
   /** Resolves the names of seeds. @default the system's resolver */
   readonly lookUp?: ((host: string) => Promise<readonly string[]>) | undefined;
   /** Opens the final state of the node's previous process, which is newer than any in the data folder. */

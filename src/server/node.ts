@@ -156,7 +156,9 @@ class NodeServer implements RunningServer {
     hosting: NodeHosting,
   ): Promise<NodeServer> {
     const hashes = await loadHashes();
-    const logger = neverThrowing(options.logger ?? createLogger(options.logLevel, options.name));
+    const logger = neverThrowing(
+      hosting.loggerOf?.(options.name) ?? options.logger ?? createLogger(options.logLevel, options.name),
+    );
     // Load credentials before listening: a node with invalid credential files must never be reachable.
     const credentials = new Credentials(options, logger);
     const connectionsMax = affordableConnections(options.connectionsMax);

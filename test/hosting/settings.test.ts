@@ -42,6 +42,7 @@ describe("resolveSettings", () => {
 
     expect(resolveSettings({ node: { memory: "2gb", zone: undefined } }, variables)).toEqual({
       kind: "embedded",
+      isInProcess: false,
       client: { cluster: "shop", zone: "1", unref: true },
       node: {
         join: "a",

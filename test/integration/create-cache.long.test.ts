@@ -79,8 +79,11 @@ describe.concurrent("The README's first example", () => {
   });
 });
 
-describe.concurrent("With RINGHOLD_JOIN, createCache", () => {
-  const OPTIONS = JSON.stringify({ node: { readyTimeout: "2m", stopTimeout: "2m" } });
+describe.concurrent("With RINGHOLD_JOIN and inProcess, createCache", () => {
+  const OPTIONS = JSON.stringify({
+    inProcess: true,
+    node: { probation: 0, readyTimeout: "2m", stopTimeout: "2m" },
+  });
   const FILL = "cache.setMany(Array.from({ length: 200 }, (_, index) => [String(index), index]))";
   const COUNT =
     "cache.getMany(Array.from({ length: 200 }, (_, index) => String(index)))" +
@@ -125,7 +128,7 @@ describe.concurrent("With RINGHOLD_JOIN, createCache", () => {
     await Promise.all(others.map((each) => each.end("SIGKILL")));
     const impatient = {
       ...variables,
-      OPTIONS: JSON.stringify({ connectTimeout: 500, node: { readyTimeout: 500 } }),
+      OPTIONS: JSON.stringify({ inProcess: true, connectTimeout: 500, node: { readyTimeout: 500 } }),
     };
 
     // Two nodes are missing, so one replacement cannot restore a majority before `deadGrace` has passed.
@@ -170,7 +173,7 @@ describe.concurrent("With RINGHOLD_JOIN, createCache", () => {
       ip address add 10.1.0.2/24 dev veth0 && ip address add 10.2.0.2/24 dev veth1 && exec "$0" repl.js`;
     const variables = {
       ...{ RINGHOLD_JOIN: "10.2.0.1:7411", RINGHOLD_SECRET: "a secret of sixteen bytes" },
-      ...{ RINGHOLD_LOG_LEVEL: "info", OPTIONS: '{ "lazy": true }' },
+      ...{ RINGHOLD_LOG_LEVEL: "info", OPTIONS: '{ "lazy": true, "inProcess": true }' },
     };
 
     const args = ["--net", "sh", "-c", setUp, process.execPath];

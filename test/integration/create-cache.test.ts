@@ -15,7 +15,7 @@ const OWN_FOLDER = `ringhold-${process.getuid?.()}`;
 const UNIQUE_LOCK = 'cache.lock("job", { lease: "10m" }).then(() => "held")';
 
 describe("The local cache", () => {
-  test("is shared by an application's processes only, and ends with the last close", async (context) => {
+  test("is shared by an application's processes only, and outlives the last close except in tests", async (context) => {
     const app = new Application(context);
     const other = new Application(context, app);
     const [first, second, underTest, stranger] = await Promise.all([
@@ -41,9 +41,9 @@ describe("The local cache", () => {
     await second.run("cache.close()");
     expect(
       await second.run('createCache(options).then((next) => next.has("key").finally(() => next.close()))'),
-    ).toBe(false);
-    await underTest.run("cache.close()");
-    await vi.waitFor(() => expect(app.hosts()).toEqual([]));
+    ).toBe(true);
+    await underTest.run('cache.set("key", 1).then(() => cache.close())');
+    expect(await underTest.run('createCache(options).then((next) => next.has("key"))')).toBe(false);
   });
 
   test("lets a script end, also a bundled one, and keeps its keys for the next run", async (context) => {
@@ -81,20 +81,28 @@ describe("The local cache", () => {
     expect(await app.run('cache.close(), createCache(options).then((c) => c.set("key", 1))')).toBe(true);
   });
 
-  test("comes back as one cache when its process is killed or its files are removed", async (context) => {
+  test("comes back as one cache when its process is killed", async (context) => {
     const app = new Application(context);
     const [first, second] = await Promise.all([app.repl(), app.repl()]);
-    const expectOneNewCache = async (end: (pid: number) => void) => {
-      const [old] = await vi.waitUntil(() => app.hosts().length === 1 && app.hosts(), 20_000);
-      end(old!);
-      await vi.waitFor(() => expect(app.hosts()).not.toContain(old));
-      expect([await first.run('cache.increment("n")'), await second.run('cache.increment("n")')]).toEqual([
-        1, 2,
-      ]);
-    };
+    const [old] = await vi.waitUntil(() => app.hosts().length === 1 && app.hosts(), 20_000);
 
-    await expectOneNewCache((pid) => process.kill(pid, "SIGKILL"));
-    await expectOneNewCache(() => rmSync(join(app.temp, OWN_FOLDER), { recursive: true }));
+    process.kill(old!, "SIGKILL");
+
+    await vi.waitFor(() => expect(app.hosts()).not.toContain(old));
+    expect([await first.run('cache.increment("n")'), await second.run('cache.increment("n")')]).toEqual([
+      1, 2,
+    ]);
+  });
+
+  test("keeps its keys and locks when the temp folder is emptied", async (context) => {
+    const app = new Application(context);
+    const first = await app.repl();
+    await first.run(`cache.set("key", 1).then(() => ${UNIQUE_LOCK})`);
+
+    rmSync(join(app.temp, OWN_FOLDER), { recursive: true, maxRetries: 3 });
+
+    const second = await app.repl();
+    expect([await second.run('cache.get("key")'), await second.run(UNIQUE_LOCK)]).toEqual([1, "ERR_LOCKED"]);
   });
 
   test("is held by the first process where no background process can be started", async (context) => {
@@ -150,7 +158,7 @@ describe.for(["RINGHOLD_URL", "RINGHOLD_JOIN"])("With %s, createCache", (variabl
     await member.run('cache.set("key", 1)');
     expect(await node.cache().get("key", { read: "quorum", timeout: 20_000 })).toBe(1);
     expect(node.status().members).toHaveLength(variable === "RINGHOLD_URL" ? 1 : 2);
-    expect(app.hosts()).toEqual([]);
+    expect(app.hosts()).toHaveLength(variable === "RINGHOLD_URL" ? 0 : 1);
     await member.run("cache.close().then(() => void process.stdin.unref())");
     expect(await member.ended).not.toBeTypeOf("string");
   });
@@ -185,9 +193,10 @@ test("A client does not load the server", async (context) => {
   const address = await closedAddress();
 
   await app.repl({ NODE_OPTIONS, OPTIONS, RINGHOLD_URL: address });
-  await expect(app.repl({ NODE_OPTIONS, OPTIONS, RINGHOLD_JOIN: address })).rejects.toThrow(
-    "server was loaded",
-  );
+  await app.repl({ NODE_OPTIONS, OPTIONS, RINGHOLD_JOIN: address });
+  await expect(
+    app.repl({ NODE_OPTIONS, OPTIONS, RINGHOLD_JOIN: address, RINGHOLD_IN_PROCESS: "1" }),
+  ).rejects.toThrow("server was loaded");
 });
 
 test("startNode in cluster workers fails on a shared port, and warns of a separate cache on port 0", async (context) => {

@@ -28,7 +28,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   server: ["base", "core", "wire", "io", "disk", "dashboard", "redis"],
   client: ["base", "core", "wire", "io"],
   // Finds or starts the node behind `createCache`.
-  hosting: ["base", "io", "server", "client"],
+  hosting: ["base", "io", "disk", "server", "client"],
   index: ["base", "core", "wire", "io", "server", "client", "hosting"],
   // Adapters for other libraries use only the public API, as an application would.
   adapters: ["index"],
@@ -49,7 +49,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "benchmarks",
     "cluster",
   ],
-  cli: ["base", "core", "wire", "io", "disk", "server", "client", "index", "local", "benchmarks"],
+  cli: ["base", "core", "wire", "io", "disk", "server", "client", "hosting", "index", "local", "benchmarks"],
 };
 
 /**

@@ -1,5 +1,5 @@
-// Detects an application that keeps its node's event loop busy. Every write of the cluster waits for replicas,
-// so frequent short delays slow all instances, even if none is long enough to count as a stall.
+// Detects an application that keeps its node's event loop busy. Every write of the cluster waits for
+// replicas, so frequent short delays slow all instances, even if none is long enough to count as a stall.
 
 /** Delays are averaged over this long, so that a start or one garbage collection causes no warning. */
 const WINDOW_MS = 10_000;

@@ -1,0 +1,57 @@
+// A connection between a host and another process of its machine: one JSON message per line.
+
+import type { Socket } from "node:net";
+import { ignoreError } from "../io/ignore-socket-error.ts";
+import type { HostMessage } from "./host-messages.ts";
+
+/** A longer line closes the connection. The longest regular one is a chunk of a snapshot. */
+const LINE_LENGTH_MAX = 1024 * 1024;
+
+export class HostChannel {
+  readonly socket: Socket;
+  /** Whether only this user of the operating system can have opened the other end. */
+  readonly isPrivate: boolean;
+  readonly #parts: AsyncIterator<string>;
+  #text = "";
+
+  constructor(socket: Socket, isPrivate: boolean) {
+    this.socket = socket.on("error", ignoreError).setEncoding("utf8").unref();
+    this.isPrivate = isPrivate;
+    this.#parts = socket[Symbol.asyncIterator]();
+  }
+
+  /** Sends a message, and calls `onSent` once the kernel has it or the connection has failed. */
+  send(message: HostMessage, onSent?: () => void): void {
+    this.socket.write(`${message.kind === "legacy" ? message.line : JSON.stringify(message)}\n`, onSent);
+  }
+
+  /** Resolves to the next message; to `undefined` once the connection has closed. */
+  async receive(): Promise<HostMessage | undefined> {
+    while (!this.#text.includes("\n")) {
+      if (this.#text.length > LINE_LENGTH_MAX) this.close();
+      const part = await this.#parts.next().catch(() => undefined);
+      if (part === undefined || part.done === true) return undefined;
+      this.#text += part.value;
+    }
+    const line = this.#text.slice(0, this.#text.indexOf("\n"));
+    this.#text = this.#text.slice(line.length + 1);
+    return parseLine(line);
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<HostMessage> {
+    for (let next = await this.receive(); next !== undefined; next = await this.receive()) yield next;
+  }
+
+  close(): void {
+    this.socket.destroy();
+  }
+}
+
+export function parseLine(line: string): HostMessage {
+  try {
+    const message = JSON.parse(line) as HostMessage;
+    return typeof message.kind === "string" ? message : { kind: "legacy", line };
+  } catch {
+    return { kind: "legacy", line };
+  }
+}

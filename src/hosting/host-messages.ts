@@ -1,0 +1,113 @@
+// The messages between a host (the process that runs an application's node on one machine) and its users (the
+// application's processes). Different releases meet during a deploy, so messages and fields may be added but
+// not changed, and unknown messages are ignored.
+
+import { CacheError } from "../base/errors.ts";
+import type { FinalState } from "../server/node-hosting.ts";
+import type { LogLevel, NodeLogger } from "../server/observability/logger.ts";
+import type { NodeOptions } from "../server/options.ts";
+
+/** How long a host outlives its last user, so that the user can restart and find its keys. */
+export const LINGER_MS = 10_000;
+
+/** Everything that a host needs to start. It can be written as JSON. */
+export interface HostPlan {
+  /** The application's name, as `ps` shows it. */
+  readonly application: string;
+  /** Processes with the same topic share a host. */
+  readonly topic: string;
+  readonly node: NodeOptions;
+  /** The addresses to try, for a node that joins a cluster; `undefined` for a local cache. */
+  readonly places?: readonly NodeOptions[] | undefined;
+  /** Whether the last `close()` discards the keys, so that each test starts with none. */
+  readonly isTest: boolean;
+  /** Whether to take over from the running host. */
+  readonly isSuccessor?: boolean;
+}
+
+/** A digest of the release and of each node option that is set, by name. */
+export type Configuration = Readonly<Record<string, string>>;
+
+/**
+ * Where the host's node listens. A host of 0.3.0 sends only the address and secret, and nothing else ever.
+ */
+export interface Greeting {
+  readonly address: string;
+  /** Set for a local cache. */
+  readonly secret?: string | undefined;
+  readonly isReady: boolean;
+  /** The PID of a host that runs inside an application's process. */
+  readonly pid?: number | undefined;
+}
+
+/** A node as its successor needs to know it. */
+export interface Predecessor {
+  readonly id: string;
+  readonly address: string;
+  readonly options: Pick<NodeOptions, "data" | "memory" | "name">;
+  readonly memoryBytes: number;
+  /** The addresses of the members that were alive when the takeover began. */
+  readonly peers: readonly string[];
+  readonly stop?: FinalState["stop"];
+}
+
+export interface LogLine {
+  readonly node: string;
+  readonly level: keyof NodeLogger;
+  readonly facts: object;
+  readonly text: string;
+}
+
+export interface Attach {
+  readonly kind: "attach";
+  readonly pid: number;
+  readonly configuration: Configuration;
+  /** The level of the user's log; `undefined` if it has none, and wants process warnings. */
+  readonly logLevel: LogLevel | undefined;
+  /** Whether the host should answer `taken` if it has a user already. */
+  readonly isExclusive: boolean;
+}
+
+export interface Goodbye {
+  readonly kind: "goodbye";
+  /** False for `close()`. */
+  readonly isExit: boolean;
+  /** The PID namespace whose processes are killed when this user exits. */
+  readonly endsNamespace?: string | undefined;
+}
+
+export type ErrorReport = Pick<CacheError, "code" | "message" | "details">;
+
+export type HostMessage =
+  // The handshake.
+  | { readonly kind: "challenge"; readonly nonce: string }
+  | { readonly kind: "proof"; readonly proofs: readonly string[] }
+  // From a user. The host answers `goodbye` by disconnecting, once the user may exit.
+  | Attach
+  | Goodbye
+  | { readonly kind: "found"; readonly id: number; readonly result: readonly string[] | ErrorReport }
+  // From the command line, which only wants the greeting.
+  | { readonly kind: "describe" }
+  // To a user.
+  | ({ readonly kind: "greeting" } & Greeting)
+  | ({ readonly kind: "log" } & LogLine)
+  | { readonly kind: "warning"; readonly text: string }
+  | { readonly kind: "failed"; readonly error: ErrorReport }
+  | { readonly kind: "lookUp"; readonly id: number; readonly host: string }
+  | { readonly kind: "taken" | "startSuccessor" }
+  // Between a host and its successor.
+  | { readonly kind: "vacate" | "vacated" | "claimed" }
+  | { readonly kind: "chunk"; readonly base64: string }
+  | { readonly kind: "transferred"; readonly predecessor: Predecessor }
+  // From 0.3.0: a user's `hello` or `goodbye`, or a host's greeting.
+  | { readonly kind: "legacy"; readonly line: string };
+
+export function reportOf(error: unknown): ErrorReport {
+  const { code, message, details } =
+    error instanceof CacheError ? error : new CacheError("ERR_UNREACHABLE", String(error));
+  return { code, message, details };
+}
+
+export function errorOf(report: ErrorReport): CacheError {
+  return new CacheError(report.code, report.message, report);
+}

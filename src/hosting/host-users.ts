@@ -1,0 +1,107 @@
+// The processes that use a host, and what they do for its node: they write its log, and resolve its seeds.
+
+import { CacheError } from "../base/errors.ts";
+import { deferred, withTimeout } from "../server/async-helpers.ts";
+import { lookUp } from "../server/links/dns.ts";
+import { LOG_LEVELS, type NodeLogger } from "../server/observability/logger.ts";
+import type { HostChannel } from "./host-channel.ts";
+import { type Attach, type ErrorReport, errorOf, type LogLine } from "./host-messages.ts";
+
+/** Log lines are dropped while this much waits for a user that does not read. */
+const UNREAD_BYTES_MAX = 1024 * 1024;
+/** How many users are asked for each lookup, since one may be busy. */
+const LOOKUP_USERS = 2;
+/** A user's own lookup times out after 2 s. */
+const LOOKUP_MS_MAX = 2_500;
+
+export interface User extends Omit<Attach, "kind" | "isExclusive"> {
+  readonly channel: HostChannel;
+  /** Whether it runs 0.3.0, and understands nothing but one greeting. */
+  readonly isLegacy: boolean;
+  isGreeted: boolean;
+}
+
+export class HostUsers {
+  /** In the order in which they attached. */
+  readonly attached = new Set<User>();
+  /** Users that wait for the node to stop. They still write its log. */
+  readonly leaving = new Set<User>();
+  /** Each warning by its fixed text; `undefined` once it has been delivered. */
+  readonly #warnings = new Map<string, string | undefined>();
+  readonly #lookups = new Map<number, (result: readonly string[] | ErrorReport) => void>();
+  #lookupsTotal = 0;
+
+  add(user: User): void {
+    this.attached.add(user);
+    this.#deliverWarnings();
+  }
+
+  /** Returns a logger whose lines go to one user each. */
+  readonly loggerOf = (node: string): NodeLogger => ({
+    error: (facts, text) => this.#log({ node, level: "error", facts, text }),
+    warn: (facts, text) => this.#log({ node, level: "warn", facts, text }),
+    info: (facts, text) => this.#log({ node, level: "info", facts, text }),
+    debug: (facts, text) => this.#log({ node, level: "debug", facts, text }),
+  });
+
+  /** Makes one user emit a process warning, unless one with this text has been emitted before. */
+  readonly warn = (text: string, details = ""): void => {
+    if (!this.#warnings.has(text)) this.#warnings.set(text, text + details);
+    this.#deliverWarnings();
+  };
+
+  /** Resolves a name in the application, which may have its own resolver. Nothing is cached. */
+  readonly lookUp = async (host: string): Promise<readonly string[]> => {
+    if (this.attached.size === 0) return lookUp(host);
+    const id = this.#lookupsTotal++;
+    const answer = deferred<readonly string[] | ErrorReport>();
+    this.#lookups.set(id, answer.resolve);
+    for (const { channel } of [...this.attached].filter(isReading).slice(0, LOOKUP_USERS))
+      channel.send({ kind: "lookUp", id, host });
+    const late = (): Error =>
+      new CacheError("ERR_UNREACHABLE", `${host}: the application did not look it up in time`);
+    const result = await withTimeout(answer.promise, LOOKUP_MS_MAX, late).finally(() =>
+      this.#lookups.delete(id),
+    );
+    if ("code" in result) throw errorOf(result);
+    return result;
+  };
+
+  found(id: number, result: readonly string[] | ErrorReport): void {
+    this.#lookups.get(id)?.(result);
+  }
+
+  #readers(): User[] {
+    return [...this.attached, ...this.leaving].filter(isReading);
+  }
+
+  #log({ node, level, facts, text }: LogLine): void {
+    const readers = this.#readers();
+    const reader = readers.find(
+      ({ logLevel = "silent" }) => LOG_LEVELS.indexOf(logLevel) >= LOG_LEVELS.indexOf(level),
+    );
+    const isProblem = level === "warn" || level === "error";
+    if (reader !== undefined) reader.channel.send({ kind: "log", node, level, facts: plain(facts), text });
+    else if (isProblem && readers.every(({ logLevel }) => logLevel === undefined))
+      this.warn(`The cache's node reports: ${text}`, ` ${JSON.stringify(plain(facts))}`);
+  }
+
+  #deliverWarnings(): void {
+    const [reader] = this.#readers();
+    for (const [key, text] of this.#warnings) {
+      if (reader === undefined || text === undefined) continue;
+      reader.channel.send({ kind: "warning", text });
+      this.#warnings.set(key, undefined);
+    }
+  }
+}
+
+function isReading({ isLegacy, channel }: User): boolean {
+  return !isLegacy && channel.socket.writableLength < UNREAD_BYTES_MAX;
+}
+
+/** JSON would drop the message and stack of an error. */
+function plain(facts: object): object {
+  if (!("err" in facts && facts.err instanceof Error)) return facts;
+  return { ...facts, err: { ...facts.err, message: facts.err.message, stack: facts.err.stack } };
+}

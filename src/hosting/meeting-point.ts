@@ -1,0 +1,126 @@
+// Where an application's processes find their host, and where candidates elect it.
+//
+// Linux has abstract sockets and Windows has named pipes. Both need no file, have one listener at a time, and
+// vanish with it, so listening is the election. Other systems elect in a temp folder (host-election.ts).
+//
+// A local cache has no configured secret, so its host keeps one in that folder. On Linux it also takes part
+// in the folder's election, where processes of 0.3.0 look for it. A host restores files that were deleted.
+
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { createServer, type Server } from "node:net";
+import { join } from "node:path";
+import { ignoreError } from "../io/ignore-socket-error.ts";
+import { HostChannel } from "./host-channel.ts";
+import { type Claim, connectToHost, maybeClaim, maybeConnect } from "./host-election.ts";
+import type { HostPlan } from "./host-messages.ts";
+import { namespaceOf, type Platform, rendezvousFolder } from "./shared-temp-folder.ts";
+
+/** The size of a socket address on Linux. Versions of Node.js pad a shorter abstract name differently. */
+const ABSTRACT_NAME_BYTES = 108;
+const SECRET_FILE = "secret";
+
+export class MeetingPoint {
+  readonly #folder: () => string;
+  readonly #name: string | undefined;
+  #electsInFolder: boolean;
+  #onChannel: ((channel: HostChannel) => void) | undefined;
+  #namedServer: Server | undefined;
+  #folderServer: Server | undefined;
+  #claim: Claim | undefined;
+  #restoring: Promise<boolean> | undefined;
+
+  /** @throws {Error} when it needs the temp folder, and cannot use it */
+  constructor({ topic, places }: Pick<HostPlan, "topic" | "places">, system: Platform = process) {
+    const isLocal = places === undefined;
+    this.#folder = () => rendezvousFolder(topic, system);
+    this.#name = socketName(isLocal ? `${namespaceOf("mnt")} ${this.#folder()}` : topic, system);
+    this.#electsInFolder = this.#name === undefined || (isLocal && system.platform !== "win32");
+  }
+
+  /** Connects to the host; resolves to `undefined` if there is none. */
+  async connect(): Promise<HostChannel | undefined> {
+    const named = this.#name === undefined ? undefined : await maybeConnect(this.#name);
+    if (named !== undefined) return new HostChannel(named, false);
+    const socket = this.#electsInFolder ? await connectToHost(this.#folder()) : undefined;
+    return socket && new HostChannel(socket, true);
+  }
+
+  /** Tries to make this process the host. Resolves to false if another one is. */
+  async maybeClaim(onChannel: (channel: HostChannel) => void): Promise<boolean> {
+    this.#onChannel = onChannel;
+    try {
+      if (this.#name !== undefined) {
+        this.#namedServer = this.#newServer(false);
+        await once(this.#namedServer.listen({ path: this.#name, exclusive: true }), "listening");
+      }
+      if (await this.restore()) return true;
+    } catch (error) {
+      this.release();
+      if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw error;
+    }
+    this.release();
+    return false;
+  }
+
+  /** Claims the temp folder again if its files are gone. Resolves to false if another host has it now. */
+  async restore(): Promise<boolean> {
+    if (!this.#electsInFolder || this.#onChannel === undefined || this.#claim?.isHeld()) return true;
+    this.#restoring ??= this.#claimFolder().finally(() => {
+      this.#restoring = undefined;
+    });
+    return this.#restoring;
+  }
+
+  /** Stops listening, so that another host can be elected. Open connections stay. */
+  release(): void {
+    this.#onChannel = undefined;
+    this.#claim = undefined;
+    this.#folderServer?.close();
+    this.#namedServer?.close();
+  }
+
+  /** The secret that a local cache's host has published; `undefined` if there is none. */
+  readSecret(): string | undefined {
+    try {
+      return readFileSync(join(this.#folder(), SECRET_FILE), "utf8");
+    } catch {
+      return undefined;
+    }
+  }
+
+  publishSecret(secret: string): void {
+    if (this.readSecret() !== secret)
+      writeFileSync(join(this.#folder(), SECRET_FILE), secret, { mode: 0o600 });
+  }
+
+  async #claimFolder(): Promise<boolean> {
+    this.#folderServer?.close();
+    this.#folderServer = this.#newServer(true);
+    try {
+      this.#claim = await maybeClaim(this.#folder(), this.#folderServer);
+      return this.#claim !== undefined;
+    } catch (error) {
+      // Node's permission model forbids symbolic links. The named socket is enough.
+      if (this.#name === undefined || (error as NodeJS.ErrnoException).code !== "ERR_ACCESS_DENIED")
+        throw error;
+      this.#electsInFolder = false;
+      this.#folderServer.close();
+      return true;
+    }
+  }
+
+  #newServer(isPrivate: boolean): Server {
+    const server = createServer((socket) => this.#onChannel?.(new HostChannel(socket, isPrivate)));
+    return server.on("error", ignoreError).unref();
+  }
+}
+
+/** The name of a socket that needs no file; `undefined` on a system that has none. */
+function socketName(scope: string, { platform, versions }: Platform): string | undefined {
+  const name = `ringhold-${createHash("sha256").update(scope).digest("hex").slice(0, 32)}`;
+  if (platform === "win32") return `\\\\.\\pipe\\${name}`;
+  const isNode = versions.bun === undefined && versions.deno === undefined;
+  return platform === "linux" && isNode ? `\0${name}`.padEnd(ABSTRACT_NAME_BYTES, "-") : undefined;
+}
