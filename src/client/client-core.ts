@@ -88,6 +88,11 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     return this.#links.up.map((link) => link.address);
   }
 
+  /** The address of a connected node that has the capability and is answering; `undefined` if none. */
+  connectedWith(capability: string): string | undefined {
+    return this.#links.up.find((link) => link.isResponsive && link.can(capability))?.address;
+  }
+
   isConnected(address: string): boolean {
     return this.#links.get(address)?.phase === "up";
   }

@@ -2,7 +2,7 @@
 // it these inputs and carry out these effects, by the rules in `core/state-machine.ts`.
 
 import type { CacheError, ErrorCode } from "../base/errors.ts";
-import type { Slot } from "../base/ids.ts";
+import type { MemberId, Slot } from "../base/ids.ts";
 import type {
   AwaitReply,
   ClaimReply,
@@ -54,6 +54,8 @@ export type CallRequest =
   | {
       readonly kind: "scan";
       readonly target: string;
+      /** The member whose data the target is to ask for, instead of using its own. */
+      readonly member?: MemberId;
       readonly slots: readonly Slot[];
       readonly after: string;
       readonly prefix: string;
@@ -73,7 +75,12 @@ export type CallRequest =
   | ({ readonly target: string } & Omit<PollRequest, "id">)
   /** Publishes a message. `key` is the channel's name, which determines the node that receives it. */
   | ({ readonly kind: "post"; readonly key: string } & Omit<ChannelMessage, "channel">)
-  | { readonly kind: "count"; readonly target: string; readonly slots: readonly Slot[] }
+  | {
+      readonly kind: "count";
+      readonly target: string;
+      readonly member?: MemberId;
+      readonly slots: readonly Slot[];
+    }
   | {
       readonly kind: "command";
       readonly target: string;

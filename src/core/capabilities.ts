@@ -78,6 +78,9 @@ export const PATCHES = "patches";
 /** Capability: the node offers key change events, pub/sub for SDK clients, and Redis sharded pub/sub. */
 export const EVENTS = "events";
 
+/** Capability: the node passes a client's key scan or count on to a member that the client cannot reach. */
+export const PROXY = "proxy";
+
 /**
  * A node announces this capability if it loaded a snapshot at startup. Such a node has priority when nodes
  * choose which of them founds a cluster. Other capabilities depend only on the software release.

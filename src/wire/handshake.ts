@@ -43,6 +43,7 @@ import {
   LOCK_QUEUES,
   MERGE,
   PATCHES,
+  PROXY,
   PURGES,
   RECOVERY,
   SAFETY,
@@ -133,6 +134,7 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   RECOVERY,
   MERGE,
   DATABASES,
+  PROXY,
   EVENTS,
   PATCHES,
 ]);
@@ -160,6 +162,7 @@ const KINDS_BY_CAPABILITY: Readonly<Record<string, readonly Message["kind"][]>> 
   [EVENTS]: ["poll", "polled", "post", "relay", "shardPublish", "shardListeners"],
   [RECOVERY]: ["recover", "stopping", "forget"],
   [MERGE]: ["forgetSlots"],
+  [PROXY]: ["proxy"],
   [DATABASES]: ["countDatabase"],
 };
 const CAPABILITY_BY_KIND = new Map(

@@ -230,6 +230,11 @@ const REQUESTS: Schemas<ClientRequest> = {
   }),
   clear: schema("clear", 4, { id, slots: slotList, ...operation, notAfter, begunAt: millis }),
   count: schema("count", 5, { id, slots: slotList }),
+  proxy: schema("proxy", 48, {
+    id,
+    member: memberId,
+    request: nested<Extract<Message, { kind: "scan" | "count" }>>(["scan", "count"]),
+  }),
   countDatabase: schema("countDatabase", 125, {
     id,
     slots: slotList,

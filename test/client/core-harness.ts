@@ -372,6 +372,8 @@ export function usualAnswer(request: Request): ClientReply {
       return { kind: "cleared", id };
     case "poll":
       return { kind: "polled", id, status: "ok", items: [] };
+    case "proxy":
+      return usualAnswer(request.request);
     case "count":
     case "countDatabase":
       return { kind: "counted", id, count: 1 };

@@ -214,6 +214,16 @@ export class FakeCluster {
         for (const key of [...this.#store.keys()]) if (wanted.has(slotOfKey(key))) this.#store.delete(key);
         return { kind: "cleared", id };
       }
+      case "proxy":
+        // Fake nodes have no connections to each other.
+        return {
+          kind: "failed",
+          id: request.id,
+          code: "ERR_UNREACHABLE",
+          message: "No route",
+          applied: "no",
+          elsewhere: true,
+        };
       case "count": {
         const wanted = new Set<number>(request.slots);
         const count = [...this.#store.keys()].filter((key) => wanted.has(slotOfKey(key))).length;

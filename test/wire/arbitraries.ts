@@ -275,6 +275,7 @@ export const MESSAGE_ARBITRARIES = {
     begunAt: millis,
   }),
   count: countRequest,
+  proxy: fc.record({ kind: kind("proxy"), id, member: memberId, request: fc.oneof(scan, countRequest) }),
   countDatabase,
   command: fc.record({
     kind: kind("command"),
@@ -662,6 +663,7 @@ export const clientRequestArbitrary: fc.Arbitrary<ClientRequest> = fc.oneof(
   all.scan,
   all.clear,
   all.count,
+  all.proxy,
   all.countDatabase,
   all.command,
   all.place,

@@ -191,6 +191,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     begunAt: millis,
   },
   count: { id: uint32, slots: slots(1024) },
+  proxy: { id: uint32, member: memberId, request: nested("scan", "count") },
   countDatabase: { id: uint32, slots: slots(1024), database: isInteger(1, 15) },
   command: { id: uint32, command: among("leave", "evict"), member: shortName },
   snapshot: { id: uint32 },

@@ -784,8 +784,8 @@ export class Cache {
       for await (const _ of this.keys(given)) size++;
       return size;
     }
-    await sweepSlots(this.#driver, limits, async ({ address, slots }) => {
-      const reply = await this.#driver.call({ kind: "count", target: address, slots }, limits);
+    await sweepSlots(this.#driver, limits, async (route) => {
+      const reply = await this.#driver.call({ kind: "count", ...route }, limits);
       if (reply.kind === "counted") size += reply.count;
     });
     return size;

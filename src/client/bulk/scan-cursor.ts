@@ -146,10 +146,14 @@ function chooseAddress(
     .filter(({ address }) => !except.has(address));
   const connected = members.filter(({ address }) => routing.isConnected(address));
   const fresh = connected.filter(({ address }) => !avoided.has(address));
+  // Without a connection, another node passes the request on.
+  const healthy = members.filter(({ id }) => routing.view.isHealthy(id));
   return (
     fresh.find(({ ringState }) => ringState !== "warming")?.address ??
     fresh[0]?.address ??
     connected[0]?.address ??
+    healthy.find(({ address }) => !avoided.has(address))?.address ??
+    healthy[0]?.address ??
     members[0]?.address ??
     routing.connected[0] ??
     ""

@@ -2,7 +2,8 @@
 // slots per node. If a node fails, its slots are retried on their other replicas until the deadline.
 
 import { CacheError } from "../../base/errors.ts";
-import type { Slot } from "../../base/ids.ts";
+import type { MemberId, Slot } from "../../base/ids.ts";
+import { PROXY } from "../../core/capabilities.ts";
 import { sleep } from "../../io/real-timers.ts";
 import { SCAN_KEYS_MAX } from "../../wire/limits.ts";
 import type { CallLimits, ClientDriver } from "../driver.ts";
@@ -17,6 +18,13 @@ const FIRST_SLOT = 0 as Slot;
 /** The polling interval while waiting for links or a ring. */
 const POLL_MS = 2;
 
+/** Slots, and the node to send their request to. With `member`, that node passes the request on. */
+export interface SlotRoute {
+  readonly slots: readonly Slot[];
+  readonly target: string;
+  readonly member?: MemberId;
+}
+
 /**
  * Calls `ask` for batches that cover all slots, in parallel per node, and retries failed batches on other
  * replicas. `ask` must set `isSubCall` on its call, so that the call may start while the client is closing.
@@ -26,7 +34,7 @@ const POLL_MS = 2;
 export async function sweepSlots(
   driver: ClientDriver,
   limits: CallLimits,
-  ask: (batch: SlotBatch) => Promise<void>,
+  ask: (route: SlotRoute) => Promise<void>,
 ): Promise<void> {
   const release = driver.hold();
   try {
@@ -47,8 +55,7 @@ async function sweepInRounds(...[driver, limits, ask]: Parameters<typeof sweepSl
     let problem: unknown;
     const tries = planSlots(driver.core, left, avoided).map(async (batch) => {
       try {
-        checkConnected(driver, batch);
-        await ask(batch);
+        await ask(routeOf(driver, batch));
       } catch (error) {
         if (!isRetryableElsewhere(error)) throw error;
         problem = error;
@@ -100,7 +107,6 @@ export async function* scanKeys(driver: ClientDriver, options: ScanOptions): Asy
   for (let question = walk.question; question !== undefined; question = walk.question) {
     await awaitAnyLink(driver, { deadlineMs, signal });
     try {
-      checkConnected(driver, question);
       const page = await scanPage(driver, question, { deadlineMs, options });
       const keys = walk.unseen(page);
       walk.answered(page);
@@ -153,9 +159,17 @@ async function awaitAllLinks(driver: ClientDriver, { deadlineMs, signal }: CallL
   }
 }
 
-/** Throws ERR_UNREACHABLE if the node is disconnected, so that the caller tries another replica at once. */
-function checkConnected({ core }: ClientDriver, { address }: SlotBatch): void {
-  if (!core.isConnected(address)) throw new CacheError("ERR_UNREACHABLE", `${address} is not connected`);
+/**
+ * Routes a batch to its node, or through another node if the client has no connection, as behind a tunnel.
+ * @throws {CacheError} ERR_UNREACHABLE if neither is possible, so that the caller tries another replica
+ */
+function routeOf({ core }: ClientDriver, { address, slots }: SlotBatch): SlotRoute {
+  if (core.isConnected(address)) return { target: address, slots };
+  const { members, ring } = core.view;
+  const member = members.find((each) => each.address === address && ring?.has(each.id))?.id;
+  const target = core.connectedWith(PROXY);
+  if (member !== undefined && target !== undefined) return { target, member, slots };
+  throw new CacheError("ERR_UNREACHABLE", `${address} is not connected`);
 }
 
 async function scanPage(
@@ -164,7 +178,14 @@ async function scanPage(
   { deadlineMs, options }: { readonly deadlineMs: number; readonly options: ScanOptions },
 ): Promise<{ readonly keys: readonly string[]; readonly slotsDone: number; readonly after: string }> {
   const reply = await driver.call(
-    { kind: "scan", target: address, slots, after, isAlone, prefix: options.prefix, limit: SCAN_KEYS_MAX },
+    {
+      kind: "scan",
+      ...routeOf(driver, { address, slots }),
+      after,
+      isAlone,
+      prefix: options.prefix,
+      limit: SCAN_KEYS_MAX,
+    },
     { deadlineMs, signal: options.signal },
   );
   const isPage = reply.kind === "scanned" && reply.slotsDone <= slots.length;

@@ -83,7 +83,7 @@ export class EventStreams {
       isHealthy: (member) => view.isHealthy(member),
       nextFeed: () => ++this.#lastFeed,
       ask: (to, poll, then) =>
-        this.#ask(to, poll, (result) => {
+        this.#ask({ ...to, target: this.#targetOf(to, topic) }, poll, (result) => {
           if (!(result instanceof CacheError)) then(result as PollReply);
           else if (result.code === "ERR_FORBIDDEN") subscription.end({ error: result });
           else if (result.code === "ERR_UNSUPPORTED") subscription.refuse("unsupported");
@@ -95,13 +95,31 @@ export class EventStreams {
     return subscription;
   }
 
-  #ask({ member, timeoutMs }: Addressee, poll: Poll, settle: (result: CallResult) => void): () => void {
+  /** The address to poll. Any node serves a channel, so behind a tunnel the connected one stands in. */
+  #targetOf({ member }: Addressee, { type }: Topic): string {
+    const { core } = this.#driver;
+    const address = core.view.member(member)?.address ?? "";
+    const isTunnelled =
+      type === "channel" &&
+      !core.view.members.some((each) => core.isConnected(each.address)) &&
+      this.#isDown(address);
+    return (isTunnelled ? core.connected[0] : undefined) ?? address;
+  }
+
+  #isDown(target: string): boolean {
+    return this.#driver.core.failures.some(
+      ({ address, reason }) => address === target && reason !== NO_ANSWER_YET,
+    );
+  }
+
+  #ask(
+    { target, timeoutMs }: { readonly target: string; readonly timeoutMs: number },
+    poll: Poll,
+    settle: (result: CallResult) => void,
+  ): () => void {
     const driver = this.#driver;
-    const target = driver.core.view.member(member)?.address ?? "";
     // Fail at once if the node is known to be unreachable, so that it does not delay the start of the stream.
-    const isDown =
-      poll.action === "open" &&
-      driver.core.failures.some(({ address, reason }) => address === target && reason !== NO_ANSWER_YET);
+    const isDown = poll.action === "open" && this.#isDown(target);
     const deadlineMs = driver.nowMs() + (isDown ? 0 : timeoutMs);
     const callId = driver.start({ ...poll, target }, deadlineMs, { neverShed: true, settle });
     return () => driver.cancel([callId]);

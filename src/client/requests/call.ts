@@ -17,7 +17,7 @@ import { EVENTS, FOLLOW, INVALIDATE_UP_TO, LOADS, LOCK_QUEUES, PURGES } from "..
 import { capabilityOfChange } from "../../core/capability-required-by-write.ts";
 import { hasMetadata } from "../../core/entry-metadata.ts";
 import type { ClientReply, Failure } from "../../core/messages/replies.ts";
-import type { ClientRequest } from "../../core/messages/requests.ts";
+import type { ClientRequest, ProxyRequest } from "../../core/messages/requests.ts";
 import type { ReadMode, ReadScope } from "../../core/messages/values.ts";
 import type { Now } from "../../core/state-machine.ts";
 import type { NodeLink } from "../connections/node-link.ts";
@@ -335,12 +335,12 @@ export function buildRequest(
     }
     case "scan": {
       const { slots, after, prefix, limit, isAlone } = request;
-      return { kind: "scan", id, slots, after, prefix, limit, isAlone };
+      return askedOf(request.member, { kind: "scan", id, slots, after, prefix, limit, isAlone });
     }
     case "clear":
       return { kind: "clear", id, slots: request.slots, opClient, opSeq, attempt, notAfter, begunAt };
     case "count":
-      return { kind: "count", id, slots: request.slots };
+      return askedOf(request.member, { kind: "count", id, slots: request.slots });
     case "command":
       return { kind: "command", id, command: request.command, member: request.member };
     case "claim":
@@ -367,6 +367,13 @@ export function buildRequest(
       return { kind: "release", id, key, version, restMs };
     }
   }
+}
+
+function askedOf(
+  member: ProxyRequest["member"] | undefined,
+  request: ProxyRequest["request"],
+): ClientRequest {
+  return member === undefined ? request : { kind: "proxy", id: request.id, member, request };
 }
 
 const REPLY_KINDS = {

@@ -14,7 +14,7 @@ import type {
   ReadReplicaReply,
   ReplicateReply,
 } from "../messages/replicas.ts";
-import type { WriteRequest } from "../messages/requests.ts";
+import type { ProxyRequest, WriteRequest } from "../messages/requests.ts";
 import { type Task, type TaskContext, Tasks } from "../quorum/in-flight-tasks.ts";
 import { Replies, type ReplyTo } from "../quorum/replies.ts";
 import { type Permissions, RequestContext } from "../quorum/request-context.ts";
@@ -119,13 +119,29 @@ export class Coordinator {
     if (!this.#requestContext.isOverloaded(replyTo)) this.#forwards.send(request, replyTo, member, now);
   }
 
+  /** Answers a scan or count from a member's data, for a client that cannot reach that member. */
+  proxy({ member, request }: ProxyRequest, replyTo: ReplyTo, now: Now): void {
+    const { view } = this.#context;
+    if (member === view.self) this.#answerSlotQuery(request, replyTo, now);
+    else if (view.ring?.has(member) === true && view.isUsable(member))
+      this.ask(request, replyTo, member, now);
+    else
+      this.#requestContext.replies.fail(replyTo, "ERR_UNREACHABLE", `Node ${member} cannot be reached`, {
+        elsewhere: true,
+      });
+  }
+
+  #answerSlotQuery(request: Extract<ForwardedRequest, { slots: unknown }>, replyTo: ReplyTo, now: Now): void {
+    if (request.kind === "scan") this.reads.scan(request, replyTo, now);
+    else this.reads.count(request, replyTo);
+  }
+
   forwarded(from: MemberId, message: Forward, now: Now): void {
     const replyTo = { type: "peer", member: from, forwardId: message.id, id: message.request.id } as const;
     const { request } = message;
     if (request.kind === "get") this.reads.get(request, replyTo, now);
     else if (request.kind === "write") this.write(request, replyTo, true, now);
-    else if (request.kind === "scan") this.reads.scan(request, replyTo, now);
-    else this.reads.count(request, replyTo);
+    else this.#answerSlotQuery(request, replyTo, now);
   }
 
   forwardAnswered(from: MemberId, message: Forwarded): void {

@@ -1,7 +1,7 @@
 // Client requests to a node. `id` is unique per connection among those in flight (uint32). `notAfter` is a
 // deadline in the receiver's monotonic clock, past which it must not start the work; 0 for none.
 
-import type { RingId, Slot } from "../../base/ids.ts";
+import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import type { Replicate } from "./replicas.ts";
 import type { PollRequest, PostRequest } from "./subscriptions.ts";
 import type { Change, ReadScope, WriteMode } from "./values.ts";
@@ -84,6 +84,14 @@ export interface CountRequest {
   readonly kind: "count";
   readonly id: number;
   readonly slots: readonly Slot[];
+}
+
+/** Has `member` answer a scan or count. The reply has this request's ID. Needs the capability `proxy`. */
+export interface ProxyRequest {
+  readonly kind: "proxy";
+  readonly id: number;
+  readonly member: MemberId;
+  readonly request: ScanRequest | CountRequest;
 }
 
 /** Like {@link CountRequest}, for a Redis database from 1 to 15. Needs the capability `databases`. */
@@ -260,6 +268,7 @@ export type ClientRequest =
   | ClearRequest
   | CountRequest
   | CountDatabaseRequest
+  | ProxyRequest
   | CommandRequest
   | PlaceRequest
   | SnapshotRequest

@@ -158,6 +158,9 @@ export class ClientDispatcher {
       case "countDatabase":
         coordinator.reads.count(request, replyTo);
         return;
+      case "proxy":
+        coordinator.proxy(request, replyTo, now);
+        return;
       case "clear":
         coordinator.removals.clear(request, replyTo, now);
         return;

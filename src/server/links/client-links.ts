@@ -318,6 +318,7 @@ const REQUEST_OF = {
 function kindOf(request: ClientRequest): RequestKind {
   if (request.kind === "replicate") return "write";
   if (request.kind === "recover") return "command";
+  if (request.kind === "proxy") return request.request.kind;
   if (request.kind === "countDatabase") return "count";
   if (request.kind === "queue") return "await";
   if (request.kind === "invalidateUpTo") return "invalidateAll";

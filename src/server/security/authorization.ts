@@ -59,6 +59,8 @@ export function denialReason(request: ClientRequest, access: Access): string | u
         plan.type === "keyspace" ? "watch all keys" : `${what[plan.type]} ${show(plan.name)}`,
       );
     }
+    case "proxy":
+      return denialReason(request.request, access);
     case "count":
     case "countDatabase":
       return mayUseAllKeys(grants, "read") ? undefined : denied(access, "count all keys");

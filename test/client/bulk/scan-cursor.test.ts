@@ -7,6 +7,7 @@ const LIST = ["a", "b", "c"] as MemberId[];
 /** Builds a routing table in which every hash slot has the replicas a, b and c, in this order. */
 function routing(connected: readonly string[] = LIST): SlotRouting {
   const view = {
+    isHealthy: () => true,
     preferenceList: () => LIST,
     member: (id: MemberId) => ({ id, address: id, ringState: "active" }),
   };
