@@ -79,7 +79,7 @@ describe("ringhold node", () => {
     },
   );
 
-  test.each(["SIGTERM", "SIGINT"] as const)("ends with 0 on %s", async (signal) => {
+  test.each(["SIGTERM", "SIGINT"] as const)("ends with 0 on %s", { tags: "posix" }, async (signal) => {
     const { child } = await startNode();
 
     child.kill(signal);
@@ -87,7 +87,9 @@ describe("ringhold node", () => {
     expect(await once(child, "exit")).toEqual([0, null]);
   });
 
-  test("ends in order when npx, which runs it in a shell, has ended that shell", async () => {
+  test("ends in order when npx, which runs it in a shell, has ended that shell", {
+    tags: "posix",
+  }, async () => {
     // Imitate npx with its variables and a shell. The real npx would first install the package.
     const variables = ["npm_lifecycle_event=npx", "npm_lifecycle_script=ringhold"];
     const shell = ["sh", "-c", '"$@"; :', "sh"];
@@ -101,7 +103,9 @@ describe("ringhold node", () => {
     await waitFor(isGone, { what: "the node to end" });
   });
 
-  test("stops when the process that owns it is gone, and leaves SIGINT to it", async () => {
+  test("stops when the process that owns it is gone, and leaves SIGINT to it", {
+    tags: "posix",
+  }, async () => {
     const owner = spawn(process.execPath, ["-e", "setInterval(() => {}, 1e6)"], { stdio: "ignore" });
     children.push(owner);
     const { child } = await startNode("--owner-pid", String(owner.pid));

@@ -1,3 +1,5 @@
+// @module-tag posix
+
 import {
   chmodSync,
   chownSync,

@@ -191,12 +191,16 @@ test("a file is not a folder", async () => {
   await expect(DataFolder.open(join(file, "below"), OWNER)).rejects.toThrow("is not a folder");
 });
 
-test.runIf(process.getuid?.() !== 0)("a folder that cannot be written is refused", async () => {
-  const path = await newFolder();
-  await chmod(path, 0o500);
+test.runIf(process.getuid?.() !== 0)(
+  "a folder that cannot be written is refused",
+  { tags: "posix" },
+  async () => {
+    const path = await newFolder();
+    await chmod(path, 0o500);
 
-  await expect(DataFolder.open(path, OWNER)).rejects.toThrow("grant this user write permission");
-});
+    await expect(DataFolder.open(path, OWNER)).rejects.toThrow("grant this user write permission");
+  },
+);
 
 test.each([
   ["EROFS", "is on a read-only disk"],

@@ -94,7 +94,7 @@ test("entries come out of a store and into it as they do one by one", async () =
   );
 });
 
-test("a full disk is the system's error, and not a silent loss", async () => {
+test("a full disk is the system's error, and not a silent loss", { tags: "linux" }, async () => {
   const store = newStore();
   fill(store, [entry("a", 1)]);
 

@@ -61,6 +61,7 @@ test("says which option is wrong when certificates given as texts cannot be used
 
 test.each([170, 352])(
   "leaves half of the connections to others where the limit of open files is low (%i of one)",
+  { tags: "linux" },
   async (count) => {
     const command = "ulimit -n 400; exec node --import tsx test/integration/limited-node.ts";
     const child = spawn("bash", ["-c", command], { stdio: ["ignore", "pipe", "inherit"] });

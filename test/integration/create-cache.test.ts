@@ -1,5 +1,6 @@
 // `createCache` in real processes: the local cache, a client, and the start of an embedded node. Restarts,
 // reloads and shutdowns are in create-cache.long.test.ts.
+// @module-tag linux
 
 import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";

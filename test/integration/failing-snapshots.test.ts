@@ -1,4 +1,5 @@
 // A node whose snapshots fail must report that in every place that operators check.
+// @module-tag posix
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

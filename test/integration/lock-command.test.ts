@@ -1,4 +1,5 @@
 // `ringhold lock -- script` with real processes: the lock covers everything that the script starts.
+// @module-tag posix
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";

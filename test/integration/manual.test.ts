@@ -3,6 +3,7 @@
 //
 // The `ts` examples of a page are joined into one program. An example that declares or imports a name again
 // starts a new program. In a console example, each line after `$` is run, and must print the lines below it.
+// @module-tag posix
 
 import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";

@@ -1,5 +1,6 @@
 // Tests migration from Redis: an oversized value fails without affecting the others, and the manual's
 // procedure works as printed.
+// @module-tag posix
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

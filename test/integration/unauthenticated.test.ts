@@ -135,7 +135,7 @@ async function expectUnharmed(): Promise<void> {
 }
 
 describe("A node by default", () => {
-  test("listens on loopback only, and on other addresses only with a secret", async () => {
+  test("listens on loopback only, and on other addresses only with a secret", { tags: "linux" }, async () => {
     const server = await openServer({ listen: "127.0.0.1:0" });
     const port = Number(server.address.split(":")[1]);
 

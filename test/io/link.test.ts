@@ -362,7 +362,7 @@ describe("dialLink, of a name with several addresses,", () => {
     onTestFinished(() => spy.mockRestore());
   }
 
-  test("reaches one behind three that take no connection", async () => {
+  test("reaches one behind three that take no connection", { tags: "linux" }, async () => {
     const acceptor = await startAcceptor();
     const port = Number(acceptor.address.split(":")[1]);
     const full = await Promise.all([2, 3, 4].map((last) => startFull(`127.0.0.${last}`, port)));
@@ -374,7 +374,7 @@ describe("dialLink, of a name with several addresses,", () => {
     expect(link?.isOpen).toBe(true);
   });
 
-  test("tries others each time when there are more than it has time for", async () => {
+  test("tries others each time when there are more than it has time for", { tags: "linux" }, async () => {
     const acceptor = await startAcceptor();
     const port = Number(acceptor.address.split(":")[1]);
     nameHosts(...Array.from({ length: 20 }, (_, index) => `127.0.0.${20 - index}`));

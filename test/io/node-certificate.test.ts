@@ -1,4 +1,5 @@
 // Tests which certificates a node accepts from a peer, with generated certificates and real TLS handshakes.
+// @module-tag posix
 
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -19,7 +19,7 @@ afterEach(() => {
 });
 
 describe("processState", () => {
-  test("follows a process from running through paused to gone", async () => {
+  test("follows a process from running through paused to gone", { tags: "posix" }, async () => {
     const identity = identifyProcess(startIdle())!;
     expect(processState(identity)).toBe("running");
 
@@ -40,7 +40,9 @@ describe("processState", () => {
   });
 });
 
-test("residentBytesOf sees what a process holds, and nothing of one that is not there", async () => {
+test("residentBytesOf sees what a process holds, and nothing of one that is not there", {
+  tags: "linux",
+}, async () => {
   // Measure a child process, because this one may free other tests' memory during the measurement.
   const bytes = 64 * 2 ** 20;
   const program = `

@@ -14,6 +14,7 @@ import { hasProgram, run } from "../support/programs.ts";
 import { pack } from "./pack.ts";
 
 const PATIENCE = { timeout: 120_000 };
+const GIT_FLAGS: Readonly<Record<string, string[]>> = { npm: ["--allow-git=root"], bun: ["--trust"] };
 const PRINT_PORT = 'function () { console.log("port " + this.address().port); }';
 
 const folder = mkdtempSync(join(tmpdir(), "ringhold-installers-"));
@@ -36,7 +37,7 @@ async function installAndRun(context: TestContext, manager: string, source: stri
       "pnpm-workspace.yaml",
       `allowBuilds:\n  msgpackr-extract: false\n  "ringhold@${source}": ${isGit}\n`,
     );
-  const flags = manager === "bun" && isGit ? ["--trust"] : [];
+  const flags = (isGit && GIT_FLAGS[manager]) || [];
   await promisify(execFile)(manager, ["add", "--prefer-offline", ...flags, source], { cwd: app.folder });
   // The program takes a free port, which the added callback prints.
   const program = firstExample().replace('"127.0.0.1")', `"127.0.0.1", ${PRINT_PORT})`);

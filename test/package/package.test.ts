@@ -1,4 +1,5 @@
 // Tests the package as users get it: packed, installed in an empty folder, and loaded in every supported way.
+// @module-tag posix
 
 import { execFile } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -45,9 +45,13 @@ export function apiPages(): ReadonlyMap<string, string> {
 function readDeclarations(): readonly Declaration[] {
   const folder = mkdtempSync(join(tmpdir(), "ringhold-api-"));
   try {
-    execFileSync(join(ROOT, "node_modules/.bin/tsc"), ["-p", "src", "--noCheck", "--outDir", folder], {
-      cwd: ROOT,
-    });
+    execFileSync(
+      process.execPath,
+      ["node_modules/typescript/bin/tsc", "-p", "src", "--noCheck", "--outDir", folder],
+      {
+        cwd: ROOT,
+      },
+    );
     const declarations = new Declarations(folder);
     const adapters = readdirSync(join(ROOT, "src/adapters")).filter((file) => file.endsWith(".ts"));
     const ofAdapters = adapters.sort().flatMap((file) => declarations.of(`adapters/${file.slice(0, -3)}`));

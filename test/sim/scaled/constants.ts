@@ -60,7 +60,7 @@ export function scaleSource(url: string, source: string): string {
 
 function constantsOf(url: string): Readonly<Record<string, number>> | undefined {
   // Match both the compiled .js file and its .ts source.
-  const path = url.split("?")[0]!.replace(/\.js$/, ".ts");
+  const path = url.split("?")[0]!.replaceAll("\\", "/").replace(/\.js$/, ".ts");
   const name = Object.keys(SCALED).find((each) => path.endsWith(`/${each}`));
   return name === undefined ? undefined : SCALED[name];
 }
