@@ -40,6 +40,10 @@ interface Registration {
  */
 export async function createCache(options: CreateCacheOptions = {}): Promise<Cache> {
   const settings = resolveSettings(options, process.env);
+  if (options.shared === false) {
+    let closing: Promise<void> | undefined;
+    return openCache(settings, (close) => (closing ??= close()));
+  }
   const shared = globalThis as { [CACHES]?: Map<string, Registration> };
   shared[CACHES] ??= new Map();
   const caches = shared[CACHES];
@@ -48,7 +52,6 @@ export async function createCache(options: CreateCacheOptions = {}): Promise<Cac
   const known = caches.get(key);
   if (known !== undefined) return known.cache;
 
-  for (const remark of unitRemarks(settings, process.env)) warn(remark);
   const forget = () => caches.delete(key);
   const registration: Registration = {
     cache: openCache(settings, (close) => (registration.closing ??= close().finally(forget))),
@@ -71,6 +74,7 @@ async function openCache(
   settings: Settings,
   onClose: (close: () => Promise<void>) => Promise<void>,
 ): Promise<Cache> {
+  for (const remark of unitRemarks(settings, process.env)) warn(remark);
   const hashes = await loadHashes();
   const backend = await openBackend(settings);
   const driver = new ClientDriver(backend.client, hashes, backend.dial);

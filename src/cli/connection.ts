@@ -32,7 +32,7 @@ export interface ConnectionOptions {
 
 /**
  * Adds `--server`, `--timeout`, `--cluster`, `--user`, `--secret-file`, `--tls-*` and `--json` to a command.
- * Without a server, the command uses the local cluster that was started in the current folder.
+ * Without a server, the command uses the local cluster or the local cache of the current folder.
  */
 export function withConnectionOptions(command: Command): Command {
   return withOptions(command.hook("preAction", findLocalCluster), [
@@ -61,11 +61,21 @@ async function findLocalCluster(command: Command): Promise<void> {
   if (command.getOptionValueSource("server") !== "default") return;
   const { localServer } = await import("../local/find-local-cluster.ts");
   const found = localServer();
-  if (found === undefined) return;
+  if (found === undefined) return useLocalCache(command);
   command.setOptionValueWithSource("server", { seeds: found.seeds, isTls: false }, "config");
   const { secretFile, user } = command.opts<ConnectionOptions>();
   const isSecretKnown = secretFile !== undefined || user !== undefined || process.env.RINGHOLD_SECRET;
   if (!isSecretKnown) command.setOptionValueWithSource("secretFile", found.secretFile, "config");
+}
+
+async function useLocalCache(command: Command): Promise<void> {
+  const { findLocalCache } = await import("../hosting/find-local-cache.ts");
+  const { cluster, secretFile, user, timeout } = command.opts<ConnectionOptions>();
+  if (secretFile !== undefined || user !== undefined) return;
+  const found = await findLocalCache(cluster, timeout);
+  if (found === undefined) return;
+  command.setOptionValueWithSource("server", { seeds: [found.address], isTls: false }, "config");
+  command.setOptionValueWithSource("secretFile", found.secretFile, "config");
 }
 
 /** Returns the connection flags that were given on the command line, quoted for a POSIX shell. */

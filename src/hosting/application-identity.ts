@@ -22,16 +22,26 @@ export function isTestRun({ env, execArgv = [] }: ProcessFacts): boolean {
   return env.NODE_ENV === "test" || env.NODE_TEST_CONTEXT !== undefined || execArgv.includes("--test");
 }
 
-/** The nearest folder with a package.json above the entry script, or else the script's own folder. */
+/**
+ * The nearest folder with a package.json above the entry script, or else the script's own folder. A program
+ * in node_modules, such as `next`, belongs to the package of the working directory if there is one.
+ */
 function applicationFolder(facts: ProcessFacts): string {
-  const start = entryFolder(facts) ?? realpathSync(facts.cwd());
+  const entry = entryFolder(facts) ?? realpathSync(facts.cwd());
+  const isInstalled = entry.split(sep).includes("node_modules");
+  if (!isInstalled) return packageAbove(entry) ?? entry;
+  const working = realpathSync(facts.cwd());
+  return packageAbove(working) ?? `${packageAbove(entry) ?? entry} in ${working}`;
+}
+
+function packageAbove(start: string): string | undefined {
   for (let folder = start; ; folder = dirname(folder)) {
     if (existsSync(join(folder, "package.json"))) return folder;
-    if (folder === dirname(folder)) return start;
+    if (folder === dirname(folder)) return undefined;
   }
 }
 
-/** The folder of the entry script; `undefined` if there is no script, or it is in node_modules. */
+/** The folder of the entry script; `undefined` if there is no script. */
 function entryFolder({ argv: [, script], env }: ProcessFacts): string | undefined {
   // Under PM2 the script is a wrapper, and `pm_exec_path` names the application's real entry script.
   const entry = basename(script ?? "").startsWith("ProcessContainer") ? env.pm_exec_path : script;
@@ -40,6 +50,5 @@ function entryFolder({ argv: [, script], env }: ProcessFacts): string | undefine
   const existing = [entry, dirname(entry)].find((path) => existsSync(path));
   if (existing === undefined) return undefined;
   const real = realpathSync(existing);
-  if (real.split(sep).includes("node_modules")) return undefined;
   return statSync(real).isDirectory() ? real : dirname(real);
 }

@@ -4,6 +4,7 @@
 import { resolve } from "node:path";
 import { CacheError } from "../base/errors.ts";
 import { pemText } from "../io/pem.ts";
+import { until } from "../server/async-helpers.ts";
 import {
   type NodeOptions,
   PROBATION_MS_DEFAULT,
@@ -28,6 +29,9 @@ import { warn } from "./warn.ts";
 
 /** How long `createCache` waits for its node to join. Forming a new cluster through DNS takes 5 s. */
 const READY_TIMEOUT_MS_DEFAULT = 10_000;
+/** By default the wait is extended by this much while the node copies data, up to a minute in all. */
+const EXTENSION_MS = 2_000;
+const EXTENSIONS_MAX = 25;
 /** The longest delay of a timer. */
 const FOREVER_MS = 2 ** 31 - 1;
 
@@ -36,6 +40,7 @@ interface MemberPlan extends BackendPlan {
   /** This machine's listed addresses, followed by one with any free port. */
   readonly places: readonly NodeOptions[];
   readonly waitMs: number;
+  readonly extensionsMax: number;
 }
 
 /**
@@ -48,7 +53,8 @@ export async function openEmbeddedBackend(given: BackendPlan): Promise<Backend> 
   const node = { readyTimeout: READY_TIMEOUT_MS_DEFAULT, probation: PROBATION_MS_DEFAULT, ...given.node };
   const resolved = resolveNodeOptions(node, () => "unnamed");
   const waitMs = given.waits ? Math.ceil(resolved.readyTimeoutMs) || FOREVER_MS : 0;
-  const plan = { ...given, node, resolved, waitMs, places: await placesOf(node, resolved) };
+  const extensionsMax = given.waits && given.node.readyTimeout === undefined ? EXTENSIONS_MAX : 0;
+  const plan = { ...given, node, resolved, waitMs, extensionsMax, places: await placesOf(node, resolved) };
   // `onEvent` is called synchronously with each of the node's events, so it cannot cross to another process.
   const isInProcess = given.isInProcess || node.onEvent !== undefined;
   return (isInProcess ? undefined : await maybeUseHosts(plan)) ?? startInProcess(plan);
@@ -67,6 +73,10 @@ async function maybeUseHosts(plan: MemberPlan): Promise<Backend | undefined> {
     await release();
     throw problem;
   }
+  await waitWhileCopying(plan.extensionsMax, {
+    copiedBytes: () => own.latest?.copiedBytes ?? 0,
+    untilReady: (ms) => own.waitUntil("ready", ms),
+  });
   // Other seeds may belong to another cluster, so they are used only if the node's address can change.
   const address = own.latest?.address;
   const isFixed = plan.places.some(({ listen, advertise = listen }) => advertise === address);
@@ -114,6 +124,17 @@ async function attach(
   return problem;
 }
 
+/** Waits while a joining node makes progress, so that a deploy does not stop the old instances too early. */
+export async function waitWhileCopying(
+  extensionsMax: number,
+  node: { copiedBytes(): number; untilReady(ms: number): Promise<unknown> },
+): Promise<void> {
+  for (let count = 0, seenBytes = 0; count < extensionsMax && node.copiedBytes() > seenBytes; count++) {
+    seenBytes = node.copiedBytes();
+    await node.untilReady(EXTENSION_MS);
+  }
+}
+
 function isMisconfigured(problem: unknown): problem is CacheError {
   return problem instanceof CacheError && problem.code !== "ERR_UNREACHABLE";
 }
@@ -134,7 +155,7 @@ function portable({ logger: _logger, logLevel: _level, ...options }: NodeOptions
   };
 }
 
-async function startInProcess({ node, places, client, waitMs }: MemberPlan): Promise<Backend> {
+async function startInProcess({ node, places, client, waitMs, extensionsMax }: MemberPlan): Promise<Backend> {
   const { joinCluster } = await import("./join-cluster.ts");
   const server = await joinCluster(node, {
     placement: { places, gives: "taken", warn, hosting: { onBusyLoop: warn } },
@@ -143,5 +164,9 @@ async function startInProcess({ node, places, client, waitMs }: MemberPlan): Pro
     signal: waitMs === 0 ? AbortSignal.abort() : AbortSignal.timeout(waitMs),
   });
   void server.ended.then(stopOnSignals(server));
+  await waitWhileCopying(extensionsMax, {
+    copiedBytes: () => server.status().copied.bytesTotal,
+    untilReady: (ms) => until(() => server.status().isReady, ms),
+  });
   return { client: ownClientOptions(server, client), release: () => server.stop() };
 }

@@ -28,6 +28,13 @@ export function beforeEnding(departure: Departure): () => void {
   return shared[HOOKS].add(departure);
 }
 
+/** Stops a node in this process when the event loop runs empty, so that it writes its final snapshot. */
+export function stopWhenIdle(node: { readonly ended: Promise<unknown>; stop(): Promise<void> }): void {
+  const stop = (): void => void node.stop();
+  process.once("beforeExit", stop);
+  void node.ended.then(() => process.off("beforeExit", stop));
+}
+
 class ExitHooks {
   readonly #departures = new Set<Departure>();
   #isKillWrapped = false;

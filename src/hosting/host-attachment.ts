@@ -10,7 +10,7 @@ import { resolveNodeOptions } from "../server/options.ts";
 import type { ApplicationLog } from "./application-log.ts";
 import { maybeStartBackgroundHost } from "./background-process.ts";
 import { blockUntilClosed } from "./blocking-wait.ts";
-import { beforeEnding, type Departure } from "./exit-hooks.ts";
+import { beforeEnding, type Departure, stopWhenIdle } from "./exit-hooks.ts";
 import type { HostChannel } from "./host-channel.ts";
 import { authenticateToHost, type HostKeys } from "./host-handshake.ts";
 import { keysOf } from "./host-keys.ts";
@@ -53,6 +53,7 @@ export class HostAttachment implements Departure {
   /** The connection on which this process has attached. */
   #channel: HostChannel | undefined;
   #forgetEnding: (() => void) | undefined;
+  #isHostLegacy = false;
   #isClosed = false;
 
   /** Starts to attach, and keeps doing so until {@link leave}. @throws {Error} without a meeting point */
@@ -105,6 +106,8 @@ export class HostAttachment implements Departure {
   }
 
   #sayGoodbye(isExit: boolean): HostChannel | undefined {
+    // A goodbye would make a host of 0.3.0 discard its keys.
+    if (this.#isHostLegacy) this.#channel?.close();
     const channel = this.#channel?.socket.destroyed ? undefined : this.#channel;
     const endsNamespace = isExit && process.pid === 1 ? namespaceOf("pid") : undefined;
     if (!this.#isClosed) channel?.send({ kind: "goodbye", isExit, endsNamespace });
@@ -153,12 +156,19 @@ export class HostAttachment implements Departure {
     const verdict = await authenticateToHost(channel, this.#keys);
     if (verdict === "refused") return verdict;
     if (verdict === "closed" || this.#isClosed) return undefined;
+    this.#channel = channel;
+    this.#isHostLegacy = verdict !== "accepted";
     if (verdict === "accepted") {
-      this.#channel = channel;
       const [configuration, logLevel] = [configurationOf(this.#plan.node), this.#options.log.level];
       const isExclusive = this.#options.isExclusive === true && this.latest === undefined;
-      channel.send({ kind: "attach", pid: process.pid, configuration, logLevel, isExclusive });
-    } else this.#onGreeting(verdict);
+      const environment = process.env.NODE_ENV || undefined;
+      channel.send({ kind: "attach", pid: process.pid, environment, configuration, logLevel, isExclusive });
+    } else {
+      warn(
+        "The local cache still runs Ringhold 0.3.0 with its options, until the application stops for 10 s",
+      );
+      this.#onGreeting(verdict);
+    }
     for await (const message of channel) {
       if (message.kind === "taken") return "taken";
       if (message.kind === "failed") throw errorOf(message.error);
@@ -193,7 +203,9 @@ export class HostAttachment implements Departure {
     if (!this.#options.isInProcess && (await maybeStartBackgroundHost(plan))) return true;
     if (plan.places !== undefined || this.#isClosed) return false;
     const { NodeHost } = await import("./node-host.ts");
-    await NodeHost.maybeStart(plan, { isInProcess: true, point: this.#point });
+    const host = await NodeHost.maybeStart(plan, { isInProcess: true, point: this.#point });
+    if (host !== undefined && plan.node.data !== undefined)
+      stopWhenIdle({ ended: host.ended, stop: () => this.leave() });
     return true;
   }
 }

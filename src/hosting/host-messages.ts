@@ -36,6 +36,8 @@ export interface Greeting {
   /** Set for a local cache. */
   readonly secret?: string | undefined;
   readonly isReady: boolean;
+  /** How much a node that is not ready has copied from other members. */
+  readonly copiedBytes?: number | undefined;
   /** The PID of a host that runs inside an application's process. */
   readonly pid?: number | undefined;
 }
@@ -61,6 +63,8 @@ export interface LogLine {
 export interface Attach {
   readonly kind: "attach";
   readonly pid: number;
+  /** NODE_ENV, if it is set. */
+  readonly environment?: string | undefined;
   readonly configuration: Configuration;
   /** The level of the user's log; `undefined` if it has none, and wants process warnings. */
   readonly logLevel: LogLevel | undefined;

@@ -14,6 +14,9 @@ const LOOKUP_USERS = 2;
 /** A user's own lookup times out after 2 s. */
 const LOOKUP_MS_MAX = 2_500;
 
+/** Warnings that a sleeping laptop causes. They matter only to a node with peers. */
+const PAUSES = /^(event loop stalled|the clock leapt)/;
+
 export interface User extends Omit<Attach, "kind" | "isExclusive"> {
   readonly channel: HostChannel;
   /** Whether it runs 0.3.0, and understands nothing but one greeting. */
@@ -29,10 +32,22 @@ export class HostUsers {
   /** Each warning by its fixed text; `undefined` once it has been delivered. */
   readonly #warnings = new Map<string, string | undefined>();
   readonly #lookups = new Map<number, (result: readonly string[] | ErrorReport) => void>();
+  readonly #isLocal: boolean;
   #lookupsTotal = 0;
+  /** The first NODE_ENV among the users. */
+  #environment: string | undefined;
+
+  constructor(isLocal: boolean) {
+    this.#isLocal = isLocal;
+  }
 
   add(user: User): void {
     this.attached.add(user);
+    this.#environment ??= user.environment;
+    if (this.#isLocal && user.environment !== undefined && user.environment !== this.#environment) {
+      const text = `Processes with NODE_ENV ${this.#environment} and ${user.environment} share this local cache: give each environment its own RINGHOLD_CLUSTER`;
+      user.channel.send({ kind: "warning", text });
+    }
     this.#deliverWarnings();
   }
 
@@ -80,7 +95,7 @@ export class HostUsers {
     const reader = readers.find(
       ({ logLevel = "silent" }) => LOG_LEVELS.indexOf(logLevel) >= LOG_LEVELS.indexOf(level),
     );
-    const isProblem = level === "warn" || level === "error";
+    const isProblem = level === "error" || (level === "warn" && !(this.#isLocal && PAUSES.test(text)));
     if (reader !== undefined) reader.channel.send({ kind: "log", node, level, facts: plain(facts), text });
     else if (isProblem && readers.every(({ logLevel }) => logLevel === undefined))
       this.warn(`The cache's node reports: ${text}`, ` ${JSON.stringify(plain(facts))}`);

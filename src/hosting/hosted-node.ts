@@ -64,6 +64,7 @@ export class HostedNode {
       address: this.#server.address,
       secret,
       isReady: this.#isReady,
+      copiedBytes: this.#isReady ? undefined : this.#server.status().copied.bytesTotal,
       pid: isInProcess ? process.pid : undefined,
     };
   }

@@ -9,8 +9,10 @@ import { type NodeOptions, resolveNodeOptions } from "../server/options.ts";
 import { applicationOf, isTestRun } from "./application-identity.ts";
 import { ApplicationLog } from "./application-log.ts";
 import { type Backend, type BackendPlan, ownClientOptions, START_MS_MAX } from "./backend.ts";
+import { stopWhenIdle } from "./exit-hooks.ts";
 import { HostAttachment } from "./host-attachment.ts";
 import { newSecret } from "./host-keys.ts";
+import { warnOnPlatform } from "./platform-warning.ts";
 import { warn } from "./warn.ts";
 
 /** A placeholder seed address, used until the local cache reports its real one. It is never dialled. */
@@ -24,6 +26,7 @@ export async function openLocalBackend({
   isInProcess,
 }: BackendPlan): Promise<Backend> {
   const node = applicableOptions(options);
+  if (!isTestRun(process)) warnOnPlatform(process.env);
   try {
     const application = applicationOf(process, client.cluster);
     const plan = { application, topic: application, node, isTest: isTestRun(process) };
@@ -70,5 +73,6 @@ async function openPrivateBackend(client: CacheOptions, node: NodeOptions): Prom
   const { startServer } = await import("../server/node.ts");
   const options = { ...node, listen: "127.0.0.1:0", secret: newSecret() };
   const server = await startServer(options, undefined, { isUnref: true });
+  if (node.data !== undefined) stopWhenIdle(server);
   return { client: ownClientOptions(server, client), release: () => server.stop() };
 }

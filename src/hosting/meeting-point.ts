@@ -81,18 +81,21 @@ export class MeetingPoint {
     this.#namedServer?.close();
   }
 
+  get secretFile(): string {
+    return join(this.#folder(), SECRET_FILE);
+  }
+
   /** The secret that a local cache's host has published; `undefined` if there is none. */
   readSecret(): string | undefined {
     try {
-      return readFileSync(join(this.#folder(), SECRET_FILE), "utf8");
+      return readFileSync(this.secretFile, "utf8");
     } catch {
       return undefined;
     }
   }
 
   publishSecret(secret: string): void {
-    if (this.readSecret() !== secret)
-      writeFileSync(join(this.#folder(), SECRET_FILE), secret, { mode: 0o600 });
+    if (this.readSecret() !== secret) writeFileSync(this.secretFile, secret, { mode: 0o600 });
   }
 
   async #claimFolder(): Promise<boolean> {

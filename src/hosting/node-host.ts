@@ -45,7 +45,7 @@ export class NodeHost {
   readonly #setup: HostSetup;
   readonly #keys: HostKeys;
   readonly #configuration: Configuration;
-  readonly #users = new HostUsers();
+  readonly #users: HostUsers;
   readonly #node: HostedNode;
   readonly #channels = new Set<HostChannel>();
   /** The node waits for its first user, which writes its log and resolves its seeds. */
@@ -78,6 +78,7 @@ export class NodeHost {
   private constructor(setup: HostSetup) {
     const { plan, point, secret } = setup;
     this.#setup = setup;
+    this.#users = new HostUsers(plan.places === undefined);
     this.#keys = secret === undefined ? keysOf(plan, point) : { topic: plan.topic, secrets: () => [secret] };
     this.#configuration = configurationOf(plan.node);
     const onGreeting = (): void => this.#greet([...this.#users.attached]);
@@ -215,6 +216,7 @@ export class NodeHost {
     this.#review();
     if (this.#phase !== "hosting" || this.#isUnused()) return;
     this.#node.checkCapacity();
+    if (this.#node.greeting?.copiedBytes) this.#greet([...this.#users.attached]);
     // If the temp folder is unusable now, the attached users keep their cache, and the next check tries
     // again.
     if (!(await this.#setup.point.restore().catch(() => true))) await this.end();

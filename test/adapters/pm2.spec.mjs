@@ -39,7 +39,7 @@ function hostsOf(folder) {
   });
 }
 
-test.concurrent.for(["a local cache", "embedded nodes"])(
+test.concurrent.for(["a local cache", "RINGHOLD_JOIN"])(
   "The README's first example has one cache and one lock holder through pm2 reload, with %s",
   {
     timeout: 240_000,
@@ -84,10 +84,8 @@ test.concurrent.for(["a local cache", "embedded nodes"])(
         for (const pid of pids) expect(readFileSync(log, "utf8")).toContain(`served by ${pid}\n`);
       }, PATIENCE);
 
-    // Embedded nodes need time to join and to hand over their keys, as the manual says.
-    const limits = isLocal ? [] : ["--kill-timeout", "30000", "--listen-timeout", "30000"];
     const observed = ["--merge-logs", "--output", log, `--node-args=--require ${folder}/observer.cjs`];
-    await pm2("start", "app.js", "--instances", "3", ...observed, ...limits);
+    await pm2("start", "app.js", "--instances", "3", ...observed);
     await vi.waitFor(() => expect(holders()).toHaveLength(1), PATIENCE);
     const before = await workers();
     await visitAll(before);
@@ -100,7 +98,7 @@ test.concurrent.for(["a local cache", "embedded nodes"])(
 
     expect(new Set([...before, ...after]).size).toBe(6);
     expect(counts).toEqual([...new Set(counts)].sort((one, other) => one - other));
-    expect([liveHolders().length, hostsOf(folder).length]).toEqual([1, isLocal ? 1 : 0]);
+    expect([liveHolders().length, hostsOf(folder).length]).toEqual([1, 1]);
     await pm2("delete", "app");
     await vi.waitFor(() => expect(hostsOf(folder)).toEqual([]), PATIENCE);
   },

@@ -11,7 +11,12 @@ let root: string;
 beforeAll(() => {
   root = realpathSync(mkdtempSync(join(tmpdir(), "ringhold-identity-")));
   const files = ["shop/package.json", "shop/src/main.js", "blog/package.json", "loose/job.js", "bin/bash"];
-  for (const file of [...files, "node_modules/tool/package.json", "node_modules/tool/ProcessContainer.js"]) {
+  for (const file of [
+    ...files,
+    "node_modules/other/package.json",
+    "node_modules/tool/package.json",
+    "node_modules/tool/ProcessContainer.js",
+  ]) {
     mkdirSync(dirname(join(root, file)), { recursive: true });
     writeFileSync(join(root, file), "");
   }
@@ -38,10 +43,19 @@ describe("applicationOf", () => {
     expect(applicationOf({ argv, env, cwd: () => join(root, "blog") }, undefined)).toBe(join(root, expected));
   });
 
+  test("keeps installed programs apart when the working directory has no package", () => {
+    const nameOf = (script: string) =>
+      applicationOf({ argv: ["node", join(root, script)], env: {}, cwd: () => "/" }, undefined);
+
+    expect(nameOf("node_modules/tool/cli.js")).toBe(nameOf("node_modules/tool/job.js"));
+    expect(nameOf("node_modules/tool/cli.js")).not.toBe(nameOf("node_modules/other/cli.js"));
+  });
+
   test("prefers the cluster name, and keeps tests apart", () => {
     const facts = { argv: ["node"], cwd: () => root };
 
     expect(applicationOf({ ...facts, env: {} }, "shop")).toBe("shop");
     expect(applicationOf({ ...facts, env: { NODE_ENV: "test" } }, "shop")).toBe("shop (test)");
+    expect(applicationOf({ ...facts, env: { NODE_TEST_CONTEXT: "child" } }, "shop")).toBe("shop (test)");
   });
 });

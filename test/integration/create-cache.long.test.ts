@@ -6,7 +6,14 @@ import { get } from "node:http";
 import { text } from "node:stream/consumers";
 import { describe, expect, type TestContext, test, vi } from "vitest";
 import { findFreePorts } from "../../src/local/free-port.ts";
-import { Application, type ApplicationProcess, firstExample } from "../support/application.ts";
+import {
+  Application,
+  type ApplicationProcess,
+  COUNT,
+  FILL,
+  firstExample,
+  newAddresses,
+} from "../support/application.ts";
 
 const PATIENCE = { timeout: 90_000, interval: 100 };
 const hasNamespaces = spawnSync("unshare", ["--net", "ip", "link", "add", "type", "veth"]).status === 0;
@@ -84,14 +91,7 @@ describe.concurrent("With RINGHOLD_JOIN and inProcess, createCache", () => {
     inProcess: true,
     node: { probation: 0, readyTimeout: "2m", stopTimeout: "2m" },
   });
-  const FILL = "cache.setMany(Array.from({ length: 200 }, (_, index) => [String(index), index]))";
-  const COUNT =
-    "cache.getMany(Array.from({ length: 200 }, (_, index) => String(index)))" +
-    ".then((values) => values.filter((value, index) => value === index).length)";
-
-  async function newSeeds(count: number): Promise<string> {
-    return (await findFreePorts(count)).map((port) => `127.0.0.1:${port}`).join();
-  }
+  const newSeeds = async (count: number): Promise<string> => (await newAddresses(count)).join();
 
   test("forms one cluster of workers that share their seeds and a data folder", async (context) => {
     const app = new Application(context);

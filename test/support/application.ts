@@ -16,6 +16,8 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, vi } from "vitest";
+import type { NodeStatus } from "../../src/core/status.ts";
+import { findFreePorts } from "../../src/local/free-port.ts";
 import { ROOT } from "./ensure-built.ts";
 import { examplesOf, readPage } from "./pages.ts";
 
@@ -34,6 +36,22 @@ for await (const line of createInterface({ input: process.stdin })) {
 /** The README's first TypeScript example, which is also JavaScript. */
 export function firstExample(): string {
   return examplesOf(readPage("README.md")).find(({ language }) => language === "ts")!.text;
+}
+
+/** Expressions for {@link REPL}: store 200 keys, and count how many of them are there. */
+export const FILL = "cache.setMany(Array.from({ length: 200 }, (_, index) => [String(index), index]))";
+export const COUNT =
+  "cache.getMany(Array.from({ length: 200 }, (_, index) => String(index)))" +
+  ".then((values) => values.filter((value, index) => value === index).length)";
+
+/** Returns free addresses on loopback. */
+export async function newAddresses(count: number): Promise<string[]> {
+  return (await findFreePorts(count)).map((port) => `127.0.0.1:${port}`);
+}
+
+export async function statusAt(address: string, secret = ""): Promise<NodeStatus> {
+  const reply = await fetch(`http://${address}/status`, { headers: { authorization: `Bearer ${secret}` } });
+  return (await reply.json()) as NodeStatus;
 }
 
 export class Application {
@@ -116,6 +134,10 @@ export class ApplicationProcess {
     });
   }
 
+  get pid(): number {
+    return this.#child.pid!;
+  }
+
   /** Evaluates an expression in {@link REPL}. Resolves to its value, or to the code of its error. */
   async run(expression: string): Promise<unknown> {
     const index = this.#commands++;
@@ -138,7 +160,7 @@ export class ApplicationProcess {
   }
 }
 
-function maybeKill(pid: number): void {
+export function maybeKill(pid: number): void {
   try {
     process.kill(pid, "SIGKILL");
   } catch {

@@ -29,6 +29,8 @@ async function open(options: DashboardOptions): Promise<void> {
   const { address } = await fetchFirstStatus(options.server.seeds, http);
   const url = `${http.tls === undefined ? "http" : "https"}://${address}/`;
   printResult(options, { url }, url);
+  if (options.secretFile !== undefined && !options.json)
+    printMessage(`the secret is in ${options.secretFile}`);
   if (options.json || options.print) return;
   if (http.secret !== undefined)
     printMessage("log in as a user with the admin permission, or as `default` with the cluster's secret");

@@ -31,5 +31,8 @@ export function amended(
 
 /** @param applied The error's `applied` field for a write; omitted for a read. */
 export function closedError(applied?: Applied): CacheError {
-  return new CacheError("ERR_CLOSED", "The cache is closed", applied === undefined ? {} : { applied });
+  const message =
+    "The cache is closed. If it came from createCache(), another module may have closed it, because calls " +
+    "with the same options share one object: a module that closes its cache should pass { shared: false }";
+  return new CacheError("ERR_CLOSED", message, applied === undefined ? {} : { applied });
 }
