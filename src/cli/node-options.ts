@@ -5,6 +5,7 @@ import type { Command } from "commander";
 import { CacheError } from "../base/errors.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../core/messages/values.ts";
 import { RECOVER_MODES, type RecoverMode } from "../core/options.ts";
+import { EVICTION_POLICIES, type EvictionPolicy } from "../core/store/store.ts";
 import type { NodeOptions } from "../server/options.ts";
 import { readFile, readSecrets } from "./connection.ts";
 import { UsageError } from "./errors.ts";
@@ -20,6 +21,7 @@ export interface SharedNodeFlags {
   readonly deadGrace?: number;
   readonly snapshotEvery?: number;
   readonly stopTimeout?: number;
+  readonly eviction?: EvictionPolicy;
   readonly recover?: RecoverMode;
   readonly probation?: number;
   readonly logLevel: "silent" | "error" | "warn" | "info" | "debug";
@@ -42,6 +44,7 @@ export interface NodeFlags extends SharedNodeFlags {
   readonly tlsCa?: string;
   readonly redis?: string;
   readonly redisCluster?: boolean;
+  readonly redisUnordered?: boolean;
   readonly data?: string;
   readonly leaveOnStop?: boolean;
   readonly json?: boolean;
@@ -59,6 +62,9 @@ export function withSharedNodeFlags(command: Command): Command {
     }),
     option("--read <mode>", "read consistency level for calls that set none (default one)", {
       choices: READ_MODES,
+    }),
+    option("--eviction <policy>", "evict any key, or only volatile ones, which have a TTL (default all)", {
+      choices: EVICTION_POLICIES,
     }),
     option("--value-bytes-max <size>", "largest value (default 8mb, or a quarter of --memory)", {
       parse: size,
@@ -93,6 +99,7 @@ export function withSharedNodeFlags(command: Command): Command {
 export function sharedNodeArguments(flags: SharedNodeFlags): string[] {
   const pairs: [string, string | number | undefined][] = [
     ["--memory", flags.memory],
+    ["--eviction", flags.eviction],
     ["--replicas", flags.replicas],
     ["--write", flags.write],
     ["--read", flags.read],
@@ -118,6 +125,7 @@ export function nodeArguments(flags: NodeFlags): string[] {
   const switches = {
     ...{ bootstrap: flags.bootstrap, json: flags.json },
     ...{ "redis-cluster": flags.redisCluster, "leave-on-stop": flags.leaveOnStop },
+    "redis-unordered": flags.redisUnordered,
   };
   return [
     ...Object.entries(values).flatMap(([flag, value]) =>
@@ -148,6 +156,8 @@ export function nodeOptions(flags: NodeFlags): NodeOptions {
     ...{ memory, replicas, write, read, valueBytesMax, leaveOnStop, logLevel },
     ...{ redis, redisCluster, usersFile, deadGrace, data, snapshotEvery, stopTimeout, recover },
     probation: flags.probation,
+    eviction: flags.eviction,
+    redisUnordered: flags.redisUnordered,
     ...secretOptions(flags.secretFile),
     tls: tlsFiles(flags),
   };

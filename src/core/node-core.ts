@@ -232,7 +232,7 @@ export class NodeCore implements Machine<Input, Effect> {
       legacyLockWaiters.stored(entry);
       lockQueues.stored(entry.key, at);
       if (isPrepared(entry)) transactions.prepared(entry, at);
-      if (isPinned(entry)) quota.maybeReport(at);
+      if (isPinned(entry) || (store.eviction === "volatile" && entry.expiresAt === 0)) quota.maybeReport(at);
     };
     const transactions = new Transactions({
       ...shared,

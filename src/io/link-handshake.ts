@@ -12,7 +12,7 @@
 import { randomBytes } from "node:crypto";
 import { COMMAND_SECRET_ADVICE } from "../base/connection-error-advice.ts";
 import type { ErrorCode } from "../base/errors.ts";
-import { IS_WARM } from "../core/capabilities.ts";
+import { DIRECT, IS_WARM } from "../core/capabilities.ts";
 import type { Path } from "../core/messages/message.ts";
 import {
   CAPABILITIES,
@@ -194,6 +194,7 @@ function provedBy(proved: Proved | undefined): readonly string[] {
 /** The handshake state machine of the side that accepted the connection. */
 export class AcceptorHandshake {
   readonly #mine: Introduction;
+  readonly #offered: readonly string[];
   readonly #traits: readonly string[];
   readonly #path: Path;
   readonly #secrets: SecretList;
@@ -204,6 +205,8 @@ export class AcceptorHandshake {
 
   constructor(identity: LocalIdentity, path: Path, proof: AcceptorProof = {}) {
     this.#mine = introduction(identity);
+    const refusesDirect = path === "client" && identity.needsAdmission === true;
+    this.#offered = refusesDirect ? CAPABILITIES.filter((name) => name !== DIRECT) : CAPABILITIES;
     this.#traits = traitsOf(identity);
     this.#path = path;
     this.#secrets = secretList(proof.secret);
@@ -268,7 +271,7 @@ export class AcceptorHandshake {
       return refusal(code, reason, this.#isSecured() ? mismatch.told : undefined);
     }
     const protocol = commonProtocol(this.#mine, hello);
-    const capabilities = CAPABILITIES.filter((name) => hello.capabilities.includes(name));
+    const capabilities = this.#offered.filter((name) => hello.capabilities.includes(name));
     const theirs = hello.capabilities.includes(IS_WARM) ? [...capabilities, IS_WARM] : capabilities;
     const user = proved?.kind === "user" ? proved.user : undefined;
     const mine = {

@@ -28,6 +28,8 @@ export interface LocalIdentity {
   readonly replicas: number;
   /** Whether the node has loaded a snapshot. @default false */
   readonly isWarm?: boolean;
+  /** Whether clients must send every write to a coordinator, which checks it against the memory quota. */
+  readonly needsAdmission?: boolean;
   /** What a node says about its cluster, in case the peer is in another one. */
   readonly standing?: ClusterStanding | undefined;
 }

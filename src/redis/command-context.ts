@@ -1,6 +1,7 @@
 // The context of a command handler: the session of its connection, and the Redis server's services.
 
 import type { NodeStatus } from "../core/status.ts";
+import type { Store } from "../core/store/store.ts";
 import type { Access } from "../io/link.ts";
 import type { Tracker } from "./caching/tracking.ts";
 import type { ClusterMap } from "./cluster-map.ts";
@@ -44,8 +45,8 @@ export interface Services {
   readonly tracker: Tracker;
   readonly sweep: KeyScan;
   readonly databases: Databases;
-  /** Returns how many keys of the given database are stored on this node. */
-  localKeyCount(database: number): number;
+  /** Returns this node's store, for statistics; `undefined` if a test has replaced the node's core. */
+  store(): Store | undefined;
   readonly map: ClusterMap;
   readonly counters: ReturnType<typeof newCounters>;
   readonly statistics: CommandStatistics;

@@ -107,8 +107,7 @@ export interface RedisServerPorts
   /** Returns the time in Unix ms, corrected for this node's clock skew against the other nodes. */
   wallMs(): number;
   status(): NodeStatus;
-  /** Returns how many keys of the given database are stored on this node. */
-  localKeyCount(database: number): number;
+  store: Services["store"];
   /** Sends to a member or to this node, best effort. Returns false if the message cannot be sent. */
   tell(member: MemberId, message: RedisServerMessage | PollRequest): boolean;
   /** The SDK clients' channel subscriptions on this node. */
@@ -412,7 +411,7 @@ export class RedisServerHandle {
       tracker: this.#tracker,
       sweep,
       databases: new Databases(this.#keyspace, sweep, this.#ports.hasDatabases),
-      localKeyCount: this.#ports.localKeyCount,
+      store: this.#ports.store,
       map: this.#map,
       counters: this.#counters,
       statistics: new CommandStatistics(),

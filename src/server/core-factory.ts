@@ -14,7 +14,7 @@ import { SegmentStore } from "../core/store/segment-store.ts";
 import { type Store, type StoreWatch, watchBoth } from "../core/store/store.ts";
 import { readNow } from "../io/clock.ts";
 import type { NodeLogger } from "./observability/logger.ts";
-import type { ResolvedNodeOptions } from "./options.ts";
+import { type ResolvedNodeOptions, storeOptionsOf } from "./options.ts";
 import { entryAllocator } from "./resources/entry-allocator.ts";
 import type { RestoredStore } from "./restored-store.ts";
 
@@ -79,7 +79,7 @@ export function coreOptions(
 
 /** Returns a factory for the node's state machine. It uses the store from a snapshot, if one was loaded. */
 export function realCore(
-  { options: { memoryBytes }, hashes, logger, restored }: CoreSetup,
+  { options: nodeOptions, hashes, logger, restored }: CoreSetup,
   watch: StoreWatch,
   onStore: (store: Store) => void,
 ): CreateCore {
@@ -88,7 +88,7 @@ export function realCore(
     const prng = new Prng(randomBytes(4).readUInt32LE());
     const changes = new ChangeLog(hashes, prng.uint32() >>> 1);
     const both = watchBoth(watch, changes);
-    const store = restored?.store ?? new SegmentStore({ bytesMax: memoryBytes }, hashes, both, memory);
+    const store = restored?.store ?? new SegmentStore(storeOptionsOf(nodeOptions), hashes, both, memory);
     restored?.watchWith(both);
     onStore(store);
     return new NodeCore(options, { store, hashes, prng, changes, warm: restored?.warm }, now);

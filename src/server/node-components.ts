@@ -320,6 +320,7 @@ export class NodeComponents {
         address: setup.address,
         clientId: 0,
         replicas: options.replicas,
+        needsAdmission: options.eviction === "volatile",
         isWarm: (setup.restored?.warm.genesisId ?? "") !== "",
       },
       genesisId: () => this.#core.genesisId,

@@ -28,6 +28,8 @@ import {
   type ReplicationOptions,
   resolveNodeCoreOptions,
 } from "../core/options.ts";
+import type { SegmentStoreOptions } from "../core/store/segment-store.ts";
+import { EVICTION_POLICIES, type EvictionPolicy } from "../core/store/store.ts";
 import { isPem } from "../io/pem.ts";
 import { LOG_LEVELS, type LogLevel, type NodeLogger } from "./observability/logger.ts";
 import { resolveSecret, type Secret } from "./security/secret.ts";
@@ -103,6 +105,16 @@ export interface NodeOptions {
    * @default false
    */
   readonly redisCluster?: boolean | undefined;
+  /**
+   * Runs a Redis connection's commands on different keys concurrently. Pipelines of writes are several times
+   * faster, but other clients may see them out of order. @default false
+   */
+  readonly redisUnordered?: boolean | undefined;
+  /**
+   * Which entries a full node evicts. With `volatile`, an entry without a TTL counts as pinned: it is never
+   * evicted, and such writes fail once they fill half of the memory. Set it on all nodes. @default "all"
+   */
+  readonly eviction?: "all" | "volatile" | undefined;
   /**
    * The shared secret (16 to 1,024 bytes) for challenge-response authentication of nodes and clients. During
    * rotation, a list with the active secret first.
@@ -202,6 +214,8 @@ export interface ResolvedNodeOptions {
   /** The Redis server's listen address; `undefined` when it is disabled. */
   readonly redis: Address | undefined;
   readonly redisCluster: boolean;
+  readonly redisUnordered: boolean;
+  readonly eviction: EvictionPolicy;
   readonly secret: Secret | undefined;
   readonly secretFile: string | undefined;
   readonly usersFile: string | undefined;
@@ -243,6 +257,8 @@ const OPTION_NAMES = Object.keys({
   cluster: 0,
   redis: 0,
   redisCluster: 0,
+  redisUnordered: 0,
+  eviction: 0,
   secret: 0,
   secretFile: 0,
   usersFile: 0,
@@ -321,6 +337,8 @@ export function resolveNodeOptions(
     cluster: core.clusterName,
     redis: input.redis === undefined ? undefined : redisAddress(input.redis),
     redisCluster: checkType("redisCluster", input.redisCluster ?? false, "boolean", "true or false"),
+    redisUnordered: checkType("redisUnordered", input.redisUnordered ?? false, "boolean", "true or false"),
+    eviction: resolveEviction(input.eviction ?? "all"),
     secret: resolveSecret(input.secret),
     secretFile: file("secretFile", input.secretFile),
     usersFile: file("usersFile", input.usersFile),
@@ -508,6 +526,17 @@ function resolveTlsFiles(value: NodeTlsFiles): NodeTlsFiles {
 function file(name: string, value: string | undefined): string | undefined {
   if (value === undefined || (typeof value === "string" && value !== "")) return value;
   throw invalidOption(name, `the name of a ${name === "data" ? "folder" : "file"}`, value);
+}
+
+/** The options of a node's store. */
+export function storeOptionsOf({ memoryBytes, eviction, redis }: ResolvedNodeOptions): SegmentStoreOptions {
+  return { bytesMax: memoryBytes, eviction, countsExpiring: redis !== undefined };
+}
+
+function resolveEviction(value: EvictionPolicy): EvictionPolicy {
+  if (!EVICTION_POLICIES.includes(value))
+    throw invalidOption("eviction", EVICTION_POLICIES.join(" or "), value);
+  return value;
 }
 
 function resolveLogLevel(value: LogLevel): LogLevel {

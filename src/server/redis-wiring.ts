@@ -46,7 +46,7 @@ export function newRedisServer(
   const options: RedisServerOptions = {
     ...{ valueBytesMax, memoryBytes, connectionsMax, read, write, credentials, gate },
     isCluster: redisCluster,
-    isUnordered: false,
+    isUnordered: nodeOptions.redisUnordered,
     timeoutMs: replication.requestMsMax,
   };
   return new redis.RedisServer(redis.server, redis.address, options, {
@@ -59,7 +59,7 @@ export function newRedisServer(
     wallMs: () => core.wallMs(readNow()),
     view: core.view,
     hasDatabases: () => store()?.invalidations.hasDatabases ?? false,
-    localKeyCount: (database) => store()?.countIn(database) ?? 0,
+    store,
     subscribers: core.subscribers,
   });
 }

@@ -10,6 +10,7 @@ import type { SnapshotReader } from "../disk/snapshot-reader.ts";
 import { monotonicMs } from "../io/clock.ts";
 import type { NodeLogger } from "./observability/logger.ts";
 import type { ResolvedNodeOptions } from "./options.ts";
+import { storeOptionsOf } from "./options.ts";
 import { entryAllocator } from "./resources/entry-allocator.ts";
 
 /** The node's options and services that snapshots depend on. */
@@ -35,7 +36,7 @@ export class RestoredStore {
   constructor(setup: SnapshotsSetup) {
     this.#setup = setup;
     const memory = entryAllocator(setup.logger, monotonicMs);
-    this.store = new SegmentStore({ bytesMax: setup.options.memoryBytes }, setup.hashes, this.#watch, memory);
+    this.store = new SegmentStore(storeOptionsOf(setup.options), setup.hashes, this.#watch, memory);
   }
 
   /** Fills the store, which must be empty, and closes the snapshot. */

@@ -26,6 +26,9 @@ interface Item {
 /** The store interface without the methods for eviction, because the model never evicts. */
 export type BasicStore = Omit<
   Store,
+  | "eviction"
+  | "isUnevictable"
+  | "countExpiring"
   | "listen"
   | "hashOf"
   | "countUse"

@@ -145,6 +145,8 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "transaction size": ["redis QUEUE_MAX", "redis QUEUE_BYTES_MAX", "redis WATCHED_MAX"],
   "script execution": [
     "redis SCRIPT_MS_MAX",
+    "redis EXTRA_MS_MAX",
+    "redis SCRIPT_KEYS_MAX",
     "redis WAIT_MS_MAX",
     "redis SCRIPT_STEPS_MAX",
     "redis SCRIPT_BYTES_MAX",

@@ -1,7 +1,7 @@
 // The ways in which cache libraries delete a group of entries, on three nodes.
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import type { EmbeddedNode } from "../../src/index.ts";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { connect, type EmbeddedNode } from "../../src/index.ts";
 import { encode, type RawRedis } from "../support/raw-redis.ts";
 import { closeDialled, dial, PATIENT_NODE, startThree, stopNodes } from "../support/redis-nodes.ts";
 import { send } from "../support/redis-words.ts";
@@ -126,4 +126,74 @@ describe("With free memory", () => {
       expect(await send(redis, ["exists", ...keys])).toBe(":200\r\n");
     },
   );
+});
+
+describe("With full memory", () => {
+  const VALUE = "x".repeat(2_000);
+  afterEach(stopNodes);
+
+  /** Writes a megabyte of entries that expire and that nobody reads. */
+  async function writeMegabyte(): Promise<void> {
+    const entries = Array.from({ length: 500 }, (_, index) => [`f${groups}:${index}`, VALUE] as const);
+    groups++;
+    await nodes[0]!.cache().setMany(entries, { ttl: "1h", timeout: 20_000 });
+  }
+
+  /** Overfills the cache while a group is in use, and flushes the group. Returns how many entries stay. */
+  async function staleAfterFlush(eviction: "all" | "volatile", size: number): Promise<string> {
+    const megabytes = size > 1_000 ? 48 : 4;
+    nodes = await startThree({ ...PATIENT_NODE, eviction, memory: `${megabytes}mb` });
+    const redis = await dial(nodes[0]!);
+    const [group, keys] = await storeGroup(redis, size);
+    for (let written = 0; written < 2 * megabytes; written++) {
+      if (written % megabytes === 0) expect(await send(redis, ["exists", ...keys])).toBe(`:${size}\r\n`);
+      await writeMegabyte();
+    }
+    expect(nodes[0]!.status().store.evictionsTotal).toBeGreaterThan(0);
+    expect(await send(redis, ...FLUSHES["A script on SMEMBERS"]!(group, keys))).toMatch(/^:/);
+    return send(redis, ["exists", ...keys]);
+  }
+
+  test("A flush misses its entries, and the status counts the evicted index, with eviction all", async () => {
+    expect(await staleAfterFlush("all", 1_000)).toBe(":1000\r\n");
+    expect(nodes[0]!.status().store.persistentCollectionEvictionsTotal).toBe(1);
+  });
+
+  test("A flush leaves none of 1,000 entries with eviction volatile", async () => {
+    expect(await staleAfterFlush("volatile", 1_000)).toBe(":0\r\n");
+  });
+
+  test("A flush leaves none of 100,000 entries with eviction volatile", { tags: "soak" }, async () => {
+    expect(await staleAfterFlush("volatile", 100_000)).toBe(":0\r\n");
+  });
+
+  test("Writes without a TTL fail with OOM, and no such key is lost, with eviction volatile", async () => {
+    nodes = await startThree({ ...PATIENT_NODE, eviction: "volatile", memory: "4mb" });
+    const [redis, cache] = [await dial(nodes[0]!), await connect(nodes[0]!.url, { timeout: 20_000 })];
+    onTestFinished(() => cache.close());
+    const keys = Array.from({ length: 1_300 }, (_, index) => `k${index}`);
+
+    const replies = (await send(redis, ...keys.map((key) => ["set", key, VALUE]))).split("\r\n");
+    for (let written = 0; written < 5; written++) await writeMegabyte();
+
+    const stored = keys.filter((_, index) => replies[index] === "+OK");
+    expect(stored.length).toBeGreaterThan(950);
+    expect(await send(redis, ["exists", ...keys])).toBe(`:${stored.length}\r\n`);
+    const large = VALUE.repeat(2);
+    expect(await send(redis, ["setex", "t", "900", large], ["set", "k0", "y".repeat(2_000)])).toBe(
+      "+OK\r\n+OK\r\n",
+    );
+    for (const line of [
+      `set a ${large}`,
+      `sadd a ${large}`,
+      `append k0 ${large}`,
+      `msetnx a ${large} b 1`,
+      "persist t",
+    ])
+      expect(await redis.ask(line)).toMatch(/^-OOM command not allowed when used memory > 'maxmemory'/);
+    await expect(cache.set("a", large)).rejects.toMatchObject({ code: "ERR_FULL", applied: "no" });
+    expect(await redis.ask("info memory")).toContain("maxmemory_policy:volatile-lru");
+    await send(redis, ["del", ...stored]);
+    await expect.poll(() => redis.ask("persist t"), { timeout: 20_000 }).toBe(":1\r\n");
+  });
 });

@@ -108,6 +108,39 @@ test.runIf(REDIS)("SLOWLOG lists and shortens commands as Redis does", () =>
   ),
 );
 
+test.runIf(REDIS)("INFO keyspace counts the keys with a TTL as Redis does", () =>
+  compare(
+    [
+      ...[
+        "mset a 1 b 2",
+        "setex c 900 v",
+        "expire a 900",
+        "persist c",
+        "rename a d",
+        "sadd s m",
+        "expire s 900",
+      ],
+      ...[
+        "sadd s n",
+        "del d",
+        "select 1",
+        "setex e 900 v",
+        "flushdb",
+        "set e v",
+        "flushall",
+        "setex e 900 v",
+      ],
+    ].flatMap((line) => [line, "info keyspace"]),
+    (reply) => reply.match(/db\d+:keys=\d+,expires=\d+/g),
+  ),
+);
+
+test("INFO keyspace gives the average of the TTLs", async () => {
+  const redis = await dial(await start());
+  for (const line of ["setex a 1000 v", "setex b 2999 v", "set c v"]) await redis.ask(line);
+  expect(await redis.ask("info keyspace")).toMatch(/avg_ttl=19\d{5}\r/);
+});
+
 test("OBJECT FREQ and IDLETIME answer with an error when the key exists", async () => {
   const redis = await dial(await start());
   await redis.ask("set a 1");

@@ -10,6 +10,7 @@ import {
   throttledShare,
 } from "../../core/status.ts";
 import { hasLeftRing } from "../output/members-table.ts";
+import { checkEviction } from "./eviction-checks.ts";
 import type { Finding } from "./finding.ts";
 import { checkCollections } from "./large-collection-check.ts";
 import { checkOutage } from "./outage-check.ts";
@@ -48,6 +49,7 @@ export function diagnose(before: Sample, now: Sample): readonly Finding[] {
       members.filter(({ ringState }) => isInRing(ringState)),
     ),
     ...checkSettings(statuses),
+    ...checkEviction(statuses),
     ...checkCollections(before.answers, now.answers, now.atMs - before.atMs),
     ...statuses.flatMap(checkSnapshots),
     ...statuses.flatMap((status) => checkClockAndLag(status, now.lagMs.get(status.id) ?? 0)),

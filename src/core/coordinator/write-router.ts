@@ -35,6 +35,7 @@ import { majorityOf } from "../cluster/cluster-view.ts";
 import { wallMsOf } from "../cluster/hybrid-clock.ts";
 import { OUTLINE } from "../collections/selection.ts";
 import { hasMetadata } from "../entry-metadata.ts";
+import { persistentGrowth } from "../eviction/persistent-write-size.ts";
 import { pinnedEditGrowth } from "../eviction/pinned-collection-size.ts";
 import { isPinning, pinnedGrowth } from "../eviction/pinned-write-size.ts";
 import type { WriteRequest } from "../messages/requests.ts";
@@ -276,10 +277,15 @@ export class WriteRouter {
     const { request, slot } = running;
     this.#requestContext.pending++;
     const { key, change } = request;
-    const bytes =
+    const pinned =
       change.type === "edit"
         ? pinnedEditGrowth(key, change, () => store.peek(slot, key, OUTLINE))
         : pinnedGrowth(key, change, () => store.peek(slot, key));
+    const isVolatile = store.eviction === "volatile";
+    const bytes = Math.max(
+      pinned,
+      isVolatile ? persistentGrowth(request, store.head(slot, key), now.wallMs) : 0,
+    );
     if (bytes <= 0) {
       this.#dispatch(running, now);
       return;
@@ -292,8 +298,11 @@ export class WriteRouter {
       };
       this.#dispatch(running, at);
     };
-    const refused = (member: MemberId, at: Now) => running.answer(pinnedFull(member, running), at);
+    const refused = (member: MemberId, at: Now) =>
+      running.answer(pinnedFull(member, running, isVolatile), at);
     quota.add({ slot, bytes, admitted, refused });
+    // Decide now, so that a later write of the key that needs no admission does not overtake this one.
+    if (isVolatile) quota.flush(now);
   }
 
   /** Runs the write as a transaction, through Paxos, or without Paxos. */
@@ -461,8 +470,9 @@ export class WriteRouter {
  * The error when pinned entries exceed their quota. A retry reports "maybe": an earlier attempt may have
  * stored the write.
  */
-function pinnedFull(member: MemberId, { request }: OwnWrite): WriteResult {
-  const message = `Pinned entries fill half of the memory of node ${member}: delete some, or give the nodes more memory`;
+function pinnedFull(member: MemberId, { request }: OwnWrite, isVolatile: boolean): WriteResult {
+  const what = isVolatile ? "Entries that are pinned or have no TTL" : "Pinned entries";
+  const message = `${what} fill half of the memory of node ${member}: delete some, or give the nodes more memory`;
   const applied = request.attempt > 1 ? "maybe" : "no";
   return { status: "failed", code: "ERR_FULL", message, applied, elsewhere: false };
 }

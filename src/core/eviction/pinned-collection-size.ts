@@ -15,11 +15,15 @@ const OVERHEAD_BYTES = 128;
  * @param peek Returns this node's current entry for the key, with at least its metadata.
  */
 export function pinnedEditGrowth(key: string, edit: CollectionEdit, peek: () => Entry | undefined): number {
-  const { operation, members, terms } = edit;
-  if (operation === "remove" || operation === "removeRange" || operation === "keepRange") return 0;
+  const bytes = editGrowth(key, edit);
+  if (bytes === 0) return 0;
   const held = peek();
   const wasPinned = held !== undefined && isPinned(isPrepared(held) ? readPrepared(held.value).before : held);
-  return wasPinned || isPinning(edit)
-    ? OVERHEAD_BYTES + key.length + members.length + (terms?.length ?? 0)
-    : 0;
+  return wasPinned || isPinning(edit) ? bytes : 0;
+}
+
+/** An upper bound on the bytes that the edit adds to its entry. */
+export function editGrowth(key: string, { operation, members, terms }: CollectionEdit): number {
+  if (operation === "remove" || operation === "removeRange" || operation === "keepRange") return 0;
+  return OVERHEAD_BYTES + key.length + members.length + (terms?.length ?? 0);
 }

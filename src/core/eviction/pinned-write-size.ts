@@ -6,9 +6,9 @@ import { readPrepared } from "../replica/write-intents.ts";
 import { isPrepared } from "../store/entry.ts";
 
 /** Upper bound on the bytes of a stored record's header and padding. */
-const RECORD_BYTES = 64;
+export const RECORD_BYTES = 64;
 /** Upper bound on the bytes of a counter with its metadata. */
-const COUNTER_BYTES = 64;
+export const COUNTER_BYTES = 64;
 
 /** Whether the write explicitly asks to pin its entry, which protects the entry from eviction. */
 export function isPinning(change: Change): boolean {

@@ -21,7 +21,7 @@ import type { AbsenceCause, AbsenceQuery, AbsenceReply } from "../messages/evict
 import type { Entry } from "../messages/values.ts";
 import type { Now } from "../state-machine.ts";
 import { entryHash } from "../store/digest.ts";
-import { isKept, isSameVersion, isUnevictable } from "../store/entry.ts";
+import { isKept, isSameVersion } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 
 /** The most queries in flight that ask a replica why it lacks a key. At the limit, slot copying pauses. */
@@ -132,7 +132,7 @@ export class UnmatchedValues {
         continue;
       }
       const evidence = this.#evidence(slot, holders, now);
-      const question = { key, version, origin, isUnevictable: isUnevictable(entry), ...evidence };
+      const question = { key, version, origin, isUnevictable: store.isUnevictable(entry), ...evidence };
       for (const { member } of lacking) queries.push({ slot, to: member, question });
     }
     return queries;

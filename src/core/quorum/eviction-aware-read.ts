@@ -21,7 +21,7 @@ import type { AbsenceCause, AbsenceReply } from "../messages/eviction-notices.ts
 import type { Entry } from "../messages/values.ts";
 import { packVersions } from "../purge/packed-keys.ts";
 import type { Now } from "../state-machine.ts";
-import { isSameVersion, isUnevictable } from "../store/entry.ts";
+import { isSameVersion } from "../store/entry.ts";
 import { type DeadVersions, newestAlive } from "./abandoned-write-versions.ts";
 import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
 import {
@@ -101,7 +101,13 @@ export class PurgeAwareRead implements Task {
     const { view, outbox, options } = this.#context;
     const { entry, holders } = dispute;
     const { key, version, origin } = entry;
-    const question = { key, version, origin, isUnevictable: isUnevictable(entry), holders };
+    const question = {
+      key,
+      version,
+      origin,
+      isUnevictable: this.#context.store.isUnevictable(entry),
+      holders,
+    };
     const id = this.#context.register(this);
     this.#dispute = dispute;
     this.#wake(now.monoMs + options.replicaTimeoutMs);
@@ -146,7 +152,7 @@ export class PurgeAwareRead implements Task {
   /** Whether a majority may turn out to hold the value, once the remaining replicas have answered. */
   #mayBeMajority({ result, entry, holders, causes }: Dispute): boolean {
     const { view } = this.#context;
-    const waitsForAll = isUnevictable(entry) && !causes.has("superseded");
+    const waitsForAll = this.#context.store.isUnevictable(entry) && !causes.has("superseded");
     const awaited = this.#replicas().filter((member) => {
       const answer = result.answers.find((each) => each.member === member);
       return answer === undefined

@@ -23,7 +23,7 @@ import { UnmatchedValues, type UnmatchedValuesParts } from "../purge/stale-value
 import type { Promises } from "../replica/paxos-promises.ts";
 import type { PreparedValues } from "../replica/write-intent-resolver.ts";
 import type { Now } from "../state-machine.ts";
-import { isKept, isUnevictable } from "../store/entry.ts";
+import { isKept } from "../store/entry.ts";
 import type { EntryHead, MergeResult } from "../store/store.ts";
 import {
   type Asked,
@@ -436,7 +436,7 @@ export class Copy {
       const status = isBlocked ? "retry" : this.#store(source, entry, { slot, askedMs }, now);
       // Copy the slot again later if the entry was blocked. Do the same if a lock or pinned entry did not fit
       // into memory, because an in-sync replica must hold all of those.
-      if (status === "retry" || (status === "full" && !slots.isInSync(slot) && isUnevictable(entry))) {
+      if (status === "retry" || (status === "full" && !slots.isInSync(slot) && store.isUnevictable(entry))) {
         slots.flagForRepair(slot);
         source.refused.add(slot);
         continue;
@@ -480,7 +480,7 @@ export class Copy {
     if (isInSync && !isKept(entry, now.wallMs)) return status;
     if (this.#job.isOfLoaded && version <= purges.inheritedFloor(slot)) return status;
     const evidence = { holders: [member], askedAt: askedMs };
-    const question = { key, version, origin, isUnevictable: isUnevictable(entry), ...evidence };
+    const question = { key, version, origin, isUnevictable: store.isUnevictable(entry), ...evidence };
     const cause = isInSync ? purges.causeOf(slot, question) : purges.loggedCauseOf(slot, question);
     if (cause === "missed")
       return store.merge(slot, entry, now.wallMs, { cold: true, belowFloor: true }).status;

@@ -94,6 +94,8 @@ export class RecordTable {
   #databases: DatabaseCounts | undefined;
   /** Whether a hash was ever stored whose fields all expire. Until then no value is checked for that. */
   #hasExpiringHashes = false;
+  /** The same for the values that have a TTL, if they are counted. */
+  readonly expiring: DatabaseCounts | undefined;
   readonly #pool: SegmentPool;
   readonly lender = new ValueBuffers();
   readonly #inlineBytesMax: number;
@@ -104,7 +106,8 @@ export class RecordTable {
     ...{ valueBytes: 0, chunkCount: 0 },
   };
 
-  constructor(pool: SegmentPool) {
+  constructor(pool: SegmentPool, countsExpiring = false) {
+    this.expiring = countsExpiring ? new DatabaseCounts(() => 0) : undefined;
     this.#pool = pool;
     this.log = new Log(pool);
     this.index = new SlotIndex(pool);
@@ -381,6 +384,7 @@ export class RecordTable {
     if (put.dueMs !== 0) this.log.noteDue(this.log.segmentOf(ref), put.dueMs);
     this.#noteEmptyAt(ref, entry);
     const isValue = value !== undefined && !isTransactionRecordAt(words, at);
+    if (isValue && put.dueMs !== 0) this.expiring?.add(slot, databaseAt(words, at), entry.version);
     // The keys of numbered databases begin with a zero byte, so other keys need no further check.
     if (isValue && (this.#databases !== undefined || entry.key.charCodeAt(0) === 0))
       this.#countValue(slot, words, at);
@@ -439,6 +443,7 @@ export class RecordTable {
       this.#noteEmptyAt(ref, this.valuePrefixOf(ref));
     const isValue = !isTransactionRecordAt(words, at);
     if (isValue) this.#countValue(slot, words, at);
+    if (isValue && place.dueMs !== 0) this.expiring?.add(slot, databaseAt(words, at), entry.version);
     this.ledger.add(slot, hash, entry, isValue);
     this.index.insert(slot, hash, ref);
   }
@@ -466,17 +471,20 @@ export class RecordTable {
 
   /** Updates the counts after a database was flushed: only its values newer than `version` still count. */
   noteFlushed(database: number, version: number): void {
-    this.#databaseCounts().flush(database, version, (slot) => {
+    const newerIn = (slot: number, needsTtl: boolean): number => {
       if (this.ledger.newest(slot) <= version) return 0;
       let count = 0;
       for (const ref of this.index.refs(slot)) {
         const words = this.log.wordsOf(ref);
         const at = this.log.wordOf(ref);
         const isValue = (words[at]! & TOMBSTONE) === 0 && !isTransactionRecordAt(words, at);
+        if (needsTtl && dueAt(words, at) === 0) continue;
         if (isValue && databaseAt(words, at) === database && versionAt(words, at) > version) count++;
       }
       return count;
-    });
+    };
+    this.#databaseCounts().flush(database, version, (slot) => newerIn(slot, false));
+    this.expiring?.flush(database, version, (slot) => newerIn(slot, true));
   }
 
   /** Whether the record can be overwritten in place. No reader keeps a view of a record across a write. */
@@ -523,6 +531,8 @@ export class RecordTable {
     const at = this.log.wordOf(ref);
     const isValue = (words[at]! & TOMBSTONE) === 0 && !isTransactionRecordAt(words, at);
     if (isValue) this.#databases?.subtract(slotAt(words, at), databaseAt(words, at), versionAt(words, at));
+    if (isValue && dueAt(words, at) !== 0)
+      this.expiring?.subtract(slotAt(words, at), databaseAt(words, at), versionAt(words, at));
     this.ledger.subtract(slotAt(words, at), hashAt(words, at), this.versionOf(ref), isValue);
   }
 
@@ -588,6 +598,7 @@ export class RecordTable {
     if (!this.ledger.canOrphan(slot)) return false;
     this.ledger.orphan(slot);
     this.#databases?.dropSlot(slot);
+    this.expiring?.dropSlot(slot);
     this.index.dropSlot(slot);
     return true;
   }

@@ -20,7 +20,7 @@ import { invalidOption } from "../../base/errors.ts";
 import type { Hashes } from "../../base/hash.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { databaseOf, isDatabasePrefix } from "../../base/redis-key-encoding.ts";
-import { emptyAtOf } from "../collections/collection-format.ts";
+import { emptyAtOf, headerOf } from "../collections/collection-format.ts";
 import { type OpenCollection, wholeValueOf } from "../collections/open-collection.ts";
 import { OUTLINE } from "../collections/selection.ts";
 import {
@@ -43,6 +43,7 @@ import {
   countUseAt,
   DEAD,
   dueAt,
+  formatAt,
   hashAt,
   originAt,
   REPORT_EPOCHS,
@@ -72,6 +73,7 @@ import { Reclaimer } from "./segment-reclaimer.ts";
 import {
   type EntryHead,
   type EntrySink,
+  type EvictionPolicy,
   type HashedVersion,
   headOf,
   type KeyObserver,
@@ -160,6 +162,10 @@ export interface SegmentStoreOptions {
    * @default 1/256 of `bytesMax`, but from 1 KiB to 256 KiB
    */
   readonly segmentBytes?: number;
+  /** @default "all" */
+  readonly eviction?: EvictionPolicy;
+  /** Whether to count the values that have a TTL, which takes a megabyte. @default false */
+  readonly countsExpiring?: boolean;
 }
 
 /** The S3-FIFO queue and the initial use count for a value that is being stored. */
@@ -214,6 +220,7 @@ export class SegmentStore implements Store {
   #found = 0;
   readonly #packed = new PackedEntry();
   #evictionsTotal = 0;
+  #persistentCollectionEvictionsTotal = 0;
   #expirationsTotal = 0;
   /** Bytes of the memory budget that {@link reserve} set aside for the node's other data. */
   #reservedBytes = 0;
@@ -249,12 +256,14 @@ export class SegmentStore implements Store {
     this.#freeWanted = Math.max(FREE_MIN + 2, Math.floor(countMax * FREE_SHARE));
     this.#key = new KeyBuffer(hashes);
     this.#pool = new SegmentPool(segmentBytes, countMax, allocate);
-    this.#recordTable = new RecordTable(this.#pool);
+    this.#recordTable = new RecordTable(this.#pool, this.#options.countsExpiring);
     this.#collections = new StoredCollections(this.#recordTable, bytesMax);
     this.#log = this.#recordTable.log;
     this.#reclaimer = new Reclaimer(this.#recordTable, {
       onEvicted: (ref) => {
         this.#evictionsTotal++;
+        if (this.#recordTable.dueOf(ref) === 0 && this.#isCollection(ref))
+          this.#persistentCollectionEvictionsTotal++;
         this.#notifyGone(ref, "evict");
         this.#notePurged(this.#hashedVersionOf(ref));
       },
@@ -276,6 +285,29 @@ export class SegmentStore implements Store {
         if (this.#isRecordInvalidated(ref, this.#recordTable.keyOf(ref))) this.#expire(ref, this.#wallMs);
       },
     });
+  }
+
+  get eviction(): EvictionPolicy {
+    return this.#options.eviction;
+  }
+
+  isUnevictable(entry: Entry): boolean {
+    return isUnevictable(entry) || (entry.value !== undefined && this.#isKeptByPolicy(entry));
+  }
+
+  #isKeptByPolicy({ expiresAt }: Pick<Entry, "expiresAt">): boolean {
+    return expiresAt === 0 && this.eviction === "volatile";
+  }
+
+  /** The queue for a value that is exempt from eviction; `undefined` for other values. */
+  #unevictablePlaceOf(entry: Entry): Place | undefined {
+    if (this.#isKeptByPolicy(entry) || isEvictionExempt(entry)) return { queue: PINNED, uses: 0 };
+    return isUnevictable(entry) ? { queue: TRANSACTIONS, uses: 0 } : undefined;
+  }
+
+  #isCollection(ref: number): boolean {
+    const isPacked = formatAt(this.#log.wordsOf(ref), this.#log.wordOf(ref)) === VALUE_FORMAT.msgpack;
+    return isPacked && headerOf(this.#recordTable.valuePrefixOf(ref)) !== undefined;
   }
 
   peek(slot: Slot, key: string, select?: Uint8Array): Entry | undefined {
@@ -452,7 +484,7 @@ export class SegmentStore implements Store {
     const key = this.#key;
     if (valueBytes === undefined || recordTable.isLarge(valueBytes) || isExpired(entry, wallMs)) return false;
     if (this.invalidations.seq > 0 || ledger.cleared(slot) > 0 || isUnevictablePacked(entry)) return false;
-    if (this.#watch.watches(slot) || !key.maybeSetPacked(entry)) return false;
+    if (this.#isKeptByPolicy(entry) || this.#watch.watches(slot) || !key.maybeSetPacked(entry)) return false;
     if (recordTable.find(slot, key.hash, key) !== 0) return false;
     if (key.length + valueBytes > this.#packedBytesMax) return false;
     if (!this.#makeRoom(valueBytes) || !recordTable.index.hasRoom(slot, key.hash)) return false;
@@ -539,6 +571,11 @@ export class SegmentStore implements Store {
     return this.#recordTable.valuesOf(database, slot);
   }
 
+  countExpiring(database: number, slot?: Slot): number {
+    const { expiring } = this.#recordTable;
+    return (slot === undefined ? expiring?.total(database) : expiring?.inSlot(slot, database)) ?? 0;
+  }
+
   digest(slot: Slot): SlotDigest {
     return this.#recordTable.ledger.digest(slot);
   }
@@ -590,7 +627,9 @@ export class SegmentStore implements Store {
       bytes: this.#pool.inUse * this.#pool.segmentBytes + this.#reclaimer.ghosts.bytes,
       bytesMax: this.#options.bytesMax,
       pinnedBytes: this.#log.liveBytes(PINNED),
+      eviction: this.eviction,
       evictionsTotal: this.#evictionsTotal,
+      persistentCollectionEvictionsTotal: this.#persistentCollectionEvictionsTotal,
       expirationsTotal: this.#expirationsTotal,
     };
   }
@@ -642,7 +681,7 @@ export class SegmentStore implements Store {
     if (!this.#makeRoom(valueBytes) || !recordTable.index.hasRoom(slot, hash)) return FULL;
     // Freeing memory may have moved or evicted the key's current record. If so, look it up again.
     const replaced = this.#log.killed === killed ? held : recordTable.find(slot, hash, key);
-    const { queue, uses } = unevictablePlaceOf(entry) ?? this.#placeOf(replaced, hash, isCold);
+    const { queue, uses } = this.#unevictablePlaceOf(entry) ?? this.#placeOf(replaced, hash, isCold);
     recordTable.put({ slot, hash, key, entry, queue, uses, dueMs, replaced });
     if (isCold && queue === MAIN && uses === 0) this.#listener.idle(slot, hash);
     return STORED;
@@ -657,7 +696,7 @@ export class SegmentStore implements Store {
     const hasRoom = this.#makeRoom(patch.bytes.length);
     // Freeing memory may have moved or evicted the key's record.
     const replaced = recordTable.find(slot, hash, key);
-    const { queue, uses } = unevictablePlaceOf(entry) ?? this.#placeOf(replaced, hash, false);
+    const { queue, uses } = this.#unevictablePlaceOf(entry) ?? this.#placeOf(replaced, hash, false);
     const staysInQueue = replaced !== 0 && this.#log.queueOf(replaced) === queue;
     if (hasRoom && staysInQueue && this.#collections.shouldAppend(replaced, open, patch.bytes)) {
       recordTable.put({
@@ -834,12 +873,6 @@ export class SegmentStore implements Store {
   }
 }
 
-/** The queue for an entry that is exempt from eviction; `undefined` for other entries. */
-function unevictablePlaceOf(entry: Entry): Place | undefined {
-  if (!isUnevictable(entry)) return undefined;
-  return { queue: isEvictionExempt(entry) ? PINNED : TRANSACTIONS, uses: 0 };
-}
-
 function isUnevictablePacked(entry: PackedEntry): boolean {
   const { view, keyAt, valueAt, valueBytes = 0 } = entry;
   return isPrepared(entry) || view.getUint8(keyAt) === 0 || mayBeEvictionExempt(view, valueAt, valueBytes);
@@ -850,7 +883,7 @@ function resolveSegmentStoreOptions(options: SegmentStoreOptions): Readonly<Requ
   const { bytesMax, tombstoneShare = 0.05, tombstoneTtlMs = 15 * 60_000 } = options;
   if (!Number.isSafeInteger(bytesMax) || bytesMax < 1 || bytesMax > BYTES_MAX)
     throw invalidOption("bytesMax", `a safe integer from 1 to ${BYTES_MAX}`, bytesMax);
-  const { segmentBytes = defaultSegmentBytes(bytesMax) } = options;
+  const { segmentBytes = defaultSegmentBytes(bytesMax), eviction = "all", countsExpiring = false } = options;
   if (!(tombstoneShare >= 0 && tombstoneShare <= TOMBSTONE_SHARE_MAX))
     throw invalidOption("tombstoneShare", `a number from 0 to ${TOMBSTONE_SHARE_MAX}`, tombstoneShare);
   if (!Number.isSafeInteger(tombstoneTtlMs) || tombstoneTtlMs < 1)
@@ -858,7 +891,7 @@ function resolveSegmentStoreOptions(options: SegmentStoreOptions): Readonly<Requ
   const isPower = Number.isSafeInteger(segmentBytes) && Number.isInteger(Math.log2(segmentBytes));
   if (!isPower || segmentBytes < SEGMENT_BYTES_MIN || segmentBytes > SEGMENT_BYTES_MAX)
     throw invalidOption("segmentBytes", "a power of two from 512 to 262144", segmentBytes);
-  return Object.freeze({ bytesMax, tombstoneShare, tombstoneTtlMs, segmentBytes });
+  return Object.freeze({ bytesMax, tombstoneShare, tombstoneTtlMs, segmentBytes, eviction, countsExpiring });
 }
 
 function defaultSegmentBytes(bytesMax: number): number {

@@ -8,7 +8,8 @@
 //    an older version of an absent key is refused from then on. So a late write cannot bring back a deleted
 //    value. The floor never removes an entry. `purge/evicted-keys-log.ts` helps to tell whether an absent key
 //    was purged or its write was missed.
-// 3. Pinned entries, locks and the entries of running transactions are never evicted.
+// 3. Pinned entries, locks and the entries of running transactions are never evicted. With the policy
+//    `volatile`, a value without a TTL counts as pinned.
 // 4. A value reads as a miss from the moment it expires. It is kept as a tombstone, without its bytes, so
 //    that older writes of the key are still rejected.
 // 5. Bytes, tombstones included, stay within the budget; tombstones within their share of it.
@@ -29,6 +30,10 @@ export const RESERVED_SHARE_MAX = 0.25;
 
 /** The largest share of the budget admitted for pinned entries (`eviction/pinned-quota.ts`). */
 export const PINNED_SHARE_MAX = 0.5;
+
+export const EVICTION_POLICIES = ["all", "volatile"] as const;
+/** Which entries a full node may evict: `all` that are not pinned, or only `volatile` ones, which have a TTL. */
+export type EvictionPolicy = (typeof EVICTION_POLICIES)[number];
 
 export interface MergeOptions {
   /** The entry comes from another replica, not from a client, so it does not count as a use for eviction. */
@@ -92,7 +97,11 @@ export interface StoreStats {
   readonly bytesMax: number;
   /** How many of the used bytes belong to pinned entries and locks. Nodes up to 0.2.0 do not report this. */
   readonly pinnedBytes?: number;
+  /** The eviction policy. Nodes up to 0.3.0 do not report it, and use `all`. */
+  readonly eviction?: "all" | "volatile";
   readonly evictionsTotal: number;
+  /** How many of the evicted entries were collections without a TTL. Nodes up to 0.3.0 do not report this. */
+  readonly persistentCollectionEvictionsTotal?: number;
   readonly expirationsTotal: number;
 }
 
@@ -190,6 +199,9 @@ export interface EntrySink {
 }
 
 export interface Store {
+  readonly eviction: EvictionPolicy;
+  /** Whether rule 3 protects the entry. */
+  isUnevictable(entry: Entry): boolean;
   /**
    * The entry held under `key`, be it a value, an expired value or a tombstone. Does not count as a use.
    * With `select`, the value of a collection may be only that part of it (`collections/selection.ts`).
@@ -279,6 +291,8 @@ export interface Store {
   count(slot: Slot): number;
   /** The number of values in a numbered database: in one hash slot, or in all. Constant cost. */
   countIn(database: number, slot?: Slot): number;
+  /** Like {@link Store.countIn}, for values with a TTL. 0 unless the store was created to count them. */
+  countExpiring(database: number, slot?: Slot): number;
   /** An order-independent digest of the slot's keys and versions, for anti-entropy. Constant cost. */
   digest(slot: Slot): SlotDigest;
   /** Removes a hash slot's entries and its eviction history, when this node stops being its replica. */

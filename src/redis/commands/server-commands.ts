@@ -4,6 +4,7 @@ import { mayUse } from "../../base/acl-grants.ts";
 import { DATABASE_COUNT } from "../../base/redis-key-encoding.ts";
 import { type Context, type Handler, newCounters, type Services } from "../command-context.ts";
 import { SLOW_ENTRIES_MAX } from "../command-statistics.ts";
+import { keyCountsOf } from "../local-key-counts.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, matchesGlob } from "../protocol/glob.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
@@ -48,7 +49,7 @@ function infoSections({ services }: Context): Readonly<Record<string, Section>> 
       ["used_memory_rss", process.memoryUsage.rss()],
       ["maxmemory", services.memoryBytes],
       ["maxmemory_human", `${(services.memoryBytes / 1024 / 1024).toFixed(2)}M`],
-      ["maxmemory_policy", "allkeys-lru"],
+      ["maxmemory_policy", policyName(services)],
       ["number_of_cached_scripts", services.scriptCache.size],
     ],
     persistence: [
@@ -86,22 +87,33 @@ function infoSections({ services }: Context): Readonly<Record<string, Section>> 
 
 /** Builds the Keyspace section of INFO: one line for each database that has keys on this node. */
 function keyspaceSection(services: Services): Section {
-  const counts = Array.from({ length: DATABASE_COUNT }, (_, database) => services.localKeyCount(database));
-  return counts.flatMap((keys, database) =>
-    keys === 0 ? [] : [[`db${database}`, `keys=${keys},expires=0,avg_ttl=0`] as const],
+  const store = services.store();
+  const lines = Array.from(
+    { length: DATABASE_COUNT },
+    (_, database) => store && keyCountsOf(store, database, services.wallMs()),
   );
+  return lines.flatMap((line, database) => (line === undefined ? [] : [[`db${database}`, line] as const]));
+}
+
+/** The Redis policy that is closest to this node's. */
+function policyName(services: Services): string {
+  return services.store()?.eviction === "volatile" ? "volatile-lru" : "allkeys-lru";
 }
 
 /** The parts of INFO that non-admin users see: only what client libraries need in order to connect. */
 const PUBLIC_SECTIONS = new Set(["persistence", "replication", "cluster"]);
-const PUBLIC_FIELDS = new Set(["redis_version", "redis_mode", "tcp_port"]);
+const PUBLIC_FIELDS = new Set(["redis_version", "redis_mode", "tcp_port", "maxmemory_policy"]);
 
 function visibleSections(context: Context): Readonly<Record<string, Section>> {
   const sections = infoSections(context);
   if (mayUse(context.session.access?.grants, "admin")) return sections;
-  const server = sections.server!.filter(([name]) => PUBLIC_FIELDS.has(name));
+  const publicPart = (section: Section = []): Section => section.filter(([name]) => PUBLIC_FIELDS.has(name));
   const others = Object.entries(sections).filter(([name]) => PUBLIC_SECTIONS.has(name));
-  return { server, ...Object.fromEntries(others) };
+  return {
+    server: publicPart(sections.server),
+    memory: publicPart(sections.memory),
+    ...Object.fromEntries(others),
+  };
 }
 
 const info: Handler = (call, context) => {
@@ -126,7 +138,7 @@ function configValues(services: Services): Readonly<Record<string, string>> {
     "cluster-enabled": services.isCluster ? "yes" : "no",
     maxclients: String(services.connectionsMax),
     maxmemory: String(services.memoryBytes),
-    "maxmemory-policy": "allkeys-lru",
+    "maxmemory-policy": policyName(services),
     [NOTIFY_SETTING]: services.notifications.flags.toString(),
     port: String(services.port),
     "proto-max-bulk-len": String(services.valueBytesMax),

@@ -9,13 +9,13 @@
 
 import { Worker } from "node:worker_threads";
 import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
-import { KILLED, SCRIPT_BYTES_MAX, SCRIPT_KEYS_MAX } from "./limits.ts";
+import { KILLED, SCRIPT_BYTES_MAX } from "./limits.ts";
 import type { ScriptJob, ScriptResult } from "./worker-messages.ts";
 
 /** Time limit for one script. The worker thread is terminated when a script exceeds it. */
 export const SCRIPT_MS_MAX = 1_000;
-/** A script gets one more millisecond for this many keys or members: about ten times what they take. */
-const KEYS_PER_MS = 5;
+/** A script gets another millisecond per key or member, enough for cold code on a quarter of a core. */
+const EXTRA_MS_MAX = 60_000;
 /** When a script is killed, queued scripts that have waited this long fail with BUSY instead of running. */
 const WAIT_MS_MAX = 2_000;
 /** Timeout for a new thread's first job, which includes loading Lua and the commands. */
@@ -101,8 +101,7 @@ export class ScriptRunner {
   #extendOrAbort(grantedMs: number): void {
     const run = this.#jobs[0]?.job.run;
     const given = run === undefined ? 0 : Math.max(run.keys.length, run.entries.size + run.existing.size);
-    const size = Math.min(SCRIPT_KEYS_MAX, Math.max(given, Atomics.load(this.#size, 0)));
-    const earnedMs = Math.floor(size / KEYS_PER_MS);
+    const earnedMs = Math.min(EXTRA_MS_MAX, Math.max(given, Atomics.load(this.#size, 0)));
     if (earnedMs <= grantedMs) this.#replace(TIMED_OUT);
     else this.#timer = setTimeout(() => this.#extendOrAbort(earnedMs), earnedMs - grantedMs);
   }

@@ -49,6 +49,17 @@ describe("diagnose", () => {
   });
 
   test.each<[string, Sample, RegExp]>([
+    [
+      "an evicted index",
+      look(5_000, { n2: store({ persistentCollectionEvictionsTotal: 4 }) }),
+      /n2 has evicted collections without a TTL/,
+    ],
+    [
+      "differing eviction policies",
+      look(5_000, { n2: store({ eviction: "volatile" }) }),
+      /volatile is set only on n2/,
+    ],
+    ["a nearly full quota", look(5_000, { n2: store({ pinnedBytes: 460 }) }), /n2 has little room left/],
     ["a clock that is off", look(5_000, { n2: { clockSkewMs: -2_000 } }), /clock of n2 is 2.0 s behind/],
     [
       "snapshots that fail",
