@@ -14,7 +14,7 @@ const RESERVED = ["join", "bootstrap", "cluster", "secret", "secretFile"] as con
 /** Node options that an environment variable can set as text: `logLevel` is RINGHOLD_LOG_LEVEL. */
 const TEXT_OPTIONS = [
   ...(["name", "listen", "advertise", "zone", "redis", "data", "usersFile"] as const),
-  ...(["write", "read", "recover", "logLevel"] as const),
+  ...(["write", "read", "recover", "eviction", "logLevel"] as const),
 ] satisfies (keyof NodeOptions)[];
 /** Node options that an environment variable can set; a value of only digits is parsed as a number. */
 const NUMBER_OPTIONS = ["weight", "replicas", "memory", "valueBytesMax"] satisfies (keyof NodeOptions)[];
