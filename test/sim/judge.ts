@@ -19,6 +19,8 @@ import type { World } from "./world.ts";
 
 /** The guarantees to check at the end of a run. A scenario relaxes those that its faults may break. */
 export interface Promises {
+  /** Whether the faults take most replicas of some slots, which nodes must then empty. @default false */
+  readonly losesMostReplicas?: boolean;
   /** Whether quorum reads and writes of plain keys must be linearizable. @default true */
   readonly isLinearizable?: boolean;
   /** Whether even single-replica reads must see every acknowledged quorum write. @default false */
@@ -36,6 +38,8 @@ export interface Promises {
 /** Ends a run: stops callers and faults, waits for convergence, reads every key and checks the history. */
 export function finish(world: World, promises: Promises = {}): void {
   restoreService(world, promises);
+  if (world.eventCounts.has("discarding") && promises.losesMostReplicas !== true)
+    throw new Violation("no acknowledged write lost", "a node emptied slots although most replicas survived");
   judge(world, promises);
   world.transfers?.check();
   if (promises.isLinearizable ?? true) world.nearReaders?.check();
@@ -105,7 +109,11 @@ export function judge(world: World, promises: Promises): void {
     if (kind === "m" && (promises.isLinearizable ?? true) && checkChanges(key, operations))
       world.eventCounts.set(GIVEN_UP, (world.eventCounts.get(GIVEN_UP) ?? 0) + 1);
     if (kind === "n")
-      checkCounter(key, operations, (promises.isSharedCounterExact ?? true) && world.evicted.of(key).length === 0);
+      checkCounter(
+        key,
+        operations,
+        (promises.isSharedCounterExact ?? true) && world.evicted.of(key).length === 0,
+      );
     if (kind === "o") checkCounter(key, operations, world.evicted.of(key).length === 0);
   }
   checkNoPhantoms(new Map([...registers, ...expiring, ...conditional]));

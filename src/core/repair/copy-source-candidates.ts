@@ -40,6 +40,11 @@ export class FormerReplicas {
     return this.#previous;
   }
 
+  /** The smallest number of replicas per slot among the earlier rings whose data may still be moving. */
+  get copiesMin(): number | undefined {
+    return this.#previous && Math.min(...[this.#previous, ...this.#olderRings].map(({ copies }) => copies));
+  }
+
   /**
    * Records a ring change.
    *

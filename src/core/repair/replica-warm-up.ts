@@ -173,9 +173,7 @@ export class Warming {
         // After overlapping ring changes a slot can have few sources although only one replica was lost.
         const isVouched =
           canVouch({ trusted: copied, replicas: previous.copies }) ||
-          (copied > 0 &&
-            !this.#parts.loaded?.isFullRestart &&
-            this.#countLost(slot, ring, sources - copied) < majorityOf(previous.copies));
+          (this.#parts.loaded?.isFullRestart !== true && !this.#isQuorumLost(slot, ring, sources - copied));
         if (!isVouched && this.#hasSnapshots()) this.#unsourcedSlots.push(slot);
         else this.#settle(slot, { isVouched, copies: copied }, at);
       },
@@ -184,16 +182,22 @@ export class Warming {
   }
 
   /**
-   * Counts the slot's present and earlier replicas that have lost their copy, this node included. `filling`
-   * replicas have gained the slot and are still copying it, and so have lost nothing.
+   * Whether so many of the slot's present and earlier replicas have lost their copy that they could have
+   * formed a write quorum. `filling` replicas have gained the slot and are still copying it, and so have lost
+   * nothing.
    */
-  #countLost(slot: Slot, ring: Ring, filling: number): number {
+  #isQuorumLost(slot: Slot, ring: Ring, filling: number): boolean {
     const { slots, view } = this.#parts;
-    const lacking = this.#holders.ofFilling(slot, ring).filter((member) => {
-      if (this.copy?.hasCopied(slot, member) === true) return false;
-      return ring.isReplica(slot, member) || !view.isUsable(member) || view.hasRestarted?.(member) === true;
-    });
-    return lacking.length - filling + Number(!slots.isGained(slot));
+    const { previous = ring, copiesMin = ring.copies } = this.#holders;
+    const candidates = this.#holders.ofFilling(slot, ring);
+    const uncopied = candidates.filter((member) => this.copy?.hasCopied(slot, member) !== true);
+    const lacking = uncopied.filter(
+      (member) =>
+        ring.isReplica(slot, member) || !view.isUsable(member) || view.hasRestarted?.(member) === true,
+    );
+    const lost = lacking.length - filling + Number(!slots.isGained(slot));
+    // Without any copy, the writes of a smaller ring before the previous one may be missing too.
+    return lost >= majorityOf(uncopied.length < candidates.length ? previous.copies : copiesMin);
   }
 
   #settle(slot: Slot, found: { readonly isVouched: boolean; readonly copies: number }, now: Now): void {

@@ -43,7 +43,7 @@ export const formation: Scenario = {
     world.startClient("c1");
     world.startWorkload({ name: "w", callers: 2, keys: 3, pauseMs: 50 });
     world.run(1_000);
-    finish(world);
+    finish(world, { losesMostReplicas: true });
   },
 };
 

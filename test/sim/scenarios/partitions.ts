@@ -115,7 +115,7 @@ export function evictPair(make: WorldMaker, seed: number, begin: (pair: EvictedP
   heal();
   world.run(5000);
   stopReading();
-  finish(world);
+  finish(world, { losesMostReplicas: true });
 }
 
 export const evictedPair: Scenario = {
