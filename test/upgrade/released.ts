@@ -11,6 +11,7 @@ import { ROOT } from "../support/ensure-built.ts";
 export const RELEASES = {
   "0.1.0": "fe370cd431327cd1d10f43bd38278c949e2bc90e",
   "0.2.0": "6151ef8f8122a77858f0afb1f5494e5086615856",
+  "0.3.0": "72e0b97ed5bbd41eeb8448830f395dc936fa942a",
 } as const;
 
 export type Release = keyof typeof RELEASES;
