@@ -99,7 +99,7 @@ export interface ReplicateReply {
  * entry. A coordinator sends the prepare when it cannot decide a conditional write from its own copy
  * (`write/paxos-proposer.ts`). Other fields as in {@link ReadReplica}.
  */
-export interface PromiseRequest extends Omit<ReadReplica, "kind" | "select"> {
+export interface PromiseRequest extends Omit<ReadReplica, "kind"> {
   readonly kind: "promise";
   /** The ballot: the version that the write will be stored as. */
   readonly version: number;

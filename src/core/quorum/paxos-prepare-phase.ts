@@ -15,12 +15,15 @@ import { mix32 } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { PURGES } from "../capabilities.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
+import { headerOf } from "../collections/collection-format.ts";
+import { OUTLINE } from "../collections/selection.ts";
 import type { Decide, DecidedOperation, RepeatedOperation } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import { PROMISE_MS } from "../replica/paxos-promises.ts";
 import type { Now } from "../state-machine.ts";
 import { isKept, isSameVersion } from "../store/entry.ts";
+import type { Store } from "../store/store.ts";
 import { attemptAbove, type DeadVersions, newestAlive } from "./abandoned-write-versions.ts";
 import {
   isAnyStoredElsewhere,
@@ -81,6 +84,8 @@ export interface PreparePlan {
    * still has this version, the prepare phase rewrites the value under a new one, which that replica accepts.
    */
   readonly rejectedVersion?: number | undefined;
+  /** Whether the result may be only the outline of a collection, if the local store holds that version. */
+  readonly wantsOutline?: boolean;
 }
 
 export type PrepareResult =
@@ -136,6 +141,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
   readonly #dead: Map<number, Entry>;
   /** Whether the value needs a new version, because a replica rejects it as older than an evicted entry. */
   #needsNewVersion = false;
+  #wantsOutline: boolean;
   #isOver = false;
 
   /** @param above The Paxos ballot (the new version) will be higher than this version. */
@@ -148,6 +154,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
     this.#context = context;
     this.#plan = plan;
     this.#newest = above;
+    this.#wantsOutline = plan.wantsOutline === true;
     this.#dead = new Map(plan.dead);
     this.#done = done;
   }
@@ -184,6 +191,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
       begunAt: asked?.begunAt ?? now.monoMs,
       deadlineMs,
       promise: { version: this.#version, origin, others },
+      select: this.#wantsOutline ? OUTLINE : undefined,
       ...(asked === undefined ? {} : { wantsAll: true, givesWay: this.#plan.hasWaiters }),
       ...(asked === undefined || wantsAll ? {} : { othersWaitMs: LAST_REPLICA_WAIT_MS }),
     } as const;
@@ -211,6 +219,11 @@ export class PrepareRound implements Task, WriteRoundOwner {
     const { answers, isComplete } = result;
     for (const { reply } of answers) this.#cleared = Math.max(this.#cleared, reply.clearedVersion);
     const newest = this.#dead.size === 0 ? result.newest : newestAlive(answers, this.#dead);
+    if (this.#mayBeOutline(newest) && !holdsValue(this.#context.store, this.#plan.slot, newest)) {
+      this.#wantsOutline = false;
+      this.#promise(now, askedAll);
+      return;
+    }
     const { view } = this.#context;
     const { ring, previousRing } = view;
     const list = ring?.preferenceList(this.#plan.slot) ?? [];
@@ -246,6 +259,10 @@ export class PrepareRound implements Task, WriteRoundOwner {
     else this.#storeAgain(newest, operations, retryOutcomes, now);
   }
 
+  #mayBeOutline(entry: Entry | undefined): boolean {
+    return this.#wantsOutline && entry !== undefined && headerOf(entry) !== undefined;
+  }
+
   #agreed(found: Pick<PrepareSuccess, "entry" | "operations" | "retryOutcomes">, now: Now): void {
     this.#succeed({ ...found, version: this.#version, untilMs: this.#untilMs }, now);
   }
@@ -260,9 +277,11 @@ export class PrepareRound implements Task, WriteRoundOwner {
     retryOutcomes: readonly RetryOutcome[],
     now: Now,
   ): void {
-    const { origin } = this.#context;
+    const { origin, store } = this.#context;
+    // `#consider` has checked that the store holds an outline's version.
+    const whole = this.#mayBeOutline(newest) ? store.peek(this.#plan.slot, newest.key)! : newest;
     const opAttempt = attemptAbove(newest, this.#dead);
-    const entry = { ...newest, version: this.#version, origin, opAttempt };
+    const entry = { ...whole, version: this.#version, origin, opAttempt };
     this.#again = { entry, newest, operations, retryOutcomes };
     const { slot } = this.#plan;
     const deadlineMs = Math.min(this.#plan.deadlineMs, this.#untilMs);
@@ -345,6 +364,13 @@ export class PrepareRound implements Task, WriteRoundOwner {
     this.#context.forget(this);
     this.#done(result, now);
   }
+}
+
+/** Whether the store holds the value of exactly this version. */
+export function holdsValue(store: Store, slot: Slot, entry: Entry | undefined): boolean {
+  if (entry?.value === undefined) return false;
+  const head = store.head(slot, entry.key);
+  return head?.size !== undefined && isSameVersion(head, entry);
 }
 
 /** The `base` fields of a Paxos accept message: they identify the entry that the write was computed from. */

@@ -71,7 +71,7 @@ export interface ReadRoundRequest {
    * Otherwise the read waits for more replicas until its deadline.
    */
   readonly givesWay?: (() => boolean) | undefined;
-  /** The part of a collection that the replicas may answer with. Not for a Paxos prepare. */
+  /** The part of a collection that the replicas may answer with. */
   readonly select?: Uint8Array | undefined;
   /** The Paxos ballot that the replicas are asked to promise. @default none */
   readonly promise?: EntryVersion & Pick<PromiseRequest, "others">;
@@ -158,7 +158,8 @@ export class ReadRound implements Task {
     if (!this.#waiting.delete(from)) return;
     if (this.#list.includes(from)) this.#answers.set(from, reply);
     else this.#formerAnswers.set(from, reply);
-    if (this.#request.select !== undefined) this.#refreshOwn(reply, now);
+    if (this.#request.select !== undefined && this.#request.promise === undefined)
+      this.#refreshOwn(reply, now);
     this.#askFormers(now);
     this.#maybeFinish(now);
   }
@@ -236,14 +237,25 @@ export class ReadRound implements Task {
     const isFormer = !this.#list.includes(member);
     const begunAt = isOwn ? this.#request.begunAt : toPeerBegunAt(view, member, this.#request.begunAt);
     const id = this.#id;
-    const whole = { kind: "read", id, ringId, key, opClient, opSeq, attempt, begunAt } as const;
-    const message = select === undefined ? whole : { ...whole, select };
+    const part = select && { select };
+    const message = { kind: "read", id, ringId, key, opClient, opSeq, attempt, begunAt, ...part } as const;
     // A member that is no longer a replica of the key accepts no writes, so it is not asked for a Paxos
     // promise.
     const promising =
       promise === undefined || isFormer
         ? undefined
-        : ({ kind: "promise", id, ringId, key, opClient, opSeq, attempt, begunAt, ...promise } as const);
+        : ({
+            kind: "promise",
+            id,
+            ringId,
+            key,
+            opClient,
+            opSeq,
+            attempt,
+            begunAt,
+            ...promise,
+            ...part,
+          } as const);
     if (isOwn) {
       const reply = promising === undefined ? replica.read(message) : acceptor.promise(promising, now);
       (isFormer ? this.#formerAnswers : this.#answers).set(member, reply);

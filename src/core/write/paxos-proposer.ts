@@ -25,8 +25,9 @@
 // 6. Each prepare phase looks up its writes, even first attempts: a retry may have overtaken them. Fencing is
 //    not enough. A replica that missed the retry would store the proposal, and the next proposer adopt it.
 //
-// Rule 3 also allows delta replication: a proposal without a prepare phase carries only the change to a
-// collection (a patch). A replica that lacks the base gets the whole value by hinted handoff.
+// Delta replication: a proposal carries only the change to a collection (a patch), and the prepare phase
+// compares only outlines. A replica that lacks the patch's base refuses it, and gets the whole value by
+// hinted handoff. If a patch fails even after a prepare phase, the next proposal carries the whole value.
 
 import { assert } from "../../base/assert.ts";
 import type { ErrorCode } from "../../base/errors.ts";
@@ -45,6 +46,7 @@ import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import {
   baseOf,
   type Contention,
+  holdsValue,
   type PrepareResult,
   PrepareRound,
   type PrepareSuccess,
@@ -120,6 +122,9 @@ export class Proposer implements WriteRoundOwner {
   /** When the latest Paxos accept phase began. */
   #sentMs = 0;
   #rejections = 0;
+  #mayPatch = true;
+  /** Whether the latest prepare phase may have returned only the outline of the local copy. */
+  #wantsOutline = false;
   #alwaysWritesTombstone = false;
   /** Whether replicas rejected the batch because a client has retried one of its writes elsewhere. */
   #isFenced = false;
@@ -161,11 +166,17 @@ export class Proposer implements WriteRoundOwner {
     return this.#changes.some((change) => mayBeDone(this.#context, change));
   }
 
+  /** The store's decoded collection, if the batch may be replicated as a patch to it. */
+  #patchable(): OpenCollection | undefined {
+    const { store, view } = this.#context;
+    const mayPatch = this.#mayPatch && this.#changes.every(isPatchable) && view.allSupport(PATCHES);
+    return mayPatch ? store.openCollection?.(this.#plan.slot, this.#plan.key) : undefined;
+  }
+
   #decideOnLocalCopy(now: Now): void {
     const { key, slot } = this.#plan;
-    const { store, transactions, view } = this.#context;
-    const mayPatch = this.#changes.every(isPatchable) && view.allSupport(PATCHES);
-    const stored = mayPatch ? store.openCollection?.(slot, key) : undefined;
+    const { store, transactions } = this.#context;
+    const stored = this.#patchable();
     const held = transactions.seen(store.peek(slot, key, stored && OUTLINE));
     const decided = this.#decide(held, now, stored);
     if (decided === undefined) return;
@@ -275,7 +286,8 @@ export class Proposer implements WriteRoundOwner {
     const asked = this.#asked(now);
     const isEachAsked = asked !== undefined && this.#batchOperation === undefined;
     const unasked = isEachAsked ? [] : this.#changes.map(({ request }) => request);
-    const plan = { key, slot, deadlineMs, asked, unasked, hasWaiters };
+    this.#wantsOutline = this.#patchable() !== undefined;
+    const plan = { key, slot, deadlineMs, asked, unasked, hasWaiters, wantsOutline: this.#wantsOutline };
     const round = new PrepareRound(this.#context, plan, this.#newest, (promised, at) => {
       // If the ring changed meanwhile, the writes may have been applied elsewhere. Prepare again to check.
       if (promised.status === "ok" && asked === undefined && this.#isRepeat()) this.#prepareInTime(at);
@@ -374,7 +386,13 @@ export class Proposer implements WriteRoundOwner {
 
   #decideAfterPrepare(promised: PrepareSuccess, now: Now): void {
     const { version, untilMs } = promised;
-    const entry = this.#context.transactions.seen(promised.entry);
+    const { key, slot } = this.#plan;
+    const { store, transactions } = this.#context;
+    const isLocal = this.#wantsOutline && holdsValue(store, slot, promised.entry);
+    const stored = isLocal ? this.#patchable() : undefined;
+    const whole = (): Entry | undefined =>
+      transactions.seen(isLocal ? store.peek(slot, key) : promised.entry);
+    const entry = stored === undefined ? whole() : promised.entry;
     if (version === 0) {
       // The prepare phase used its ballot to copy the current entry to a majority. A ballot can store only
       // one entry, so start again with a new one.
@@ -384,7 +402,8 @@ export class Proposer implements WriteRoundOwner {
     this.#newest = Math.max(this.#newest, version);
     this.#untilMs = untilMs;
     this.#alwaysWritesTombstone = true;
-    const decided = this.#decide(entry, now);
+    this.#mayPatch = false;
+    const decided = this.#decide(entry, now, stored);
     if (decided === undefined) return;
     const { content } = decided;
     // If most nodes lost their data, a distributed lock that looks free may still have a holder. Refuse to
@@ -396,7 +415,7 @@ export class Proposer implements WriteRoundOwner {
     )
       this.#failAll("ERR_NO_QUORUM", REASONS.mayBeHeld, now);
     else if (content !== undefined) this.#store(decided, version, "promised", entry, now);
-    else if (this.#mayBeLeft()) this.#seal({ ...promised, entry }, decided, now);
+    else if (this.#mayBeLeft()) this.#seal({ ...promised, entry: whole() }, decided, now);
     else this.#answerAll(this.#outcomesOf(decided), now);
   }
 

@@ -94,7 +94,7 @@ const persist: KeyHandler = (call, context) =>
 /** Builds the TTL and EXPIRETIME handlers. They reply -1 for a key without expiry, -2 for a missing key. */
 function ttl(unitMs: 1 | 1000, isRelative: boolean): KeyHandler {
   return (call, { services }) =>
-    call.get(call.key(1), "entry", (reply) => {
+    call.get(call.key(1), OUTLINE, (reply) => {
       if (!reply.found) return -2;
       if (reply.expiresAt === 0) return -1;
       const ms = isRelative ? Math.max(0, reply.expiresAt - services.wallMs()) : reply.expiresAt;

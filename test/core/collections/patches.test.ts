@@ -282,6 +282,30 @@ describe("Three replicas of a set of 5,000 members", () => {
       expect(message).toHaveProperty(message.kind === "read" ? "select" : "patch");
   });
 
+  test("exchange no whole value in a prepare phase", () => {
+    const { trio, key, sizes, sentWhole } = setUp();
+    trio.isBehind = true;
+
+    trio.write(key, adding(-1));
+
+    expect([sizes(), sentWhole()]).toEqual([[5_001, 5_001, 5_001], []]);
+    expect(trio.sent[0]!.message).toMatchObject({ kind: "promise", select: new Uint8Array(0) });
+  });
+
+  test.each([
+    ["a retry without effect is sealed", ["a", "b", "c"]],
+    ["only the coordinator has the newest version", ["a"]],
+  ])("store the whole value again when %s", (_, holders) => {
+    const { trio, key, sizes } = setUp();
+    for (const member of holders)
+      trio.put(member, entry({ key, ...filled("set", 4_000).encode(), version: version(1_500) }));
+
+    const id = trio.write(key, adding(7), { attempt: 2, begunAt: 900 });
+    trio.run(200);
+
+    expect([trio.reply(id), sizes()]).toMatchObject([{ outcome: false }, [4_000, 4_000, 4_000]]);
+  });
+
   test("send the whole value once, and only to the replica that missed a patch", () => {
     const { trio, key, sizes, sentWhole } = setUp();
     trio.lose("c");

@@ -1,0 +1,117 @@
+// Large collections and expiring fields on three nodes: what an operation moves and decodes, and the limits.
+
+import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
+import { lineOf, parseLine } from "../../src/cli/import-export/jsonl-format.ts";
+import { Collection } from "../../src/core/collections/collection.ts";
+import { RecordTable } from "../../src/core/store/record-table.ts";
+import { type Cache, connect, type EmbeddedNode } from "../../src/index.ts";
+import type { RawRedis } from "../support/raw-redis.ts";
+import { closeDialled, dial, PATIENT_NODE, startThree, stopNodes } from "../support/redis-nodes.ts";
+import { send } from "../support/redis-words.ts";
+
+let nodes: readonly EmbeddedNode[];
+let cache: Cache;
+
+beforeAll(async () => {
+  nodes = await startThree({ ...PATIENT_NODE, write: "all" });
+  cache = await connect(nodes[0]!.url, { timeout: 30_000 });
+});
+afterEach(() => {
+  closeDialled();
+  vi.restoreAllMocks();
+});
+afterAll(async () => {
+  await cache.close();
+  await stopNodes();
+});
+
+const names = (length: number): string[] => Array.from({ length }, (_, index) => `m${index}`);
+
+/** Sends the lines as one transaction, and returns the reply to EXEC. */
+async function transact(redis: RawRedis, lines: readonly string[]): Promise<string> {
+  redis.write(`${["multi", ...lines, "exec"].join("\r\n")}\r\n`);
+  for (let left = lines.length + 1; left > 0; left--) await redis.reply();
+  return redis.reply();
+}
+
+test("reads of a sorted set of 120,000 members receive only what they select, through every node", async () => {
+  const set = cache.sortedSet("ranking");
+  await set.add(names(120_000).map((member, score) => ({ member, score })));
+  await set.increment("m7", 0.5);
+  const connections = await Promise.all(nodes.map(dial));
+  const opened = vi.spyOn(Collection, "open");
+
+  for (let round = 0; round < 10; round++) {
+    const redis = connections[round % 3]!;
+    expect([await set.score("m7"), await set.rank("m9"), await set.size()]).toEqual([7.5, 9, 120_000]);
+    expect(await set.rangeByScore(5, 8, { reverse: true, limit: 1 })).toEqual([{ member: "m8", score: 8 }]);
+    expect(await redis.ask("zrevrange ranking 0 0")).toBe("*1\r\n$7\r\nm119999\r\n");
+    expect(await redis.ask("zcount ranking (10 +inf")).toBe(":119989\r\n");
+    expect(await redis.ask("hget ranking a")).toMatch(/^-WRONGTYPE/);
+  }
+
+  // Each replica may decode its own copy once.
+  expect(opened.mock.calls.filter(([{ value }]) => value!.length > 1_000).length).toBeLessThanOrEqual(3);
+});
+
+test("HSCAN returns pages that together have each field once, when each comes from another node", async () => {
+  await cache.hash("paged").set(Object.fromEntries(names(2_000).map((name) => [name, 1])));
+  const connections = await Promise.all(nodes.map(dial));
+  const pages: string[][] = [];
+
+  for (let cursor = "0"; cursor !== "0" || pages.length === 0; ) {
+    const reply = await connections[pages.length % 3]!.ask(`hscan paged ${cursor} count 100`);
+    cursor = reply.split("\r\n")[2]!;
+    pages.push(reply.match(/m\d+/g) ?? []);
+  }
+
+  expect(pages.length).toBeGreaterThan(15);
+  expect(pages.flat().sort()).toEqual(names(2_000).sort());
+});
+
+test("MULTI does not encode a hash for each of its commands, and COPY takes the hash as it is then", async () => {
+  const redis = await dial(nodes[1]!);
+  const lines = names(300).flatMap((name) => [
+    `hset multi ${name} 1`,
+    "expire multi 600",
+    `hget multi ${name}`,
+  ]);
+  const encoded = vi.spyOn(Collection.prototype, "encode");
+
+  const reply = await transact(redis, [...lines, "copy multi copy", "hdel multi m0", "hset copy a 1"]);
+
+  expect(reply).toBe(`*903\r\n${":1\r\n:1\r\n$1\r\n1\r\n".repeat(300)}${":1\r\n".repeat(3)}`);
+  expect(encoded.mock.calls.length).toBeLessThan(100);
+  expect([await cache.hash("multi").size(), await cache.hash("copy").size()]).toEqual([299, 301]);
+});
+
+test("SUNION past the limit is refused before it reads a member, also in MULTI", async () => {
+  const redis = await dial(nodes[0]!);
+  const keys = names(18);
+  for (const key of keys) await cache.setOf(key).add("x".repeat(1_000_000));
+  const copied = vi.spyOn(RecordTable.prototype, "entryOf");
+
+  const line = `sunion ${keys.join(" ")}`;
+  for (const reply of [await redis.ask(line), await transact(redis, [line])])
+    expect(reply).toContain("-ERR one command may read at most 16777216 bytes");
+
+  // Hinted handoff may still be reading a few of the sets.
+  expect(copied.mock.calls.length).toBeLessThan(keys.length);
+});
+
+test("fields expire one by one, an export keeps their expiry, and the key goes with the last", async () => {
+  const redis = await dial(nodes[2]!);
+  await send(redis, ["hset", "fields", "a", "1", "b", "x".repeat(2_000), "c", "3"]);
+
+  await redis.ask("hexpire fields 3600 fields 2 b c");
+  await redis.ask("hpexpire fields 20 fields 1 a");
+
+  await vi.waitFor(async () => expect(await cache.hash("fields").get("a")).toBeUndefined());
+  expect([await redis.ask("hlen fields"), await redis.ask("ttl fields")]).toEqual([":2\r\n", ":-1\r\n"]);
+  await cache.set("imported", parseLine(lineOf({ key: "k", value: await cache.get("fields") })).value);
+  expect(await redis.ask("httl imported fields 2 a c")).toMatch(/^\*2\r\n:-2\r\n:3\d{3}\r\n$/);
+  expect(await redis.ask("hsetnx fields a 4")).toBe(":1\r\n");
+  await redis.ask("hpexpire fields 20 fields 3 a b c");
+  await vi.waitFor(async () => expect(await redis.ask("exists fields")).toBe(":0\r\n"));
+  await vi.waitFor(async () => expect(await redis.ask("keys fields")).toBe("*0\r\n"));
+});
