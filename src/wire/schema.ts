@@ -488,6 +488,7 @@ const PARTIAL: Readonly<Record<string, Schema<Message>>> = {
   get: extended(REQUESTS.get, 104, "select"),
   read: extended(PEER.read, 105, "select"),
   decide: extended(PEER.decide, 106, "patch"),
+  promise: extended(PEER.promise, 107, "select"),
 };
 const BY_CODE: (Schema<Message> | undefined)[] = [];
 for (const each of [...Object.values(BY_KIND), ...Object.values(PARTIAL)]) BY_CODE[each.code] = each;
@@ -499,7 +500,9 @@ function extended(base: Schema<Message>, code: number, name: string): Schema<Mes
 /** The message's selection or patch, if it is about part of a collection. */
 export function partOf(message: Message): Uint8Array | undefined {
   if (message.kind === "decide") return message.patch;
-  return message.kind === "get" || message.kind === "read" ? message.select : undefined;
+  return message.kind === "get" || message.kind === "read" || message.kind === "promise"
+    ? message.select
+    : undefined;
 }
 
 /** The wire number of a message kind: 1 to 127. */

@@ -112,7 +112,7 @@ describe("The SDK", () => {
         () => cache.sortedSet("nan").add("a", Number.NaN),
         () => hash.set("b", undefined),
         () => hash.set({ b: 1, c: "x".repeat(200_000) }),
-        () => cache.setOf("many").add(range(524_289).map(String)),
+        () => cache.setOf("many").add(range(131_073).map(String)),
       ].map((call) => call().catch(({ code }) => code)),
     );
 

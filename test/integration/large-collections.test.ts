@@ -36,7 +36,8 @@ async function transact(redis: RawRedis, lines: readonly string[]): Promise<stri
 
 test("reads of a sorted set of 120,000 members receive only what they select, through every node", async () => {
   const set = cache.sortedSet("ranking");
-  await set.add(names(120_000).map((member, score) => ({ member, score })));
+  const members = names(120_000).map((member, score) => ({ member, score }));
+  while (members.length > 0) await set.add(members.splice(0, 2_000));
   await set.increment("m7", 0.5);
   const connections = await Promise.all(nodes.map(dial));
   const opened = vi.spyOn(Collection, "open");
@@ -52,6 +53,10 @@ test("reads of a sorted set of 120,000 members receive only what they select, th
 
   // Each replica may decode its own copy once.
   expect(opened.mock.calls.filter(([{ value }]) => value!.length > 1_000).length).toBeLessThanOrEqual(3);
+});
+
+test("one SADD stores 140,000 members, which is more than one edit may name", async () => {
+  expect(await send(await dial(nodes[1]!), ["sadd", "bulk", ...names(140_000)])).toBe(":140000\r\n");
 });
 
 test("HSCAN returns pages that together have each field once, when each comes from another node", async () => {

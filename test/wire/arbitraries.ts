@@ -78,7 +78,13 @@ const changeArbitrary: fc.Arbitrary<Change> = fc.oneof(
   fc.record({ type: fc.constant("reserve" as const), holdMs: millis }),
   fc.record({
     type: fc.constant("edit" as const),
-    operation: fc.constantFrom("put", "remove", "increment", "incrementInteger"),
+    operation: fc.constantFrom(
+      "put",
+      "remove",
+      "increment",
+      "incrementInteger",
+      ...(["add", "expire", "removeRange", "keepRange", "pushFirst", "pushLast"] as const),
+    ),
     members: bytes,
     by: finite,
     ttlMs: millis,

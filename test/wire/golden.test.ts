@@ -8,9 +8,15 @@ import type { MemberRecord } from "../../src/core/messages/members.ts";
 import type { Message } from "../../src/core/messages/message.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import { decodeFrame, encodeFrame } from "../../src/wire/codec.ts";
-import { encodeHandshake, encodeWelcome, type Identity, proofInput } from "../../src/wire/handshake.ts";
+import {
+  capabilityFor,
+  encodeHandshake,
+  encodeWelcome,
+  type Identity,
+  proofInput,
+} from "../../src/wire/handshake.ts";
 import { errorCode } from "../../src/wire/message-part-codecs.ts";
-import { codeOf, type Source } from "../../src/wire/schema.ts";
+import { codeOf, packMessage, type Source } from "../../src/wire/schema.ts";
 import { MESSAGE_ARBITRARIES } from "./arbitraries.ts";
 
 const RING = "0123456789abcdef" as RingId;
@@ -420,4 +426,43 @@ test("the numbers of kinds and error codes do not change", () => {
       "ERR_PROTOCOL 9, ERR_NOT_A_NUMBER 10, ERR_FORBIDDEN 11, ERR_UNSUPPORTED 12, " +
       "ERR_LOCKED 13, ERR_CONFLICT 14, ERR_FULL 15, ERR_WRONG_TYPE 16",
   );
+});
+
+test("messages about part of a collection have their own numbers, and need a capability", () => {
+  const part = Uint8Array.of(7);
+  const operation = { opClient: 0, opSeq: 0, attempt: 0, begunAt: 0 };
+  const base = { basis: "held", baseVersion: 1, baseOrigin: 2, hadValue: true, operations: [] } as const;
+  const messages: readonly (readonly [number, Source, Message])[] = [
+    [
+      104,
+      FROM_CLIENT,
+      { kind: "get", id: 1, key: "k", read: "one", want: "value", notAfter: 0, select: part },
+    ],
+    [
+      107,
+      FROM_PEER,
+      {
+        kind: "promise",
+        id: 1,
+        ringId: RING,
+        key: "k",
+        ...operation,
+        version: 1,
+        origin: 2,
+        others: [],
+        select: part,
+      },
+    ],
+    [105, FROM_PEER, { kind: "read", id: 1, ringId: RING, key: "k", ...operation, select: part }],
+    [
+      106,
+      FROM_PEER,
+      { kind: "decide", id: 1, ringId: RING, entry: ENTRY, ...base, notAfter: 0, patch: part },
+    ],
+  ];
+
+  for (const [code, source, message] of messages) {
+    expect([packMessage(message)[0], capabilityFor(message)]).toEqual([code, "patches"]);
+    expect(decodeFrame(encodeFrame([message]), source)).toEqual({ ok: true, messages: [message] });
+  }
 });

@@ -89,7 +89,13 @@ const change = or(
   shaped({ type: among("reserve"), holdMs: millis }),
   shaped({
     type: among("edit"),
-    operation: among("put", "remove", "increment", "incrementInteger"),
+    operation: among(
+      "put",
+      "remove",
+      "increment",
+      "incrementInteger",
+      ...(["add", "expire", "removeRange", "keepRange", "pushFirst", "pushLast"] as const),
+    ),
     members: bytes,
     by: finite,
     ttlMs: millis,
@@ -468,5 +474,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
 export function isValidMessage(message: unknown): boolean {
   if (typeof message !== "object" || message === null || !("kind" in message)) return false;
   const shape = SHAPES[String(message.kind)];
-  return shape !== undefined && shaped({ kind: among(message.kind), ...shape })(message);
+  const name = { get: "select", read: "select", promise: "select", decide: "patch" }[String(message.kind)];
+  const part = name !== undefined && name in message ? { [name]: bytes } : {};
+  return shape !== undefined && shaped({ kind: among(message.kind), ...shape, ...part })(message);
 }

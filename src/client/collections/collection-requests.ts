@@ -5,6 +5,7 @@ import { CacheError } from "../../base/errors.ts";
 import {
   type CollectionKind,
   collectionKindOf,
+  EDIT_MEMBERS_MAX,
   type MemberRecord,
   NO_PAYLOAD,
   packRecords,
@@ -86,7 +87,7 @@ export class CollectionKey {
     const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
     if (records.length === 0) return 0;
     const { ttlMs, terms, write, bytesMax } = this.ports;
-    checkMemberCount(records.length);
+    checkMemberCount(records.length, EDIT_MEMBERS_MAX);
     const members = packRecords(this.#kind, records);
     if (members.length > bytesMax()) {
       const message = `A collection may have at most ${bytesMax()} bytes, received ${members.length} bytes`;

@@ -76,14 +76,14 @@ export function encodeCollection(
     } else if (type === "list") collection.insert(collection.size, member, NO_PAYLOAD);
     else collection.put(member, type === "set" ? NO_PAYLOAD : scorePayload(checkScore(value)));
   }
-  checkMemberCount(collection.size);
+  checkMemberCount(collection.size, COLLECTION_MEMBERS_MAX);
   return collection.encode().value!; // it has members
 }
 
-/** @throws {CacheError} ERR_TOO_LARGE if a collection cannot have this many members */
-export function checkMemberCount(count: number): void {
-  if (count <= COLLECTION_MEMBERS_MAX) return;
-  const message = `A collection is limited to ${COLLECTION_MEMBERS_MAX} members, received ${count}`;
+/** @throws {CacheError} ERR_TOO_LARGE if a call stores more members than it may */
+export function checkMemberCount(count: number, countMax: number): void {
+  if (count <= countMax) return;
+  const message = `This call is limited to ${countMax} members, received ${count}`;
   throw new CacheError("ERR_TOO_LARGE", message, { applied: "no" });
 }
 

@@ -28,6 +28,8 @@ export type CollectionKind = (typeof COLLECTION_KINDS)[number];
 
 /** The most members of a collection. A change that would exceed it is refused, and writes nothing. */
 export const COLLECTION_MEMBERS_MAX = 524_288;
+/** The most members of one edit. Applying more could take longer than a Paxos promise lasts. */
+export const EDIT_MEMBERS_MAX = 131_072;
 /** The most members that release 0.3.0 can read. It is the limit while such a node is in the ring. */
 export const LEGACY_MEMBERS_MAX = 65_536;
 
@@ -269,7 +271,14 @@ export class RecordReader {
     const score = this.score(start);
     const otherScore = this.score(other);
     if (score !== otherScore) return score < otherScore ? -1 : 1;
-    return compareBytes(this.member(start), this.member(other));
+    const { bytes } = this;
+    const length = this.#lengthAt(start);
+    const otherLength = this.#lengthAt(other);
+    let at = start + lengthBytes(length);
+    let otherAt = other + lengthBytes(otherLength);
+    for (let left = Math.min(length, otherLength); left > 0; left--, at++, otherAt++)
+      if (bytes[at] !== bytes[otherAt]) return bytes[at]! - bytes[otherAt]!;
+    return length - otherLength;
   }
 
   /** Skips the length-prefixed field at `at`. Returns an offset past the buffer if the length is invalid. */

@@ -324,7 +324,9 @@ export class Collection {
   }
 
   #rankByScore(start: number): number {
-    return this.firstRank((rank) => this.#reader.compare(this.#startOf(rank), start) < 0);
+    const isBefore = (rank: number): boolean => this.#reader.compare(this.#startOf(rank), start) < 0;
+    // Scores are often times, so that a new member comes last.
+    return this.size > 0 && isBefore(this.size - 1) ? this.size : this.firstRank(isBefore);
   }
 
   #rankByExpiry(id: number): number {

@@ -5,7 +5,12 @@
 // changes, because nobody may read them before replicas have accepted them.
 
 import { Collection } from "../collections/collection.ts";
-import { type CollectionKind, collectionKindOf, packRecords } from "../collections/collection-format.ts";
+import {
+  type CollectionKind,
+  collectionKindOf,
+  EDIT_MEMBERS_MAX,
+  packRecords,
+} from "../collections/collection-format.ts";
 import { patchOf } from "../collections/collection-patch.ts";
 import { type OpenCollection, outlineOf, wholeValueOf } from "../collections/open-collection.ts";
 import { bareValue, withMetadataOf } from "../entry-metadata.ts";
@@ -26,7 +31,7 @@ export class BatchEditor {
 
   /** @param stored The store's collection. The caller must call {@link finish} before the store is used. */
   constructor(limits: CollectionLimits, stored?: OpenCollection) {
-    this.#limits = limits;
+    this.#limits = { ...limits, editMembersMax: EDIT_MEMBERS_MAX };
     this.#stored = stored;
     this.#open = stored;
     stored?.collection.begin();

@@ -30,6 +30,8 @@ export type EditResult = number | false | Refusal;
 export interface CollectionLimits {
   readonly bytesMax: number;
   readonly membersMax: number;
+  /** The most members that one edit may name. @default as many as any collection can have */
+  readonly editMembersMax?: number;
 }
 
 export const KIND_NAMES: Readonly<Record<CollectionKind, string>> = {
@@ -56,12 +58,10 @@ export function applyEdit(
 ): EditResult {
   if (!OPERATIONS[collection.kind].includes(edit.operation)) return MALFORMED;
   if (edit.operation === "removeRange" || edit.operation === "keepRange") return trim(collection, edit);
-  const count = headerOf({ format: VALUE_FORMAT.msgpack, value: edit.members })?.count ?? 0;
-  if (count > COLLECTION_MEMBERS_MAX)
-    return refusal(
-      "ERR_TOO_LARGE",
-      `The write names ${count} members, more than the ${COLLECTION_MEMBERS_MAX} allowed`,
-    );
+  const count = memberCountOf(edit);
+  const countMax = limits.editMembersMax ?? COLLECTION_MEMBERS_MAX;
+  if (count > countMax)
+    return refusal("ERR_TOO_LARGE", `The write names ${count} members, more than the ${countMax} allowed`);
   collection.begin();
   const outcome = changeMembers(collection, edit);
   const mayGrow = typeof outcome === "number" && edit.operation !== "remove";
@@ -69,6 +69,10 @@ export function applyEdit(
   if (typeof result === "object") collection.rollback();
   else collection.commit();
   return result;
+}
+
+export function memberCountOf({ members }: CollectionEdit): number {
+  return headerOf({ format: VALUE_FORMAT.msgpack, value: members })?.count ?? 0;
 }
 
 /** The error for a collection with too many members or bytes; `undefined` if it is within the limits. */

@@ -11,10 +11,13 @@ import type { Slot } from "../../base/ids.ts";
 import { isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { Now } from "../state-machine.ts";
+import { memberCountOf } from "./collection-edits.ts";
 import { type Change, isPreparing, mayBeDone, Proposer } from "./paxos-proposer.ts";
 
 /** The most writes in one Paxos batch, as limited by the message format. Further writes stay queued. */
 const BATCH_CHANGES_MAX = 1_024;
+/** A batch takes no further write once its edits name this many members, so that it is applied quickly. */
+const BATCH_MEMBERS_MAX = 16_384;
 /** The longest that a client may reserve a key. If the client crashes, other writes wait this long. */
 export const RESERVATION_MS_MAX = 200;
 
@@ -197,11 +200,13 @@ export class KeyQueues {
     const isRetry = mayBeDone(this.#context, first);
     const taken: QueuedChange[] = [];
     const passed: QueuedChange[] = [];
+    let members = 0;
     for (const next of waiting) {
       if (typeof next === "function" || isPreparing(next) || next.request.write !== first.request.write)
         break;
       (mayBeDone(this.#context, next) === isRetry ? taken : passed).push(next);
-      if (taken.length === BATCH_CHANGES_MAX) break;
+      if (next.request.change.type === "edit") members += memberCountOf(next.request.change);
+      if (taken.length === BATCH_CHANGES_MAX || members >= BATCH_MEMBERS_MAX) break;
     }
     queue.waiting = [...passed, ...waiting.slice(taken.length + passed.length)];
     return taken;

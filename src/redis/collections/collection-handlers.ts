@@ -14,6 +14,9 @@ import { COLLECTION_COMMANDS } from "./collection-command-registry.ts";
 import { type CollectionCommand, keyHandlerOf, type ReadCommand } from "./collection-command-runner.ts";
 import { checkSourceSizes } from "./source-size-limit.ts";
 
+/** A longer command runs as a transaction, so that applying it does not use up the time of a Paxos round. */
+const NATIVE_ARGUMENTS_MAX = 32_768;
+
 export const COLLECTION_HANDLERS: Readonly<Record<string, Handler>> = Object.fromEntries(
   Object.entries(COLLECTION_COMMANDS).map(([name, command]) => [name, handlerOf(command)]),
 );
@@ -24,10 +27,8 @@ function handlerOf(command: CollectionCommand | ReadCommand): Handler {
   const write = async (call: Call, context: Context): Promise<Reply> => {
     // A key over 1,024 bytes needs a transaction. Such a key is stored shortened, with the full key in the
     // entry's metadata, and a `native` edit (a single write request) would not write that metadata.
-    const native =
-      call.spec.hasOneKey && isLongKey(call.key(1))
-        ? undefined
-        : command.native?.(call, context.services.wallMs());
+    const isNative = call.count <= NATIVE_ARGUMENTS_MAX && !(call.spec.hasOneKey && isLongKey(call.key(1)));
+    const native = isNative ? command.native?.(call, context.services.wallMs()) : undefined;
     if (native !== undefined) {
       const key = call.key(1);
       const answer = await ask((waiter) => call.keyspace.write(key, native.edit, waiter));

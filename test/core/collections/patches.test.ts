@@ -306,6 +306,16 @@ describe("Three replicas of a set of 5,000 members", () => {
     expect([trio.reply(id), sizes()]).toMatchObject([{ outcome: false }, [4_000, 4_000, 4_000]]);
   });
 
+  test("get large edits that arrive together in separate batches", () => {
+    const { trio, key } = setUp();
+    trio.isGathering = true;
+
+    for (const id of [-1, -2]) trio.write(key, adding(...new Array(16_384).fill(id)));
+    trio.deliver();
+
+    expect(trio.sent.filter(({ to }) => to === "b")).toHaveLength(2);
+  });
+
   test("send the whole value once, and only to the replica that missed a patch", () => {
     const { trio, key, sizes, sentWhole } = setUp();
     trio.lose("c");
