@@ -388,6 +388,7 @@ class NodeServer implements RunningServer {
     if (genesisId === "" && refusal !== undefined) this.#failStart?.(this.#refusedError(refusal));
     if (!this.#shell.isReady) return;
     this.#isReady = true;
+    this.#snapshots?.resumed();
     this.#logger.info({ address: this.address }, "ready");
     this.#ready.resolve();
   }

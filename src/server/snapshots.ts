@@ -38,6 +38,7 @@ export class Snapshots {
   #source: SnapshotSource | undefined;
   #timer: NodeJS.Timeout | undefined;
   #writing: Promise<Written> | undefined;
+  #resuming: Promise<void> | undefined;
   #writtenTotal = 0;
   #failuresTotal = 0;
   /** The error message of the last snapshot attempt; `undefined` if it succeeded. */
@@ -87,6 +88,11 @@ export class Snapshots {
     this.#schedule();
   }
 
+  /** Call once the node serves again. Its snapshot is then no further behind than a periodic one. */
+  resumed(): void {
+    if (this.warm.stop === "outlived") this.#resuming = this.#recordStop(undefined);
+  }
+
   /**
    * Writes a snapshot now, or joins the one in progress (single-flight).
    *
@@ -107,6 +113,7 @@ export class Snapshots {
     this.#abort.abort();
     clearTimeout(this.#timer);
     await this.#writing?.catch(() => {});
+    await this.#resuming;
     const failure = lineage === undefined ? undefined : await this.#writeLast(lineage);
     // A node that never ran leaves the record of the stop before it.
     const kind = this.#source === undefined ? this.#previousStop : stop;
@@ -117,7 +124,7 @@ export class Snapshots {
     return failure;
   }
 
-  async #recordStop(kind: StopKind): Promise<void> {
+  async #recordStop(kind: StopKind | undefined): Promise<void> {
     if (this.#folder.takeoverError !== undefined) return;
     await writeStopRecord(this.#folder.path, kind).catch((err) =>
       this.#logger.error({ err }, "could not update the file last-stop in the data folder"),

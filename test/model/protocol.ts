@@ -190,7 +190,12 @@ function warmUp(group: Group, sources: readonly number[], rules: Rules): void {
     group.view = { ...view, isRestoring: false };
   }
   for (const node of nodes) if (!replicas.includes(node)) node.copy = undefined;
-  for (const node of members) Object.assign(node, { isActive: true, loaded: undefined });
+  for (const node of members)
+    Object.assign(node, {
+      isActive: true,
+      loaded: undefined,
+      disk: node.disk && { ...node.disk, stop: undefined },
+    });
 }
 
 function newestOf(copies: readonly (Copy | undefined)[]): Copy | undefined {

@@ -467,6 +467,7 @@ export class NodeProcess implements Endpoint {
         }
       } else if (effect.kind === "event") {
         if (effect.event.type === "ringChanged") this.ringId = effect.event.ringId;
+        if (effect.event.type === "settled") this.#recordStop(undefined);
         this.#env.observer.event(this, effect.event);
       } else if (effect.kind === "look") {
         this.#look(effect.at);

@@ -24,7 +24,7 @@ import { replacement, surge } from "./replacement.ts";
 import { ringChanges } from "./ring-changes.ts";
 import { asleep, sleep } from "./sleep.ts";
 import { changes, clearing, dense, forgetful, loading, locks, pressure, swarm, transfers } from "./swarm.ts";
-import { warm, warmResize, warmTransfers } from "./warm.ts";
+import { warm, warmOneByOne, warmResize, warmTransfers } from "./warm.ts";
 import { watch } from "./watch.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -50,6 +50,7 @@ export const SCENARIOS: readonly Scenario[] = [
   warm,
   warmTransfers,
   warmResize,
+  warmOneByOne,
   asyncCrash,
   pause,
   asleep,

@@ -95,6 +95,34 @@ export const warmResize: Scenario = {
   },
 };
 
+export const warmOneByOne: Scenario = {
+  name: "warm-one-by-one",
+  title:
+    "Nodes with snapshots shut down one after another, and all start again: they become ready with every key.",
+  run(make, seed) {
+    const chance = prngFor(seed, "scenario");
+    const world = make({ isFull: false, snapshotEveryMs: 5_000 });
+    const ids = chance.shuffled(NODES.slice(0, 2 + chance.below(4)));
+    const count = 100;
+    world.bootCluster(ids.length);
+    loadKeys(world, world.startClient("c1"), count, "all");
+    for (const id of ids) {
+      world.node(id).shutDown(20_000);
+      world.run(chance.pick([100, 350, 1_000, 8_000])!);
+    }
+    world.await("all nodes to end", () => world.running.length === 0, 21_000);
+
+    const seeds = ids.map((id) => `${id}:7400`);
+    for (const id of chance.shuffled(ids)) {
+      world.startNode(id, { isFounder: false, seeds });
+      world.run(chance.pick([0, 20, 1_000])!);
+    }
+    world.awaitSettled("the nodes to be ready", 30_000);
+    const [lost] = readLoadedKeys(world, world.startClient("c2", seeds), { count, read: "quorum" });
+    if (lost !== undefined) throw new Violation("no acknowledged write lost", describeRecorded(lost));
+  },
+};
+
 function restartOne(world: World, chance: Prng): void {
   const id = chance.pick(NODES)!;
   if (chance.chance(0.5)) world.stop(id);
