@@ -303,7 +303,8 @@ export class Connection implements Session, CallListener {
     const call = new Call(NO_SPEC, Request.of([]), services.keyspace, this);
     this.#next = { command: BARRIER, call };
     const bounds = `a value may have ${limits.argumentBytesMax} bytes, a request ${limits.requestBytesMax}`;
-    call.done(new ErrorReply(`ERR request too large: ${bounds} (--value-bytes-max raises both)`));
+    const count = `a command may have ${limits.argumentsMax} arguments`;
+    call.done(new ErrorReply(`ERR request too large: ${bounds} (--value-bytes-max raises both); ${count}`));
   }
 
   #take(request: Request): void {

@@ -59,6 +59,15 @@ test("one SADD stores 140,000 members, which is more than one edit may name", as
   expect(await send(await dial(nodes[1]!), ["sadd", "bulk", ...names(140_000)])).toBe(":140000\r\n");
 });
 
+test("one SADD of more members than a set can have names the limit, and the connection stays open", async () => {
+  const redis = await dial(nodes[1]!);
+
+  redis.write(`*524291\r\n$4\r\nsadd\r\n${"$1\r\nk\r\n".repeat(524_290)}`);
+
+  expect(await redis.reply()).toContain("a command may have 262144 arguments");
+  expect(await redis.ask("exists k")).toBe(":0\r\n");
+});
+
 test("HSCAN returns pages that together have each field once, when each comes from another node", async () => {
   await cache.hash("paged").set(Object.fromEntries(names(2_000).map((name) => [name, 1])));
   const connections = await Promise.all(nodes.map(dial));

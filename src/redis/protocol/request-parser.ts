@@ -53,6 +53,8 @@ const STAR = 42;
 const DOLLAR = 36;
 /** Maximum number of digits in a RESP length or argument count. */
 const LENGTH_DIGITS_MAX = 10;
+/** A request with up to this many times the allowed arguments is skipped like one with too many bytes. */
+const SKIPPED_ARGUMENTS_FACTOR = 4;
 const EMPTY = Buffer.alloc(0);
 
 /** Parses requests from a byte stream that arrives in arbitrary chunks. */
@@ -120,16 +122,16 @@ export class RequestParser {
     const lineEnd = this.#lineEnd("too big mbulk count string");
     if (typeof lineEnd !== "number") return lineEnd;
     const count = this.#integer(this.#position + 1, lineEnd);
-    if (count === undefined || count > this.#limits.argumentsMax) {
-      return this.#fail(
-        this.#limits.argumentsMax <= 10 ? "unauthenticated multibulk length" : "invalid multibulk length",
-      );
+    const { argumentsMax, skippedBytesMax = 0 } = this.#limits;
+    if (count === undefined || count > argumentsMax * (skippedBytesMax > 0 ? SKIPPED_ARGUMENTS_FACTOR : 1)) {
+      return this.#fail(argumentsMax <= 10 ? "unauthenticated multibulk length" : "invalid multibulk length");
     }
     this.#position = lineEnd + 2;
     if (count <= 0) {
       this.#start = this.#position;
     } else {
       this.#missing = count;
+      this.#isSkipping = count > argumentsMax;
       this.#bounds = [];
       this.#length = -1;
     }
