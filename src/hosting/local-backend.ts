@@ -65,8 +65,17 @@ const ADVICE = "set TMPDIR to a writable folder, or set RINGHOLD_URL or RINGHOLD
 function applicableOptions(options: NodeOptions): NodeOptions {
   // Add a dummy secret for the validation, which otherwise rejects a non-loopback `listen` address.
   resolveNodeOptions({ ...options, secret: "-".repeat(16) }, () => "local");
-  const { cluster, memory, valueBytesMax, data, snapshotEvery, write, read } = options;
-  return { cluster, memory, valueBytesMax, data: data && resolve(data), snapshotEvery, write, read };
+  const { cluster, memory, eviction, valueBytesMax, data, snapshotEvery, write, read } = options;
+  return {
+    cluster,
+    memory,
+    eviction,
+    valueBytesMax,
+    data: data && resolve(data),
+    snapshotEvery,
+    write,
+    read,
+  };
 }
 
 async function openPrivateBackend(client: CacheOptions, node: NodeOptions): Promise<Backend> {

@@ -63,7 +63,7 @@ await once(server, "listening");
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, shutDown);
 process.send?.("ready");
 
-/** Finishes the requests in flight, and then closes the cache. An embedded node hands over its keys. */
+/** Finishes the requests in flight, and then closes the cache. */
 async function shutDown() {
   // A slow client must not use up the time that the handover needs.
   await Promise.race([once(server.close(), "close"), setTimeout(5000)]);

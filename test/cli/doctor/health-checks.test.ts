@@ -108,6 +108,7 @@ describe("diagnose", () => {
       ),
       /all nodes are on one machine/,
     ],
+    ["a busy application", look(5_000, { n1: { busyLoopDelayMs: 20 } }), /delays replication on n1 by 20 ms/],
     ["an event loop that stalls", look(5_000, {}, 900), /n1 stalled for 900 ms/],
     [
       "missing copies",
