@@ -32,7 +32,9 @@ function backgroundPids(): number[] {
   return readdirSync("/proc").filter(isOwn).map(Number);
 }
 
-/** Starts an instance for each environment, and passes them on with the duration of the first `createCache`. */
+/**
+ * Starts an instance for each environment, and passes them on with the duration of the first `createCache`.
+ */
 async function withInstances<T>(
   environments: readonly NodeJS.ProcessEnv[],
   use: (children: ChildProcess[], startMs: number) => Promise<T>,

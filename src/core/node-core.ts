@@ -584,7 +584,7 @@ export class NodeCore implements Machine<Input, Effect> {
 
   #countUnderReplicated(): number {
     const { ring, self, viewVersion, membership } = this.#cluster;
-    const key = `${viewVersion}:${this.#slots.warmingCount}`;
+    const key = `${viewVersion}:${ring?.id}:${this.#slots.warmingCount}`;
     if (this.#underReplicated.key !== key) {
       const facts = { records: membership.records(), slots: this.#slots, self };
       this.#underReplicated = { key, count: countUnderReplicated(ring, facts) };

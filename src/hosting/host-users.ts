@@ -16,6 +16,8 @@ const LOOKUP_MS_MAX = 2_500;
 
 /** Warnings that a sleeping laptop causes. They matter only to a node with peers. */
 const PAUSES = /^(event loop stalled|the clock leapt)/;
+/** A shorter pause is common while a machine starts its workers, and is left to a real log. */
+const PAUSE_MS_MIN = 1_000;
 
 export interface User extends Omit<Attach, "kind" | "isExclusive"> {
   readonly channel: HostChannel;
@@ -95,7 +97,9 @@ export class HostUsers {
     const reader = readers.find(
       ({ logLevel = "silent" }) => LOG_LEVELS.indexOf(logLevel) >= LOG_LEVELS.indexOf(level),
     );
-    const isProblem = level === "error" || (level === "warn" && !(this.#isLocal && PAUSES.test(text)));
+    const isBrief = "ms" in facts && Number(facts.ms) < PAUSE_MS_MIN;
+    const isProblem =
+      level === "error" || (level === "warn" && !((this.#isLocal || isBrief) && PAUSES.test(text)));
     if (reader !== undefined) reader.channel.send({ kind: "log", node, level, facts: plain(facts), text });
     else if (isProblem && readers.every(({ logLevel }) => logLevel === undefined))
       this.warn(`The cache's node reports: ${text}`, ` ${JSON.stringify(plain(facts))}`);

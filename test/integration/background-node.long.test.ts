@@ -49,7 +49,7 @@ describe.concurrent("With RINGHOLD_JOIN, createCache", () => {
     expect(await app.start([app.write("script.js", SCRIPT)], variables).ended).toBe(0);
 
     expect([await third.run(COUNT), app.hosts()]).toEqual([200, hosts]);
-    expect((await statusAt(address, SECRET)).members).toHaveLength(1);
+    expect(await statusAt(address, SECRET)).toMatchObject({ members: [{}], slotsUnderReplicated: 0 });
     for (const file of ["cmdline", "environ"])
       expect(readFileSync(`/proc/${hosts[0]}/${file}`, "utf8")).not.toContain(SECRET);
     await expect(app.repl({ ...variables, RINGHOLD_SECRET: `not ${SECRET}` })).rejects.toThrow(

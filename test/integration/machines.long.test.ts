@@ -1,5 +1,5 @@
-// The README's first example, unchanged and with default timeouts, on machines (network namespaces) under PM2,
-// and in containers (PID namespaces too). It needs root, an idle machine, and PM2 from
+// The README's first example, unchanged and with default timeouts, on machines (network namespaces) under
+// PM2, and in containers (PID namespaces too). It needs root, an idle machine, and PM2 from
 // `bash test/adapters/run.sh --install`.
 // @module-tag soak
 
@@ -63,7 +63,7 @@ class Site {
   async fill(): Promise<void> {
     await vi.waitFor(async () => expect((await this.status(1)).verdict).toMatch(/^SAFE/), PATIENCE);
     const cache = await this.#connect(1);
-    await cache.setMany(KEYS.map((key) => [key, key])).finally(() => cache.close());
+    await cache.setMany(KEYS.map((key) => [key, key] as const)).finally(() => cache.close());
     await Promise.all([1, 2, 3].map((host) => this.visit(host)));
   }
 

@@ -1,6 +1,6 @@
-// One instance of the `busy` benchmark. A request counts for a rate limiter, reads a session and three values,
-// renders, and stores the session. Rendering blocks the thread without using a core, so each instance behaves
-// as if it had a machine of its own. Requests arrive in an open loop.
+// One instance of the `busy` benchmark. A request counts for a rate limiter, reads a session and three
+// values, renders, and stores the session. Rendering blocks the thread without using a core, so each instance
+// behaves as if it had a machine of its own. Requests arrive in an open loop.
 
 import { once } from "node:events";
 import { createRequire } from "node:module";
@@ -33,7 +33,7 @@ process.on("disconnect", () => process.exit()).send?.(performance.now() - create
 
 const [{ seed, seconds }] = (await once(process, "message")) as [{ seed: number; seconds: number }];
 await cache.setMany(
-  Array.from({ length: VALUES }, (_, index) => [`value:${index}`, SESSION]),
+  Array.from({ length: VALUES }, (_, index) => [`value:${index}`, SESSION] as const),
   { timeout: 20_000 },
 );
 const prng = new Prng(seed);
