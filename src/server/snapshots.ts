@@ -90,7 +90,7 @@ export class Snapshots {
 
   /** Call once the node serves again. Its snapshot is then no further behind than a periodic one. */
   resumed(): void {
-    if (this.warm.stop === "outlived") this.#resuming = this.#recordStop(undefined);
+    if (this.#restored.warm.stop === "outlived") this.#resuming = this.#recordStop(undefined);
   }
 
   /**
