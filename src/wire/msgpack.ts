@@ -3,4 +3,6 @@
 
 /// <reference path="./msgpackr-no-eval.d.ts" />
 
-export { addExtension, Packr, Unpackr } from "msgpackr/index-no-eval";
+import * as separate from "msgpackr/index-no-eval";
+
+export const { addExtension, Packr, Unpackr } = separate;

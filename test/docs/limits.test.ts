@@ -47,7 +47,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "clients queued for [locks](locks.md)": ["core WAITERS_MAX lock-queues.ts"],
   "keys being [loaded](loading.md) (stampede protection)": ["core/loading LOADS_MAX"],
   "operations remembered to deduplicate retries": [REPLICATION_DEFAULTS.operationsMax],
-  "[watches and subscriptions](events.md) of one client on one node": ["core/feeds FEEDS_MAX"],
+  "different [watches and subscriptions](events.md) of one client on one node": ["core/feeds FEEDS_MAX"],
   "unread items of one stream, in the client and on each node": [
     "core/feeds FEED_BYTES_MAX",
     "client/events BUFFERED_BYTES_MAX",

@@ -1,4 +1,5 @@
 // Tests which processes count as the same application, and therefore share a local cache.
+// @module-tag posix
 
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

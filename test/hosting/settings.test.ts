@@ -1,7 +1,7 @@
 // How `createCache` merges its options with the environment.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { devNull, tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { buildProgram } from "../../src/cli/program.ts";
@@ -26,7 +26,7 @@ describe("resolveSettings", () => {
     [{ node: { join: "a" } }, {}, "Option node.join is not allowed"],
     [{ tls: true }, { RINGHOLD_JOIN: "a" }, "node.tls"],
     [{ user: "ada" }, { RINGHOLD_JOIN: "a" }, "Option user needs RINGHOLD_URL"],
-    [{}, { RINGHOLD_URL: URL, RINGHOLD_SECRET_FILE: "/dev/null" }, "holds no secret"],
+    [{}, { RINGHOLD_URL: URL, RINGHOLD_SECRET_FILE: devNull }, "holds no secret"],
     [{}, { RINGHOLD_URL: URL, RINGHOLD_TLS_CA: "/dev/null/ca" }, "cannot be read"],
   ])("rejects %j with %j", (options, variables, text) => {
     expect(() => resolveSettings(options as CreateCacheOptions, variables)).toThrow(
