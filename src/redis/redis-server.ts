@@ -19,7 +19,7 @@ import { type Address, formatAddress } from "../base/address.ts";
 import type { Hashes } from "../base/hash.ts";
 import type { MemberId } from "../base/ids.ts";
 import { TRANSACTIONS } from "../core/capabilities.ts";
-import { type ClusterView, majorityOf } from "../core/cluster/cluster-view.ts";
+import { type ClusterView, majorityOf, reachableNodes } from "../core/cluster/cluster-view.ts";
 import type { Subscribers } from "../core/feeds/pub-sub-channels.ts";
 import type { Publish, RedisServerMessage, ShardPublish } from "../core/messages/redis-server.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
@@ -381,11 +381,9 @@ export class RedisServerHandle {
     if (message.kind === "publish") tell(view.self, message);
   }
 
-  /** Returns the reachable members other than this node. */
+  /** Returns the reachable nodes other than this node. */
   #others(): readonly MemberId[] {
-    const { view } = this.#ports;
-    const ids = (view.ring?.members ?? []).map(({ id }) => id);
-    return ids.filter((id) => id !== view.self && view.isUsable(id));
+    return reachableNodes(this.#ports.view);
   }
 
   #guaranteedReplicas(): number {

@@ -3,6 +3,7 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Redis } from "ioredis5";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type NodeOptions, startNode } from "../../src/index.ts";
 
@@ -44,6 +45,21 @@ test("startNode resolves with the node outside the ring during its probation, un
   expect([ringState(), await fresh.cache().get("session")]).toEqual(["joining", "kept"]);
   await old.stop();
   expect([ringState(), await fresh.cache().get("session")]).toEqual(["active", "kept"]);
+});
+
+test("publish reaches a Redis subscriber whose node is on probation", async () => {
+  const old = await start();
+  await old.cache().set("session", "kept");
+  const fresh = await start({ join: old.address, probation: "1h", redis: "127.0.0.1:0" });
+  const redis = new Redis(`redis://${fresh.redisAddress}`);
+  onTestFinished(() => redis.disconnect());
+  const received: string[] = [];
+  redis.on("message", (_, message) => received.push(message));
+  await redis.subscribe("news");
+
+  await old.cache().publish("news", "hello");
+
+  await vi.waitFor(() => expect(received).toEqual(["hello"]));
 });
 
 test.each([

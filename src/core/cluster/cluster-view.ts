@@ -28,6 +28,8 @@ export interface ClusterView {
   mayBeClearedElsewhere?(slot: Slot): boolean;
   /** Whether the member has restarted and is copying its data again, or has just finished. */
   hasRestarted?(member: MemberId): boolean;
+  /** The reachable nodes that are waiting to join the ring. Those on probation already have clients. */
+  newcomerIds?(): readonly MemberId[];
   /** Members that will gain the slot in the next ring change. They already receive copies of its writes. */
   newcomers(slot: Slot): readonly MemberId[];
   /** Whether the member is in the ring, even if it is dead. False if it left, was evicted, or is unknown. */
@@ -59,6 +61,12 @@ export interface ClusterView {
  */
 export function toPeerBegunAt(view: ClusterView, member: MemberId, begunAt: number): number {
   return begunAt <= 1 ? begunAt : view.toPeerMono(member, begunAt);
+}
+
+/** The other reachable nodes that may have subscribers: ring members, and nodes that are waiting to join. */
+export function reachableNodes(view: ClusterView): readonly MemberId[] {
+  const ids = [...(view.ring?.members ?? []).map(({ id }) => id), ...(view.newcomerIds?.() ?? [])];
+  return ids.filter((id) => id !== view.self && view.isUsable(id));
 }
 
 /** The size of a majority quorum among that many replicas. */

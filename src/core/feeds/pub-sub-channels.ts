@@ -6,7 +6,7 @@
 // IDs of recent messages, and delivers each message once.
 
 import { EVENTS } from "../capabilities.ts";
-import type { ClusterView } from "../cluster/cluster-view.ts";
+import { type ClusterView, reachableNodes } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { Failure } from "../messages/replies.ts";
 import { type ChannelMessage, GAP, type PostRequest, type Relay } from "../messages/subscriptions.ts";
@@ -61,8 +61,7 @@ export class Channels implements Subscribers {
       return;
     }
     const relay: Relay = { ...post, kind: "relay" };
-    for (const { id: member } of view.ring?.members ?? [])
-      if (member !== view.self && view.isUsable(member)) outbox.peer(member, relay);
+    for (const member of reachableNodes(view)) outbox.peer(member, relay);
     this.relayed(relay);
     outbox.reply(client, { kind: "cleared", id });
   }
