@@ -27,6 +27,9 @@ const VISITOR = `for (;;) {
   await fetch("http://127.0.0.1:3000/").then((reply) => reply.text()).then((text) => console.log(text.trim()), () => {});
   await new Promise((resolve) => setTimeout(resolve, 100));
 }`;
+/** Records why a call failed, without a change to the example. */
+const OBSERVER = `require("node:diagnostics_channel").subscribe("tracing:ringhold:call:error", ({ error }) =>
+  require("node:fs").appendFileSync(__dirname + "/errors", new Date().toISOString() + " " + error.message + "\\n"));`;
 const CRON =
   'import { createCache } from "ringhold"; await (await createCache()).increment("cron"); process.exit(0);';
 
@@ -37,6 +40,8 @@ class Site {
 
   constructor(context: TestContext, hosts: number) {
     this.app = new Application(context);
+    this.app.write("observer.cjs", OBSERVER);
+    this.app.write("errors", "");
     this.network = HostNetwork.create(hosts);
     context.onTestFinished(() => this.network.remove());
     for (const [name, text] of Object.entries({ app: firstExample(), visitor: VISITOR, cron: CRON }))
@@ -45,7 +50,8 @@ class Site {
 
   run(host: number, words: readonly string[], variables: Variables = {}): ApplicationProcess {
     const [program, ...args] = [...this.network.launcher(host), ...words];
-    return this.app.start(args, { RINGHOLD_SECRET: SECRET, ...variables }, program);
+    const NODE_OPTIONS = `--require ${join(this.app.folder, "observer.cjs")}`;
+    return this.app.start(args, { RINGHOLD_SECRET: SECRET, NODE_OPTIONS, ...variables }, program);
   }
 
   status(host: number): ReturnType<typeof statusAt> {
@@ -69,11 +75,10 @@ class Site {
 
   async expectNoLoss(host: number): Promise<void> {
     const replies = this.#visitors.flatMap(({ output }) => output.trim().split("\n"));
+    console.log(`${replies.length} requests`, readFileSync(join(this.app.folder, "errors"), "utf8"));
     const cache = await this.#connect(host);
     expect(await cache.getMany(KEYS).finally(() => cache.close())).toEqual(KEYS);
-    expect(replies.filter((reply) => !/^\d+ visits/.test(reply)).length, `failed of ${replies.length}`).toBe(
-      0,
-    );
+    expect(replies.filter((reply) => !/^\d+ visits/.test(reply)).length).toBe(0);
     expect(new Set(replies).size).toBe(replies.length);
   }
 

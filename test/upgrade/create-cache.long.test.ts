@@ -18,9 +18,18 @@ import { releasedPackage } from "./released.ts";
 
 const PATIENCE = { timeout: 120_000, interval: 200 };
 const OPTIONS = JSON.stringify({ node: { readyTimeout: "2m", stopTimeout: "2m" } });
-const START_LOAD =
-  "void (globalThis.load = (async () => { let count = 0; for (; !globalThis.isDone; count++) { " +
-  'await cache.increment("calls"); await new Promise((resolve) => setTimeout(resolve, 20)); } return count; })())';
+/** An increment whose replica stops can end as "maybe applied". Any other failure ends the worker. */
+const START_LOAD = `void (globalThis.load = (async () => {
+  const counts = { sure: 0, maybe: 0 };
+  while (!globalThis.isDone) {
+    await cache.increment("calls").then(() => counts.sure++, (error) => {
+      if (!error.message.includes("the replica that could confirm it")) throw error;
+      counts.maybe++;
+    });
+    await new Promise((resolve) => setTimeout(resolve, 20));
+  }
+  return counts;
+})())`.replaceAll("\n", "");
 const STOP_LOAD = "globalThis.isDone = true, globalThis.load";
 
 async function newApplication(context: TestContext): Promise<Application> {
@@ -44,17 +53,26 @@ async function upgrade(
   const old = await Promise.all(Array.from({ length: workers }, () => start("old.js")));
   await old[0]!.run(FILL);
   const current: ApplicationProcess[] = [];
-  let calls = 0;
+  const calls = { sure: 0, maybe: 0 };
+  const stopLoad = async (worker: ApplicationProcess): Promise<void> => {
+    const { sure, maybe } = (await worker.run(STOP_LOAD)) as typeof calls;
+    calls.sure += sure;
+    calls.maybe += maybe;
+  };
 
   for (const worker of old) {
     current.push(await start("repl.js"));
-    calls += Number(await worker.run(STOP_LOAD));
+    await stopLoad(worker);
     await worker.end("SIGTERM");
   }
   await vi.waitFor(settle, PATIENCE);
 
-  for (const worker of current) calls += Number(await worker.run(STOP_LOAD));
-  expect([await current[0]!.run(COUNT), await current[0]!.run('cache.get("calls")')]).toEqual([200, calls]);
+  for (const worker of current) await stopLoad(worker);
+  const counted = await current[0]!.run('cache.get("calls", { read: "quorum" })');
+  console.log("increments:", calls);
+  expect(await current[0]!.run(COUNT)).toBe(200);
+  expect(counted).toBeGreaterThanOrEqual(calls.sure);
+  expect(counted).toBeLessThanOrEqual(calls.sure + calls.maybe);
   return current.map(({ output }) => output).join();
 }
 
