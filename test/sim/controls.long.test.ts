@@ -13,6 +13,7 @@ const SEEDS_MAX = 40;
  * makes that seed miss, the test only takes longer.
  */
 const CATCHING_SEEDS: Readonly<Record<string, number>> = {
+  "ageless-commits": 6,
   "early-ack": 2,
   "hasty-copies": 12,
   "no-clear-ids": 18,

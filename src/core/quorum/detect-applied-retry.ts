@@ -19,6 +19,7 @@ import type { Entry } from "../messages/values.ts";
 import { rememberedOfAny } from "../replica/paxos-acceptor.ts";
 import { isSameVersion, isWrittenBy } from "../store/entry.ts";
 import type { Answer, ReadRoundSuccess } from "./read-round.ts";
+import type { WriteBacks } from "./write-backs.ts";
 
 /**
  * What became of a retried write: the results that replicas recorded if it was applied, "cannotTell" if that
@@ -36,6 +37,7 @@ export interface RetryContext {
   readonly previousList: readonly MemberId[];
   /** Whether the write began after the last ring change finished, so only current replicas can hold it. */
   readonly isOfThisRing: boolean;
+  readonly writeBacks?: WriteBacks | undefined;
 }
 
 /** Decides whether a retried write was already applied. `index` is its position in the batch of retries. */
@@ -43,7 +45,7 @@ export function retryOutcomeOf(
   asked: RepeatedOperation,
   index: number,
   result: ReadRoundSuccess,
-  { operations, replicas, previousList, isOfThisRing }: RetryContext,
+  { operations, replicas, previousList, isOfThisRing, writeBacks }: RetryContext,
 ): RetryOutcome {
   const { answers, newest, formers } = index === 0 ? result : aboutOther(result, index - 1);
   const isKnowing = (answer: Answer) => knowsOperation(answer, asked);
@@ -62,7 +64,8 @@ export function retryOutcomeOf(
   if (isDoneBefore || isDoneBy(majorityOf(replicas), inSync)) return remembered;
   // A replica that gained the slot in a ring change keeps no record of the writes that it copied. It may have
   // copied this write from a previous replica that did not answer, and a later write may have built on it.
-  const mayBeCopied = before.length < previousList.length && !isUnchangedSinceMove(newest, formers);
+  const mayBeCopied =
+    before.length < previousList.length && !isUnchangedSinceMove(newest, formers, writeBacks);
   if (remembered.length === 0 && !mayBeCopied && inSync.length >= sourcesNeeded(replicas)) return undefined;
 
   const unknowing = inSync.filter((answer) => !isKnowing(answer) && !answer.reply.isNewcomer).length;
@@ -88,11 +91,17 @@ export function isAnyStoredElsewhere(writes: readonly OperationId[], answers: re
 }
 
 /** Whether a node that lost the slot in the last ring change still has the key's newest entry. */
-function isUnchangedSinceMove(newest: Entry | undefined, formers: readonly Answer[]): boolean {
+function isUnchangedSinceMove(
+  newest: Entry | undefined,
+  formers: readonly Answer[],
+  writeBacks?: WriteBacks,
+): boolean {
   return formers.some(
     ({ reply: { counts, entry } }) =>
       counts &&
-      (entry === undefined || newest === undefined ? entry === newest : isSameVersion(entry, newest)),
+      (entry === undefined || newest === undefined
+        ? entry === newest
+        : (writeBacks?.isSameEntry(entry, newest) ?? isSameVersion(entry, newest))),
   );
 }
 

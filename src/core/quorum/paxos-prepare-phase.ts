@@ -41,6 +41,7 @@ import {
   type ReadRoundResult,
   type ReadRoundSuccess,
 } from "./read-round.ts";
+import type { WriteBacks } from "./write-backs.ts";
 import { WriteRound, type WriteRoundOwner } from "./write-round.ts";
 
 /**
@@ -72,6 +73,8 @@ export interface PreparePlan {
   readonly asked: RetriedOperations | undefined;
   /** The caller's writes that are not in `asked`. Their clients may have retried them on another node. */
   readonly unasked?: readonly OperationId[];
+  /** The write-backs of the caller's earlier prepare phases. This one adds its own. */
+  readonly writeBacks?: WriteBacks;
   /**
    * Whether other writes of the key are queued. If so, and a majority cannot tell whether a retried write was
    * applied, the prepare phase fails without waiting for more replicas.
@@ -237,10 +240,10 @@ export class PrepareRound implements Task, WriteRoundOwner {
       (answer) => answer.member === list[0] && answer.reply.counts && !holders.includes(answer),
     );
     const operations = operationsIn(newest, answers);
-    const { asked, unasked = [] } = this.#plan;
+    const { asked, unasked = [], writeBacks } = this.#plan;
     this.#isRetriedElsewhere ||= isAnyStoredElsewhere(unasked, answers);
     const isOfThisRing = (asked?.begunAt ?? 0) > this.#context.slots.settledMs;
-    const retryContext = { operations, replicas, previousList, isOfThisRing };
+    const retryContext = { operations, replicas, previousList, isOfThisRing, writeBacks };
     const retryOutcomes = (asked?.operations ?? []).map((each, index) =>
       retryOutcomeOf(each, index, result, retryContext),
     );
@@ -282,6 +285,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
     const whole = this.#mayBeOutline(newest) ? store.peek(this.#plan.slot, newest.key)! : newest;
     const opAttempt = attemptAbove(newest, this.#dead);
     const entry = { ...whole, version: this.#version, origin, opAttempt };
+    this.#plan.writeBacks?.add({ source: newest, copy: entry });
     this.#again = { entry, newest, operations, retryOutcomes };
     const { slot } = this.#plan;
     const deadlineMs = Math.min(this.#plan.deadlineMs, this.#untilMs);

@@ -52,6 +52,7 @@ import {
   type PrepareSuccess,
   type RetriedOperations,
 } from "../quorum/paxos-prepare-phase.ts";
+import { WriteBacks } from "../quorum/write-backs.ts";
 import { type WriteBasis, WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
 import { ReadTask } from "../read/quorum-read.ts";
 import { mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
@@ -121,6 +122,7 @@ export class Proposer implements WriteRoundOwner {
   #untilMs = 0;
   /** When the latest Paxos accept phase began. */
   #sentMs = 0;
+  #writeBacks: WriteBacks | undefined;
   #rejections = 0;
   #mayPatch = true;
   /** Whether the latest prepare phase may have returned only the outline of the local copy. */
@@ -287,7 +289,17 @@ export class Proposer implements WriteRoundOwner {
     const isEachAsked = asked !== undefined && this.#batchOperation === undefined;
     const unasked = isEachAsked ? [] : this.#changes.map(({ request }) => request);
     this.#wantsOutline = this.#patchable() !== undefined;
-    const plan = { key, slot, deadlineMs, asked, unasked, hasWaiters, wantsOutline: this.#wantsOutline };
+    this.#writeBacks ??= new WriteBacks();
+    const plan = {
+      key,
+      slot,
+      deadlineMs,
+      asked,
+      unasked,
+      hasWaiters,
+      writeBacks: this.#writeBacks,
+      wantsOutline: this.#wantsOutline,
+    };
     const round = new PrepareRound(this.#context, plan, this.#newest, (promised, at) => {
       // If the ring changed meanwhile, the writes may have been applied elsewhere. Prepare again to check.
       if (promised.status === "ok" && asked === undefined && this.#isRepeat()) this.#prepareInTime(at);

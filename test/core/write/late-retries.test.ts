@@ -5,6 +5,7 @@ import { type Hashes, slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { stampOf } from "../../../src/core/cluster/hybrid-clock.ts";
 import type { Change, Entry } from "../../../src/core/messages/values.ts";
+import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { BATCH_SEQ_MIN } from "../../../src/core/store/entry.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, version } from "../fixture.ts";
@@ -220,4 +221,29 @@ describe("a first attempt that its retry has overtaken", () => {
     expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe", elsewhere: true });
     expect(texts(trio, key)).toEqual(["", "", ""]);
   });
+});
+
+test("a retry succeeds after its own write-back when two replicas are new and a previous one is gone", () => {
+  const trio = new Trio(hashes, ["a", "b", "c", "d", "e"]);
+  const key = trio.keyOf("a", "b", "c");
+  const { ring } = trio.a;
+  const before = Ring.build(
+    ring.members.filter(({ id }) => id !== "b" && id !== "c"),
+    ringParameters(3),
+    hashes,
+  );
+  for (const { slots, view, change } of trio.nodes.values()) {
+    slots.reset();
+    if (before.has(view.self)) slots.adopt(before, view.self, true);
+    change.previousRing = before;
+    slots.adopt(ring, view.self, false, true);
+    slots.settle(slotOfKey(key), trio.now.monoMs);
+    if (view.self !== "a") trio.put(view.self, counter(key, { version: version(1) }));
+  }
+  trio.lose("e");
+
+  const id = trio.write(key, INCREMENT, RETRY);
+  trio.run(500);
+
+  expect(trio.reply(id)).toMatchObject({ outcome: 2 });
 });
