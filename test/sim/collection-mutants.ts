@@ -1,6 +1,7 @@
 // Mutants of hashes, sets and sorted sets. `controls.ts` lists them.
 
 import { slotOfKey } from "../../src/base/hash.ts";
+import { OUTLINE } from "../../src/core/collections/selection.ts";
 import type { WriteRequest } from "../../src/core/messages/requests.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import type { Store } from "../../src/core/store/store.ts";
@@ -38,7 +39,7 @@ class ForgetfulReplica extends WrappedNode {
   }
 }
 
-/** A broken replica that applies a patch to whichever version it holds. */
+/** A broken replica that takes the version of a patch, but not its changes. */
 class CarelessReplica extends WrappedNode {
   readonly #store: Store;
 
@@ -51,17 +52,17 @@ class CarelessReplica extends WrappedNode {
     if (input.kind !== "peer" || input.message.kind !== "decide" || input.message.patch === undefined)
       return super.step(input, now);
     const { key } = input.message.entry;
-    const held = this.#store.head(slotOfKey(key), key);
-    const base = held && { baseVersion: held.version, baseOrigin: held.origin };
-    return super.step({ ...input, message: { ...input.message, ...base } }, now);
+    const outline = this.#store.peek(slotOfKey(key), key, OUTLINE)?.value;
+    const entry = { ...input.message.entry, value: outline ?? input.message.entry.value };
+    return super.step({ ...input, message: { ...input.message, entry, patch: new Uint8Array(0) } }, now);
   }
 }
 
 export const COLLECTION_MUTANTS: readonly Control[] = [
   {
-    name: "misplaced-patches",
-    title: "a replica applies a patch to another version than its base",
-    overrides: { isFull: true, createNode: (...made) => new CarelessReplica(...made) },
+    name: "skipped-patches",
+    title: "a replica acknowledges a patch without applying it",
+    overrides: { createNode: (...made) => new CarelessReplica(...made) },
     scenario: "large-collections",
     catches: ["collections are linearizable", "no member is popped twice", "a repeat answers the same count"],
   },
