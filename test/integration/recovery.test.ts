@@ -24,11 +24,11 @@ function dataFolder(): string {
 test("startNode joins the established cluster when the seed restarts and founds an empty one", async () => {
   const seed = await start();
   await seed.cache().set("session", "kept");
-  const member = await start({ join: seed.address });
+  const member = await start({ join: seed.url });
   const { genesisId } = member.status();
   await seed.stop();
 
-  const restarted = await start({ listen: seed.address });
+  const restarted = await start({ listen: new URL(seed.url).host });
 
   await vi.waitFor(() => expect(restarted.status()).toMatchObject({ genesisId, isSafe: true }), SLOW_MACHINE);
   expect(restarted.status().lastDiscard).toMatch(/joins another cluster of the same name/);
@@ -39,7 +39,7 @@ test("startNode resolves with the node outside the ring during its probation, un
   const old = await start();
   await old.cache().set("session", "kept");
 
-  const fresh = await start({ join: old.address, probation: "1h" });
+  const fresh = await start({ join: old.url, probation: "1h" });
 
   const ringState = () => fresh.status().members.find(({ id }) => id === fresh.id)?.ringState;
   expect([ringState(), await fresh.cache().get("session")]).toEqual(["joining", "kept"]);
@@ -50,7 +50,7 @@ test("startNode resolves with the node outside the ring during its probation, un
 test("publish reaches a Redis subscriber whose node is on probation", async () => {
   const old = await start();
   await old.cache().set("session", "kept");
-  const fresh = await start({ join: old.address, probation: "1h", redis: "127.0.0.1:0" });
+  const fresh = await start({ join: old.url, probation: "1h", redis: "127.0.0.1:0" });
   const redis = new Redis(`redis://${fresh.redisAddress}`);
   onTestFinished(() => redis.disconnect());
   const received: string[] = [];
@@ -72,7 +72,7 @@ test.each([
   await first.stop();
   const again = await start(options);
   expect(existsSync(join(options.data, "last-stop"))).toBe(false);
-  const other = await start({ join: again.address });
+  const other = await start({ join: again.url });
   await again.stop();
   await other.stop();
   if (deletesRecord) rmSync(join(options.data, "last-stop"));
