@@ -3,6 +3,7 @@
 
 import type { Failure, GetReply } from "../core/messages/replies.ts";
 import type { Change } from "../core/messages/values.ts";
+import { fastMonotonicMs } from "../io/clock.ts";
 import { setImmediate } from "../io/real-timers.ts";
 import { ReadWindow } from "./concurrency-window.ts";
 import type { Answer, Keyspace, Waiter, Wanted } from "./keyspace.ts";
@@ -190,6 +191,16 @@ const IN_FLIGHT_MAX = 2_048;
  */
 const STARTED_PER_TURN = 2_048;
 
+/**
+ * Slow start: a request begins with `PACE_FIRST` operations in flight. Each answer within `PROMPT_MS` allows
+ * one more, and each later answer one fewer. Operations on a slow node thus do not queue past their deadline.
+ */
+const PACE_FIRST = 128;
+const PACE_MIN = 16;
+const PROMPT_MS = 200;
+/** How often {@link retryOnTimeout} runs an operation. */
+const TRIES_MAX = 3;
+
 interface FanOutOptions {
   readonly done: (answers: readonly Answer[]) => void;
   /** Selects the part of a result to keep until all results have arrived. Must copy any bytes it keeps. */
@@ -210,6 +221,7 @@ class FanOut<T> {
   readonly #perTurn: number;
   readonly #answers: Answer[] = [];
   readonly #window = new ReadWindow(IN_FLIGHT_MAX);
+  #pace = PACE_FIRST;
   #started = 0;
   #settled = 0;
   /** Re-entrancy guard: true while `run` is starting operations, or has paused until the next loop turn. */
@@ -236,7 +248,7 @@ class FanOut<T> {
     const startedMax = this.#started + this.#perTurn;
     while (
       this.#started < this.#items.length &&
-      this.#started - this.#settled < this.#window.count &&
+      this.#started - this.#settled < Math.min(this.#pace, this.#window.count) &&
       !this.#hasFailed
     ) {
       if (this.#started === startedMax) {
@@ -244,7 +256,8 @@ class FanOut<T> {
         return;
       }
       const index = this.#started++;
-      this.#start(this.#items[index]!, { settle: (answer) => this.#settle(index, answer) });
+      const sinceMs = fastMonotonicMs();
+      this.#start(this.#items[index]!, { settle: (answer) => this.#settle(index, answer, sinceMs) });
     }
     this.#isStarting = false;
     const isOver = this.#settled === this.#started;
@@ -256,7 +269,9 @@ class FanOut<T> {
     this.run();
   };
 
-  #settle(index: number, answer: Answer): void {
+  #settle(index: number, answer: Answer, sinceMs: number): void {
+    const isPrompt = fastMonotonicMs() - sinceMs < PROMPT_MS;
+    this.#pace = isPrompt ? Math.min(IN_FLIGHT_MAX, this.#pace + 1) : Math.max(PACE_MIN, this.#pace - 1);
     this.#answers[index] = this.#keep(answer);
     this.#window.answered(answer.kind === "got" ? answer.value.length : 0);
     this.#settled++;
@@ -310,6 +325,23 @@ export function askAll<T>(
   keep?: (answer: Answer) => Answer,
 ): Promise<readonly Answer[]> {
   return new Promise((resolve) => new FanOut(items, start, { done: resolve, keep }).run());
+}
+
+/** Wraps an idempotent operation of a long job, so that one stall of a node does not fail the whole job. */
+export function retryOnTimeout<T>(
+  start: (item: T, waiter: Waiter) => void,
+): (item: T, waiter: Waiter) => void {
+  return (item, waiter) => {
+    let tries = 1;
+    let mayBeApplied = false;
+    const settle = (answer: Answer): void => {
+      mayBeApplied ||= mayHaveWritten(answer);
+      if (answer.kind !== "failed") waiter.settle(answer);
+      else if (answer.code === "ERR_TIMEOUT" && tries++ < TRIES_MAX) start(item, { settle });
+      else waiter.settle(mayBeApplied ? asMaybeApplied(answer) : answer);
+    };
+    start(item, { settle });
+  };
 }
 
 /** Returns the first failed answer, marked `applied: "maybe"` if any operation may have written. */

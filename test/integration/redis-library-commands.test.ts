@@ -10,6 +10,7 @@ import { userEntry } from "../../src/server/security/users.ts";
 import { withRealRedis } from "../redis-suite/real-redis.ts";
 import { RawRedis } from "../support/raw-redis.ts";
 import { closeDialled, closedLater, dial, start, stopNodes } from "../support/redis-nodes.ts";
+import { send } from "../support/redis-words.ts";
 
 const REDIS = findRedis();
 
@@ -139,6 +140,21 @@ test("INFO keyspace gives the average of the TTLs", async () => {
   const redis = await dial(await start());
   for (const line of ["setex a 1000 v", "setex b 2999 v", "set c v"]) await redis.ask(line);
   expect(await redis.ask("info keyspace")).toMatch(/avg_ttl=19\d{5}\r/);
+});
+
+test("PUBLISH disconnects stalled subscribers when their backlogs together pass the node's limit", async () => {
+  const node = await start();
+  const publisher = await dial(node);
+  for (let count = 0; count < 8; count++) {
+    const subscriber = await dial(node);
+    await subscriber.ask("subscribe news");
+    subscriber.pause();
+  }
+
+  // 24 MB, which is within the limit of one connection.
+  await send(publisher, ...Array(2_000).fill(["publish", "news", "x".repeat(12_000)]));
+
+  expect(await publisher.ask("info stats")).toMatch(/client_output_buffer_limit_disconnections:[4-7]\r/);
 });
 
 test("OBJECT FREQ and IDLETIME answer with an error when the key exists", async () => {

@@ -39,6 +39,10 @@ test("GroupDelete keeps the index when an entry cannot be deleted", async () => 
   expect(await run(PLAN, 0, localFailure("ERR_NO_QUORUM", ""))).toEqual(["a b", "maybe"]);
 });
 
+test("GroupDelete tries a delete three times when it times out", async () => {
+  expect(await run(PLAN, 0, localFailure("ERR_TIMEOUT", ""))).toEqual(["a b b b", "maybe"]);
+});
+
 test("GroupDelete fails with the entries deleted when the index keeps changing", async () => {
   expect(await run(PLAN, 99)).toEqual([`a b${" index".repeat(5)}`, "maybe"]);
 });

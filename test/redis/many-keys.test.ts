@@ -13,6 +13,20 @@ const failed: Answer = {
   elsewhere: false,
 };
 
+test("askAll keeps at most 16 operations in flight after many slow answers", async () => {
+  const waiting: (() => void)[] = [];
+  void askAll(Array(1_000).fill(0), (_item, waiter) =>
+    waiting.push(() => waiter.settle({ kind: "written", id: 0, outcome: true })),
+  );
+
+  for (let round = 0; round < 3; round++) {
+    await new Promise((resolve) => setTimeout(resolve, 210));
+    for (const answer of waiting.splice(0)) answer();
+  }
+
+  expect(waiting).toHaveLength(16);
+});
+
 test("a request of a hundred thousand keys that are at hand leaves the event loop to others in between", async () => {
   const items = Array.from({ length: 100_000 }, (_, index) => index);
   let turns = 0;

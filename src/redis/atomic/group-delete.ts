@@ -11,7 +11,7 @@ import { collectionKindOf } from "../../core/collections/collection-format.ts";
 import type { Failure } from "../../core/messages/replies.ts";
 import type { Change } from "../../core/messages/values.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
-import { askAll, asMaybeApplied, failureOf } from "../command-call.ts";
+import { askAll, asMaybeApplied, failureOf, retryOnTimeout } from "../command-call.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { localFailure } from "../protocol/errors.ts";
 import type { KeyView, PendingWrite } from "./transaction-view.ts";
@@ -87,7 +87,10 @@ export class GroupDelete {
 
   async #delete(keys: readonly string[]): Promise<Failure | undefined> {
     return failureOf(
-      await askAll(keys, (key, waiter) => this.#keyspace.write(key, { type: "delete" }, waiter)),
+      await askAll(
+        keys,
+        retryOnTimeout((key, waiter) => this.#keyspace.write(key, { type: "delete" }, waiter)),
+      ),
     );
   }
 

@@ -4,7 +4,7 @@
 import type { GetReply } from "../../core/messages/replies.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import type { KeyView } from "../atomic/transaction-view.ts";
-import { askAll, failureOf } from "../command-call.ts";
+import { askAll, failureOf, retryOnTimeout } from "../command-call.ts";
 import type { Context } from "../command-context.ts";
 import type { Answer, Waiter } from "../keyspace.ts";
 import { specOf } from "../protocol/command-table.ts";
@@ -97,7 +97,7 @@ export class ScriptInputs {
     const { keyspace } = this.#context.services;
     return readEach(
       keys,
-      (key, waiter) => keyspace.get(key, "exists", waiter),
+      retryOnTimeout((key, waiter) => keyspace.get(key, "exists", waiter)),
       (key, reply) => {
         this.existing.set(key, reply.found && !view.dropped.has(key));
         return reply;

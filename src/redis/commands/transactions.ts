@@ -25,7 +25,7 @@ import { endTransaction, type Queued } from "../session.ts";
 /** A transaction whose commands complete synchronously yields to the event loop after this long. */
 const BLOCKING_MS_MAX = 5;
 /** Consecutive deletes of this many keys run concurrently in a transaction that is not atomic. */
-const CONCURRENT_DELETES_MAX = 512;
+const CONCURRENT_DELETES_MAX = 128;
 /** Keys that one connection may watch. */
 const WATCHED_MAX = 1_000;
 
