@@ -55,7 +55,7 @@ import { isSubscriber, type Queued, type Session, type Tracking } from "./sessio
 const RUNNING_MAX = 512;
 /** Backpressure: with more unsent reply bytes than this, the connection starts no new requests. */
 const OUTPUT_BYTES_HIGH = 1024 * 1024;
-/** A push message of this size is shared among its receivers. Smaller ones are sent in chunks of this size. */
+/** A push message of this size is shared among its receivers. Smaller ones are sent in such chunks. */
 const PUSH_CHUNK_BYTES = 16 * 1024;
 /** Backpressure: with more unparsed input bytes than this, the connection stops reading from its socket. */
 const INPUT_BYTES_HIGH = 64 * 1024;

@@ -19,7 +19,7 @@ repeat
 until at == '0'
 return n`;
 
-/** Commands that delete the keys `GROUP:N`, which the set `GROUP` names. The last replies with their count. */
+/** Commands that delete the keys `GROUP:N`, which the set `GROUP` names. The last returns their count. */
 const FLUSHES: Readonly<Record<string, (group: string, keys: Words) => readonly Words[]>> = {
   "A script on its KEYS": (group, keys) => [
     [

@@ -32,7 +32,7 @@ export const RESERVED_SHARE_MAX = 0.25;
 export const PINNED_SHARE_MAX = 0.5;
 
 export const EVICTION_POLICIES = ["all", "volatile"] as const;
-/** Which entries a full node may evict: `all` that are not pinned, or only `volatile` ones, which have a TTL. */
+/** Which entries a full node may evict: `all` that are not pinned, or only `volatile` ones (with a TTL). */
 export type EvictionPolicy = (typeof EVICTION_POLICIES)[number];
 
 export interface MergeOptions {
