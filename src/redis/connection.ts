@@ -89,6 +89,8 @@ export interface ConnectionPorts {
   /** Whether requests on different keys may take effect in any order. */
   readonly isUnordered: boolean;
   readonly batches: BatchPolicy;
+  /** Returns the size of a key's value; `undefined` if this node is not a replica of the key. */
+  localSize(key: string): number | undefined;
   commandOf(request: Request): Command | undefined;
   /** Schedules {@link Connection.resume} and {@link Connection.flush} for the end of the event loop turn. */
   wake(connection: Connection): void;
@@ -155,7 +157,7 @@ export class Connection implements Session, CallListener {
     this.id = id;
     this.#socket = socket;
     this.#ports = ports;
-    this.#writes = new OrderedWrites(ports.services.keyspace, ports.batches);
+    this.#writes = new OrderedWrites(ports.services.keyspace, ports.batches, ports.localSize);
     this.#context = { session: this, services: ports.services };
     this.#access = ports.services.isSecured ? undefined : OPEN_ACCESS;
     this.#parser = new RequestParser(this.#access === undefined ? UNAUTHENTICATED_LIMITS : ports.limits);

@@ -12,17 +12,18 @@ import { changeBytes } from "../core/replica/compute-write-effect.ts";
 import { recordKeyOf } from "../core/replica/write-intents.ts";
 import { monotonicMs } from "../io/clock.ts";
 import { TRANSACTION_KEYS_MAX } from "../wire/limits.ts";
-import { ask, askAll } from "./command-call.ts";
+import { ask, askAll, failureOf } from "./command-call.ts";
 import type { Answer, Keyspace, Waiter } from "./keyspace.ts";
 import type { CommandSpec } from "./protocol/command-table.ts";
-import { isOutage, NOT_RUN } from "./protocol/errors.ts";
+import { isOutage, localFailure, NOT_RUN } from "./protocol/errors.ts";
 import type { Request } from "./protocol/request.ts";
+import { NOT_FOUND } from "./protocol/values.ts";
 
 /** Fewer writes than this cost less one at a time than in a transaction. */
 const BATCH_MIN = 8;
 /** With more connections writing, their single writes share round trips and cost less than batches. */
 const WRITERS_MAX = 4;
-/** Limit on the values of one batch. Larger values take longer to send than a round trip does. */
+/** Limit on a batch's new values, and on the old ones: a transaction replicates both. */
 const BATCH_BYTES_MAX = 256 * 1024;
 
 /** A transaction leaves a record of 150 bytes on three replicas, which is not evicted for two minutes. */
@@ -30,6 +31,8 @@ const RECORDS_BYTES = 3 * 150;
 const RECORD_MS = 120_000;
 /** The share of memory that batches may add in records per `RECORD_MS`. Beyond it, writes run singly. */
 const RECORDS_SHARE_MAX = 0.05;
+
+const TOO_LARGE = localFailure("ERR_TOO_LARGE", "The old values are too large for a batch");
 
 interface Write {
   readonly key: string;
@@ -75,12 +78,15 @@ export class OrderedWrites implements Keyspace {
   readonly isPrivateView = false;
   readonly #keyspace: Keyspace;
   readonly #policy: BatchPolicy;
+  readonly #localSize: (key: string) => number | undefined;
   readonly #queue: Write[] = [];
   /** How many writes at the front of the queue were found unfit for a batch. */
   #singles = 0;
   #isBusy = false;
 
-  constructor(keyspace: Keyspace, policy: BatchPolicy) {
+  /** @param localSize Returns the size of a key's value; `undefined` if this node is not a replica of it. */
+  constructor(keyspace: Keyspace, policy: BatchPolicy, localSize: (key: string) => number | undefined) {
+    this.#localSize = localSize;
     this.#keyspace = keyspace;
     this.#policy = policy;
   }
@@ -122,11 +128,11 @@ export class OrderedWrites implements Keyspace {
   };
 
   async #commit(writes: readonly Write[]): Promise<void> {
-    // DEL replies whether its key existed. Look that up, and make it a condition of the commit.
-    const deletes = writes.filter(({ change }) => change.type === "delete");
-    const reads = await askAll(deletes, ({ key }, waiter) => this.#keyspace.get(key, "exists", waiter));
-    const found = new Set(deletes.filter((_, at) => reads[at]?.kind === "got" && reads[at].found));
-    const items = writes.map((write) => itemOf(write, found.has(write)));
+    const items = await this.#itemsOf(writes);
+    if (items === undefined) {
+      this.#next();
+      return;
+    }
     const record = recordKeyOf(randomUUID());
     const answer = await ask((waiter) => this.#keyspace.write(record, { type: "commit", items }, waiter));
     if (answer.kind === "failed" && answer.applied === "maybe") {
@@ -137,6 +143,26 @@ export class OrderedWrites implements Keyspace {
     if (answer.kind === "written" && answer.outcome === true)
       for (const { condition } of items) this.#settleFirst({ ...answer, outcome: condition !== "absent" });
     this.#next();
+  }
+
+  /**
+   * Looks up the old values. DEL replies whether its key existed, which becomes a condition of the commit.
+   * Returns `undefined` if a read fails or the old values are too large.
+   */
+  async #itemsOf(writes: readonly Write[]): Promise<readonly TransactionItem[] | undefined> {
+    let bytes = 0;
+    const reads = await askAll(writes, ({ key, change }, waiter) => {
+      const size = this.#localSize(key);
+      const settle = (answer: Answer): void => {
+        bytes += size ?? (answer.kind === "got" ? answer.value.length : 0);
+        waiter.settle(bytes > BATCH_BYTES_MAX ? TOO_LARGE : answer);
+      };
+      if (size === undefined) this.#keyspace.get(key, "value", { settle });
+      else if (change.type === "delete") this.#keyspace.get(key, "exists", { settle });
+      else settle(NOT_FOUND);
+    });
+    if (failureOf(reads) !== undefined) return undefined;
+    return writes.map((write, at) => itemOf(write, reads[at]?.kind === "got" && reads[at].found));
   }
 
   #settleFirst(answer: Answer): void {

@@ -16,7 +16,7 @@ import {
   type Server as TlsServer,
 } from "node:tls";
 import { type Address, formatAddress } from "../base/address.ts";
-import type { Hashes } from "../base/hash.ts";
+import { type Hashes, slotOfKey } from "../base/hash.ts";
 import type { MemberId } from "../base/ids.ts";
 import { TRANSACTIONS } from "../core/capabilities.ts";
 import { type ClusterView, majorityOf, reachableNodes } from "../core/cluster/cluster-view.ts";
@@ -29,6 +29,7 @@ import type { Input } from "../core/state-machine.ts";
 import type { NodeStatus } from "../core/status.ts";
 import { ignoreError } from "../io/ignore-socket-error.ts";
 import type { Access } from "../io/link.ts";
+import { storedKeyOf } from "../io/long-redis-keys.ts";
 import { clearTimeout, setImmediate, setTimeout } from "../io/real-timers.ts";
 import { SlotWatch } from "./caching/slot-subscriptions.ts";
 import { Tracker } from "./caching/tracking.ts";
@@ -187,6 +188,7 @@ export class RedisServerHandle {
     this.#connectionPorts = {
       backlog: new PushBacklog(() => this.#counters.slowReadersTotal++),
       isUnordered: options.isUnordered,
+      localSize: (key) => this.#localSize(storedKeyOf(key)),
       // A transaction always writes to a quorum, and a single node has no round trips to save.
       batches: new BatchPolicy(
         options.memoryBytes,
@@ -384,6 +386,12 @@ export class RedisServerHandle {
   /** Returns the reachable nodes other than this node. */
   #others(): readonly MemberId[] {
     return reachableNodes(this.#ports.view);
+  }
+
+  #localSize(stored: string): number | undefined {
+    const { view, store } = this.#ports;
+    const slot = slotOfKey(stored);
+    return view.ring?.isReplica(slot, view.self) ? (store()?.head(slot, stored)?.size ?? 0) : undefined;
   }
 
   #guaranteedReplicas(): number {

@@ -7,6 +7,8 @@ import { localFailure, NOT_RUN } from "../../src/redis/protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "../../src/redis/protocol/values.ts";
 
 const SET: Change = { type: "set", value: NO_BYTES, format: 0, ttlMs: 0, condition: "none", ifVersion: 0 };
+/** The old value of the local key L and of the remote key R. */
+const LARGE = new Uint8Array(2 ** 20);
 const written = (outcome: boolean): Answer => ({ kind: "written", id: 0, outcome });
 
 /** Writes one key per letter. Returns the keys of each request, and the answer to each write. */
@@ -18,13 +20,16 @@ async function run(
   const [sent, answers, inFlight] = [[] as string[], [] as Answer[], [] as [Waiter, Answer][]];
   const keyspace: Keyspace = {
     isPrivateView: false,
-    get: (key, _want, waiter) => waiter.settle({ ...NOT_FOUND, found: key < "e" }),
+    get: (key, _want, waiter) =>
+      waiter.settle({ ...NOT_FOUND, found: key < "e", value: key === "R" ? LARGE : NO_BYTES }),
     write(key, each, waiter) {
       sent.push(each.type === "commit" ? each.items.map((item) => item.key).join("") : key);
       expect(inFlight.push([waiter, each.type === "commit" ? onCommit : written(true)])).toBe(1);
     },
   };
-  const writes = new OrderedWrites(keyspace, new BatchPolicy(2 ** 20, () => true));
+  const writes = new OrderedWrites(keyspace, new BatchPolicy(2 ** 20, () => true), (key) =>
+    key === "R" ? undefined : key === "L" ? LARGE.length : 0,
+  );
   for (const key of keys) writes.write(key, change, { settle: (answer) => answers.push(answer) });
   for (let next = inFlight.pop(); next !== undefined; next = inFlight.pop()) {
     next[0].settle(next[1]);
@@ -39,6 +44,10 @@ test("OrderedWrites commits waiting writes together, up to a repeated key", asyn
 
 test("OrderedWrites writes one at a time when the commit aborts", async () => {
   expect((await run("abcdefghi", SET, written(false))).sent).toEqual(["a", "bcdefghi", ..."bcdefghi"]);
+});
+
+test.each(["L", "R"])("OrderedWrites writes one at a time when key %s holds a large value", async (key) => {
+  expect((await run(`abcdefgh${key}`, SET, written(true))).sent).toEqual([..."abcdefgh", key]);
 });
 
 test("OrderedWrites answers each batched delete with whether its key existed", async () => {
