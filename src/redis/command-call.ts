@@ -193,11 +193,12 @@ const STARTED_PER_TURN = 2_048;
 
 /**
  * Slow start: a request begins with `PACE_FIRST` operations in flight. Each answer within `PROMPT_MS` allows
- * one more, and each later answer one fewer. Operations on a slow node thus do not queue past their deadline.
+ * one more, and each later answer one fewer. Queueing thus stays below the replicas' timeout, beyond which
+ * resends and repairs add to the load.
  */
 const PACE_FIRST = 128;
 const PACE_MIN = 16;
-const PROMPT_MS = 200;
+const PROMPT_MS = 40;
 /** How often {@link retryOnTimeout} runs an operation. */
 const TRIES_MAX = 3;
 

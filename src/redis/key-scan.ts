@@ -267,4 +267,5 @@ export class KeyScan {
   }
 }
 
-const EVERY_SLOT = Object.freeze(Array.from({ length: SLOT_COUNT }, (_, slot) => slot as Slot));
+/** Not frozen, because slicing a frozen array is slow. */
+const EVERY_SLOT: readonly Slot[] = Array.from({ length: SLOT_COUNT }, (_, slot) => slot as Slot);

@@ -19,6 +19,16 @@ import type { KeyView, PendingWrite } from "./transaction-view.ts";
 /** Attempts at step 2. Each runs the whole script again, so there are fewer than for a small script. */
 const COMMITS_MAX = 5;
 
+/** Unlike a `delete`, this does not report whether the key existed, so it needs no Paxos round. */
+const TOMBSTONE = {
+  type: "put",
+  value: undefined,
+  format: 0,
+  expiresAt: 0,
+  condition: "none",
+  ifVersion: 0,
+} as const;
+
 const INDEX_CHANGED = localFailure(
   "ERR_OVERLOADED",
   "The script deleted its keys, but others that it had read kept changing: run it again",
@@ -89,21 +99,14 @@ export class GroupDelete {
     return failureOf(
       await askAll(
         keys,
-        retryOnTimeout((key, waiter) => this.#keyspace.write(key, { type: "delete" }, waiter)),
+        retryOnTimeout((key, waiter) => this.#keyspace.write(key, TOMBSTONE, waiter)),
       ),
     );
   }
 
   async #deleteUnchanged(indexes: GroupDeletePlan["indexes"]): Promise<Failure | undefined> {
     const answers = await askAll(indexes, ([key, ifVersion], waiter) => {
-      const change: Change = {
-        type: "put",
-        value: undefined,
-        format: 0,
-        expiresAt: 0,
-        condition: "version",
-        ifVersion,
-      };
+      const change: Change = { ...TOMBSTONE, condition: "version", ifVersion };
       this.#keyspace.write(key, change, waiter);
     });
     const isChanged = answers.some((answer) => answer.kind === "written" && answer.outcome === false);
