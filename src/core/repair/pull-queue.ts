@@ -31,6 +31,8 @@ const DELAY_MS_QUIET = 4;
 const DELAY_MS_BUSY = 12;
 /** If an urgent pull (clients wait for its slots) takes longer than this, the next pull is smaller. */
 const URGENT_PULL_MS_MAX = 40;
+/** With less data per slot, a pull mostly compares digests, and a smaller pull would hardly be faster. */
+const LIGHT_SLOT_BYTES = 1_024;
 const PAUSE_MS_MAX = 250;
 /**
  * Throttles copying while clients are served: after each request, copying pauses for a multiple of the time
@@ -101,6 +103,8 @@ export class CopySource {
   #slotsMax = SLOTS_START;
   /** An estimate of how many slots fit into one reply. Requesting more would compute digests in vain. */
   #slotsUseful = SLOTS_MAX;
+  /** Whether the last reply had little data, as in the final pass after a pre-copy. */
+  #isLight = false;
   #firstAskedMs: number | undefined;
   #quickestMs = Number.POSITIVE_INFINITY;
 
@@ -137,8 +141,10 @@ export class CopySource {
    * until {@link taken} removes them.
    */
   next(): readonly Slot[] {
-    // If clients are waiting for some slots, request only those, so that the reply comes sooner.
-    const sizeMax = this.#promoted > 0 ? this.#promoted + Number(this.after !== "") : this.#slotsUseful;
+    // If clients are waiting for some slots, request only those, so that the reply comes sooner. But light
+    // pulls stay full: under steady load some slot is always awaited, and the others would never be reached.
+    const isNarrow = this.#promoted > 0 && !this.#isLight;
+    const sizeMax = isNarrow ? this.#promoted + Number(this.after !== "") : this.#slotsUseful;
     this.#promoted = 0;
     const todo = this.#todo;
     const head = this.#head;
@@ -188,6 +194,7 @@ export class CopySource {
     nowMs: number,
   ): void {
     const tookMs = nowMs - sentMs;
+    this.#isLight = bytes < slotsDone * LIGHT_SLOT_BYTES;
     const isWhole = slotsDone >= slots.length;
     this.#slotsUseful = isWhole
       ? Math.min(SLOTS_MAX, Math.max(this.#slotsUseful, 2 * slots.length))
@@ -196,7 +203,7 @@ export class CopySource {
     const delayMs = tookMs - this.#quickestMs;
     // A client that needs a slot has to wait for the pull in flight. So if a pull of urgent slots was slow,
     // make the next pull smaller.
-    const isSlow = tookMs > URGENT_PULL_MS_MAX && this.#isUrgent(slots[0]!);
+    const isSlow = !this.#isLight && tookMs > URGENT_PULL_MS_MAX && this.#isUrgent(slots[0]!);
     this.#slotsMax = isSlow
       ? Math.max(SLOTS_START, this.#slotsMax >> 1)
       : Math.min(SLOTS_MAX, this.#slotsMax << 1);

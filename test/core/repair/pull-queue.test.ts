@@ -123,6 +123,21 @@ describe("a slot that a request is waiting for", () => {
     expect(source.next()).toHaveLength(expected);
   });
 
+  test("is part of a full pull if replies carry no data, however slow they are", () => {
+    const source = sourceWith([...Array(2_000).keys()], () => true);
+    for (let id = 0; id < 4; id++) {
+      const slots = source.next();
+      source.answered({ id, slots, sentMs: 0 }, { slotsDone: slots.length, rests: false, bytes: 0 }, 100);
+      source.taken(slots.length);
+    }
+
+    source.promote(1_900 as Slot);
+    const slots = source.next();
+
+    expect(slots).toHaveLength(256);
+    expect(slots).toContain(1_900);
+  });
+
   test("is in the next pull, and leaves the pull in flight as it is", () => {
     const source = makeSource(2_000);
     const inFlight = { id: 1, slots: source.next(), sentMs: 0 };
