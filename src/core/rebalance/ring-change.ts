@@ -205,12 +205,17 @@ export function canTakeOver({ ringState, liveness }: MemberRecord): boolean {
   return isInRing(ringState) || (ringState === "joining" && liveness !== "dead");
 }
 
+/**
+ * As many new nodes as members suggest a blue-green deploy. They then pre-copy all that they would hold
+ * without the members, because a stopping member has only seconds to hand over the rest.
+ */
 function heldPlanOf(
   staying: readonly MemberRecord[],
   joining: readonly MemberRecord[],
 ): RingPlan | undefined {
   if (joining.length === 0) return undefined;
-  return { members: [...staying, ...joining], changes: joining.map(entryOf), isHeld: true };
+  const members = joining.length >= staying.length ? joining : [...staying, ...joining];
+  return { members, changes: joining.map(entryOf), isHeld: true };
 }
 
 function entryOf({ id }: MemberRecord): RingStateChange {

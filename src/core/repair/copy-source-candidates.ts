@@ -31,9 +31,13 @@ export class FormerReplicas {
   /** Merges a slot's current and earlier replicas, omitting this node. Memoized per ring. */
   #others: (list: readonly MemberId[], earlier: readonly MemberId[]) => readonly MemberId[];
 
+  /** The same for a slot that is being filled, in the order in which to ask them. */
+  #sources: (list: readonly MemberId[], earlier: readonly MemberId[]) => readonly MemberId[];
+
   constructor(self: MemberId) {
     this.#self = self;
     this.#others = othersThan(self);
+    this.#sources = sourcesFor(self);
   }
 
   get previous(): Ring | undefined {
@@ -57,6 +61,7 @@ export class FormerReplicas {
     this.#previous = previous;
     this.#noteEarlierLists(previous, filling);
     this.#others = othersThan(this.#self);
+    this.#sources = sourcesFor(this.#self);
   }
 
   /** Forgets all earlier rings, when the node starts. */
@@ -65,6 +70,7 @@ export class FormerReplicas {
     this.#earlier.clear();
     this.#olderRings = [];
     this.#others = othersThan(this.#self);
+    this.#sources = sourcesFor(this.#self);
   }
 
   /**
@@ -89,7 +95,7 @@ export class FormerReplicas {
   ofFilling(slot: Slot, ring: Ring): readonly MemberId[] {
     const earlier = this.#earlier.get(slot);
     if (earlier === undefined) return this.of(slot, ring, this.#previous);
-    return this.#others(ring.preferenceList(slot), earlier.all);
+    return this.#sources(ring.preferenceList(slot), earlier.all);
   }
 
   /** Whether the member is a required source for copying the slot: it may hold writes that others lack. */
@@ -111,4 +117,17 @@ export class FormerReplicas {
     const list = ring?.preferenceList(slot) ?? [];
     return this.#others(list, earlier?.preferenceList(slot) ?? list);
   }
+}
+
+/**
+ * Orders the sources: replicas that stay, then earlier ones, and last the new ones, which may have nothing
+ * yet.
+ */
+function sourcesFor(
+  self: MemberId,
+): (list: readonly MemberId[], earlier: readonly MemberId[]) => readonly MemberId[] {
+  return rememberByLists((list, earlier) => {
+    const staying = list.filter((member) => earlier.includes(member));
+    return [...new Set([...staying, ...earlier, ...list])].filter((member) => member !== self);
+  });
 }

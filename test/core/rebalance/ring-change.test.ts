@@ -3,6 +3,7 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
 import type { MemberRecord } from "../../../src/core/messages/members.ts";
+import { ON_PROBATION } from "../../../src/core/rebalance/probation.ts";
 import {
   arbiterOf,
   changesToEnact,
@@ -282,6 +283,27 @@ describe("arbiterOf", () => {
     expect(arbiterOf([{ ...JOINER, id: "0" as MemberId }, member("c")])).toBe("c");
     expect(arbiterOf([JOINER])).toBeUndefined();
   });
+});
+
+test.each([
+  { staying: "abc", leaving: "", joining: "xy", planned: "abcxy", isHeld: true },
+  { staying: "abc", leaving: "", joining: "xyz", planned: "xyz", isHeld: true },
+  { staying: "ab", leaving: "", joining: "xy", planned: "abx", isHeld: false },
+  { staying: "ab", leaving: "c", joining: "xyz", planned: "abx", isHeld: false },
+  { staying: "", leaving: "abc", joining: "xyz", planned: "xyz", isHeld: false },
+])("planOf plans $planned (held: $isHeld) when $joining are on probation and $leaving leave", (row) => {
+  const records = [
+    ...[...row.staying].map((id) => member(id)),
+    ...[...row.leaving].map((id) => member(id, LEAVING)),
+    ...[...row.joining].map((id) => member(id, { ringState: "joining", settledRingId: ON_PROBATION })),
+  ];
+
+  const plan = planOf(records, 3, NOW, { isGradual: true, hasProbation: true });
+
+  expect([plan?.members.map(({ id }) => id).join(""), plan?.isHeld === true]).toEqual([
+    row.planned,
+    row.isHeld,
+  ]);
 });
 
 describe("a gradual shrink", () => {
