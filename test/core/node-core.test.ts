@@ -262,7 +262,10 @@ describe("NodeCore", () => {
     cluster.runUntil(() => stateOf() === "evicted", 60_000);
     cluster.runUntil(() => cluster.isSettled, 10_000);
 
-    expect(cluster.get("n1", key, "quorum")).toBe("v");
+    // The two lost replicas could have acknowledged a delete that the third missed.
+    expect(cluster.get("n1", key, "quorum")).toBeUndefined();
+    expect(cluster.answer(cluster.set("n1", key, "new"))).toMatchObject({ kind: "written" });
+    expect(cluster.get("n1", key, "quorum")).toBe("new");
   });
 
   test("a node that had the only copies is evicted when its time has come: nobody waits for what it held", () => {

@@ -63,10 +63,13 @@ function* clusterEvents(group: Group, rules: Rules): Generator<Event> {
   if (state.isSplit || group.members.length === 0) return;
   // Shortcuts such as this one add no behaviour, but bring longer histories within the depth of a search.
   if (group.nodes.length > 1)
-    yield [`crash all with ${at}`, (next) => {
-      next.isCalm = false;
-      for (const node of inNext(next).nodes) crash(node);
-    }];
+    yield [
+      `crash all with ${at}`,
+      (next) => {
+        next.isCalm = false;
+        for (const node of inNext(next).nodes) crash(node);
+      },
+    ];
   const absent = [...missing.map(({ index }) => index), ...view.goodbyes];
   if (group.hasMajority && absent.length > 0)
     yield [
@@ -148,9 +151,12 @@ function* platformEvents(state: State): Generator<Event> {
       ];
   }
   for (const hasDisk of state.nodes.filter(({ isUp }) => !isUp).length > 1 ? [true, false] : [])
-    yield [`restart all ${hasDisk ? "with" : "without"} their disks`, (next) => {
-      for (const node of next.nodes) if (!node.isUp) restart(next, node, hasDisk);
-    }];
+    yield [
+      `restart all ${hasDisk ? "with" : "without"} their disks`,
+      (next) => {
+        for (const node of next.nodes) if (!node.isUp) restart(next, node, hasDisk);
+      },
+    ];
   // The first machine always stays on the near side, because the sides are symmetric.
   for (let bits = 2; state.cut.length === 0 && bits < 2 ** machines.length; bits += 2) {
     const cut = machines.filter((_, place) => (bits >> place) & 1);

@@ -3,24 +3,61 @@ import { CURRENT, RELEASE_0_3 } from "./rules.ts";
 import { search } from "./search.ts";
 import { initialState } from "./state.ts";
 
-const starts = [1, 2, 3, 4, 5].flatMap((size) => (["list", "name"] as const).map((seeds) => ({ size, seeds })));
+const starts = [1, 2, 3, 4, 5].flatMap((size) =>
+  (["list", "name"] as const).map((seeds) => ({ size, seeds })),
+);
 
-test.each(starts)("search finds no violation in 4 events from $size nodes with seeds by $seeds", ({ size, seeds }) => {
-  const { states, violations } = search(initialState(size, seeds), { rules: CURRENT, depth: 4 });
+test.each(starts)(
+  "search finds no violation in 4 events from $size nodes with seeds by $seeds",
+  ({ size, seeds }) => {
+    const { states, violations } = search(initialState(size, seeds), { rules: CURRENT, depth: 4 });
 
-  expect(violations).toEqual({});
-  expect(states).toBeGreaterThan(100);
-});
+    expect(violations).toEqual({});
+    expect(states).toBeGreaterThan(100);
+  },
+);
 
 // Each search is limited to some kinds of events, so that it is deep enough and still quick.
 test.each([
-  { incident: "workers start on a machine that is cut off", violation: "a healthy cluster loses its data", size: 3, seeds: "list", depth: 6, only: /^(partition|start . beside|recover|heal|merge)/ },
-  { incident: "a replaced instance returns after a deploy", violation: "an old value is read", size: 2, seeds: "name", depth: 8, only: /^(partition|unlist B|start C$|recover|delete at A|stop A|heal|merge)/ },
-  { incident: "a bad release crashes", violation: "newcomers take the cluster down", size: 3, seeds: "name", depth: 5, only: /^(start|crash|evict)/ },
-  { incident: "the majority restarts from old snapshots", violation: "an old value is read", size: 3, seeds: "list", depth: 6, only: /^(partition|delete|crash|heal|restart .* with )/ },
-] as const)("search finds that $violation with the rules of 0.3.0 only, when $incident", ({ violation, size, seeds, ...limits }) => {
-  const violationsWith = (rules: typeof CURRENT) => search(initialState(size, seeds), { rules, ...limits }).violations;
+  {
+    incident: "workers start on a machine that is cut off",
+    violation: "a healthy cluster loses its data",
+    size: 3,
+    seeds: "list",
+    depth: 6,
+    only: /^(partition|start . beside|recover|heal|merge)/,
+  },
+  {
+    incident: "a replaced instance returns after a deploy",
+    violation: "an old value is read",
+    size: 2,
+    seeds: "name",
+    depth: 8,
+    only: /^(partition|unlist B|start C$|recover|delete at A|stop A|heal|merge)/,
+  },
+  {
+    incident: "a bad release crashes",
+    violation: "newcomers take the cluster down",
+    size: 3,
+    seeds: "name",
+    depth: 5,
+    only: /^(start|crash|evict)/,
+  },
+  {
+    incident: "the majority restarts from old snapshots",
+    violation: "an old value is read",
+    size: 3,
+    seeds: "list",
+    depth: 6,
+    only: /^(partition|delete|crash|heal|restart .* with )/,
+  },
+] as const)(
+  "search finds that $violation with the rules of 0.3.0 only, when $incident",
+  ({ violation, size, seeds, ...limits }) => {
+    const violationsWith = (rules: typeof CURRENT) =>
+      search(initialState(size, seeds), { rules, ...limits }).violations;
 
-  expect(violationsWith(RELEASE_0_3)).toHaveProperty([violation]);
-  expect(violationsWith(CURRENT)).toEqual({});
-});
+    expect(violationsWith(RELEASE_0_3)).toHaveProperty([violation]);
+    expect(violationsWith(CURRENT)).toEqual({});
+  },
+);

@@ -29,8 +29,14 @@ test("mustYield is false for an older cluster whose node has only stalled", () =
 test("mustYield is never true for both of two serving clusters, however late the handshake arrives", () => {
   const ms = fc.nat(4_000);
   const property = fc.property(ms, ms, ms, (oneMs, otherMs, delayMs) => {
-    const doesOneYield = mustYield(cluster(ONE, { ageMs: oneMs + delayMs }), cluster(OTHER, { ageMs: otherMs }));
-    const doesOtherYield = mustYield(cluster(OTHER, { ageMs: otherMs + delayMs }), cluster(ONE, { ageMs: oneMs }));
+    const doesOneYield = mustYield(
+      cluster(ONE, { ageMs: oneMs + delayMs }),
+      cluster(OTHER, { ageMs: otherMs }),
+    );
+    const doesOtherYield = mustYield(
+      cluster(OTHER, { ageMs: otherMs + delayMs }),
+      cluster(ONE, { ageMs: oneMs }),
+    );
     return delayMs === 0 ? doesOneYield !== doesOtherYield : !(doesOneYield && doesOtherYield);
   });
 
@@ -41,9 +47,12 @@ test.each([
   [false, "serving"],
   [false, "unsure"],
   [true, "out"],
-] as const)("mustYield is %s against a cluster that a 0.3.0 node recovered, if the own is %s", (yields, service) => {
-  expect(mustYield(cluster(ONE, { service }), { genesisId: successorId(OTHER, ONE, 1) })).toBe(yields);
-});
+] as const)(
+  "mustYield is %s against a cluster that a 0.3.0 node recovered, if the own is %s",
+  (yields, service) => {
+    expect(mustYield(cluster(ONE, { service }), { genesisId: successorId(OTHER, ONE, 1) })).toBe(yields);
+  },
+);
 
 test("canMerge is true for unrelated clusters only if both state their standing", () => {
   expect(canMerge(cluster(ONE, {}), cluster(OTHER, {}))).toBe(true);

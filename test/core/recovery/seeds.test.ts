@@ -17,7 +17,9 @@ test.each<[boolean, string, Answers]>([
   [false, "one machine has most nodes", { "a:1": "node", "a:2": "node", "b:1": "silent" }],
   [true, "most ports of the only machine answer", { "a:1": "node", "a:2": "node", "a:3": "refused" }],
 ])("hasSeedMajority is %s for a fixed list when %s", (expected, _, answers) => {
-  expect(hasSeedMajority(Object.entries(answers).map(([at, answer]) => seed(at, { [at]: answer })))).toBe(expected);
+  expect(hasSeedMajority(Object.entries(answers).map(([at, answer]) => seed(at, { [at]: answer })))).toBe(
+    expected,
+  );
 });
 
 test("hasSeedMajority is true when a name lists one node and a pod without one", () => {
