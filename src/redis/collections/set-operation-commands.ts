@@ -36,8 +36,9 @@ interface Options {
   limit: number;
 }
 
-/** Adds two scores. As in Redis, Infinity plus -Infinity gives 0 instead of NaN. */
-const sum: Aggregate = (total, score) => total + score || 0;
+/** As in Redis, Infinity plus -Infinity and Infinity times 0 give 0. A negative zero keeps its sign. */
+const zeroIfNaN = (score: number): number => (Number.isNaN(score) ? 0 : score);
+const sum: Aggregate = (total, score) => zeroIfNaN(total + score);
 const AGGREGATES: ReadonlyMap<string, Aggregate> = new Map([
   ["sum", sum],
   ["min", (total, score) => (score < total ? score : total)],
@@ -72,7 +73,7 @@ function union(sources: readonly Source[], aggregate: Aggregate): Combined {
   for (const source of sources)
     for (let rank = 0; rank < source.collection.size; rank++) {
       const member = source.collection.member(rank);
-      const score = weightedScore(source, rank) || 0;
+      const score = zeroIfNaN(weightedScore(source, rank));
       const known = members.rankOf(member);
       if (known < 0) members.insert(scores.push(score) - 1, member, NO_PAYLOAD);
       else scores[known] = aggregate(scores[known]!, score);
@@ -83,7 +84,7 @@ function union(sources: readonly Source[], aggregate: Aggregate): Combined {
 function intersection([smallest, ...others]: readonly Source[], aggregate: Aggregate): Combined {
   return filter(smallest!, (rank) => {
     const member = smallest!.collection.member(rank);
-    let score = weightedScore(smallest!, rank) || 0;
+    let score = zeroIfNaN(weightedScore(smallest!, rank));
     for (const source of others) {
       const found = source.collection.rankOf(member);
       if (found < 0) return undefined;
@@ -100,7 +101,7 @@ function difference([first, ...others]: readonly Source[]): Combined {
       const found = first!.collection.rankOf(collection.member(rank));
       if (found >= 0) isExcluded[found] = 1;
     }
-  return filter(first!, (rank) => (isExcluded[rank] === 1 ? undefined : weightedScore(first!, rank) || 0));
+  return filter(first!, (rank) => (isExcluded[rank] === 1 ? undefined : weightedScore(first!, rank)));
 }
 
 function openSources(keys: CommandKeys, indexes: readonly number[], kind: "set" | "sortedSet"): Source[] {
@@ -148,7 +149,9 @@ function sortedSetCommand(operation: Operation, output: Output): CollectionComma
       const { aggregate, withScores, limit } = optionsOf(call, end, { sources, operation, output });
       const result = combine(operation, sources, aggregate);
       if (output === "count") return limited(result.members.size, limit);
-      const set = sortedSetOf(result);
+      // Only a reply can hold -0: adding 0 removes the sign.
+      const scores = output === "store" ? result.scores.map((score) => score + 0) : result.scores;
+      const set = sortedSetOf({ members: result.members, scores });
       return output === "store" ? keys.replace(1, set) : listOf(set, allRanks(set), withScores);
     },
   };

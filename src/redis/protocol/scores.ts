@@ -30,6 +30,7 @@ export function scoreReply(score: number): DoubleReply {
 }
 
 export function formatScore(score: number): string {
+  if (Object.is(score, -0)) return "-0";
   if (Number.isSafeInteger(score)) return String(score);
   if (!Number.isFinite(score)) return score > 0 ? "inf" : "-inf";
   if (Number.isInteger(score) && Math.abs(score) <= INTEGER_MAX) return String(BigInt(score));
