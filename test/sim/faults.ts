@@ -212,14 +212,17 @@ function revive(world: World, node: NodeProcess, strength: number): void {
 
 /** Whether every node that has not left is running, is in the ring, and has copied all its slots. */
 export function isMemoryComplete(world: World): boolean {
+  const ringIds = new Set<string>();
   for (const node of world.nodes.values()) {
     if (node.hasLeft) continue;
     const status = node.status;
     if (status === undefined || !status.isReady || status.slotsWarming > 0) return false;
     const self = status.members.find(({ id }) => id === node.id);
     if (self?.ringState !== "active" || !self.isSettled) return false;
+    ringIds.add(status.ringId);
   }
-  return true;
+  // A node that has missed a ring change does not know yet which slots it lacks.
+  return ringIds.size <= 1;
 }
 
 /**
