@@ -216,7 +216,7 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#uses = uses;
     this.#quota = quota;
     store.listen({
-      purged: (purged) => purges.purged(purged),
+      purged: (purged, tombstone) => purges.purged(purged, tombstone),
       used: (slot, hash) => uses.used(slot, hash),
       idle: (slot, hash) => uses.idle(slot, hash),
     });

@@ -11,13 +11,17 @@
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { compareVersions, type EntryVersion } from "../store/entry.ts";
-import type { HashedVersion } from "../store/store.ts";
+import type { DroppedTombstone, HashedVersion } from "../store/store.ts";
 
 /**
  * The capacity of the eviction log (3 MB): six seconds' worth at 10,000 evictions a second. A full log drops
  * its oldest entry, and peers that have not confirmed that entry must run anti-entropy on its slot.
  */
 const PURGES_MAX = 65_536;
+
+function keyIdOf(slot: number, hash: number): number {
+  return (hash >>> 0) * SLOT_COUNT + slot;
+}
 
 /** A circular buffer of purged versions, with sequence numbers from 1 in purge order. */
 export class PurgeLog {
@@ -36,6 +40,8 @@ export class PurgeLog {
   readonly #unconfirmedFloors = new Map<MemberId, Map<Slot, number>>();
   /** For each peer: the hash slots with an eviction that left the full log before the peer confirmed it. */
   #overflowed = new Map<MemberId, Set<Slot>>();
+  /** The keys whose last purge dropped a tombstone and is unconfirmed, with the purge's place in the log. */
+  readonly #tombstones = new Map<number, { readonly at: number; readonly tombstone: DroppedTombstone }>();
   #end = 1;
   /** The sequence number of the oldest version in the log. */
   #start = 1;
@@ -52,7 +58,11 @@ export class PurgeLog {
   }
 
   /** Appends a purged version. @param peers The members that must confirm it; at most 16. */
-  add({ slot, hash, version, origin }: HashedVersion, peers: readonly MemberId[]): void {
+  add(
+    { slot, hash, version, origin }: HashedVersion,
+    peers: readonly MemberId[],
+    dropped?: DroppedTombstone,
+  ): void {
     const at = (this.#end - 1) % PURGES_MAX;
     if (this.#end > PURGES_MAX) this.#drop(at);
     this.#slots[at] = slot;
@@ -64,10 +74,26 @@ export class PurgeLog {
     this.#confirmedMs[at] = Number.NEGATIVE_INFINITY;
     this.#previous[at] = this.#lastOfSlot[slot]!;
     this.#lastOfSlot[slot] = this.#end++;
+    if (dropped !== undefined) {
+      const { expiresAt, format, opClient, opSeq, opAttempt } = dropped;
+      const tombstone = { version, origin, expiresAt, format, opClient, opSeq, opAttempt };
+      this.#tombstones.set(keyIdOf(slot, hash), { at, tombstone });
+    } else if (this.#tombstones.size > 0) this.#tombstones.delete(keyIdOf(slot, hash));
+  }
+
+  unconfirmedTombstone(slot: Slot, hash: number): DroppedTombstone | undefined {
+    return this.#tombstones.get(keyIdOf(slot, hash))?.tombstone;
+  }
+
+  #forgetTombstone(at: number): void {
+    if (this.#tombstones.size === 0) return;
+    const id = keyIdOf(this.#slots[at]!, this.#hashes[at]!);
+    if (this.#tombstones.get(id)?.at === at) this.#tombstones.delete(id);
   }
 
   #drop(at: number): void {
     this.#start++;
+    this.#forgetTombstone(at);
     this.#droppedConfirmedMs = Math.max(this.#droppedConfirmedMs, this.#confirmedMs[at]!);
     if (this.#unconfirmedMasks[at] === 0) return;
     const slot = this.#slots[at] as Slot;
@@ -108,6 +134,7 @@ export class PurgeLog {
     const at = (number - 1) % PURGES_MAX;
     this.#unconfirmedMasks[at]! &= ~this.#bitOf(peer, at);
     this.#confirmedMs[at] = nowMs;
+    if (this.#unconfirmedMasks[at] === 0) this.#forgetTombstone(at);
   }
 
   /** The newest evicted version logged for this key hash. Scans the log entries of the hash slot. */

@@ -7,8 +7,9 @@
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { AbsenceCause, AbsenceQuery } from "../messages/eviction-notices.ts";
+import type { Entry } from "../messages/values.ts";
 import { compareVersions } from "../store/entry.ts";
-import type { HashedVersion, Store } from "../store/store.ts";
+import type { DroppedTombstone, HashedVersion, Store } from "../store/store.ts";
 import type { PurgeLog } from "./evicted-keys-log.ts";
 import type { SlotPeers } from "./other-slot-holders.ts";
 
@@ -38,12 +39,22 @@ export class PurgeHistory {
   }
 
   /** Logs that the store evicted a value or dropped a tombstone, unless this node does not hold the slot. */
-  purged(purged: HashedVersion): void {
+  purged(purged: HashedVersion, tombstone?: DroppedTombstone): void {
     const { log, slots, peers } = this.#parts;
     const { slot } = purged;
     if (!slots.isCopySource(slot) && !slots.isWarming(slot)) return;
     const others = peers.of(slot);
-    if (others.length > 0) log.add(purged, others);
+    if (others.length > 0) log.add(purged, others, tombstone);
+  }
+
+  /** The dropped tombstone of an absent key, while another replica may still hold the deleted value. */
+  unconfirmedTombstone(slot: Slot, key: string): Entry | undefined {
+    const { log, store } = this.#parts;
+    const tombstone = log.unconfirmedTombstone(slot, store.hashOf(key));
+    if (tombstone === undefined) return undefined;
+    if (tombstone.version <= Math.max(this.inheritedFloor(slot), store.clearedVersion(slot)))
+      return undefined;
+    return { ...tombstone, key, value: undefined };
   }
 
   /** Records that the replica from which this node copies the slot has evicted versions up to `version`. */

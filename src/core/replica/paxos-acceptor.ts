@@ -59,7 +59,7 @@ export class Acceptor {
    */
   promise(request: PromiseRequest, now: Now): PromiseReply {
     const { store, promises, clock, clockSkewMsMax: skewMsMax } = this.#parts;
-    const read = this.#replica.read({ ...request, kind: "read" });
+    const read = this.#replica.readStored({ ...request, kind: "read" });
     const { key, version, origin } = request;
     const slot = slotOfKey(key);
     const floor = store.floor(slot);

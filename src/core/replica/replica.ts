@@ -83,7 +83,18 @@ export class Replica {
     this.#parts = parts;
   }
 
+  /**
+   * Also reports a dropped tombstone that other replicas have not confirmed, so that read repair spreads it.
+   * Otherwise this replica and one that missed the value would report a miss that a later read contradicts.
+   */
   read(request: ReadReplica): ReadReplicaReply {
+    const reply = this.readStored(request);
+    if (reply.entry !== undefined || !reply.counts || request.opClient > 0) return reply;
+    const entry = this.#parts.purges.unconfirmedTombstone(slotOfKey(request.key), request.key);
+    return entry === undefined ? reply : { ...reply, entry };
+  }
+
+  readStored(request: ReadReplica): ReadReplicaReply {
     const { store, operations, slots, view } = this.#parts;
     const slot = slotOfKey(request.key);
     const { id } = request;

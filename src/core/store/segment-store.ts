@@ -71,6 +71,7 @@ import {
 import { type AllocateMemory, SegmentPool } from "./segment-pool.ts";
 import { Reclaimer } from "./segment-reclaimer.ts";
 import {
+  type DroppedTombstone,
   type EntryHead,
   type EntrySink,
   type EvictionPolicy,
@@ -743,7 +744,7 @@ export class SegmentStore implements Store {
       // No room for the tombstone. Raise the slot's floor instead, so that an older write of the key is still
       // rejected.
       if (replaced !== 0) recordTable.remove(replaced);
-      this.#notePurged({ slot, hash, version: entry.version, origin: entry.origin });
+      this.#notePurged({ slot, hash, version: entry.version, origin: entry.origin }, entry);
       return;
     }
     recordTable.put({ slot, hash, key, entry, queue: TOMBSTONES, uses: 0, dueMs: dropAt, replaced });
@@ -752,13 +753,13 @@ export class SegmentStore implements Store {
 
   /** Drops a tombstone. Raises the slot's floor to its version, so older writes of the key still fail. */
   #dropTombstone(ref: number): void {
-    this.#notePurged(this.#hashedVersionOf(ref));
+    this.#notePurged(this.#hashedVersionOf(ref), this.#recordTable.headOf(ref, ""));
     this.#recordTable.remove(ref);
   }
 
-  #notePurged(purged: HashedVersion): void {
+  #notePurged(purged: HashedVersion, tombstone?: DroppedTombstone): void {
     this.raiseFloor(purged.slot, purged.version);
-    this.#listener.purged(purged);
+    this.#listener.purged(purged, tombstone);
   }
 
   #hashedVersionOf(ref: number): HashedVersion {

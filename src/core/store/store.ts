@@ -60,6 +60,8 @@ export interface HashedVersion extends EntryVersion {
   readonly hash: number;
 }
 
+export type DroppedTombstone = Omit<Entry, "key" | "value">;
+
 /** The outcome of {@link Store.applyPurge}. */
 export type PurgeResult =
   /** The store has no entry with this key hash. */
@@ -71,8 +73,8 @@ export type PurgeResult =
 
 /** Receives the eviction events that other replicas need. Must not call back into the store. */
 export interface StoreListener {
-  /** Called when a value was evicted or a tombstone was dropped. */
-  purged(purged: HashedVersion): void;
+  /** Called when a value was evicted, or when `tombstone` was dropped. */
+  purged(purged: HashedVersion, tombstone?: DroppedTombstone): void;
   /** Called when a read raises an entry's use count, or is the first after {@link Store.reportNextRead}. */
   used(slot: Slot, hash: number): void;
   /** An entry in the main S3-FIFO queue has a use count of 0, so it will be evicted unless it is read. */

@@ -26,6 +26,31 @@ describe("PurgeLog", () => {
     expect(log.unconfirmed(C, ALL)).toEqual([2]);
   });
 
+  test.each([
+    ["all peers confirm it", (log) => log.confirm(C, 1, 0)],
+    ["a later value of the key is evicted", (log) => log.add(purged(11), [B])],
+    ["the log overflows", overflow],
+  ] satisfies [string, (log: PurgeLog) => void][])(
+    "unconfirmedTombstone returns a dropped tombstone until %s",
+    (_, end) => {
+      const log = new PurgeLog();
+      log.add(purged(10), [B, C], {
+        ...purged(10),
+        expiresAt: 0,
+        format: 0,
+        opClient: 7,
+        opSeq: 8,
+        opAttempt: 1,
+      });
+      log.confirm(B, 1, 0);
+      expect(log.unconfirmedTombstone(SLOT, 1)).toMatchObject({ version: 10, opClient: 7, opSeq: 8 });
+
+      end(log);
+
+      expect(log.unconfirmedTombstone(SLOT, 1)).toBeUndefined();
+    },
+  );
+
   test("knows the newest version of a key, and nothing of other keys and slots", () => {
     const log = new PurgeLog();
     for (const each of [purged(12), purged(10), purged(99, 2), purged(98, 1, 8 as Slot)]) log.add(each, [B]);
