@@ -285,7 +285,7 @@ const standing = struct<ClusterStanding>({
   service: oneOf<ClusterStanding["service"]>({ serving: 0, unsure: 1, out: 2 }),
   isUnused: bool,
 });
-/** A node appends its cluster's standing, which releases up to 0.3.0 neither send nor read. */
+/** In a welcome, a node appends its cluster's standing if the dialer has the capability `merge`. */
 const identity: Field<Identity> = {
   pack(value) {
     const fields = releasedIdentity.pack(value) as unknown[];
@@ -325,7 +325,7 @@ const MESSAGES = {
     capabilities,
     isSecured: bool,
     nonce,
-    identity,
+    identity: releasedIdentity,
   }),
   challenge: struct<Omit<Challenge, "type">>({ nonce }),
   proof: struct<Omit<Proof, "type">>({ proof: bytes }),
@@ -342,8 +342,14 @@ export function encodeHandshake(message: HandshakeMessage): Uint8Array {
   // The cast is safe: each message type maps to its own codec, but the compiler cannot see that.
   const field = MESSAGES[message.type] as Field<object>;
   const fields = field.pack(message) as unknown[];
-  if (message.type === "hello" && (message.user ?? "") !== "") fields.push(message.user);
+  if (message.type === "hello") fields.push(...optionalFieldsOf(message));
   return packValue([TYPES.indexOf(message.type), fields]);
+}
+
+/** The first release ignores additional fields only at the end of a hello, not within its identity. */
+function optionalFieldsOf({ user = "", identity: own }: Hello): unknown[] {
+  if (own.standing !== undefined) return [user, standing.pack(own.standing)];
+  return user === "" ? [] : [user];
 }
 
 /** Decodes and validates a handshake message; `undefined` if the frame is invalid. Never throws. */
@@ -355,13 +361,20 @@ export function decodeHandshake(frame: Uint8Array): HandshakeMessage | undefined
   const type = typeof number === "number" ? TYPES[number] : undefined;
   if (type === undefined || !Array.isArray(fields)) return undefined;
   const values = parsed<object>(MESSAGES[type], fields);
-  // `user` is an optional last field of a hello, sent only by clients that authenticate as a user.
+  // `user` is an optional field of a hello, sent only by clients that authenticate as a user.
   const user = type === "hello" ? parsed(shortName, fields[HELLO_FIELDS] ?? "") : "";
   if (values === undefined || user === undefined) return undefined;
-  return { type, ...values, ...(user === "" ? {} : { user }) } as HandshakeMessage;
+  const message = { type, ...values, ...(user === "" ? {} : { user }) } as HandshakeMessage;
+  if (message.type !== "hello") return message;
+  const appended = parsed(standing, fields[HELLO_FIELDS + 1]);
+  return appended === undefined
+    ? message
+    : { ...message, identity: { ...message.identity, standing: appended } };
 }
 
-export function encodeWelcome(value: Welcome): Uint8Array {
+export function encodeWelcome(whole: Welcome): Uint8Array {
+  const readsStanding = whole.capabilities.includes(MERGE);
+  const value = readsStanding ? whole : { ...whole, identity: { ...whole.identity, standing: undefined } };
   const { grants } = value;
   return packValue(grants === undefined ? welcome.pack(value) : userWelcome.pack({ ...value, grants }));
 }

@@ -107,6 +107,17 @@ describe("The released build", () => {
 
     expect(old.decodeHandshake(handshake.encodeHandshake(hello))).toEqual(hello);
     expect(old.decodeWelcome(handshake.encodeWelcome(welcome))).toEqual(welcome);
+    const withStanding = {
+      ...identity,
+      standing: { ageMs: 1, service: "serving", isUnused: false },
+    } as const;
+    expect(old.decodeHandshake(handshake.encodeHandshake({ ...hello, identity: withStanding }))).toEqual(
+      hello,
+    );
+    const negotiated = { ...welcome, capabilities: old.CAPABILITIES };
+    expect(old.decodeWelcome(handshake.encodeWelcome({ ...negotiated, identity: withStanding }))).toEqual(
+      negotiated,
+    );
     expect(
       old.checkHello({ ...protocols, identity: { ...identity, id: "n2" } }, hello, "peer"),
     ).toBeUndefined();
