@@ -14,8 +14,10 @@ const SIGNALS: readonly NodeJS.Signals[] = ["SIGTERM", "SIGINT", "SIGHUP", "SIGQ
 /** The `globalThis` key of the hooks, so that all copies of this package share one set of listeners. */
 const HOOKS = Symbol.for("ringhold.exitHooks");
 
-/** What a process must do before it ends. Both methods are idempotent. */
+/** What a process must do before it ends. The methods are idempotent. */
 export interface Departure {
+  /** Stops keeping the process alive, so that it can end once it has drained. */
+  allowExit(): void;
   leave(isExit: boolean): Promise<void>;
   /** Starts to leave, and returns a function that blocks until that is done. */
   leaveBlocking(): () => void;
@@ -70,6 +72,7 @@ class ExitHooks {
       );
       return;
     }
+    for (const each of this.#departures) each.allowExit();
     this.#wrapKill();
     // If the application's listener was for one signal only, the next would kill. A second Ctrl-C should.
     setImmediate(() => {

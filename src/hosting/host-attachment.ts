@@ -1,9 +1,12 @@
 // A process's connection to its host. It starts a host whenever there is none, so a node that dies is
 // restarted.
+//
+// A cluster member keeps its only user alive, until that closes the cache or gets a signal: a program may run
+// just to add a node. A script beside the application exits as usual.
 
 import { CacheError } from "../base/errors.ts";
 import { monotonicMs } from "../io/clock.ts";
-import { setTimeout, sleep } from "../io/real-timers.ts";
+import { clearInterval, setInterval, setTimeout, sleep } from "../io/real-timers.ts";
 import { deferred } from "../server/async-helpers.ts";
 import { lookUp } from "../server/links/dns.ts";
 import { resolveNodeOptions } from "../server/options.ts";
@@ -49,6 +52,7 @@ export class HostAttachment implements Departure {
   readonly #stopMsMax: number;
   readonly #listening = deferred<void>();
   readonly #outcome = deferred<NoHost | Error | undefined>();
+  readonly #keepAlive: NodeJS.Timeout = setInterval(() => {}, RETRY_MS_MAX).unref();
   #greeting = deferred<Greeting>();
   /** The connection on which this process has attached. */
   #channel: HostChannel | undefined;
@@ -94,6 +98,10 @@ export class HostAttachment implements Departure {
     this.#forgetEnding?.();
   }
 
+  allowExit(): void {
+    clearInterval(this.#keepAlive);
+  }
+
   leaveBlocking(): () => void {
     const channel = this.#sayGoodbye(true);
     const deadlineMs = monotonicMs() + this.#stopMsMax;
@@ -106,6 +114,7 @@ export class HostAttachment implements Departure {
   }
 
   #sayGoodbye(isExit: boolean): HostChannel | undefined {
+    this.allowExit();
     // A goodbye would make a host of 0.3.0 discard its keys.
     if (this.#isHostLegacy) this.#channel?.close();
     const channel = this.#channel?.socket.destroyed ? undefined : this.#channel;
@@ -184,6 +193,7 @@ export class HostAttachment implements Departure {
 
   #onMessage(message: HostMessage, channel: HostChannel): void {
     if (message.kind === "greeting") this.#onGreeting(message);
+    else if (message.kind === "users") this.#keepAlive[message.count === 1 ? "ref" : "unref"]();
     else if (message.kind !== "lookUp") this.#options.log.write(message);
     else
       void lookUp(message.host)

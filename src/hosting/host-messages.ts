@@ -98,6 +98,7 @@ export type HostMessage =
   | { readonly kind: "warning"; readonly text: string }
   | { readonly kind: "failed"; readonly error: ErrorReport }
   | { readonly kind: "lookUp"; readonly id: number; readonly host: string }
+  | { readonly kind: "users"; readonly count: number }
   | { readonly kind: "taken" | "startSuccessor" }
   // Between a host and its successor.
   | { readonly kind: "vacate" | "vacated" | "claimed" }

@@ -51,6 +51,18 @@ export class HostUsers {
       user.channel.send({ kind: "warning", text });
     }
     this.#deliverWarnings();
+    this.#sendCount();
+  }
+
+  detach(user: User): void {
+    if (this.attached.delete(user)) this.#sendCount();
+  }
+
+  /** A member's only user must know that it is: see `HostAttachment`. */
+  #sendCount(): void {
+    const count = this.attached.size;
+    if (this.#isLocal || count > 2) return;
+    for (const { channel } of this.attached) channel.send({ kind: "users", count });
   }
 
   /** Returns a logger whose lines go to one user each. */

@@ -175,7 +175,7 @@ export class NodeHost {
       else if (message.kind === "goodbye") void this.#onGoodbye(user, message);
       else if (message.kind === "legacy") void this.#onGoodbye(user, { kind: "goodbye", isExit: false });
     }
-    users.attached.delete(user);
+    users.detach(user);
     users.leaving.delete(user);
     this.#lastUsedMs = monotonicMs();
     this.#review();
@@ -184,7 +184,7 @@ export class NodeHost {
   async #onGoodbye(user: User, { isExit, endsNamespace }: Goodbye): Promise<void> {
     const { plan, isInProcess } = this.#setup;
     const { attached, leaving } = this.#users;
-    attached.delete(user);
+    this.#users.detach(user);
     leaving.add(user);
     const isLast = isInProcess
       ? ![...attached].some(({ pid }) => pid === process.pid)

@@ -29,8 +29,8 @@ const DURATION_OPTIONS = [
 /** Options of `createCache`: those of `connect`, and those of a node that it may start. */
 export interface CreateCacheOptions extends CacheOptions {
   /**
-   * Whether the process may exit while the cache is open. A cluster's node in this process always keeps
-   * it alive, whatever this option says.
+   * Whether the process may exit while the cache is open. Whatever this option says, a cluster's node keeps
+   * a process alive that is its only user.
    * @default true
    */
   readonly unref?: boolean | undefined;

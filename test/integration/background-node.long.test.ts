@@ -74,6 +74,18 @@ describe.concurrent("With RINGHOLD_JOIN, createCache", () => {
     expect(await next.run('cache.increment("n")')).toBe(1);
   });
 
+  test("keeps the node's only user alive, until that has handled a signal", async (context) => {
+    const app = new Application(context);
+    const variables = { OPTIONS, RINGHOLD_JOIN: (await newAddresses(1)).join() };
+    const program = `process.on("SIGTERM", () => { process.exitCode = 7; }); ${SCRIPT}
+      setTimeout(() => console.log("still here"), 1000).unref();`;
+
+    const member = app.start([app.write("member.js", program)], variables);
+
+    await vi.waitFor(() => expect(member.output).toContain("still here"), PATIENCE);
+    expect(await member.end("SIGTERM")).toBe(7);
+  });
+
   test("runs a node for each listed address of the machine, also after a reload", async (context) => {
     const app = new Application(context);
     const addresses = await newAddresses(2);
