@@ -256,7 +256,7 @@ async function runClients({ address, count }: Extract<Part, { part: "clients" }>
         for (const { kind } of messages) {
           if (kind === "got") answers++;
           else if (kind === "overloaded" || kind === "failed") refusals++;
-          else if (kind === "topology" || kind === "topologyNews") topologies++;
+          else if (kind === "topology" || kind === "topologyUpdate") topologies++;
         }
         heard = { answers, refusals, topologies };
       },

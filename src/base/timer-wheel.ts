@@ -18,7 +18,7 @@ import { Heap } from "./heap.ts";
  */
 const SPAN_MS = 16;
 
-/** An item with at most one alarm. {@link Alarms} maintains the fields. */
+/** An item with at most one alarm. {@link TimerWheel} maintains the fields. */
 export interface Alarmed {
   /** When the alarm fires; `Infinity` for never. */
   alarmMs: number;
@@ -34,8 +34,8 @@ interface Span {
   leastMs: number;
 }
 
-/** A set of timers, at most one per item. An item must not be in two `Alarms` instances. */
-export class Alarms<T extends Alarmed> {
+/** A set of timers, at most one per item. An item must not be in two `TimerWheel` instances. */
+export class TimerWheel<T extends Alarmed> {
   readonly #spans = new Map<number, Span>();
   readonly #indexes = new Heap<number>((a, b) => a - b);
   /** Caches the last bucket used, because most alarms are set for about the same time. */

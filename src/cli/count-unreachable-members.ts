@@ -1,6 +1,6 @@
 // Counts the ring members that answer and those that are missing, from one node's status. Pure.
 
-import { RECOVERY } from "../core/capabilities.ts";
+import { RECOVERY } from "../core/messages/capabilities.ts";
 import { isInRing } from "../core/messages/members.ts";
 import type { MemberStatus, NodeStatus } from "../core/status.ts";
 

@@ -189,7 +189,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     } else if (message.kind === "topology") {
       link.mismatch = undefined;
       if (this.view.apply(message)) this.#viewChanged(now, out);
-    } else if (message.kind === "topologyNews") {
+    } else if (message.kind === "topologyUpdate") {
       const outcome = this.view.applyUpdate(message);
       link.mismatch = outcome === "mismatch" ? { ringId: message.ringId, sinceMs: now.monoMs } : undefined;
       if (outcome === "taken") this.#viewChanged(now, out);

@@ -13,7 +13,7 @@ import { allowManyListeners } from "../io/abort-signals.ts";
 import { fastMonotonicMs, readNow, wallMs } from "../io/clock.ts";
 import { dialLink } from "../io/link-dial.ts";
 import { TickScheduler } from "../io/tick-scheduler.ts";
-import { InFlight } from "./api/drain-on-close.ts";
+import { InFlightWork } from "./api/in-flight-work.ts";
 import type { IncrementRequest } from "./api/increment-coalescing.ts";
 import type { ResolvedClientOptions } from "./api/options.ts";
 import { ClientCore } from "./client-core.ts";
@@ -24,7 +24,7 @@ import { closedError } from "./driver/call-errors.ts";
 import { CoreRunner } from "./driver/core-runner.ts";
 import { connectError, FirstConnection } from "./driver/first-connection.ts";
 import { PendingCalls } from "./driver/pending-calls.ts";
-import type { StartGate } from "./events/delay-calls-until-subscribed.ts";
+import type { StartGate } from "./events/start-gate.ts";
 import type { InvalidationPoller } from "./near/invalidation-poller.ts";
 import type { NearCache } from "./near/near-cache.ts";
 import { startNearCache } from "./near/near-cache-setup.ts";
@@ -49,7 +49,7 @@ export class ClientDriver {
   /** The near cache; `undefined` unless enabled. */
   readonly near: NearCache | undefined;
   /** Counts the loads and transactions in flight. `close` waits up to five seconds for them to finish. */
-  readonly inFlight = new InFlight();
+  readonly inFlight = new InFlightWork();
   readonly firstConnection: FirstConnection;
   readonly #connections: Connections;
   readonly #calls: PendingCalls;

@@ -12,25 +12,24 @@
 import type { Hashes } from "../base/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Prng } from "../base/prng.ts";
-import { PURGES, RECOVERY } from "./capabilities.ts";
 import type { ClusterView } from "./cluster/cluster-view.ts";
 import { HybridClock, stampOf } from "./cluster/hybrid-clock.ts";
 import { Outbox } from "./cluster/outbox.ts";
 import { SlotStates } from "./cluster/slot-states.ts";
 import { LargeCollections } from "./collections/large-collections.ts";
 import { Coordinator } from "./coordinator/coordinator.ts";
-import { isPinned } from "./entry-metadata.ts";
 import { AccessReports } from "./eviction/key-access-reports.ts";
 import { PinnedQuota } from "./eviction/pinned-quota.ts";
 import { KeyChanges } from "./feeds/key-changes.ts";
 import { Channels, type Subscribers } from "./feeds/pub-sub-channels.ts";
-import { FeedTable } from "./feeds/subscriber-queues.ts";
+import { SubscriberQueues } from "./feeds/subscriber-queues.ts";
 import { InvalidationSync } from "./invalidation/invalidation-sync.ts";
 import { LoadLeases } from "./loading/load-leases.ts";
 import { LegacyLockWaiters } from "./locks/legacy-lock-waiters.ts";
 import { LockQueues } from "./locks/lock-queues.ts";
-import { MessageIds } from "./message-ids.ts";
+import { PURGES, RECOVERY } from "./messages/capabilities.ts";
 import type { PeerMessage } from "./messages/message.ts";
+import { MessageIds } from "./messages/message-ids.ts";
 import type { Entry, ReadScope } from "./messages/values.ts";
 import type { Bootstrap } from "./node/bootstrap.ts";
 import { ClientDispatcher } from "./node/client-dispatcher.ts";
@@ -49,19 +48,19 @@ import type { Recovery } from "./node/recovery/majority-loss-recovery.ts";
 import { createRecoveryComponents } from "./node/recovery/recovery-components.ts";
 import { RingLifecycle } from "./node/ring-lifecycle.ts";
 import { SafetyCheck, type SafetyVerdict } from "./node/safe-to-stop-check.ts";
-import { ClusterTime } from "./node/skew-corrected-clock.ts";
+import { SkewCorrectedClock } from "./node/skew-corrected-clock.ts";
 import { SnapshotData } from "./node/snapshot-restore-state.ts";
 import type { NodeCoreOptions } from "./options.ts";
 import { PurgeLog } from "./purge/evicted-keys-log.ts";
-import { PurgeNotices } from "./purge/eviction-notifier.ts";
-import { PurgeHistory } from "./purge/missing-key-causes.ts";
 import { SlotPeers } from "./purge/other-slot-holders.ts";
+import { PurgeHistory } from "./purge/purge-history.ts";
+import { PurgeNotices } from "./purge/purge-notices.ts";
 import type { TaskContext } from "./quorum/in-flight-tasks.ts";
 import { NOT_ALONE } from "./read/reads.ts";
 import { Probation } from "./rebalance/probation.ts";
 import { changeStatus } from "./rebalance/ring-change-status.ts";
 import { CopyScheduler } from "./repair/copy-scheduler.ts";
-import { Hints } from "./repair/hinted-handoff.ts";
+import { HintedHandoff } from "./repair/hinted-handoff.ts";
 import { CatchUp } from "./repair/missed-write-catch-up.ts";
 import { type CopyCounts, noCopies } from "./repair/slot-copy-job.ts";
 import { OperationTable } from "./replica/deduplication-table.ts";
@@ -71,13 +70,14 @@ import { Replica } from "./replica/replica.ts";
 import { ORIGIN_MAX } from "./replica/write-intents.ts";
 import { type Tolerance, toleranceOf } from "./ring/fault-domains.ts";
 import type { Ring } from "./ring/ring.ts";
+import { isPinned } from "./shared/entry-metadata.ts";
+import type { StopKind, WarmStart } from "./shared/warm-start.ts";
 import type { ClusterStanding, Effect, Input, Machine, Now } from "./state-machine.ts";
 import { countUnderReplicated, type NodeStatus, nodeStatus } from "./status.ts";
 import type { ChangeLog } from "./store/change-log.ts";
 import { BATCH_SEQ_MIN, isPrepared } from "./store/entry.ts";
 import type { Store } from "./store/store.ts";
-import { Transactions } from "./transactions/commit-participant.ts";
-import type { StopKind, WarmStart } from "./warm-start.ts";
+import { CommitParticipant } from "./transactions/commit-participant.ts";
 
 /** Interval of periodic background work that needs no precise timing. */
 const HOUSEKEEPING_MS = 50;
@@ -109,7 +109,7 @@ export class NodeCore implements Machine<Input, Effect> {
   readonly #store: Store;
   readonly #startedMs: number;
   readonly #outbox: Outbox;
-  readonly #time: ClusterTime;
+  readonly #time: SkewCorrectedClock;
   readonly #cluster: Cluster;
   readonly #heartbeats: Heartbeats;
   readonly #slots = new SlotStates();
@@ -118,8 +118,8 @@ export class NodeCore implements Machine<Input, Effect> {
   readonly #clockWatch: ClockSkewMonitor;
   readonly #promises: Promises;
   readonly #operations: OperationTable;
-  readonly #transactions: Transactions;
-  readonly #hints: Hints;
+  readonly #transactions: CommitParticipant;
+  readonly #hints: HintedHandoff;
   readonly #fill: CopyScheduler;
   readonly #copied: CopyCounts = noCopies();
   readonly #catchUp: CatchUp;
@@ -128,7 +128,7 @@ export class NodeCore implements Machine<Input, Effect> {
   readonly #ringLifecycle: RingLifecycle;
   readonly #clients: ClientDispatcher;
   readonly #changes: ChangeLog | undefined;
-  readonly #feeds: FeedTable;
+  readonly #feeds: SubscriberQueues;
   readonly #channels: Channels;
   readonly #loads: LoadLeases;
   readonly #legacyLockWaiters: LegacyLockWaiters;
@@ -166,7 +166,7 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#startedMs = now.monoMs;
     this.#housekeepingMs = now.monoMs;
     this.#sweepMs = now.monoMs;
-    const time = new ClusterTime(now, {
+    const time = new SkewCorrectedClock(now, {
       jumped: () => this.#heartbeats.wallClockSet(),
       leapt: (ms) => {
         this.#leapMs += ms;
@@ -234,7 +234,7 @@ export class NodeCore implements Machine<Input, Effect> {
       if (isPrepared(entry)) transactions.prepared(entry, at);
       if (isPinned(entry) || (store.eviction === "volatile" && entry.expiresAt === 0)) quota.maybeReport(at);
     };
-    const transactions = new Transactions({
+    const transactions = new CommitParticipant({
       ...shared,
       requestMsMax: replication.requestMsMax,
       call: (request, then, at) => this.#coordinator.call(request, then, at),
@@ -250,7 +250,7 @@ export class NodeCore implements Machine<Input, Effect> {
     const replica = new Replica({ ...copies, onDemand: (slot) => this.#fill.demand(slot) });
     const acceptor = new Acceptor(copies, replica);
     this.#invalidationSync = new InvalidationSync(shared);
-    const hints = new Hints({
+    const hints = new HintedHandoff({
       ...shared,
       options: replication,
       shouldThrottle: (at) => this.#clients.isBusy(at),
@@ -295,7 +295,7 @@ export class NodeCore implements Machine<Input, Effect> {
       ringMemberIds: () => cluster.ringMemberIds(),
       answeredMs: (member) => heartbeats.answeredMs(member),
     });
-    const feeds = new FeedTable({
+    const feeds = new SubscriberQueues({
       ...shared,
       onWatching: (isWatching) => store.observe?.(isWatching ? keyChanges : undefined),
     });

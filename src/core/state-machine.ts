@@ -19,7 +19,7 @@ import type { MemberId } from "../base/ids.ts";
 import type { NodeEvent } from "./events.ts";
 import type { GossipMessage } from "./messages/members.ts";
 import type { PeerMessage } from "./messages/message.ts";
-import type { ClientReply, Topology, TopologyNews } from "./messages/replies.ts";
+import type { ClientReply, Topology, TopologyUpdate } from "./messages/replies.ts";
 import type { ClientRequest } from "./messages/requests.ts";
 import type { ChannelMessage } from "./messages/subscriptions.ts";
 
@@ -179,7 +179,7 @@ export type Effect =
       readonly isPart?: boolean;
     }
   /** Tells all clients that the topology changed: `news` is the update, `topology` is for older clients. */
-  | { readonly kind: "publish"; readonly topology: Topology; readonly news: Topology | TopologyNews }
+  | { readonly kind: "publish"; readonly topology: Topology; readonly news: Topology | TopologyUpdate }
   /** An SDK client's pub/sub message, for the Redis clients that subscribe on this node. */
   | ({ readonly kind: "message" } & Omit<ChannelMessage, "format">)
   /** The connection to this member is silent: close it at once and dial again. */

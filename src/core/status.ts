@@ -2,9 +2,9 @@
 // the results of the health checks /readyz and /safez.
 
 import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../base/ids.ts";
-import { CLUSTER_CAPABILITIES } from "./capabilities.ts";
 import type { SlotStates } from "./cluster/slot-states.ts";
 import type { LargeCollection } from "./collections/large-collections.ts";
+import { CLUSTER_CAPABILITIES } from "./messages/capabilities.ts";
 import { isInRing, type MemberRecord } from "./messages/members.ts";
 import type { TopologyMember } from "./messages/replies.ts";
 import type { NodeCoreOptions, RecoverMode } from "./options.ts";

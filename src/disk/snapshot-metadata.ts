@@ -2,8 +2,8 @@
 // Unknown fields are ignored.
 
 import { isMemberId, isZone, type MemberId } from "../base/ids.ts";
+import type { FormerMember } from "../core/shared/warm-start.ts";
 import type { InvalidationRules } from "../core/store/invalidation-rules.ts";
-import type { FormerMember } from "../core/warm-start.ts";
 import { checkFormat, isCount } from "./snapshot-format.ts";
 
 /** Which node wrote the snapshot, and when. */

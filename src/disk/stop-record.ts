@@ -6,7 +6,7 @@
 
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { StopKind } from "../core/warm-start.ts";
+import type { StopKind } from "../core/shared/warm-start.ts";
 import { snapshotNames, syncFolder } from "./data-folder.ts";
 
 const FILE_NAME = "last-stop";

@@ -17,7 +17,7 @@ import type { HostChannel } from "./host-channel.ts";
 import type { Greeting, HostPlan, Predecessor } from "./host-messages.ts";
 import type { HostUsers } from "./host-users.ts";
 import { joinCluster } from "./join-cluster.ts";
-import { Siblings } from "./local-node-registry.ts";
+import { LocalNodeRegistry } from "./local-node-registry.ts";
 import { type Placement, placeNode } from "./port-conflict-fallback.ts";
 import { type Inheritance, sendState } from "./state-transfer.ts";
 
@@ -42,7 +42,7 @@ export interface HostedNodeSetup {
 export class HostedNode {
   readonly #setup: HostedNodeSetup;
   readonly #resolved: ResolvedNodeOptions;
-  readonly #siblings: Siblings;
+  readonly #siblings: LocalNodeRegistry;
   readonly #stop = new AbortController();
   #server: RunningServer | undefined;
   #running: Promise<unknown> = Promise.resolve();
@@ -53,7 +53,7 @@ export class HostedNode {
   constructor(setup: HostedNodeSetup) {
     this.#setup = setup;
     this.#resolved = resolveNodeOptions(setup.plan.node, () => "unnamed");
-    this.#siblings = new Siblings(this.#resolved.cluster, this.#resolved.seeds);
+    this.#siblings = new LocalNodeRegistry(this.#resolved.cluster, this.#resolved.seeds);
   }
 
   /** `undefined` before the node listens, and once it is stopping. */

@@ -4,7 +4,7 @@ import { CacheError } from "../base/errors.ts";
 import { sleep } from "../io/real-timers.ts";
 import type { RunningServer } from "../server/node.ts";
 import { type NodeOptions, resolveNodeOptions } from "../server/options.ts";
-import { Siblings } from "./local-node-registry.ts";
+import { LocalNodeRegistry } from "./local-node-registry.ts";
 import { type Placement, placeNode } from "./port-conflict-fallback.ts";
 
 const POLL_MS = 50;
@@ -28,7 +28,7 @@ export interface JoinPlan {
  */
 export async function joinCluster(options: NodeOptions, plan: JoinPlan): Promise<RunningServer> {
   const { cluster, seeds } = resolveNodeOptions(options, () => "unnamed");
-  const siblings = new Siblings(cluster, seeds);
+  const siblings = new LocalNodeRegistry(cluster, seeds);
   const known = new Set([...siblings.addresses(), ...plan.formerPeers]);
   const extraSeeds = [...known].filter((address) => !seeds.includes(address));
   const server = await placeNode({ ...options, join: [...seeds, ...extraSeeds] }, plan.placement);

@@ -17,7 +17,7 @@ interface Sibling extends ProcessIdentity {
 }
 
 /** Registers and lists the embedded nodes on this machine. The list is empty without a usable temp folder. */
-export class Siblings {
+export class LocalNodeRegistry {
   readonly #topic: string;
 
   constructor(cluster: string, seeds: readonly string[]) {

@@ -12,7 +12,7 @@
 import { randomBytes } from "node:crypto";
 import { COMMAND_SECRET_ADVICE } from "../base/connection-error-advice.ts";
 import type { ErrorCode } from "../base/errors.ts";
-import { DIRECT, IS_WARM } from "../core/capabilities.ts";
+import { DIRECT, IS_WARM } from "../core/messages/capabilities.ts";
 import type { Path } from "../core/messages/message.ts";
 import {
   CAPABILITIES,

@@ -6,8 +6,8 @@
 
 import { createHash } from "node:crypto";
 import { isShortenedKey, SHORTENED_LENGTH_MIN, shortenedKey } from "../base/redis-key-encoding.ts";
-import { hasMetadata, longKeyOf, withMetadata } from "../core/entry-metadata.ts";
 import { type Change, type Entry, VALUE_FORMAT } from "../core/messages/values.ts";
+import { hasMetadata, longKeyOf, withMetadata } from "../core/shared/entry-metadata.ts";
 import { KEY_BYTES_MAX } from "../wire/limits.ts";
 
 /** The longest key that a Redis client may use. It must fit in an entry's metadata (under 64 KiB). */

@@ -2,7 +2,7 @@
 // after most nodes have failed. The commands use the client protocol. The public client does not offer them,
 // because applications should not remove nodes.
 
-import { RECOVERY, SNAPSHOTS } from "../core/capabilities.ts";
+import { RECOVERY, SNAPSHOTS } from "../core/messages/capabilities.ts";
 import type { CommandReply, Failure } from "../core/messages/replies.ts";
 import type { ClientRequest } from "../core/messages/requests.ts";
 import { clientIdentity, type TlsOptions } from "../io/link.ts";

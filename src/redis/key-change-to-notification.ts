@@ -3,8 +3,8 @@
 
 import { clientKeyOf, databaseOf, isShortenedKey } from "../base/redis-key-encoding.ts";
 import { type CollectionKind, collectionKindOf } from "../core/collections/collection-format.ts";
-import { bareValue } from "../core/entry-metadata.ts";
 import type { FeedItem } from "../core/messages/subscriptions.ts";
+import { bareValue } from "../core/shared/entry-metadata.ts";
 import { longKeyIn } from "../io/long-redis-keys.ts";
 import type { NotificationFlags } from "./notification-channels.ts";
 

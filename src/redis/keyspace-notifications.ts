@@ -7,9 +7,14 @@
 
 import { mayUseKey } from "../base/acl-grants.ts";
 import type { MemberId } from "../base/ids.ts";
-import { EVENTS } from "../core/capabilities.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
-import { type Addressee, FOLLOWER_TICK_MS, Follower, type Poll } from "../core/feeds/cluster-subscription.ts";
+import {
+  type Addressee,
+  ClusterSubscription,
+  FOLLOWER_TICK_MS,
+  type Poll,
+} from "../core/feeds/cluster-subscription.ts";
+import { EVENTS } from "../core/messages/capabilities.ts";
 import type { FeedItem, PollReply, PollRequest } from "../core/messages/subscriptions.ts";
 import { clearInterval, clearTimeout, queueMicrotask, setInterval, setTimeout } from "../io/real-timers.ts";
 import { notificationOf } from "./key-change-to-notification.ts";
@@ -45,7 +50,7 @@ export class KeyspaceNotifications {
   readonly #asked = new Map<number, Asked>();
   /** Callbacks that resume the SUBSCRIBE commands waiting for the nodes to start reporting key changes. */
   readonly #waiting = new Set<() => void>();
-  #follower: Follower | undefined;
+  #follower: ClusterSubscription | undefined;
   #isOpen = false;
   #timer: NodeJS.Timeout | undefined;
   #lastId = 0;
@@ -104,7 +109,7 @@ export class KeyspaceNotifications {
 
   #follow(): void {
     const { view, pubSub } = this.#ports;
-    const follower = new Follower(
+    const follower = new ClusterSubscription(
       { type: "keyspace", name: "" },
       {
         ring: () => view.ring,
@@ -145,7 +150,8 @@ export class KeyspaceNotifications {
     };
     const end = (reply: PollReply | undefined): void => {
       cancel();
-      // Always call back asynchronously, as `Follower` expects. A poll of this node is answered at once.
+      // Always call back asynchronously, as `ClusterSubscription` expects. A poll of this node is answered at
+      // once.
       queueMicrotask(() => then(reply));
     };
     const timer = setTimeout(() => end(undefined), timeoutMs);

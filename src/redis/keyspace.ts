@@ -15,10 +15,9 @@
 import { IdTable } from "../base/id-table.ts";
 import type { MemberId, Slot } from "../base/ids.ts";
 import { databaseOf, databasePrefix, SHORTENED_LENGTH_MIN } from "../base/redis-key-encoding.ts";
-import { DATABASES } from "../core/capabilities.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
 import { OUTLINE } from "../core/collections/selection.ts";
-import { bareValue, freshUntil } from "../core/entry-metadata.ts";
+import { DATABASES } from "../core/messages/capabilities.ts";
 import type { ClientReply, Failure, GetReply } from "../core/messages/replies.ts";
 import type {
   ClientRequest,
@@ -28,6 +27,7 @@ import type {
 } from "../core/messages/requests.ts";
 import type { Change, Entry, ReadMode, WriteMode } from "../core/messages/values.ts";
 import { NOT_ALONE } from "../core/read/reads.ts";
+import { bareValue, freshUntil } from "../core/shared/entry-metadata.ts";
 import type { Input } from "../core/state-machine.ts";
 import { IN_USE_VERSION } from "../core/store/invalidation-rules.ts";
 import { isLongKey, storedChangeOf, storedKeyOf } from "../io/long-redis-keys.ts";
@@ -39,7 +39,7 @@ import { NO_BYTES, NOT_FOUND } from "./protocol/values.ts";
 import type { RequestMetrics } from "./server-dependencies.ts";
 
 /** The reply of the node's state machine to a read or write: a result or a failure. */
-export type Answer = Exclude<ClientReply, { kind: "pong" | "topology" | "topologyNews" | "overloaded" }>;
+export type Answer = Exclude<ClientReply, { kind: "pong" | "topology" | "topologyUpdate" | "overloaded" }>;
 
 export interface Waiter {
   /** Receives the operation's result, once. The answer's bytes are valid only until this method returns. */
@@ -304,7 +304,7 @@ export class CoreKeyspace implements Keyspace {
   /** Queues a reply from the node's state machine. The next `flush` passes it to the operation's callback. */
   reply(message: ClientReply): void {
     const { kind } = message;
-    if (kind === "pong" || kind === "topology" || kind === "topologyNews" || kind === "overloaded") return;
+    if (kind === "pong" || kind === "topology" || kind === "topologyUpdate" || kind === "overloaded") return;
     this.#arrived.push(message);
     if (this.#arrived.length === 1 && !this.#isFlushing) this.#ports.soon();
   }

@@ -18,9 +18,9 @@ import {
 import { type Address, formatAddress } from "../base/address.ts";
 import { type Hashes, slotOfKey } from "../base/hash.ts";
 import type { MemberId } from "../base/ids.ts";
-import { TRANSACTIONS } from "../core/capabilities.ts";
 import { type ClusterView, majorityOf, reachableNodes } from "../core/cluster/cluster-view.ts";
 import type { Subscribers } from "../core/feeds/pub-sub-channels.ts";
+import { TRANSACTIONS } from "../core/messages/capabilities.ts";
 import type { Publish, RedisServerMessage, ShardPublish } from "../core/messages/redis-server.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
 import type { PollRequest } from "../core/messages/subscriptions.ts";
@@ -246,7 +246,7 @@ export class RedisServerHandle {
 
   /** Announces this server's address to a member that has just connected. */
   linkUp(member: MemberId): void {
-    this.#ports.tell(member, { kind: "doorAddress", address: this.address });
+    this.#ports.tell(member, { kind: "redisAddress", address: this.address });
     this.#tracker.watch.linkChanged(member);
   }
 
@@ -262,12 +262,12 @@ export class RedisServerHandle {
     this.#tracker.watch.check();
     // Announce this server's address again, in case an earlier announcement was lost. It costs a few bytes.
     for (const { id } of view.ring?.members ?? [])
-      if (id !== view.self) tell(id, { kind: "doorAddress", address: this.address });
+      if (id !== view.self) tell(id, { kind: "redisAddress", address: this.address });
   }
 
   /** Handles a message from a node: its Redis address, Pub/Sub traffic, or key change notifications. */
-  handleMessage(member: MemberId, message: Exclude<RedisServerMessage, { kind: "watch" }>): void {
-    if (message.kind === "doorAddress") this.#map.setRedisServer(member, message.address);
+  handleMessage(member: MemberId, message: Exclude<RedisServerMessage, { kind: "trackSlots" }>): void {
+    if (message.kind === "redisAddress") this.#map.setRedisServer(member, message.address);
     else if (
       message.kind === "listeners" ||
       message.kind === "shardListeners" ||

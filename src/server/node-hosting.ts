@@ -1,7 +1,7 @@
 // What the program around a node can set beyond the node's options, and what a stopped node leaves to it.
 
+import type { StopKind } from "../core/shared/warm-start.ts";
 import type { Store } from "../core/store/store.ts";
-import type { StopKind } from "../core/warm-start.ts";
 import type { SnapshotHead } from "../disk/snapshot-metadata.ts";
 import type { NodeLogger } from "./observability/logger.ts";
 import type { OpenSnapshot } from "./restored-store.ts";

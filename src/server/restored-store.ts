@@ -3,9 +3,9 @@
 
 import type { Hashes } from "../base/hash.ts";
 import type { MemberId } from "../base/ids.ts";
+import type { StopKind, WarmStart } from "../core/shared/warm-start.ts";
 import { SegmentStore } from "../core/store/segment-store.ts";
 import { NO_WATCH, type Store, type StoreWatch } from "../core/store/store.ts";
-import type { StopKind, WarmStart } from "../core/warm-start.ts";
 import type { SnapshotReader } from "../disk/snapshot-reader.ts";
 import { monotonicMs } from "../io/clock.ts";
 import type { NodeLogger } from "./observability/logger.ts";

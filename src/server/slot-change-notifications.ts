@@ -12,11 +12,11 @@
 import type { MemberId, Slot } from "../base/ids.ts";
 import { SlotSet } from "../base/slot-set.ts";
 import type {
-  Changed,
   ChangedKey,
   RedisServerMessage,
-  Watch,
-  Watching,
+  TrackedChanges,
+  TrackingSlots,
+  TrackSlots,
 } from "../core/messages/redis-server.ts";
 import type { Entry } from "../core/messages/values.ts";
 import { isRecordKey } from "../core/store/entry.ts";
@@ -61,11 +61,11 @@ export class SlotWatchers implements StoreWatch {
   }
 
   /** Handles a subscription to slots. `round` 0 unsubscribes; a `round` below the current one is ignored. */
-  take(member: MemberId, { id, round, isAll, slots }: Watch): Watching {
+  take(member: MemberId, { id, round, isAll, slots }: TrackSlots): TrackingSlots {
     const known = this.#watchers.get(member);
     if (round === 0) this.forget(member);
     if (round === 0 || (known !== undefined && round < known.round))
-      return { kind: "watching", id, round: 0, seq: 0 };
+      return { kind: "trackingSlots", id, round: 0, seq: 0 };
     const watcher =
       known?.round === round ? known : { member, round, slots: new SlotSet(), seq: this.#ports.random() };
     this.#watchers.set(member, watcher);
@@ -76,7 +76,7 @@ export class SlotWatchers implements StoreWatch {
     else for (const slot of slots) watcher.slots.add(slot);
     if (isAll) this.#watched.addAll();
     else for (const slot of slots) this.#watched.add(slot);
-    return { kind: "watching", id, round, seq: watcher.seq };
+    return { kind: "trackingSlots", id, round, seq: watcher.seq };
   }
 
   /** Removes the subscription of a member that has disconnected or unsubscribed. */
@@ -139,7 +139,7 @@ export class SlotWatchers implements StoreWatch {
 
   #tell(watcher: Watcher, items: readonly ChangedKey[], isCleared: boolean): void {
     const { member, round } = watcher;
-    const message: Changed = { kind: "changed", round, seq: ++watcher.seq, isCleared, items };
+    const message: TrackedChanges = { kind: "trackedChanges", round, seq: ++watcher.seq, isCleared, items };
     this.#ports.send(member, message);
   }
 

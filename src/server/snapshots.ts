@@ -4,8 +4,8 @@
 
 import { CacheError } from "../base/errors.ts";
 import type { NodeCore } from "../core/node-core.ts";
+import type { StopKind } from "../core/shared/warm-start.ts";
 import type { SnapshotsStatus } from "../core/status.ts";
-import type { StopKind } from "../core/warm-start.ts";
 import { DataFolder, folderError } from "../disk/data-folder.ts";
 import { type WriteOptions, type Written, writeSnapshot } from "../disk/snapshot-writer.ts";
 import { readStopRecord, writeStopRecord } from "../disk/stop-record.ts";

@@ -51,7 +51,7 @@ const areShared = new WeakSet<Uint8Array>();
  */
 export function encodeFrame(messages: readonly Message[]): Uint8Array {
   const [first] = messages;
-  const isShared = messages.length === 1 && (first?.kind === "topology" || first?.kind === "topologyNews");
+  const isShared = messages.length === 1 && (first?.kind === "topology" || first?.kind === "topologyUpdate");
   if (first === undefined || !isShared) return encode(messages);
   let frame = sharedFrames.get(first);
   if (frame === undefined) {

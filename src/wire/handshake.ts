@@ -51,10 +51,10 @@ import {
   TOPOLOGY_NEWS,
   TRANSACTIONS,
   TURNS,
-} from "../core/capabilities.ts";
-import { capabilityOfChange } from "../core/capability-required-by-write.ts";
+} from "../core/messages/capabilities.ts";
 import type { Message, Path } from "../core/messages/message.ts";
 import { canMerge } from "../core/recovery/merge-rules.ts";
+import { capabilityOfChange } from "../core/requests/capability-required-by-write.ts";
 import { HASH_VERSION, ringParameters } from "../core/ring/ring.ts";
 import type { ClusterStanding } from "../core/state-machine.ts";
 import { packValue, unpackValue } from "./codec.ts";
@@ -141,10 +141,10 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
 
 /** The message kinds that a receiver understands only if it has the capability. */
 const KINDS_BY_CAPABILITY: Readonly<Record<string, readonly Message["kind"][]>> = {
-  [REDIS_SERVER]: ["doorAddress", "publish", "watch", "watching", "changed"],
+  [REDIS_SERVER]: ["redisAddress", "publish", "trackSlots", "trackingSlots", "trackedChanges"],
   [LISTENERS]: ["listeners", "listening"],
   [SECRETS]: ["secrets"],
-  [ABOUT]: ["about"],
+  [ABOUT]: ["buildInfo"],
   [REPORTS]: ["askReport", "report"],
   [LOADS]: ["claim", "release", "invalidateAll", "invalidate", "invalidated"],
   [SNAPSHOTS]: ["pullLoaded", "pullNewer", "snapshot"],
@@ -156,7 +156,7 @@ const KINDS_BY_CAPABILITY: Readonly<Record<string, readonly Message["kind"][]>> 
   [INVALIDATE_UP_TO]: ["invalidateUpTo"],
   [DIRECT]: ["confirm"],
   [DEPARTED]: ["departed"],
-  [TOPOLOGY_NEWS]: ["topologyNews"],
+  [TOPOLOGY_NEWS]: ["topologyUpdate"],
   [PURGES]: ["purged", "purgeAck", "absenceQuery", "absenceReply", "used", "idle", "pinnedRoom", "use"],
   [SAFETY]: ["safetyQuery", "safetyReply"],
   [EVENTS]: ["poll", "polled", "post", "relay", "shardPublish", "shardListeners"],

@@ -299,7 +299,7 @@ const REPLIES: Schemas<ClientReply> = {
     valueBytesMax: positive,
     members: list(topologyMember, MEMBERS_MAX),
   }),
-  topologyNews: schema("topologyNews", 97, {
+  topologyUpdate: schema("topologyUpdate", 97, {
     ringId,
     members: list(topologyMember, MEMBERS_MAX),
     gone: list(memberId, MEMBERS_MAX),
@@ -392,7 +392,7 @@ const PEER: Schemas<PeerMessage> = {
   pullNewer: schema("pullNewer", 112, { id, ringId, ...pulledSlots, since: count }, hasDigestPerSlot),
   catchUp: schema("catchUp", 27, { id }),
   catchUpReply: schema("catchUpReply", 28, { id, isDrained: bool, slots: slots(SLOT_COUNT) }),
-  doorAddress: schema("doorAddress", 37, { address }),
+  redisAddress: schema("redisAddress", 37, { address }),
   publish: schema("publish", 38, { channel: bytes, payload: bytes }),
   listeners: schema("listeners", 45, listeners),
   poll: REQUESTS.poll,
@@ -401,15 +401,15 @@ const PEER: Schemas<PeerMessage> = {
   shardPublish: schema("shardPublish", 118, { channel: bytes, payload: bytes }),
   shardListeners: schema("shardListeners", 119, listeners),
   listening: schema("listening", 46, { id, items: list(listenedTo, LISTENED_MAX), isWhole: bool }),
-  watch: schema("watch", 40, { id, round: count, isAll: bool, slots: slotList }),
-  watching: schema("watching", 41, { id, round: count, seq: count }),
-  changed: schema("changed", 42, {
+  trackSlots: schema("trackSlots", 40, { id, round: count, isAll: bool, slots: slotList }),
+  trackingSlots: schema("trackingSlots", 41, { id, round: count, seq: count }),
+  trackedChanges: schema("trackedChanges", 42, {
     round: count,
     seq: count,
     isCleared: bool,
     items: list(changedKey, CHANGED_KEYS_MAX),
   }),
-  about: schema("about", 120, { build: buildName }),
+  buildInfo: schema("buildInfo", 120, { build: buildName }),
   secrets: schema("secrets", 43, { fingerprints: list(shortName, FINGERPRINTS_MAX) }),
   invalidate: schema("invalidate", 55, {
     id,

@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Alarmed, Alarms } from "../../src/base/timer-wheel.ts";
+import { type Alarmed, TimerWheel } from "../../src/base/timer-wheel.ts";
 
 interface Item extends Alarmed {
   readonly name: number;
@@ -13,9 +13,9 @@ function item(name: number): Item {
   return { name, alarmMs: Number.POSITIVE_INFINITY, ...fields };
 }
 
-describe("Alarms", () => {
+describe("TimerWheel", () => {
   test("rings in order of time, then of setting, and never twice", () => {
-    const alarms = new Alarms<Item>();
+    const alarms = new TimerWheel<Item>();
     const items = [0, 1, 2, 3].map(item);
     for (const [index, atMs] of [50, 10, 50, 10.5].entries()) alarms.set(items[index]!, atMs);
 
@@ -34,7 +34,7 @@ describe("Alarms", () => {
     });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
-        const alarms = new Alarms<Item>();
+        const alarms = new TimerWheel<Item>();
         const items = Array.from({ length: 8 }, (_, name) => item(name));
         const model = new Map<number, { atMs: number; order: number }>();
         let nowMs = 0;
@@ -63,7 +63,7 @@ describe("Alarms", () => {
   });
 
   test("has no deadline that comes again after a tick found nothing due", () => {
-    const alarms = new Alarms<Item>();
+    const alarms = new TimerWheel<Item>();
     const [first, second] = [item(1), item(2)];
     alarms.set(first, 3);
     alarms.set(second, 12);

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { RingId } from "../../src/base/ids.ts";
-import { Alarms } from "../../src/base/timer-wheel.ts";
+import { TimerWheel } from "../../src/base/timer-wheel.ts";
 import { CLIENT_TIMING } from "../../src/client/requests/timeouts-and-limits.ts";
 import type { CallRequest } from "../../src/client/state-machine-types.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
@@ -87,7 +87,7 @@ describe("ClientCore connecting", () => {
   test("ClientCore has all told again by a node whose news it cannot understand, once others had time to help", () => {
     const harness = Harness.connected({ nodes: 5 });
     const [node] = harness.nodes;
-    const puzzling = { kind: "topologyNews", members: [], gone: [], suspect: [], dead: [] } as const;
+    const puzzling = { kind: "topologyUpdate", members: [], gone: [], suspect: [], dead: [] } as const;
     const dialsTo = () => harness.dials.filter(({ address }) => address === node!.address).length;
 
     harness.feed({
@@ -515,7 +515,7 @@ describe("ClientCore deadlines", () => {
   test("ClientCore sets a few alarms for each call that expires in an outage, however many wait", () => {
     const harness = Harness.connected();
     for (const node of harness.nodes) harness.kill(node);
-    const set = vi.spyOn(Alarms.prototype, "set");
+    const set = vi.spyOn(TimerWheel.prototype, "set");
     onTestFinished(() => set.mockRestore());
 
     const callIds = Array.from({ length: 500 }, (_, index) => harness.get(`k${index}`, 20));

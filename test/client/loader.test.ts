@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { CacheError } from "../../src/base/errors.ts";
-import { InFlight } from "../../src/client/api/drain-on-close.ts";
+import { InFlightWork } from "../../src/client/api/in-flight-work.ts";
 import { LoadStats } from "../../src/client/load/load-stats.ts";
 import { Loader } from "../../src/client/load/loader.ts";
 import type { LoadContext, LoadedValue, LoadPlan } from "../../src/client/load/loader-types.ts";
@@ -120,7 +120,7 @@ describe("Loader", () => {
       isReplica: () => isReplica,
       after: setTimer,
       later: setTimer,
-      inFlight: new InFlight(),
+      inFlight: new InFlightWork(),
       stats,
     });
   });

@@ -4,7 +4,7 @@ import type { Hashes } from "../../src/base/hash.ts";
 import { lockRequestSender } from "../../src/client/locks/lock-requests.ts";
 import type { LockState } from "../../src/client/locks/lock-state.ts";
 import type { CallReply, CallRequest } from "../../src/client/state-machine-types.ts";
-import { hasMetadata, tagHashesOf } from "../../src/core/entry-metadata.ts";
+import { hasMetadata, tagHashesOf } from "../../src/core/shared/entry-metadata.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 
 const given: LockState = { holder: "ada", leaseMs: 1_000, beat: 0, beatAt: 0, token: 0, as: "", waiting: [] };

@@ -3,20 +3,20 @@
 
 import type { Hashes } from "../../src/base/hash.ts";
 import type { MemberId } from "../../src/base/ids.ts";
-import { PURGES } from "../../src/core/capabilities.ts";
 import type { ClusterView } from "../../src/core/cluster/cluster-view.ts";
 import { HybridClock, stampOf } from "../../src/core/cluster/hybrid-clock.ts";
 import { Outbox } from "../../src/core/cluster/outbox.ts";
 import { SlotStates } from "../../src/core/cluster/slot-states.ts";
 import { PinnedQuota } from "../../src/core/eviction/pinned-quota.ts";
+import { PURGES } from "../../src/core/messages/capabilities.ts";
 import type { PeerMessage } from "../../src/core/messages/message.ts";
 import type { Replicate } from "../../src/core/messages/replicas.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import { REPLICATION_DEFAULTS } from "../../src/core/options.ts";
 import { PurgeLog } from "../../src/core/purge/evicted-keys-log.ts";
-import { PurgeHistory } from "../../src/core/purge/missing-key-causes.ts";
 import { SlotPeers } from "../../src/core/purge/other-slot-holders.ts";
-import { Hints } from "../../src/core/repair/hinted-handoff.ts";
+import { PurgeHistory } from "../../src/core/purge/purge-history.ts";
+import { HintedHandoff } from "../../src/core/repair/hinted-handoff.ts";
 import { noCopies } from "../../src/core/repair/slot-copy-job.ts";
 import { OperationTable } from "../../src/core/replica/deduplication-table.ts";
 import { Acceptor } from "../../src/core/replica/paxos-acceptor.ts";
@@ -26,7 +26,7 @@ import { Ring, ringParameters } from "../../src/core/ring/ring.ts";
 import type { Effect, Now } from "../../src/core/state-machine.ts";
 import { isPrepared } from "../../src/core/store/entry.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
-import { Transactions, type TransactionsParts } from "../../src/core/transactions/commit-participant.ts";
+import { CommitParticipant, type TransactionsParts } from "../../src/core/transactions/commit-participant.ts";
 
 export const WALL_MS = 1_800_000_000_000;
 export const SELF = "a" as MemberId;
@@ -135,7 +135,7 @@ export function makeFixture(
   const onStored = (stored: Entry, now: Now) => {
     if (isPrepared(stored)) transactions.prepared(stored, now);
   };
-  const transactions = new Transactions({
+  const transactions = new CommitParticipant({
     ...{ store, view, outbox, requestMsMax: options.requestMsMax },
     call: (...request) => own.call(...request),
     onSettled: onStored,
@@ -150,7 +150,7 @@ export function makeFixture(
   };
   const replica = new Replica(copies);
   const acceptor = new Acceptor(copies, replica);
-  const hints = new Hints({
+  const hints = new HintedHandoff({
     ...{ store, view, outbox, options, nextId },
     shouldThrottle: () => busy.isBusy,
     repair: (key) => repaired.push(key),

@@ -6,7 +6,7 @@ import { Heap } from "../../src/base/heap.ts";
 import type { MemberId } from "../../src/base/ids.ts";
 import { Prng } from "../../src/base/prng.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
-import type { ClientReply, Topology, TopologyNews } from "../../src/core/messages/replies.ts";
+import type { ClientReply, Topology, TopologyUpdate } from "../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import { NodeCore } from "../../src/core/node-core.ts";
 import { type NodeCoreInput, resolveNodeCoreOptions } from "../../src/core/options.ts";
@@ -37,7 +37,7 @@ export class MiniCluster {
   readonly events: { readonly node: string; readonly event: NodeEvent }[] = [];
   readonly replies: ClientReply[] = [];
   /** The topology updates that each node has sent to its clients. */
-  readonly published: { readonly node: string; readonly news: Topology | TopologyNews }[] = [];
+  readonly published: { readonly node: string; readonly news: Topology | TopologyUpdate }[] = [];
   readonly #hashes: Hashes;
   readonly #happenings = new Heap<Happening>((a, b) => a.atMs - b.atMs || a.order - b.order);
   #nowMs = 1_000;

@@ -2,11 +2,11 @@ import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../src/base/hash.ts";
 import { slotOfKey } from "../../src/base/hash.ts";
 import type { MemberId, Slot } from "../../src/base/ids.ts";
-import { withMetadata } from "../../src/core/entry-metadata.ts";
 import type { Change } from "../../src/core/messages/values.ts";
 import { COLD_STANDING_MS } from "../../src/core/node/admission-control.ts";
 import type { NodeCoreInput } from "../../src/core/options.ts";
 import { Ring, ringParameters } from "../../src/core/ring/ring.ts";
+import { withMetadata } from "../../src/core/shared/entry-metadata.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 import { MiniCluster } from "./mini-cluster.ts";
 
@@ -187,7 +187,7 @@ describe("NodeCore", () => {
     expect(known).toBe(cluster.nodes.get("n6")!.core.view.ring!.id);
     expect(told.length).toBeLessThanOrEqual(3);
     for (const news of told)
-      expect(news).toMatchObject({ kind: "topologyNews", members: [{ id: "n6" }], gone: [] });
+      expect(news).toMatchObject({ kind: "topologyUpdate", members: [{ id: "n6" }], gone: [] });
   });
 
   test("a node that leaves hands its slots over and is released", () => {

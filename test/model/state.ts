@@ -2,7 +2,7 @@
 // exchange members and data at once, so the model has no messages. The simulator covers those.
 
 import { majorityOf } from "../../src/core/cluster/cluster-view.ts";
-import type { StopKind } from "../../src/core/warm-start.ts";
+import type { StopKind } from "../../src/core/shared/warm-start.ts";
 
 export const NODES_MAX = 5;
 export const REPLICAS = 3;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { withMetadata } from "../../src/core/entry-metadata.ts";
 import { type FeedItem, GAP } from "../../src/core/messages/subscriptions.ts";
+import { withMetadata } from "../../src/core/shared/entry-metadata.ts";
 import { storedKeyOf } from "../../src/io/long-redis-keys.ts";
 import { notificationOf } from "../../src/redis/key-change-to-notification.ts";
 import { NotificationFlags } from "../../src/redis/notification-channels.ts";

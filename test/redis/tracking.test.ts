@@ -6,7 +6,12 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { slotOfKey } from "../../src/base/hash.ts";
 import type { MemberId, RingId, Slot } from "../../src/base/ids.ts";
 import type { ClusterView } from "../../src/core/cluster/cluster-view.ts";
-import type { Changed, RedisServerMessage, Watch, Watching } from "../../src/core/messages/redis-server.ts";
+import type {
+  RedisServerMessage,
+  TrackedChanges,
+  TrackingSlots,
+  TrackSlots,
+} from "../../src/core/messages/redis-server.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import type { Ring } from "../../src/core/ring/ring.ts";
 import { SlotWatch } from "../../src/redis/caching/slot-subscriptions.ts";
@@ -116,13 +121,13 @@ describe("ReadTable", () => {
 
 describe("SlotWatchers", () => {
   function setUp() {
-    const sent: { to: MemberId; message: Changed }[] = [];
+    const sent: { to: MemberId; message: TrackedChanges }[] = [];
     const watchers = new SlotWatchers({
-      send: (to, message) => sent.push({ to, message: message as Changed }),
+      send: (to, message) => sent.push({ to, message: message as TrackedChanges }),
       random: () => 100,
     });
-    const ask = (member: MemberId, part: Partial<Watch>): Watching =>
-      watchers.take(member, { kind: "watch", id: 1, round: 1, isAll: false, slots: [], ...part });
+    const ask = (member: MemberId, part: Partial<TrackSlots>): TrackingSlots =>
+      watchers.take(member, { kind: "trackSlots", id: 1, round: 1, isAll: false, slots: [], ...part });
     return { sent, watchers, ask };
   }
   const [N1, N2] = MEMBERS as [MemberId, MemberId];
@@ -130,7 +135,7 @@ describe("SlotWatchers", () => {
 
   test("tells watchers of a slot, in one message a turn, numbered", async () => {
     const { sent, watchers, ask } = setUp();
-    expect(ask(N1, { slots: [SLOT] })).toEqual({ kind: "watching", id: 1, round: 1, seq: 100 });
+    expect(ask(N1, { slots: [SLOT] })).toEqual({ kind: "trackingSlots", id: 1, round: 1, seq: 100 });
     ask(N2, { slots: [(SLOT + 1) as Slot] });
     expect(watchers.watches(SLOT)).toBe(true);
     expect(watchers.watches((SLOT + 2) as Slot)).toBe(false);
@@ -143,7 +148,7 @@ describe("SlotWatchers", () => {
 
     expect(sent.map(({ to }) => to)).toEqual([N1, N1]);
     expect(sent[0]!.message).toEqual({
-      ...{ kind: "changed", round: 1, seq: 101, isCleared: false },
+      ...{ kind: "trackedChanges", round: 1, seq: 101, isCleared: false },
       items: [
         { key: "k", version: 3, opClient: 7, opSeq: 3 },
         { key: "k", version: 0, opClient: 0, opSeq: 0 },
@@ -243,14 +248,14 @@ class World {
     this.ring = this.#ring("00000000000000bb");
   }
 
-  #send(member: MemberId, message: Watch): boolean {
+  #send(member: MemberId, message: TrackSlots): boolean {
     if (this.old.has(member)) return false;
     if (!this.cut.has(member)) this.#deliver(member, this.watchers.get(member)!.take(MEMBERS[0]!, message));
     return true;
   }
 
   #deliver(from: MemberId, message: RedisServerMessage): void {
-    if (!this.cut.has(from)) this.watch.heard(from, message as Changed | Watching);
+    if (!this.cut.has(from)) this.watch.heard(from, message as TrackedChanges | TrackingSlots);
   }
 }
 

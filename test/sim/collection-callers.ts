@@ -20,8 +20,8 @@ import {
   parseSelected,
   ranksBetween,
 } from "../../src/core/collections/selection.ts";
-import { asPinned } from "../../src/core/entry-metadata.ts";
 import { type Change, type CollectionEdit, VALUE_FORMAT } from "../../src/core/messages/values.ts";
+import { asPinned } from "../../src/core/shared/entry-metadata.ts";
 import { Callers } from "./callers.ts";
 import type { Settled } from "./client-adapter.ts";
 import type { ClientProcess } from "./client-process.ts";

@@ -2,7 +2,7 @@
 // the real core, so the code under test needs no hooks.
 
 import { ClientCore } from "../../src/client/client-core.ts";
-import { EXACT } from "../../src/core/capabilities.ts";
+import { EXACT } from "../../src/core/messages/capabilities.ts";
 import type { FollowReply } from "../../src/core/messages/replies.ts";
 import type { ClearRequest, ClientRequest, WriteRequest } from "../../src/core/messages/requests.ts";
 import type { NodeCoreOptions } from "../../src/core/options.ts";

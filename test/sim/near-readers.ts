@@ -9,7 +9,7 @@ import { InvalidationPoller } from "../../src/client/near/invalidation-poller.ts
 import { NearCache } from "../../src/client/near/near-cache.ts";
 import type { CallRequest, ClientInput as CoreInput } from "../../src/client/state-machine-types.ts";
 import type { CallResult, Waiter } from "../../src/client/waiters.ts";
-import { bareValue } from "../../src/core/entry-metadata.ts";
+import { bareValue } from "../../src/core/shared/entry-metadata.ts";
 import type { Now } from "../../src/core/state-machine.ts";
 import { Callers } from "./callers.ts";
 import type { ClientEffect, ClientInput, ClientMachine, Settled } from "./client-adapter.ts";

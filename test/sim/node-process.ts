@@ -5,8 +5,8 @@
 import type { Hashes } from "../../src/base/hash.ts";
 import type { MemberId, RingId } from "../../src/base/ids.ts";
 import type { Prng } from "../../src/base/prng.ts";
-import { TOPOLOGY_NEWS } from "../../src/core/capabilities.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
+import { TOPOLOGY_NEWS } from "../../src/core/messages/capabilities.ts";
 import { type GossipMessage, isGossip } from "../../src/core/messages/members.ts";
 import type { Message, PeerMessage } from "../../src/core/messages/message.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
@@ -15,6 +15,7 @@ import type { NodeCore } from "../../src/core/node-core.ts";
 import type { NodeCoreInput, NodeCoreOptions } from "../../src/core/options.ts";
 import { resolveNodeCoreOptions } from "../../src/core/options.ts";
 import { canMerge } from "../../src/core/recovery/merge-rules.ts";
+import type { StopKind, WarmStart } from "../../src/core/shared/warm-start.ts";
 import type {
   ClientHandle,
   Effect,
@@ -27,7 +28,6 @@ import type {
 import type { NodeStatus } from "../../src/core/status.ts";
 import { ChangeLog } from "../../src/core/store/change-log.ts";
 import type { Store, StoreWatch } from "../../src/core/store/store.ts";
-import type { StopKind, WarmStart } from "../../src/core/warm-start.ts";
 import { Channels, type Peer } from "./channels.ts";
 import { HostClock, type Sleep } from "./clock.ts";
 import type { Connection, Connections, Endpoint, SideIndex } from "./connections.ts";

@@ -3,7 +3,7 @@
 
 import type { Hashes } from "../../src/base/hash.ts";
 import type { Slot } from "../../src/base/ids.ts";
-import { bareValue, isEvictionExempt } from "../../src/core/entry-metadata.ts";
+import { bareValue, isEvictionExempt } from "../../src/core/shared/entry-metadata.ts";
 import { SegmentStore, type SegmentStoreOptions } from "../../src/core/store/segment-store.ts";
 import {
   type HashedVersion,

@@ -2,11 +2,11 @@
 
 import { slotOfKey } from "../../src/base/hash.ts";
 import type { Slot } from "../../src/base/ids.ts";
-import { isLoadPlaceholder } from "../../src/core/entry-metadata.ts";
 import type { AbsenceCause } from "../../src/core/messages/eviction-notices.ts";
 import type { Message } from "../../src/core/messages/message.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import type { NodeCoreOptions } from "../../src/core/options.ts";
+import { isLoadPlaceholder } from "../../src/core/shared/entry-metadata.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import type { MergeOptions, MergeResult, Store } from "../../src/core/store/store.ts";
 import type { Control } from "./controls.ts";

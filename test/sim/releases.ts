@@ -25,11 +25,20 @@ export const RELEASE_0_1: Release = {
   name: "0.1.0",
   capabilities: ["overloaded", "redis-door", "secrets"],
   messageKinds: new Set([
-    ...["ack", "catchUp", "catchUpReply", "changed", "clear", "clearReplica", "clearReplicaReply", "cleared"],
-    ...["command", "commanded", "count", "counted", "doorAddress", "failed", "forward", "forwarded", "get"],
+    ...[
+      "ack",
+      "catchUp",
+      "catchUpReply",
+      "trackedChanges",
+      "clear",
+      "clearReplica",
+      "clearReplicaReply",
+      "cleared",
+    ],
+    ...["command", "commanded", "count", "counted", "redisAddress", "failed", "forward", "forwarded", "get"],
     ...["gossip", "got", "nack", "overloaded", "ping", "place", "pong", "probe", "probeRequest", "publish"],
     ...["pull", "pulled", "read", "readReply", "replicate", "replicated", "scan", "scanned", "secrets"],
-    ...["sync", "topology", "watch", "watching", "write", "written"],
+    ...["sync", "topology", "trackSlots", "trackingSlots", "write", "written"],
   ]),
 };
 
@@ -43,10 +52,10 @@ export const RELEASE_0_2: Release = {
   ],
   messageKinds: new Set([
     ...RELEASE_0_1.messageKinds,
-    ...["about", "askReport", "await", "awaited", "claim", "claimed", "confirm", "decide", "departed"],
+    ...["buildInfo", "askReport", "await", "awaited", "claim", "claimed", "confirm", "decide", "departed"],
     ...["follow", "followed", "invalidate", "invalidateAll", "invalidated", "listeners", "listening"],
     ...["promise", "promised", "pullLoaded", "pullNewer", "release", "report", "settle", "snapshot"],
-    "topologyNews",
+    "topologyUpdate",
   ]),
 };
 

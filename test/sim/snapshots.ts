@@ -1,8 +1,8 @@
 // Snapshots of simulated nodes. They have the real file format, are written a few slots at a time while the
 // node runs, and survive a crash.
 
+import type { StopKind, WarmStart } from "../../src/core/shared/warm-start.ts";
 import type { Store } from "../../src/core/store/store.ts";
-import type { StopKind, WarmStart } from "../../src/core/warm-start.ts";
 import {
   FRAME,
   FRAME_HEADER_BYTES,

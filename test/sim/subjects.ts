@@ -9,9 +9,9 @@ import type { DistanceOf } from "../../src/client/requests/router.ts";
 import type { ClientTiming } from "../../src/client/requests/timeouts-and-limits.ts";
 import type { CallReply, CallRequest } from "../../src/client/state-machine-types.ts";
 import { collectionKindOf } from "../../src/core/collections/collection-format.ts";
-import { asPinned, bareValue, withMetadata } from "../../src/core/entry-metadata.ts";
 import { type TransactionItem, VALUE_FORMAT } from "../../src/core/messages/values.ts";
 import { NodeCore } from "../../src/core/node-core.ts";
+import { asPinned, bareValue, withMetadata } from "../../src/core/shared/entry-metadata.ts";
 import type { Now } from "../../src/core/state-machine.ts";
 import { decodeFrame, encodeFrame } from "../../src/wire/codec.ts";
 import type {

@@ -8,10 +8,14 @@
 import { slotOfKey } from "../../src/base/hash.ts";
 import { ClientCore } from "../../src/client/client-core.ts";
 import type { ClientInput as CoreInput } from "../../src/client/state-machine-types.ts";
-import { bareValue } from "../../src/core/entry-metadata.ts";
-import { FOLLOWER_TICK_MS, Follower, type FollowerPorts } from "../../src/core/feeds/cluster-subscription.ts";
+import {
+  ClusterSubscription,
+  FOLLOWER_TICK_MS,
+  type FollowerPorts,
+} from "../../src/core/feeds/cluster-subscription.ts";
 import type { FeedItem, PollReply, Topic } from "../../src/core/messages/subscriptions.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
+import { bareValue } from "../../src/core/shared/entry-metadata.ts";
 import type { Now } from "../../src/core/state-machine.ts";
 import { Callers } from "./callers.ts";
 import type { ClientEffect, ClientInput, ClientMachine, Operation } from "./client-adapter.ts";
@@ -96,7 +100,7 @@ class Observations {
 /** A client that only watches. */
 class WatchingClient implements ClientMachine {
   readonly #core: ClientCore;
-  readonly #follower: Follower;
+  readonly #follower: ClusterSubscription;
   readonly #waiting = new Map<number, (reply: PollReply | undefined) => void>();
   readonly #inputs: CoreInput[] = [];
   #lastNumber = 0;
@@ -122,7 +126,7 @@ class WatchingClient implements ClientMachine {
     this.#core = core;
     this.#now = now;
     this.#tickAtMs = now.monoMs;
-    this.#follower = new Follower(seen.topic, ports, {
+    this.#follower = new ClusterSubscription(seen.topic, ports, {
       opened: () => {
         seen.isOpen = true;
       },

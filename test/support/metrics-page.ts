@@ -1,8 +1,8 @@
 // Builds a node's metrics page with every metric present, for tests of the manual and of the page's format.
 
 import { EventRecorder } from "../../src/server/observability/events.ts";
+import type { MetricsOptions } from "../../src/server/observability/metric-writer.ts";
 import { metricsPage } from "../../src/server/observability/metrics.ts";
-import type { MetricsOptions } from "../../src/server/observability/prometheus.ts";
 import { RequestMetrics } from "../../src/server/observability/request-metrics.ts";
 import { aStatus, ONE_EVENT_OF_EACH_TYPE } from "../server/fakes.ts";
 

@@ -73,16 +73,7 @@ const CORE_ROWS: readonly (readonly string[])[] = [
   ["node"],
   ["node-core"],
 ];
-const CORE_CONTRACT = [
-  "capabilities",
-  "messages",
-  "state-machine",
-  "events",
-  "options",
-  "entry-metadata",
-  "warm-start",
-  "zone-placement-rule",
-];
+const CORE_CONTRACT = ["messages", "shared", "state-machine", "events", "options"];
 
 const rowOf = (part: string): number => CORE_ROWS.findIndex((row) => row.includes(part));
 

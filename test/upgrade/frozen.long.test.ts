@@ -7,7 +7,7 @@ import fc from "fast-check";
 import { beforeAll, describe, expect, test } from "vitest";
 import type * as errors from "../../src/base/errors.ts";
 import * as values from "../../src/client/values/value-codec.ts";
-import { IS_WARM } from "../../src/core/capabilities.ts";
+import { IS_WARM } from "../../src/core/messages/capabilities.ts";
 import type { Message } from "../../src/core/messages/message.ts";
 import * as codec from "../../src/wire/codec.ts";
 import * as handshake from "../../src/wire/handshake.ts";

@@ -85,7 +85,14 @@ describe("encodeFrame", () => {
   test("encodes what all clients are told once, and never uses its memory again", () => {
     const members = Array.from({ length: 4_000 }, (_, index) => `a-long-name-${index}` as MemberId);
     const ringId = "00000000000000aa" as RingId;
-    const news = { kind: "topologyNews", ringId, members: [], gone: members, suspect: [], dead: [] } as const;
+    const news = {
+      kind: "topologyUpdate",
+      ringId,
+      members: [],
+      gone: members,
+      suspect: [],
+      dead: [],
+    } as const;
     const large = { kind: "got", id: 1, found: true, format: 2, version: 0, expiresAt: 0 } as const;
 
     const frame = encodeFrame([news]);

@@ -410,11 +410,11 @@ test("the numbers of kinds and error codes do not change", () => {
   expect(new Set(kinds.map(codeOf)).size).toBe(kinds.length);
   expect(kinds.map((kind) => `${kind} ${codeOf(kind)}`).join(", ")).toBe(
     "get 1, write 2, scan 3, clear 4, count 5, proxy 48, countDatabase 125, command 6, ping 7, got 8, written 9, " +
-      "scanned 10, cleared 11, counted 12, commanded 13, failed 14, pong 15, topology 16, topologyNews 97, " +
+      "scanned 10, cleared 11, counted 12, commanded 13, failed 14, pong 15, topology 16, topologyUpdate 97, " +
       "read 17, readReply 18, replicate 19, replicated 20, clearReplica 21, " +
       "clearReplicaReply 22, forward 23, forwarded 24, pull 25, pullNewer 112, pullLoaded 110, pulled 26, catchUp 27, " +
       "catchUpReply 28, probe 29, ack 30, probeRequest 31, nack 32, gossip 33, sync 34, departed 116, " +
-      "doorAddress 37, publish 38, shardPublish 118, shardListeners 119, post 115, relay 117, poll 113, polled 114, listeners 45, listening 46, overloaded 39, watch 40, watching 41, changed 42, about 120, secrets 43, snapshot 111, recover 86, place 44, " +
+      "redisAddress 37, publish 38, shardPublish 118, shardListeners 119, post 115, relay 117, poll 113, polled 114, listeners 45, listening 46, overloaded 39, trackSlots 40, trackingSlots 41, trackedChanges 42, buildInfo 120, secrets 43, snapshot 111, recover 86, place 44, " +
       "claim 50, claimed 51, await 90, queue 92, queued 93, invalidateUpTo 57, awaited 91, follow 80, followed 81, release 53, invalidateAll 54, invalidate 55, invalidated 56, " +
       "promise 60, promised 61, decide 62, askReport 100, report 101, confirm 95, settle 63, " +
       "use 76, purged 70, purgeAck 71, absenceQuery 72, absenceReply 73, used 74, idle 79, pinnedRoom 75, " +

@@ -5,7 +5,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../src/base/ids.ts";
-import { IS_WARM } from "../../src/core/capabilities.ts";
+import { IS_WARM } from "../../src/core/messages/capabilities.ts";
 import type { Message } from "../../src/core/messages/message.ts";
 import { decodeFrame, encodeFrame, FRAME_VERSION, packValue, unpackValue } from "../../src/wire/codec.ts";
 import { columnsOf } from "../../src/wire/columnar-messages.ts";

@@ -226,7 +226,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     valueBytesMax: positive,
     members: listOf(shaped({ id: memberId, address, zone: shortName, weight, liveness, ringState }), 4096),
   },
-  topologyNews: {
+  topologyUpdate: {
     ringId,
     members: listOf(shaped({ id: memberId, address, zone: shortName, weight, liveness, ringState }), 4096),
     gone: listOf(memberId, 4096),
@@ -354,7 +354,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   departed: {
     boots: listOf(shaped({ id: memberId, address, generation: positive, outForMs: count }), 8_192),
   },
-  doorAddress: { address },
+  redisAddress: { address },
   publish: { channel: bytes, payload: bytes },
   listeners: { id: uint32, of: among("names", "channels", "patterns"), names: listOf(bytes, 10_000) },
   shardPublish: { channel: bytes, payload: bytes },
@@ -393,13 +393,13 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   },
   listening: { id: uint32, items: listOf(shaped({ name: bytes, count }), 10_000), isWhole: boolean },
   overloaded: { ids: listOf(uint32, 4096), retryAfterMs: millis },
-  watch: { id: uint32, round: count, isAll: boolean, slots: slots(1024) },
-  watching: { id: uint32, round: count, seq: count },
-  about: { build: matches(/^[A-Za-z0-9.+_-]{1,64}$/) },
+  trackSlots: { id: uint32, round: count, isAll: boolean, slots: slots(1024) },
+  trackingSlots: { id: uint32, round: count, seq: count },
+  buildInfo: { build: matches(/^[A-Za-z0-9.+_-]{1,64}$/) },
   secrets: { fingerprints: listOf(shortName, 4) },
   askReport: { sinceMs: millis },
   report: { text: bytes },
-  changed: {
+  trackedChanges: {
     round: count,
     seq: count,
     isCleared: boolean,

@@ -15,7 +15,7 @@ import { listablePrefixes } from "../../client/api/acl-checks.ts";
 import { scanKeys } from "../../client/bulk/scatter-gather.ts";
 import type { CallLimits, ClientDriver } from "../../client/driver.ts";
 import { decodeValue, encodeValue } from "../../client/values/value-codec.ts";
-import { bareValue } from "../../core/entry-metadata.ts";
+import { bareValue } from "../../core/shared/entry-metadata.ts";
 import { IN_USE_VERSION } from "../../core/store/invalidation-rules.ts";
 import { LONG_KEY_BYTES_MAX, longKeyIn, storedChangeOf, storedKeyOf } from "../../io/long-redis-keys.ts";
 import type { LineEntry } from "./jsonl-format.ts";

@@ -3,9 +3,9 @@
 // with nodes of every release and costs an extra read.
 
 import { CacheError } from "../../base/errors.ts";
-import { freshUntil, hasMetadata, staleMsOf } from "../../core/entry-metadata.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Change, ReadMode } from "../../core/messages/values.ts";
+import { freshUntil, hasMetadata, staleMsOf } from "../../core/shared/entry-metadata.ts";
 import { sleep } from "../../io/real-timers.ts";
 import { amended } from "../driver/call-errors.ts";
 

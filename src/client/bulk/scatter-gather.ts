@@ -3,7 +3,7 @@
 
 import { CacheError } from "../../base/errors.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { PROXY } from "../../core/capabilities.ts";
+import { PROXY } from "../../core/messages/capabilities.ts";
 import { sleep } from "../../io/real-timers.ts";
 import { SCAN_KEYS_MAX } from "../../wire/limits.ts";
 import type { CallLimits, ClientDriver } from "../driver.ts";

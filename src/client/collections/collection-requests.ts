@@ -18,9 +18,9 @@ import {
   type Selection,
   select,
 } from "../../core/collections/selection.ts";
-import { bareValue } from "../../core/entry-metadata.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { CollectionEdit, Outcome } from "../../core/messages/values.ts";
+import { bareValue } from "../../core/shared/entry-metadata.ts";
 import {
   checkIncrement,
   checkOptions,

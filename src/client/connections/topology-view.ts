@@ -16,10 +16,10 @@
 import type { Hashes } from "../../base/hash.ts";
 import { compareIds, type MemberId, type RingId, type Slot } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
-import type { Topology, TopologyMember, TopologyNews } from "../../core/messages/replies.ts";
+import type { Topology, TopologyMember, TopologyUpdate } from "../../core/messages/replies.ts";
+import { withUpdate } from "../../core/messages/topology-updates.ts";
 import type { ReadMode, WriteMode } from "../../core/messages/values.ts";
 import { computeRingId, RING_MEMBERS_MAX, Ring, ringParameters } from "../../core/ring/ring.ts";
-import { withUpdate } from "../../core/topology-updates.ts";
 
 /** How many hash rings are cached. During a rebalance, some nodes send the old ring and some the new. */
 const RECENT_MAX = 3;
@@ -111,7 +111,7 @@ export class TopologyView {
   }
 
   /** Applies a topology delta, and checks that the resulting ring has the ID that the delta announces. */
-  applyUpdate(update: TopologyNews): UpdateOutcome {
+  applyUpdate(update: TopologyUpdate): UpdateOutcome {
     const topology = this.#topology;
     if (topology === undefined) return "mismatch";
     const { ringId } = update;

@@ -13,7 +13,7 @@ import { readNow } from "../../io/clock.ts";
 import type { TickScheduler } from "../../io/tick-scheduler.ts";
 import type { ClientCore } from "../client-core.ts";
 import type { Connections } from "../connections/connections.ts";
-import type { StartGate } from "../events/delay-calls-until-subscribed.ts";
+import type { StartGate } from "../events/start-gate.ts";
 import type { ClientEffect, ClientInput } from "../state-machine-types.ts";
 import type { FirstConnection } from "./first-connection.ts";
 import type { PendingCalls } from "./pending-calls.ts";

@@ -9,9 +9,9 @@ import type { CallOptions } from "../api/arguments.ts";
 import { NO_ANSWER_YET } from "../connections/connection-pool.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { CallResult } from "../waiters.ts";
-import { StartGate } from "./delay-calls-until-subscribed.ts";
 import type { EventStream, Failure } from "./event-stream.ts";
 import { SharedSubscription } from "./shared-subscription.ts";
+import { StartGate } from "./start-gate.ts";
 
 /** A change that `Cache.watch` reports. */
 export interface KeyEvent {

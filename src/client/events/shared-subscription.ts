@@ -2,11 +2,10 @@
 // event therefore crosses the network once, however many streams read it.
 
 import { CacheError } from "../../base/errors.ts";
-import { Follower, type FollowerPorts } from "../../core/feeds/cluster-subscription.ts";
+import { ClusterSubscription, type FollowerPorts } from "../../core/feeds/cluster-subscription.ts";
 import { type FeedItem, GAP, type Topic } from "../../core/messages/subscriptions.ts";
 import { allowManyListeners } from "../../io/abort-signals.ts";
 import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
-import type { Opening, StartGate } from "./delay-calls-until-subscribed.ts";
 import {
   appendEvents,
   BufferedStream,
@@ -14,6 +13,7 @@ import {
   type Failure,
   type LoggedEvent,
 } from "./event-stream.ts";
+import type { Opening, StartGate } from "./start-gate.ts";
 
 const REFUSALS = {
   unsupported: [
@@ -43,7 +43,7 @@ export interface StreamOptions<T> {
 export class SharedSubscription implements Opening {
   readonly topic: Topic;
   readonly #ports: SubscriptionPorts;
-  readonly #follower: Follower;
+  readonly #follower: ClusterSubscription;
   readonly #streams = new Set<BufferedStream<unknown>>();
   /** For each stream that waits for the subscription to open, the function that settles its `ready`. */
   readonly #waiting = new Set<(isOpen: boolean) => void>();
@@ -52,7 +52,7 @@ export class SharedSubscription implements Opening {
   constructor(topic: Topic, ports: SubscriptionPorts) {
     this.topic = topic;
     this.#ports = ports;
-    this.#follower = new Follower(topic, ports, {
+    this.#follower = new ClusterSubscription(topic, ports, {
       opened: () => {
         for (const settle of this.#waiting) settle(true);
       },

@@ -3,8 +3,8 @@
 import { CacheError } from "../../base/errors.ts";
 import type { Claimed } from "../state-machine-types.ts";
 import { claimOnce, waitLimitOf } from "./load-lease.ts";
+import type { LoadRunner } from "./load-runner.ts";
 import type { LoaderPorts, LoadPlan } from "./loader-types.ts";
-import type { LoadRunner } from "./run-loader-function.ts";
 
 /** The delay between serving a stale value and checking whether the value has been refreshed. */
 const RECHECK_MS = 600;

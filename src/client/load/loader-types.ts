@@ -2,7 +2,7 @@
 
 import type { ClaimReply } from "../../core/messages/replies.ts";
 import type { ValueFormat } from "../../core/messages/values.ts";
-import type { InFlight } from "../api/drain-on-close.ts";
+import type { InFlightWork } from "../api/in-flight-work.ts";
 import type { CallReply, CallRequest } from "../state-machine-types.ts";
 import type { LoadStats } from "./load-stats.ts";
 
@@ -82,5 +82,5 @@ export interface LoaderPorts {
   /** Like `after`, but the timer does not keep the process alive. */
   later(ms: number, run: () => void): () => void;
   readonly stats: LoadStats;
-  readonly inFlight: InFlight;
+  readonly inFlight: InFlightWork;
 }

@@ -20,8 +20,8 @@ import { ABANDONED_REST_MS } from "../../core/messages/requests.ts";
 import type { Claimed } from "../state-machine-types.ts";
 import { BackgroundRefresh } from "./background-refresh.ts";
 import { claimOnce, claimUntilDecided, waitLimitOf } from "./load-lease.ts";
+import { LoadRunner } from "./load-runner.ts";
 import type { Copy, LoaderPorts, LoadPlan } from "./loader-types.ts";
-import { LoadRunner } from "./run-loader-function.ts";
 import { Flight } from "./single-flight.ts";
 
 /** While callers share a load, how often to check for a lost load lease or an exceeded wait limit. */

@@ -9,8 +9,13 @@
 
 import { CacheError } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
-import { freshUntil, hasMetadata, isNegativeOrPlaceholder, loadMsOf } from "../../core/entry-metadata.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
+import {
+  freshUntil,
+  hasMetadata,
+  isNegativeOrPlaceholder,
+  loadMsOf,
+} from "../../core/shared/entry-metadata.ts";
 import { unlessAborted } from "../../io/abort-signals.ts";
 import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import { traceFailure } from "../api/diagnostics.ts";

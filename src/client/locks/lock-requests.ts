@@ -4,9 +4,9 @@
 import { assertNever } from "../../base/assert.ts";
 import { CacheError } from "../../base/errors.ts";
 import type { Hashes } from "../../base/hash.ts";
-import { LOCK_KEPT_MS, withMetadata } from "../../core/entry-metadata.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { type Change, VALUE_FORMAT } from "../../core/messages/values.ts";
+import { LOCK_KEPT_MS, withMetadata } from "../../core/shared/entry-metadata.ts";
 import { deleteOf } from "../api/read-modify-write.ts";
 import type { CallReply, CallRequest } from "../state-machine-types.ts";
 import { decodeValue, encodeValue } from "../values/value-codec.ts";

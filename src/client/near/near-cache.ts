@@ -13,10 +13,10 @@
 import { LRUCache } from "lru-cache";
 import { slotOfKey } from "../../base/hash.ts";
 import { NumberMap } from "../../base/number-map.ts";
-import { freshUntil } from "../../core/entry-metadata.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Want } from "../../core/messages/requests.ts";
 import { PackedKeys } from "../../core/purge/packed-keys.ts";
+import { freshUntil } from "../../core/shared/entry-metadata.ts";
 import type { NearStats } from "../load/load-stats.ts";
 import type { CallRequest } from "../state-machine-types.ts";
 import { type Decode, decodeValue } from "../values/value-codec.ts";

@@ -13,8 +13,8 @@
 //    are not counted, or they would block calls that the node could answer at once. Nodes limit long polls.
 
 import type { IdTable } from "../../base/id-table.ts";
-import type { Alarms } from "../../base/timer-wheel.ts";
-import { PATCHES } from "../../core/capabilities.ts";
+import type { TimerWheel } from "../../base/timer-wheel.ts";
+import { PATCHES } from "../../core/messages/capabilities.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { ReadScope } from "../../core/messages/values.ts";
 import { needsCurrent } from "../../core/replica/compute-write-effect.ts";
@@ -51,7 +51,7 @@ export interface AttemptsParts {
   readonly view: TopologyView;
   readonly links: ConnectionPool;
   readonly router: Router;
-  readonly alarms: Alarms<Call | ReadGroup>;
+  readonly alarms: TimerWheel<Call | ReadGroup>;
   /** What each request ID belongs to: a single attempt, a batch of reads, or a write sent to all replicas. */
   readonly table: IdTable<Attempt | ReadGroup | DirectSet>;
   /** Creates a separate call for a read that was sent in a group. */

@@ -6,7 +6,7 @@ import { slotOfKey } from "../../base/hash.ts";
 import { IdTable } from "../../base/id-table.ts";
 import { NumberMap } from "../../base/number-map.ts";
 import type { Prng } from "../../base/prng.ts";
-import { Alarms } from "../../base/timer-wheel.ts";
+import { TimerWheel } from "../../base/timer-wheel.ts";
 import type { ReadScope } from "../../core/messages/values.ts";
 import type { Now } from "../../core/state-machine.ts";
 import type { ConnectionPool } from "../connections/connection-pool.ts";
@@ -45,7 +45,7 @@ export class Calls {
   readonly #budget: RetryBudget;
   readonly #hedges: RetryBudget;
   readonly #open = new NumberMap<Call>();
-  readonly #alarms = new Alarms<Call | ReadGroup>();
+  readonly #alarms = new TimerWheel<Call | ReadGroup>();
   readonly #attempts: Attempts;
   #opSeq = 0;
   #isClosed = false;

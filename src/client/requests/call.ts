@@ -13,12 +13,19 @@ import {
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import type { Alarmed } from "../../base/timer-wheel.ts";
-import { EVENTS, FOLLOW, INVALIDATE_UP_TO, LOADS, LOCK_QUEUES, PURGES } from "../../core/capabilities.ts";
-import { capabilityOfChange } from "../../core/capability-required-by-write.ts";
-import { hasMetadata } from "../../core/entry-metadata.ts";
+import {
+  EVENTS,
+  FOLLOW,
+  INVALIDATE_UP_TO,
+  LOADS,
+  LOCK_QUEUES,
+  PURGES,
+} from "../../core/messages/capabilities.ts";
 import type { ClientReply, Failure } from "../../core/messages/replies.ts";
 import type { ClientRequest, ProxyRequest } from "../../core/messages/requests.ts";
 import type { ReadMode, ReadScope } from "../../core/messages/values.ts";
+import { capabilityOfChange } from "../../core/requests/capability-required-by-write.ts";
+import { hasMetadata } from "../../core/shared/entry-metadata.ts";
 import type { Now } from "../../core/state-machine.ts";
 import type { NodeLink } from "../connections/node-link.ts";
 import type { List, QueuedCall } from "../flow-control/call-queue.ts";

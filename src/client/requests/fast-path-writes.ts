@@ -23,15 +23,15 @@
 import { slotOfKey } from "../../base/hash.ts";
 import type { IdTable } from "../../base/id-table.ts";
 import type { RingId, Slot } from "../../base/ids.ts";
-import { DIRECT } from "../../core/capabilities.ts";
 import { majorityOf } from "../../core/cluster/cluster-view.ts";
 import { HybridClock } from "../../core/cluster/hybrid-clock.ts";
-import { hasMetadata } from "../../core/entry-metadata.ts";
+import { DIRECT } from "../../core/messages/capabilities.ts";
 import type { ReplicateReply } from "../../core/messages/replicas.ts";
 import type { Failure, Pong } from "../../core/messages/replies.ts";
 import type { Change, Entry, WriteMode } from "../../core/messages/values.ts";
 import { REPLICATION_DEFAULTS } from "../../core/options.ts";
 import { decide } from "../../core/replica/compute-write-effect.ts";
+import { hasMetadata } from "../../core/shared/entry-metadata.ts";
 import type { Now } from "../../core/state-machine.ts";
 import { originOfClient } from "../../core/write/fast-path-handler.ts";
 import { ClusterClock } from "../connections/cluster-clock.ts";

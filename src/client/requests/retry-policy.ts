@@ -13,7 +13,7 @@
 
 import { CacheError } from "../../base/errors.ts";
 import type { Prng } from "../../base/prng.ts";
-import type { Alarms } from "../../base/timer-wheel.ts";
+import type { TimerWheel } from "../../base/timer-wheel.ts";
 import type { ClientReply, Failure, Overloaded } from "../../core/messages/replies.ts";
 import type { Now } from "../../core/state-machine.ts";
 import type { ConnectionPool } from "../connections/connection-pool.ts";
@@ -42,7 +42,7 @@ export interface RetryPolicyParts {
   readonly links: ConnectionPool;
   readonly router: Router;
   readonly prng: Prng;
-  readonly alarms: Alarms<Call | ReadGroup>;
+  readonly alarms: TimerWheel<Call | ReadGroup>;
   readonly attempts: Attempts;
   readonly direct: DirectSets;
   readonly queues: LoadShedding;
@@ -274,7 +274,7 @@ export class RetryPolicy {
 
   replied(
     link: NodeLink,
-    message: Exclude<ClientReply, { kind: "pong" | "topology" | "topologyNews" | "overloaded" }>,
+    message: Exclude<ClientReply, { kind: "pong" | "topology" | "topologyUpdate" | "overloaded" }>,
     now: Now,
     out: ClientEffect[],
   ): void {

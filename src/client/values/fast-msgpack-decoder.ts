@@ -29,7 +29,7 @@ const WINDOW_BYTES = 4_096;
 const NAMES_MAX = 1_024;
 const NO_BYTES = Buffer.alloc(0);
 
-export class PlainReader {
+export class FastMsgpackDecoder {
   #bytes: Buffer = NO_BYTES;
   #position = 0;
   #containers = 0;

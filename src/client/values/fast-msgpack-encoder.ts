@@ -5,7 +5,8 @@
 //    (`full-msgpack-codec.ts`).
 // 2. This encoder reports no errors. Its methods return `false` for anything that is not plain data or that
 //    `checkValue` might reject. The caller then uses the general encoder.
-// 3. `PlainReader` must be able to read all output, because no other decoder reads the `records` format.
+// 3. `FastMsgpackDecoder` must be able to read all output, because no other decoder reads the `records`
+//    format.
 
 import {
   DEFINITION,
@@ -28,7 +29,7 @@ const FIXED_BYTES_MAX = 16;
 /** Shorter strings are encoded in JavaScript, which is faster than a call into Node. */
 const SHORT_TEXT = 64;
 
-export class PlainWriter {
+export class FastMsgpackEncoder {
   #bytes: Buffer = Buffer.allocUnsafeSlow(0);
   #view: DataView = new DataView(this.#bytes.buffer);
   #position = 0;

@@ -8,11 +8,11 @@ import { types } from "node:util";
 import { CacheError } from "../../base/errors.ts";
 import { formatBytes } from "../../base/units.ts";
 import { collectionKindOf, fieldPayload } from "../../core/collections/collection-format.ts";
-import { bareValue, hasMetadata } from "../../core/entry-metadata.ts";
 import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
+import { bareValue, hasMetadata } from "../../core/shared/entry-metadata.ts";
 import { CollectionValue, decodeCollection, encodeCollection } from "./collection-value.ts";
-import { NOT_PLAIN, PlainReader } from "./fast-msgpack-decoder.ts";
-import { PlainWriter } from "./fast-msgpack-encoder.ts";
+import { FastMsgpackDecoder, NOT_PLAIN } from "./fast-msgpack-decoder.ts";
+import { FastMsgpackEncoder } from "./fast-msgpack-encoder.ts";
 import { packGeneral, undecodable, unpackGeneral } from "./full-msgpack-codec.ts";
 import { hasRecords } from "./msgpack-record-format.ts";
 import { isWellFormed } from "./validate-value.ts";
@@ -27,8 +27,8 @@ export type Decode = (format: ValueFormat, bytes: Uint8Array) => unknown;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-const writer = new PlainWriter();
-const reader = new PlainReader();
+const writer = new FastMsgpackEncoder();
+const reader = new FastMsgpackDecoder();
 
 /** Encoded values up to this length are allocated from Node's Buffer pool, which serves only small sizes. */
 const SHORT = 1_024;

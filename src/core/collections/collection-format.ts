@@ -18,8 +18,8 @@
 // A collection's *outline* is its value up to the first record: the entry metadata and this header.
 
 import { mix32 } from "../../base/hash.ts";
-import { bareValue, metadataBytesOf } from "../entry-metadata.ts";
 import { type Content, VALUE_FORMAT, type ValueFormat } from "../messages/values.ts";
+import { bareValue, metadataBytesOf } from "../shared/entry-metadata.ts";
 
 /** The kinds of collection, in the order of their numbers in the header. */
 export const COLLECTION_KINDS = ["hash", "set", "sortedSet", "list"] as const;

@@ -1,8 +1,8 @@
 // Counts how often large collections are stored whole, so that `ringhold doctor` can warn about them. That
 // uses much bandwidth and CPU time. Patches do not count: their entries have only an outline.
 
-import { bareValue } from "../entry-metadata.ts";
 import type { Entry } from "../messages/values.ts";
+import { bareValue } from "../shared/entry-metadata.ts";
 import { collectionKindOf } from "./collection-format.ts";
 
 /** A collection above this size counts as large: its writes are tracked for `ringhold doctor`. */

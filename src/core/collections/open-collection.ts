@@ -1,7 +1,7 @@
 // A decoded collection together with the entry metadata that it is stored with.
 
-import { withMetadataOf } from "../entry-metadata.ts";
 import { VALUE_FORMAT } from "../messages/values.ts";
+import { withMetadataOf } from "../shared/entry-metadata.ts";
 import type { Collection } from "./collection.ts";
 import { headerBytes, withHeader } from "./collection-format.ts";
 

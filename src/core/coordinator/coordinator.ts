@@ -18,12 +18,12 @@ import type { ProxyRequest, WriteRequest } from "../messages/requests.ts";
 import { type Task, type TaskContext, Tasks } from "../quorum/in-flight-tasks.ts";
 import { Replies, type ReplyTo } from "../quorum/replies.ts";
 import { type Permissions, RequestContext } from "../quorum/request-context.ts";
-import { Forwards } from "../quorum/request-forwarding.ts";
+import { RequestForwarding } from "../quorum/request-forwarding.ts";
 import { Reads } from "../read/reads.ts";
 import type { Now } from "../state-machine.ts";
 import { BATCH_SEQ_MIN } from "../store/entry.ts";
-import type { OwnReply, OwnRequest, Transactions } from "../transactions/commit-participant.ts";
-import { DirectWrites } from "../write/fast-path-handler.ts";
+import type { CommitParticipant, OwnReply, OwnRequest } from "../transactions/commit-participant.ts";
+import { FastPathHandler } from "../write/fast-path-handler.ts";
 import { writeLoadPlaceholder } from "./load-placeholder.ts";
 import { WriteRouter } from "./write-router.ts";
 
@@ -31,15 +31,15 @@ export class Coordinator {
   readonly #context: TaskContext;
   readonly #tasks: Tasks;
   readonly #requestContext: RequestContext;
-  readonly #forwards: Forwards;
+  readonly #forwards: RequestForwarding;
   readonly reads: Reads;
   readonly removals: BulkRemovals;
-  readonly direct: DirectWrites;
+  readonly direct: FastPathHandler;
   readonly #writes: WriteRouter;
 
   constructor(
     parts: Omit<TaskContext, "register" | "wake" | "forget" | "repair" | "isBehind"> & {
-      readonly transactions: Transactions;
+      readonly transactions: CommitParticipant;
     },
     state: Permissions,
     nextId: () => number,
@@ -56,7 +56,7 @@ export class Coordinator {
     const { view, outbox, options } = parts;
     const { requestMsMax } = options;
     const replies = new Replies(outbox);
-    this.#forwards = new Forwards({ view, outbox, replies, nextId, requestMsMax });
+    this.#forwards = new RequestForwarding({ view, outbox, replies, nextId, requestMsMax });
     this.#requestContext = new RequestContext(this.#context, state, replies, this.#forwards);
     this.#writes = new WriteRouter({
       requestContext: this.#requestContext,
@@ -66,7 +66,7 @@ export class Coordinator {
     });
     this.reads = new Reads(this.#requestContext);
     this.removals = new BulkRemovals(this.#requestContext);
-    this.direct = new DirectWrites(this.#requestContext, (key) => this.#writes.isChanging(key));
+    this.direct = new FastPathHandler(this.#requestContext, (key) => this.#writes.isChanging(key));
   }
 
   /** Requests in flight, including forwarded ones. */

@@ -3,8 +3,8 @@
 // compare, so the node first stores a placeholder under the key.
 
 import { slotOfKey } from "../../base/hash.ts";
-import { loadPlaceholder } from "../entry-metadata.ts";
 import type { RequestContext } from "../quorum/request-context.ts";
+import { loadPlaceholder } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
 import { BATCH_SEQ_MIN } from "../store/entry.ts";
 import { isSameValue } from "../write/no-paxos/retry-deduplication.ts";

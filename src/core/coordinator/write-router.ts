@@ -29,28 +29,28 @@
 import type { ErrorCode } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { COLLECTIONS, EXACT, PATCHES, PURGES, TRANSACTIONS, TURNS } from "../capabilities.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import { wallMsOf } from "../cluster/hybrid-clock.ts";
 import { needsPatches } from "../collections/needs-patches.ts";
 import { OUTLINE } from "../collections/selection.ts";
-import { hasMetadata } from "../entry-metadata.ts";
 import { persistentGrowth } from "../eviction/persistent-write-size.ts";
 import { pinnedEditGrowth } from "../eviction/pinned-collection-size.ts";
 import { isPinning, pinnedGrowth } from "../eviction/pinned-write-size.ts";
+import { COLLECTIONS, EXACT, PATCHES, PURGES, TRANSACTIONS, TURNS } from "../messages/capabilities.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import { isTaggedIncrement, type TransactionItem } from "../messages/values.ts";
 import { isFromAhead, isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
-import type { Forwards } from "../quorum/request-forwarding.ts";
+import type { RequestForwarding } from "../quorum/request-forwarding.ts";
 import { mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
 import { changeBytes, needsCurrent } from "../replica/compute-write-effect.ts";
+import { hasMetadata } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
 import { isPrepared, isRecordKey } from "../store/entry.ts";
-import { Transaction } from "../transactions/commit-coordinator.ts";
-import type { Transactions, TransactionsParts } from "../transactions/commit-participant.ts";
+import { CommitCoordinator } from "../transactions/commit-coordinator.ts";
+import type { CommitParticipant, TransactionsParts } from "../transactions/commit-participant.ts";
 import { maybeWriteBlind } from "../write/blind-write.ts";
 import { type RunningWrite, RunningWrites } from "../write/in-flight-writes.ts";
 import { KeyQueues } from "../write/key-queues.ts";
@@ -79,8 +79,8 @@ export type OwnWrite = Omit<RunningWrite, "replyTo" | "repeats" | "next">;
 
 export interface WriteRouterParts {
   readonly requestContext: RequestContext;
-  readonly forwards: Forwards;
-  readonly transactions: Transactions;
+  readonly forwards: RequestForwarding;
+  readonly transactions: CommitParticipant;
   /** Runs the reads and writes that a transaction consists of. */
   readonly call: TransactionsParts["call"];
 }
@@ -323,7 +323,7 @@ export class WriteRouter {
     const untilMs = Math.min(deadlineMs, request.notAfter || Number.POSITIVE_INFINITY);
     const begunAt = knownBegunAt(request.begunAt, now);
     const plan = { record: request.key, items, isRepeat: request.attempt > 1, begunAt, untilMs };
-    new Transaction(this.#parts.transactions, this.#parts.call, plan, running.answer).start(now);
+    new CommitCoordinator(this.#parts.transactions, this.#parts.call, plan, running.answer).start(now);
   }
 
   /**

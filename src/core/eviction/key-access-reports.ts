@@ -11,10 +11,10 @@
 // 4. A replica that copies a slot is told the use counts of its entries.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { PURGES } from "../capabilities.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
+import { PURGES } from "../messages/capabilities.ts";
 import type { KeyUse } from "../messages/eviction-notices.ts";
 import type { SlotPeers } from "../purge/other-slot-holders.ts";
 import { forEachKey, PackedKeys } from "../purge/packed-keys.ts";

@@ -1,8 +1,8 @@
 // Computes how many bytes an edit adds to a pinned (never evicted) collection, for `pinned-quota.ts`.
 
-import { isPinned } from "../entry-metadata.ts";
 import type { CollectionEdit, Entry } from "../messages/values.ts";
 import { readPrepared } from "../replica/write-intents.ts";
+import { isPinned } from "../shared/entry-metadata.ts";
 import { isPrepared } from "../store/entry.ts";
 import { isPinning } from "./pinned-write-size.ts";
 

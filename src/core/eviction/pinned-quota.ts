@@ -7,9 +7,9 @@
 // be exceeded by about one entry per coordinator.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { PURGES } from "../capabilities.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
+import { PURGES } from "../messages/capabilities.ts";
 import type { Now } from "../state-machine.ts";
 import { PINNED_SHARE_MAX, type Store } from "../store/store.ts";
 

@@ -1,10 +1,11 @@
 // The subscriber's side of key events and pub/sub: stays subscribed to one key, prefix or channel through
 // node failures and ring changes. SDK clients and the Redis server both use it.
 //
-// A `Follower` opens a *feed* (a queue that it long-polls) on each relevant node: one node for a channel, the
-// replicas for a key, and all members for a prefix. It skips members that are unhealthy or have failed a
-// poll. Together these feeds are a *session*. If one feed is lost, or the ring or the skipped members change,
-// a new session replaces the old one. A *gap* tells the application that it may have missed events.
+// A `ClusterSubscription` opens a *feed* (a queue that it long-polls) on each relevant node: one node for a
+// channel, the replicas for a key, and all members for a prefix. It skips members that are unhealthy or have
+// failed a poll. Together these feeds are a *session*. If one feed is lost, or the ring or the skipped
+// members change, a new session replaces the old one. A *gap* tells the application that it may have missed
+// events.
 //
 // Invariants:
 // 1. Every session after the first begins with a gap, reported once all its feeds are open. So if the
@@ -25,7 +26,7 @@ import {
 } from "../messages/subscriptions.ts";
 import type { Ring } from "../ring/ring.ts";
 
-/** How often {@link Follower.tick} must be called. */
+/** How often {@link ClusterSubscription.tick} must be called. */
 export const FOLLOWER_TICK_MS = 100;
 /** Ticks to wait after a poll to a member fails, before checking whether that member answers again. */
 const PROBE_TICKS = 10;
@@ -77,7 +78,7 @@ interface Failed {
   cancelProbe: (() => void) | undefined;
 }
 
-export class Follower {
+export class ClusterSubscription {
   readonly #topic: Topic;
   readonly #ports: FollowerPorts;
   readonly #listener: FollowerListener;

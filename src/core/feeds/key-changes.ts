@@ -22,26 +22,26 @@ import { isShortenedKey } from "../../base/redis-key-encoding.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import { collectionKindOf, packRecords } from "../collections/collection-format.ts";
+import { type FeedItem, GAP } from "../messages/subscriptions.ts";
+import { type Content, type Entry, VALUE_FORMAT } from "../messages/values.ts";
+import { FOUND_NOTHING } from "../replica/compute-write-effect.ts";
+import { isCommittedWrite, isSettledFrom, readPrepared } from "../replica/write-intents.ts";
 import {
   bareValue,
   hasMetadata,
   isNegativeOrPlaceholder,
   longKeyOf,
   withMetadata,
-} from "../entry-metadata.ts";
-import { type FeedItem, GAP } from "../messages/subscriptions.ts";
-import { type Content, type Entry, VALUE_FORMAT } from "../messages/values.ts";
-import { FOUND_NOTHING } from "../replica/compute-write-effect.ts";
-import { isCommittedWrite, isSettledFrom, readPrepared } from "../replica/write-intents.ts";
+} from "../shared/entry-metadata.ts";
 import { isExpired, isPrepared } from "../store/entry.ts";
 import type { KeyObserver, RemovalCause, Store, StoredChange } from "../store/store.ts";
-import type { Feed, FeedTable } from "./subscriber-queues.ts";
+import type { Feed, SubscriberQueues } from "./subscriber-queues.ts";
 
 export interface KeyChangesParts {
   readonly view: ClusterView;
   readonly slots: SlotStates;
   readonly store: Store;
-  readonly feeds: FeedTable;
+  readonly feeds: SubscriberQueues;
 }
 
 /** Queues an event for each change of a watched key. The store calls it only while keys are watched. */

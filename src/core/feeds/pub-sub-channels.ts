@@ -5,14 +5,14 @@
 // A client retries a message on another node if the first does not answer. Every node therefore remembers the
 // IDs of recent messages, and delivers each message once.
 
-import { EVENTS } from "../capabilities.ts";
 import { type ClusterView, reachableNodes } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
+import { EVENTS } from "../messages/capabilities.ts";
 import type { Failure } from "../messages/replies.ts";
 import { type ChannelMessage, GAP, type PostRequest, type Relay } from "../messages/subscriptions.ts";
 import { NOT_IN_RING } from "../quorum/request-context.ts";
 import type { ClientHandle } from "../state-machine.ts";
-import type { FeedTable } from "./subscriber-queues.ts";
+import type { SubscriberQueues } from "./subscriber-queues.ts";
 
 /** To drop duplicates, a node remembers between this many and twice as many pub/sub message IDs. */
 const RECENT_MAX = 32_768;
@@ -20,7 +20,7 @@ const RECENT_MAX = 32_768;
 export interface ChannelsParts {
   readonly view: ClusterView;
   readonly outbox: Outbox;
-  readonly feeds: FeedTable;
+  readonly feeds: SubscriberQueues;
   readonly valueBytesMax: number;
 }
 

@@ -10,9 +10,9 @@
 // 4. Without feeds there is no timer and no work.
 
 import type { MemberId } from "../../base/ids.ts";
-import { EVENTS } from "../capabilities.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
+import { EVENTS } from "../messages/capabilities.ts";
 import {
   type FeedItem,
   type FeedPlan,
@@ -51,7 +51,7 @@ interface Queued {
   queueCount: number;
 }
 
-/** One subscriber's queue of key changes or pub/sub messages. Only {@link FeedTable} modifies it. */
+/** One subscriber's queue of key changes or pub/sub messages. Only {@link SubscriberQueues} modifies it. */
 export interface Feed {
   readonly reader: Reader;
   readonly number: number;
@@ -74,7 +74,7 @@ export interface FeedTableParts {
 }
 
 /** Keeps a queue (feed) of events for each subscription on this node, and answers long polls. */
-export class FeedTable {
+export class SubscriberQueues {
   readonly index = new TopicIndex<Feed>();
   readonly #parts: FeedTableParts;
   readonly #byReader = new Map<Reader, Map<number, Feed>>();

@@ -5,8 +5,8 @@
 // which covers only database 0. The node makes this choice because older clients do not know of databases.
 
 import { isDatabasePrefix } from "../../base/redis-key-encoding.ts";
-import { DATABASES } from "../capabilities.ts";
 import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
+import { DATABASES } from "../messages/capabilities.ts";
 import type {
   ClearRequest,
   InvalidateRequest,

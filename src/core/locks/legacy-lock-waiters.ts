@@ -7,9 +7,9 @@
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { Outbox } from "../cluster/outbox.ts";
-import { bareValue, hasMetadata, tagHashesOf } from "../entry-metadata.ts";
 import type { AwaitRequest } from "../messages/requests.ts";
 import type { Entry } from "../messages/values.ts";
+import { bareValue, hasMetadata, tagHashesOf } from "../shared/entry-metadata.ts";
 import type { ClientHandle, Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
 

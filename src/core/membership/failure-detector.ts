@@ -6,8 +6,8 @@ import type { MemberId } from "../../base/ids.ts";
 import type { Probe, ProbeAck, ProbeNack, ProbeRequest } from "../messages/members.ts";
 import type { MembershipOptions } from "../options.ts";
 import type { Correspondent, GossipSender, Step } from "./gossip-sender.ts";
-import type { View } from "./gossip-update-handler.ts";
-import type { Awareness } from "./local-health-score.ts";
+import type { GossipUpdateHandler } from "./gossip-update-handler.ts";
+import type { LocalHealthScore } from "./local-health-score.ts";
 import type { MemberTable } from "./member-table.ts";
 import type { ProbeAction, ProbeScheduler, ProbeView } from "./probe-scheduler.ts";
 import { isOut } from "./record-merge.ts";
@@ -23,8 +23,8 @@ export interface ProbingParts {
   readonly table: MemberTable;
   readonly messenger: GossipSender;
   readonly prober: ProbeScheduler;
-  readonly awareness: Awareness;
-  readonly view: View;
+  readonly awareness: LocalHealthScore;
+  readonly view: GossipUpdateHandler;
 }
 
 /** Runs SWIM failure detection: sends the scheduled probes, and suspects members that do not answer. */
@@ -150,7 +150,7 @@ export class FailureDetector {
   }
 }
 
-function probeView(table: MemberTable, awareness: Awareness): ProbeView {
+function probeView(table: MemberTable, awareness: LocalHealthScore): ProbeView {
   return {
     isProbeable: (id) => {
       const record = table.get(id)?.record;

@@ -29,7 +29,7 @@ import { UPDATES_PER_MESSAGE_MAX } from "./broadcast-queue.ts";
 import { outRecord } from "./departed-members.ts";
 import type { DiscoverySchedule } from "./discovery-schedule.ts";
 import { type Correspondent, type GossipSender, type Step, updateOf } from "./gossip-sender.ts";
-import type { Awareness } from "./local-health-score.ts";
+import type { LocalHealthScore } from "./local-health-score.ts";
 import type { EvictionGuard } from "./member-eviction-rules.ts";
 import { addWitness, MEMBERS_MAX, type Member, type MemberTable } from "./member-table.ts";
 import type { ProbeScheduler } from "./probe-scheduler.ts";
@@ -63,7 +63,7 @@ interface ViewParts {
   readonly table: MemberTable;
   readonly messenger: GossipSender;
   readonly prober: ProbeScheduler;
-  readonly awareness: Awareness;
+  readonly awareness: LocalHealthScore;
   readonly contacts: DiscoverySchedule;
   readonly guard: EvictionGuard;
   /** The last boot number (generation) under which this node left or was evicted; 0 for none. */
@@ -71,7 +71,7 @@ interface ViewParts {
 }
 
 /** Merges records into the member table, refutes accusations, and emits membership events. */
-export class View {
+export class GossipUpdateHandler {
   readonly #parts: ViewParts;
   #duplicateAtMs = Number.NEGATIVE_INFINITY;
   /** The last boot number (generation) under which this node is known to have left or been evicted. */

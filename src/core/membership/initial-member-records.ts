@@ -2,7 +2,7 @@
 // members listed in the snapshot.
 
 import type { MemberRecord } from "../messages/members.ts";
-import type { FormerMember } from "../warm-start.ts";
+import type { FormerMember } from "../shared/warm-start.ts";
 import { placeAfterRestart } from "./gossip-update-handler.ts";
 import { absentRecord } from "./record-merge.ts";
 

@@ -5,7 +5,7 @@
 // Source: Lifeguard (Dadgar, Phillips, Currey 2017), section 3; memberlist awareness.go.
 
 /** Lifeguard's local health score: a counter from 0 (healthy) to `scoresMax` - 1. */
-export class Awareness {
+export class LocalHealthScore {
   readonly #scoresMax: number;
   #score = 0;
 

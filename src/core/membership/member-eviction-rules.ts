@@ -36,7 +36,7 @@
 
 import type { MemberId } from "../../base/ids.ts";
 import type { MembershipOptions } from "../options.ts";
-import { computeZoneRule } from "../zone-placement-rule.ts";
+import { computeZoneRule } from "../shared/zone-placement-rule.ts";
 
 /** How many members must consider a member dead before it is evicted. */
 const WITNESSES_NEEDED = 3;

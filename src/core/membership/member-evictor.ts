@@ -6,7 +6,7 @@ import type { Prng } from "../../base/prng.ts";
 import { isInRing } from "../messages/members.ts";
 import type { MembershipOptions } from "../options.ts";
 import { type GossipSender, type Step, updateOf } from "./gossip-sender.ts";
-import type { View } from "./gossip-update-handler.ts";
+import type { GossipUpdateHandler } from "./gossip-update-handler.ts";
 import type { Candidate, EvictionGuard } from "./member-eviction-rules.ts";
 import type { Member, MemberTable } from "./member-table.ts";
 
@@ -28,7 +28,7 @@ export interface EvictorParts {
   readonly options: MembershipOptions;
   readonly table: MemberTable;
   readonly messenger: GossipSender;
-  readonly view: View;
+  readonly view: GossipUpdateHandler;
   readonly guard: EvictionGuard;
   readonly prng: Prng;
   /** Whether a dead member is first marked `condemned`, so that its slots are copied before the eviction. */

@@ -32,16 +32,16 @@ import {
 } from "../messages/members.ts";
 import type { PlaceRequest } from "../messages/requests.ts";
 import type { MembershipOptions } from "../options.ts";
+import type { FormerMember } from "../shared/warm-start.ts";
 import type { DiscoveryResult, Effect, NodeIdentity, Now } from "../state-machine.ts";
-import type { FormerMember } from "../warm-start.ts";
 import { DiscoveryRunner } from "./discovery-runner.ts";
 import { DiscoverySchedule } from "./discovery-schedule.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import { type Correspondent, GossipSender, type Step, updateOf } from "./gossip-sender.ts";
-import { View } from "./gossip-update-handler.ts";
+import { GossipUpdateHandler } from "./gossip-update-handler.ts";
 import { formerRecord, initialRecord } from "./initial-member-records.ts";
 import { LaggingMembers } from "./lagging-members.ts";
-import { Awareness } from "./local-health-score.ts";
+import { LocalHealthScore } from "./local-health-score.ts";
 import { EvictionGuard } from "./member-eviction-rules.ts";
 import { type EvictionPace, Evictor } from "./member-evictor.ts";
 import { isRefusing, type Member, MemberTable } from "./member-table.ts";
@@ -104,10 +104,10 @@ export class Membership {
   readonly #options: MembershipOptions;
   readonly #table: MemberTable;
   readonly #messenger: GossipSender;
-  readonly #view: View;
+  readonly #view: GossipUpdateHandler;
   readonly #prober: ProbeScheduler;
   readonly #probing: FailureDetector;
-  readonly #awareness: Awareness;
+  readonly #awareness: LocalHealthScore;
   readonly #contacts: DiscoverySchedule;
   readonly #finder: DiscoveryRunner;
   readonly #guard: EvictionGuard;
@@ -125,13 +125,22 @@ export class Membership {
     const table = new MemberTable(initialRecord(config), nowMs);
     for (const former of config.formerMembers ?? [])
       if (former.id !== self.id) table.put(formerRecord(former), nowMs);
-    const awareness = new Awareness(options.awarenessMax);
+    const awareness = new LocalHealthScore(options.awarenessMax);
     const guard = new EvictionGuard(self.id, options, config.replicas);
     const prober = new ProbeScheduler(options, prng.fork("probe"), nowMs);
     const messenger = new GossipSender({ table, options, prng: prng.fork("gossip") }, startsInRing, nowMs);
     const { healIntervalMs } = options;
     const contacts = new DiscoverySchedule({ seeds, healIntervalMs }, prng.fork("heal"), nowMs);
-    const view = new View({ options, table, messenger, prober, awareness, contacts, guard, outGeneration });
+    const view = new GossipUpdateHandler({
+      options,
+      table,
+      messenger,
+      prober,
+      awareness,
+      contacts,
+      guard,
+      outGeneration,
+    });
     const shared = { options, table, messenger, view };
     const ringId = config.ringId ?? (() => "" as const);
     const isReachable = config.isReachable ?? (() => true);

@@ -21,7 +21,7 @@ import {
   type Place,
   type RingState,
 } from "../messages/members.ts";
-import type { FormerMember } from "../warm-start.ts";
+import type { FormerMember } from "../shared/warm-start.ts";
 
 /**
  * A member's generation (boot number) is its start time. A record whose generation is more than 24 hours in

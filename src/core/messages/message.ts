@@ -6,7 +6,7 @@ import type { PurgeMessage } from "./eviction-notices.ts";
 import type { Forward, Forwarded } from "./forwarding.ts";
 import type { GossipMessage } from "./members.ts";
 import type {
-  About,
+  BuildInfo,
   Forget,
   ForgetSlots,
   ReportMessage,
@@ -38,7 +38,7 @@ export type PeerMessage =
   | Relay
   | RedisServerMessage
   | Secrets
-  | About
+  | BuildInfo
   | ReportMessage
   | Ping
   | Pong;

@@ -11,8 +11,8 @@ export interface Secrets {
 }
 
 /** Announces the sender's software version, once per connection. Release 0.1.0 does not send it. */
-export interface About {
-  readonly kind: "about";
+export interface BuildInfo {
+  readonly kind: "buildInfo";
   /** The release and its Git commit, as in `0.2.0+3f2a1c9`. */
   readonly build: string;
 }

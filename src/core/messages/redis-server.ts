@@ -4,8 +4,8 @@ import type { Slot } from "../../base/ids.ts";
 import type { PollReply } from "./subscriptions.ts";
 
 /** The `host:port` of the sender's Redis server, "" for none. Sent once per connection. */
-export interface DoorAddress {
-  readonly kind: "doorAddress";
+export interface RedisAddress {
+  readonly kind: "redisAddress";
   readonly address: string;
 }
 
@@ -59,8 +59,8 @@ export interface ListenedTo {
  * Subscribes to key changes in the given slots, for Redis client-side caching. `round` identifies the
  * subscription: the same value adds slots, a higher one replaces it, and 0 cancels it.
  */
-export interface Watch {
-  readonly kind: "watch";
+export interface TrackSlots {
+  readonly kind: "trackSlots";
   readonly id: number;
   /** The subscription's epoch. Increases with each new subscription, even across restarts of the sender. */
   readonly round: number;
@@ -70,18 +70,21 @@ export interface Watch {
   readonly slots: readonly Slot[];
 }
 
-/** Confirms a {@link Watch}: from now on the sender reports every write to the watched slots. */
-export interface Watching {
-  readonly kind: "watching";
+/** Confirms a {@link TrackSlots}: from now on the sender reports every write to the watched slots. */
+export interface TrackingSlots {
+  readonly kind: "trackingSlots";
   readonly id: number;
   readonly round: number;
-  /** The sequence number of the last {@link Changed} message. Each subscription starts at a random number. */
+  /**
+   * The sequence number of the last {@link TrackedChanges} message. Each subscription starts at a random
+   * number.
+   */
   readonly seq: number;
 }
 
 /** Reports the keys that changed in the receiver's watched slots since the previous such message. */
-export interface Changed {
-  readonly kind: "changed";
+export interface TrackedChanges {
+  readonly kind: "trackedChanges";
   readonly round: number;
   /** Increases by one per message, so a gap reveals a lost message. */
   readonly seq: number;
@@ -102,13 +105,13 @@ export interface ChangedKey {
 
 /** Messages between Redis servers. Sent only to nodes that support them (see `wire/handshake.ts`). */
 export type RedisServerMessage =
-  | DoorAddress
+  | RedisAddress
   | Publish
   | ShardPublish
   | Listeners
   | ShardListeners
   | Listening
-  | Watch
-  | Watching
-  | Changed
+  | TrackSlots
+  | TrackingSlots
+  | TrackedChanges
   | PollReply;

@@ -139,7 +139,7 @@ export interface Pong {
 
 /**
  * The ring's members and the cluster settings. Pushed to a client after the handshake, and after any change
- * that is not sent as an incremental update ({@link TopologyNews}).
+ * that is not sent as an incremental update ({@link TopologyUpdate}).
  */
 export interface Topology {
   readonly kind: "topology";
@@ -161,8 +161,8 @@ export type TopologyMember = Pick<
  * The changes since the sender's last {@link Topology} or update, for clients with the capability
  * `topology-news`. The lists of suspect and dead members are complete, and replace earlier ones.
  */
-export interface TopologyNews {
-  readonly kind: "topologyNews";
+export interface TopologyUpdate {
+  readonly kind: "topologyUpdate";
   readonly ringId: RingId;
   /** Members that joined the ring, or whose address, zone, weight or ring state changed. */
   readonly members: readonly TopologyMember[];
@@ -189,4 +189,4 @@ export type ClientReply =
   | Overloaded
   | Pong
   | Topology
-  | TopologyNews;
+  | TopologyUpdate;

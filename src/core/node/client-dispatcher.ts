@@ -6,20 +6,20 @@
 import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
-import { isFromLoader } from "../entry-metadata.ts";
 import type { AccessReports } from "../eviction/key-access-reports.ts";
 import type { Channels } from "../feeds/pub-sub-channels.ts";
-import type { FeedTable } from "../feeds/subscriber-queues.ts";
+import type { SubscriberQueues } from "../feeds/subscriber-queues.ts";
 import type { LoadLeases } from "../loading/load-leases.ts";
 import type { LegacyLockWaiters } from "../locks/legacy-lock-waiters.ts";
 import type { LockQueues } from "../locks/lock-queues.ts";
 import { isInRing } from "../messages/members.ts";
 import type { CommandReply, Failure, FollowReply, Topology } from "../messages/replies.ts";
 import type { ClientRequest, FollowRequest } from "../messages/requests.ts";
+import { updateOf } from "../messages/topology-updates.ts";
 import type { NodeCoreOptions } from "../options.ts";
+import { isFromLoader } from "../shared/entry-metadata.ts";
 import type { ClientHandle, Input, Now } from "../state-machine.ts";
 import type { ChangeLog } from "../store/change-log.ts";
-import { updateOf } from "../topology-updates.ts";
 import { Admission } from "./admission-control.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Recovery } from "./recovery/majority-loss-recovery.ts";
@@ -41,7 +41,7 @@ export interface ClientsParts {
   readonly legacyLockWaiters: LegacyLockWaiters;
   readonly lockQueues: LockQueues;
   readonly uses: AccessReports;
-  readonly feeds: FeedTable;
+  readonly feeds: SubscriberQueues;
   readonly channels: Channels;
   readonly changes: ChangeLog | undefined;
 }

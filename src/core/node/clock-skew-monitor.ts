@@ -14,7 +14,7 @@ import type { Outbox } from "../cluster/outbox.ts";
 import type { Now } from "../state-machine.ts";
 import type { Cluster } from "./cluster.ts";
 import { CLOCKS_MIN, type Heartbeats } from "./heartbeats.ts";
-import type { ClusterTime } from "./skew-corrected-clock.ts";
+import type { SkewCorrectedClock } from "./skew-corrected-clock.ts";
 
 /** Clock skew below this is not corrected, because the measurements are no more precise. */
 const SKEW_DEAD_BAND_MS = 50;
@@ -28,7 +28,7 @@ const COMPARISON_ROUNDS = 20;
 const CLOCK_AHEAD_ROUNDS = 200;
 
 export interface ClockWatchParts {
-  readonly time: ClusterTime;
+  readonly time: SkewCorrectedClock;
   readonly heartbeats: Heartbeats;
   readonly clock: HybridClock;
   readonly cluster: Cluster;

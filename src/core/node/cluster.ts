@@ -10,19 +10,19 @@
 import type { Hashes } from "../../base/hash.ts";
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
-import { IS_WARM, MERGE, RECOVERY } from "../capabilities.ts";
 import { type ClusterView, sourcesNeeded } from "../cluster/cluster-view.ts";
 import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
 import type { EvictionPace } from "../membership/member-evictor.ts";
 import { Membership } from "../membership/membership.ts";
 import { isAwaited } from "../membership/record-merge.ts";
+import { IS_WARM, MERGE, RECOVERY } from "../messages/capabilities.ts";
 import { isInRing, type MemberRecord, wantedPlace } from "../messages/members.ts";
 import type { NodeCoreOptions } from "../options.ts";
 import { hasMajority, planOf, type RingPlan } from "../rebalance/ring-change.ts";
 import { isMachineZone } from "../ring/fault-domains.ts";
 import { computeRingId, RING_MEMBERS_MAX, Ring, type RingMember, ringParameters } from "../ring/ring.ts";
+import type { FormerMember } from "../shared/warm-start.ts";
 import type { Now } from "../state-machine.ts";
-import type { FormerMember } from "../warm-start.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 
 /**

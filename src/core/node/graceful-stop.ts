@@ -9,12 +9,12 @@
 // - If no node is staying, or no majority answers, the slots cannot be transferred, and the node exits.
 
 import type { MemberId } from "../../base/ids.ts";
-import { RECOVERY } from "../capabilities.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
+import { RECOVERY } from "../messages/capabilities.ts";
 import { isInRing } from "../messages/members.ts";
 import type { Stopping } from "../messages/node-info.ts";
-import type { Hints } from "../repair/hinted-handoff.ts";
+import type { HintedHandoff } from "../repair/hinted-handoff.ts";
 import type { Now } from "../state-machine.ts";
 import type { Cluster } from "./cluster.ts";
 import type { RingLifecycle } from "./ring-lifecycle.ts";
@@ -30,7 +30,7 @@ const SPARE_REPLICAS_MIN = 3;
 
 export interface GracefulStopParts {
   readonly cluster: Cluster;
-  readonly hints: Hints;
+  readonly hints: HintedHandoff;
   readonly slots: SlotStates;
   readonly outbox: Outbox;
   readonly ringLifecycle: RingLifecycle;

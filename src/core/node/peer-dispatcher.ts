@@ -11,24 +11,24 @@ import type { Coordinator } from "../coordinator/coordinator.ts";
 import type { AccessReports } from "../eviction/key-access-reports.ts";
 import type { PinnedQuota } from "../eviction/pinned-quota.ts";
 import type { Channels } from "../feeds/pub-sub-channels.ts";
-import type { FeedTable } from "../feeds/subscriber-queues.ts";
+import type { SubscriberQueues } from "../feeds/subscriber-queues.ts";
 import { newestOf } from "../invalidation/invalidate-task.ts";
 import type { InvalidationSync } from "../invalidation/invalidation-sync.ts";
 import type { GossipMessage } from "../messages/members.ts";
 import type { PeerMessage } from "../messages/message.ts";
 import type { ClearReplica, Pull, PullLoaded, PullNewer, Replicate } from "../messages/replicas.ts";
-import type { PurgeNotices } from "../purge/eviction-notifier.ts";
-import type { PurgeHistory } from "../purge/missing-key-causes.ts";
+import type { PurgeHistory } from "../purge/purge-history.ts";
+import type { PurgeNotices } from "../purge/purge-notices.ts";
 import { FIRST_REPLICA_MS } from "../quorum/write-round.ts";
 import type { CopyScheduler } from "../repair/copy-scheduler.ts";
-import type { Hints } from "../repair/hinted-handoff.ts";
+import type { HintedHandoff } from "../repair/hinted-handoff.ts";
 import type { CatchUp } from "../repair/missed-write-catch-up.ts";
 import { answerPull } from "../repair/pull-handler.ts";
 import type { Acceptor } from "../replica/paxos-acceptor.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Input, Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
-import type { Transactions } from "../transactions/commit-participant.ts";
+import type { CommitParticipant } from "../transactions/commit-participant.ts";
 import type { ClientDispatcher } from "./client-dispatcher.ts";
 import type { Cluster } from "./cluster.ts";
 import { hasForgedVersion, type Offence, Quarantine } from "./faulty-peer-quarantine.ts";
@@ -47,9 +47,9 @@ export interface PeersParts {
   readonly slots: SlotStates;
   readonly replica: Replica;
   readonly acceptor: Acceptor;
-  readonly transactions: Transactions;
+  readonly transactions: CommitParticipant;
   readonly coordinator: Coordinator;
-  readonly hints: Hints;
+  readonly hints: HintedHandoff;
   readonly fill: CopyScheduler;
   readonly catchUp: CatchUp;
   readonly clients: ClientDispatcher;
@@ -57,7 +57,7 @@ export interface PeersParts {
   readonly purges: PurgeHistory;
   readonly notices: PurgeNotices;
   readonly uses: AccessReports;
-  readonly feeds: FeedTable;
+  readonly feeds: SubscriberQueues;
   readonly channels: Channels;
   readonly quota: PinnedQuota;
   readonly safety: SafetyCheck;
@@ -312,13 +312,13 @@ export class PeerDispatcher {
       case "polled":
       case "shardPublish":
       case "shardListeners":
-      case "doorAddress":
+      case "redisAddress":
       case "publish":
       case "listeners":
       case "listening":
-      case "watch":
-      case "watching":
-      case "changed":
+      case "trackSlots":
+      case "trackingSlots":
+      case "trackedChanges":
       case "secrets":
       case "askReport":
       case "report":

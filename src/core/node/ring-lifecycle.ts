@@ -12,7 +12,7 @@ import { JoinTimeout, LeaveTimeout } from "../rebalance/join-leave-timeouts.ts";
 import { ON_PROBATION, type Probation } from "../rebalance/probation.ts";
 import { canTakeOver, changesToEnact, hasMajority, ownNextState } from "../rebalance/ring-change.ts";
 import type { CopyScheduler } from "../repair/copy-scheduler.ts";
-import type { Hints } from "../repair/hinted-handoff.ts";
+import type { HintedHandoff } from "../repair/hinted-handoff.ts";
 import type { CopyCounts } from "../repair/slot-copy-job.ts";
 import { isMachineZone } from "../ring/fault-domains.ts";
 import type { Now } from "../state-machine.ts";
@@ -27,7 +27,7 @@ const UNREACHABLE_PATIENCE_MS = 30_000;
 export interface RingLifecycleParts {
   readonly cluster: Cluster;
   readonly fill: CopyScheduler;
-  readonly hints: Hints;
+  readonly hints: HintedHandoff;
   readonly slots: SlotStates;
   readonly outbox: Outbox;
   readonly probation: Probation;

@@ -5,8 +5,8 @@
 // queried, and only replies to queries sent after the caller's request count.
 
 import type { MemberId } from "../../base/ids.ts";
-import { SAFETY } from "../capabilities.ts";
 import type { Outbox } from "../cluster/outbox.ts";
+import { SAFETY } from "../messages/capabilities.ts";
 import type { SafetyReply } from "../messages/node-info.ts";
 import type { Now } from "../state-machine.ts";
 import type { Cluster } from "./cluster.ts";

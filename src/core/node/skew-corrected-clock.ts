@@ -36,7 +36,7 @@ export interface TimeListener {
 const NO_LISTENER: TimeListener = { jumped: () => {}, leapt: () => {} };
 
 /** Computes cluster time (the wall clock corrected by its skew from the peers), and detects clock jumps. */
-export class ClusterTime {
+export class SkewCorrectedClock {
   /** The wall clock minus the monotonic clock, at the last reading. */
   #offsetMs: number;
   #skewMs = 0;

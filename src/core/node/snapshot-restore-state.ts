@@ -13,8 +13,8 @@ import { familyOf, restartedId } from "../../base/cluster-id.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import { isSnapshotTrusted } from "../recovery/copy-trust-rules.ts";
+import type { FormerMember, StopKind, WarmStart } from "../shared/warm-start.ts";
 import type { Store } from "../store/store.ts";
-import type { FormerMember, StopKind, WarmStart } from "../warm-start.ts";
 
 const NO_MEMBERS: readonly FormerMember[] = Object.freeze([]);
 

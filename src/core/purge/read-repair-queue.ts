@@ -13,7 +13,7 @@ const PAUSE_MS = 500;
 /** Repairs one key. Calls `then` once, with whether the key needs no further repair. */
 export type RepairKey = (key: string, now: Now, then: (isRepaired: boolean, now: Now) => void) => void;
 
-export class SuspectKeys {
+export class ReadRepairQueue {
   readonly #repair: RepairKey;
   readonly #keys = new Set<string>();
   /** A stack of the keys whose read repair has not started. */

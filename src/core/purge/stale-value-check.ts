@@ -5,7 +5,7 @@
 // stays if it is newer than everything that the sources have evicted from the slot. Otherwise:
 //
 // 1. If so many sources lack the value that no majority can hold it, it is discarded.
-// 2. If not, those sources are asked why they lack it (`missing-key-causes.ts`). If all missed the write, the
+// 2. If not, those sources are asked why they lack it (`purge-history.ts`). If all missed the write, the
 //    value stays. On any other answer, a node that is still copying the slot discards the value, and an
 //    in-sync replica leaves the decision to a quorum read (`quorum/eviction-aware-read.ts`).
 //
@@ -13,10 +13,10 @@
 // discarded if a source lacks it and has evicted a version at least as high.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { PURGES } from "../capabilities.ts";
 import { type ClusterView, sourcesNeeded } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
+import { PURGES } from "../messages/capabilities.ts";
 import type { AbsenceCause, AbsenceQuery, AbsenceReply } from "../messages/eviction-notices.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Now } from "../state-machine.ts";

@@ -2,7 +2,7 @@
 //
 // When one replica holds the newest value and another holds nothing, the empty replica either missed the
 // write, or purged (evicted or dropped) that version or a later one. So the empty replica is asked for the
-// cause (`missing-key-causes.ts`):
+// cause (`purge-history.ts`):
 //
 // 1. The replica missed the write: the value stands.
 // 2. The replica purged the value's own version: the key was evicted. The holders are told to remove it.
@@ -15,8 +15,8 @@
 // After a removal the read starts again, so a miss is reported only when the replicas agree on it.
 
 import type { MemberId } from "../../base/ids.ts";
-import { PURGES } from "../capabilities.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
+import { PURGES } from "../messages/capabilities.ts";
 import type { AbsenceCause, AbsenceReply } from "../messages/eviction-notices.ts";
 import type { Entry } from "../messages/values.ts";
 import { packVersions } from "../purge/packed-keys.ts";

@@ -4,7 +4,7 @@
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { NumberMap } from "../../base/number-map.ts";
-import { type Alarmed, Alarms } from "../../base/timer-wheel.ts";
+import { type Alarmed, TimerWheel } from "../../base/timer-wheel.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { HybridClock } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -19,8 +19,8 @@ import type {
   ReplicateReply,
 } from "../messages/replicas.ts";
 import type { ReplicationOptions } from "../options.ts";
-import type { PurgeHistory } from "../purge/missing-key-causes.ts";
-import type { Hints } from "../repair/hinted-handoff.ts";
+import type { PurgeHistory } from "../purge/purge-history.ts";
+import type { HintedHandoff } from "../repair/hinted-handoff.ts";
 import type { Acceptor } from "../replica/paxos-acceptor.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { PreparedValues } from "../replica/write-intent-resolver.ts";
@@ -67,7 +67,7 @@ export interface TaskContext {
   readonly replica: Replica;
   readonly acceptor: Acceptor;
   readonly transactions: PreparedValues;
-  readonly hints: Hints;
+  readonly hints: HintedHandoff;
   readonly purges: PurgeHistory;
   readonly quota: PinnedQuota;
   readonly keyChanges: AcknowledgementListener;
@@ -99,7 +99,7 @@ export interface Registration extends Alarmed {
 /** Registry of the requests that wait for other nodes. The node's limit on requests in flight bounds it. */
 export class Tasks {
   readonly #byId = new NumberMap<Registration>();
-  readonly #alarms = new Alarms<Registration>();
+  readonly #alarms = new TimerWheel<Registration>();
   readonly #nextId: () => number;
 
   constructor(nextId: () => number) {

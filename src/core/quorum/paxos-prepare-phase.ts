@@ -13,10 +13,10 @@
 
 import { mix32 } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
-import { PURGES } from "../capabilities.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import { headerOf } from "../collections/collection-format.ts";
 import { OUTLINE } from "../collections/selection.ts";
+import { PURGES } from "../messages/capabilities.ts";
 import type { Decide, DecidedOperation, RepeatedOperation } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";

@@ -1,11 +1,11 @@
 // The context that all request handlers share: reply routing, the number of requests in flight, and what this
 // node is currently allowed to do.
 
-import { LOADS } from "../capabilities.ts";
+import { LOADS } from "../messages/capabilities.ts";
 import type { Now } from "../state-machine.ts";
 import type { TaskContext } from "./in-flight-tasks.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
-import type { Forwards } from "./request-forwarding.ts";
+import type { RequestForwarding } from "./request-forwarding.ts";
 
 /** The checks that decide whether this node may serve a request now. */
 export interface Permissions {
@@ -30,11 +30,11 @@ export class RequestContext {
   readonly context: TaskContext;
   readonly state: Permissions;
   readonly replies: Replies;
-  readonly #forwards: Forwards;
+  readonly #forwards: RequestForwarding;
   /** Requests in flight that this node coordinates itself. */
   pending = 0;
 
-  constructor(context: TaskContext, state: Permissions, replies: Replies, forwards: Forwards) {
+  constructor(context: TaskContext, state: Permissions, replies: Replies, forwards: RequestForwarding) {
     this.context = context;
     this.state = state;
     this.replies = replies;

@@ -23,7 +23,7 @@ interface Pending {
 }
 
 /** Tracks the requests forwarded to other nodes. They count towards the limit on requests in flight. */
-export class Forwards {
+export class RequestForwarding {
   readonly #parts: ForwardsParts;
   /** Forwarded requests by message ID, oldest first. */
   readonly #pending = new Map<number, Pending>();

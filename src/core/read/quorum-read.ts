@@ -17,9 +17,9 @@
 //   The newest valid entry is rewritten under a higher version, so that it wins on every replica.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { EXACT, PATCHES, PURGES } from "../capabilities.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import { headerOf } from "../collections/collection-format.ts";
+import { EXACT, PATCHES, PURGES } from "../messages/capabilities.ts";
 import type { ReplicateReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import { attemptAbove, newestAlive } from "../quorum/abandoned-write-versions.ts";

@@ -9,7 +9,6 @@ import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
 import { OUTLINE } from "../collections/selection.ts";
-import { isLoadPlaceholder } from "../entry-metadata.ts";
 import type { GetReply } from "../messages/replies.ts";
 import type {
   CountDatabaseRequest,
@@ -19,11 +18,12 @@ import type {
   Want,
 } from "../messages/requests.ts";
 import type { Entry, ReadScope } from "../messages/values.ts";
-import { SuspectKeys } from "../purge/read-repair-queue.ts";
+import { ReadRepairQueue } from "../purge/read-repair-queue.ts";
 import { isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
+import { isLoadPlaceholder } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
 import type { PollState } from "../store/change-log.ts";
 import { isKept, isLive, isPrepared } from "../store/entry.ts";
@@ -44,7 +44,7 @@ export class Reads {
   readonly #requestContext: RequestContext;
   readonly #context: TaskContext;
   readonly #repairs = new Set<string>();
-  readonly suspects = new SuspectKeys((key, now, then) => this.#repairSuspect(key, now, then));
+  readonly suspects = new ReadRepairQueue((key, now, then) => this.#repairSuspect(key, now, then));
 
   constructor(requestContext: RequestContext) {
     this.#requestContext = requestContext;
@@ -259,7 +259,7 @@ export class Reads {
     this.#readAll(key, now, () => this.#repairs.delete(key));
   }
 
-  /** Queues the key for read repair, because its local value may be stale (see {@link SuspectKeys}). */
+  /** Queues the key for read repair, because its local value may be stale (see {@link ReadRepairQueue}). */
   suspect(key: string): void {
     const { slots } = this.#context;
     const slot = slotOfKey(key);

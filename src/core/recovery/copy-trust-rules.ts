@@ -2,7 +2,7 @@
 // (`replica/clear-after-majority-loss.ts`): a miss is harmless, and a deleted value that returns is not.
 
 import { sourcesNeeded } from "../cluster/cluster-view.ts";
-import type { StopKind } from "../warm-start.ts";
+import type { StopKind } from "../shared/warm-start.ts";
 
 /**
  * Whether these copies together have every acknowledged write, because they overlap every write quorum. After

@@ -10,12 +10,12 @@ import type { MemberId, Slot } from "../../base/ids.ts";
 import { sourcesNeeded } from "../cluster/cluster-view.ts";
 import type { Ring } from "../ring/ring.ts";
 import type { Now } from "../state-machine.ts";
-import type { FormerReplicas } from "./copy-source-candidates.ts";
+import type { CopySourceCandidates } from "./copy-source-candidates.ts";
 import { Copy, type CopyParts } from "./slot-copy-job.ts";
 
 export class AntiEntropy {
   readonly #parts: CopyParts;
-  readonly #holders: FormerReplicas;
+  readonly #holders: CopySourceCandidates;
   /** The copy job in progress, if any. */
   copy: Copy | undefined;
   /** For each member: the slots whose comparison skipped it because it was unreachable. */
@@ -23,7 +23,7 @@ export class AntiEntropy {
   /** Slots that were compared during a ring change. They are compared again when it is complete. */
   readonly #early = new Set<Slot>();
 
-  constructor(parts: CopyParts, holders: FormerReplicas) {
+  constructor(parts: CopyParts, holders: CopySourceCandidates) {
     this.#parts = parts;
     this.#holders = holders;
   }

@@ -11,9 +11,9 @@ import type { Entry } from "../messages/values.ts";
 import type { Ring } from "../ring/ring.ts";
 import type { Now } from "../state-machine.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
-import { FormerReplicas } from "./copy-source-candidates.ts";
+import { CopySourceCandidates } from "./copy-source-candidates.ts";
 import { PreCopy } from "./pre-copy.ts";
-import { Warming, type WarmingParts } from "./replica-warm-up.ts";
+import { ReplicaWarmUp, type WarmingParts } from "./replica-warm-up.ts";
 import type { Copy, FillProgress } from "./slot-copy-job.ts";
 
 /**
@@ -25,8 +25,8 @@ const ADVANCE_MS_MAX = 1_600;
 
 export class CopyScheduler {
   readonly #parts: WarmingParts;
-  readonly #holders: FormerReplicas;
-  readonly #warming: Warming;
+  readonly #holders: CopySourceCandidates;
+  readonly #warming: ReplicaWarmUp;
   readonly #antiEntropy: AntiEntropy;
   readonly #preCopy: PreCopy;
   readonly #jobs: readonly { readonly copy: Copy | undefined }[];
@@ -36,10 +36,10 @@ export class CopyScheduler {
   #remaining = 0;
 
   constructor(parts: WarmingParts) {
-    const holders = new FormerReplicas(parts.view.self);
+    const holders = new CopySourceCandidates(parts.view.self);
     this.#parts = parts;
     this.#holders = holders;
-    this.#warming = new Warming(parts, holders);
+    this.#warming = new ReplicaWarmUp(parts, holders);
     this.#antiEntropy = new AntiEntropy(parts, holders);
     this.#preCopy = new PreCopy(parts, holders);
     this.#jobs = [this.#warming, this.#antiEntropy, this.#preCopy];

@@ -21,7 +21,7 @@ interface EarlierLists {
 }
 
 /** Tracks each slot's replicas under earlier rings, and lists the members to copy it from. */
-export class FormerReplicas {
+export class CopySourceCandidates {
   readonly #self: MemberId;
   #previous: Ring | undefined;
   /** The rings before the previous one, newest first. Reset once all members are in sync with a ring. */

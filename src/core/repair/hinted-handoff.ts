@@ -21,9 +21,9 @@
 // answers. The window is small while client requests are queueing here.
 
 import { compareIds, type MemberId, type RingId, type Slot } from "../../base/ids.ts";
-import { EXACT } from "../capabilities.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
+import { EXACT } from "../messages/capabilities.ts";
 import type {
   ClearReplica,
   ClearReplicaReply,
@@ -60,7 +60,7 @@ interface Hint {
   readonly storedMs: number;
   /** When the hint was last sent; -Infinity when it is not in flight. */
   sentMs: number;
-  /** When {@link Hints.sendBase} last sent the entry. */
+  /** When {@link HintedHandoff.sendBase} last sent the entry. */
   baseSentMs?: number;
   /** An upper bound on the versions of the key that the target has missed. */
   version: number;
@@ -103,7 +103,7 @@ export interface HintsParts {
 }
 
 /** Stores the hints that this node keeps for unreachable replicas, and replays them. */
-export class Hints {
+export class HintedHandoff {
   readonly #targets = new Map<MemberId, Target>();
   readonly #parts: HintsParts;
   #bytes = 0;

@@ -8,13 +8,13 @@ import { sourcesNeeded } from "../cluster/cluster-view.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Ring } from "../ring/ring.ts";
 import type { Now } from "../state-machine.ts";
-import type { FormerReplicas } from "./copy-source-candidates.ts";
+import type { CopySourceCandidates } from "./copy-source-candidates.ts";
 import { Copy, type CopyParts, type FillProgress } from "./slot-copy-job.ts";
 
 /** Runs the copy job for a planned ring, and stores the writes that arrive for its slots meanwhile. */
 export class PreCopy {
   readonly #parts: CopyParts;
-  readonly #holders: FormerReplicas;
+  readonly #holders: CopySourceCandidates;
   /** The copy job in progress, if any. */
   copy: Copy | undefined;
   #ring: Ring | undefined;
@@ -24,7 +24,7 @@ export class PreCopy {
   #sinceMs = 0;
   #preparedRingId: RingId | "" = "";
 
-  constructor(parts: CopyParts, holders: FormerReplicas) {
+  constructor(parts: CopyParts, holders: CopySourceCandidates) {
     this.#parts = parts;
     this.#holders = holders;
   }

@@ -76,7 +76,7 @@ export interface Asked {
 }
 
 /** Queues and paces the pulls from one member. Bounded: each slot is queued at most once. */
-export class CopySource {
+export class PullQueue {
   readonly member: MemberId;
   readonly status = new Uint8Array(SLOT_COUNT);
   /** `isUsable`: the member is reachable. `isMember`: the member may return, so it is worth waiting for. */

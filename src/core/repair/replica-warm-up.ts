@@ -14,15 +14,15 @@
 // the slot is emptied: the remaining copies may hold values that were overwritten or deleted.
 
 import type { RingId, Slot } from "../../base/ids.ts";
-import { SNAPSHOTS } from "../capabilities.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
+import { SNAPSHOTS } from "../messages/capabilities.ts";
 import { canVouch } from "../recovery/copy-trust-rules.ts";
 import { forgetSlot, forgettingVersion } from "../replica/clear-after-majority-loss.ts";
 import { PROMISE_MS } from "../replica/paxos-promises.ts";
 import { rememberByLists } from "../ring/memoize-list-pairs.ts";
 import type { Ring } from "../ring/ring.ts";
 import type { Now } from "../state-machine.ts";
-import type { FormerReplicas } from "./copy-source-candidates.ts";
+import type { CopySourceCandidates } from "./copy-source-candidates.ts";
 import { Copy, type CopyParts, type FillProgress } from "./slot-copy-job.ts";
 
 export interface WarmingParts extends CopyParts {
@@ -46,9 +46,9 @@ export interface WarmingParts extends CopyParts {
 }
 
 /** Copies the slots that this node is a replica of but does not hold yet, until they are in sync. */
-export class Warming {
+export class ReplicaWarmUp {
   readonly #parts: WarmingParts;
-  readonly #holders: FormerReplicas;
+  readonly #holders: CopySourceCandidates;
   /** The copy job in progress, if any. */
   copy: Copy | undefined;
   /** Whether the current job only brings the loaded snapshot up to date. */
@@ -72,7 +72,7 @@ export class Warming {
   /** The ID of the last ring for which this node had copied all its data in advance; otherwise "". */
   preCopiedRingId: RingId | "" = "";
 
-  constructor(parts: WarmingParts, holders: FormerReplicas) {
+  constructor(parts: WarmingParts, holders: CopySourceCandidates) {
     this.#parts = parts;
     this.#holders = holders;
   }

@@ -18,7 +18,7 @@ import type { HybridClock } from "../cluster/hybrid-clock.ts";
 import type { AbsenceReply } from "../messages/eviction-notices.ts";
 import type { Pull, PullLoaded, PullNewer, PullReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
-import type { PurgeHistory } from "../purge/missing-key-causes.ts";
+import type { PurgeHistory } from "../purge/purge-history.ts";
 import { UnmatchedValues, type UnmatchedValuesParts } from "../purge/stale-value-check.ts";
 import type { Promises } from "../replica/paxos-promises.ts";
 import type { PreparedValues } from "../replica/write-intent-resolver.ts";
@@ -27,7 +27,7 @@ import { isKept } from "../store/entry.ts";
 import type { EntryHead, MergeResult } from "../store/store.ts";
 import {
   type Asked,
-  CopySource,
+  PullQueue,
   SLOT_COPIED,
   SLOT_LATER,
   SLOT_NO_AUTHORITY,
@@ -155,9 +155,9 @@ export class Copy {
   readonly #parts: CopyParts;
   readonly #job: Required<CopyJob>;
   readonly #unmatched: UnmatchedValues;
-  readonly #sources = new Map<MemberId, CopySource>();
+  readonly #sources = new Map<MemberId, PullQueue>();
   /** Caches the per-member copy state for each list of replicas. Many slots share the same list. */
-  readonly #byCandidates = new Map<readonly MemberId[], readonly CopySource[]>();
+  readonly #byCandidates = new Map<readonly MemberId[], readonly PullQueue[]>();
   /** For each slot: how many members it was copied from, and (`#inFlight`) how many it is queued at. */
   readonly #copied = new Uint8Array(SLOT_COUNT);
   readonly #inFlight = new Uint8Array(SLOT_COUNT);
@@ -289,8 +289,8 @@ export class Copy {
   }
 
   /** The member to pull from next: of those with work and no request in flight, the one due first. */
-  #nextSource(): CopySource | undefined {
-    let next: CopySource | undefined;
+  #nextSource(): PullQueue | undefined {
+    let next: PullQueue | undefined;
     for (const source of this.#sources.values()) {
       const canBeAsked = source.asked === undefined && source.hasWork;
       if (canBeAsked && (next === undefined || source.nextMs < next.nextMs)) next = source;
@@ -354,7 +354,7 @@ export class Copy {
     return this.#unmatched.replied(from, reply, now);
   }
 
-  #ask(source: CopySource, now: Now): void {
+  #ask(source: PullQueue, now: Now): void {
     const { store, outbox, nextId } = this.#parts;
     const { ringId, isPreCopy, isOfLoaded, since } = this.#job;
     const slots = source.next();
@@ -412,7 +412,7 @@ export class Copy {
     received.largest = { entries: this.entriesReceived, bytes: this.#bytesReceived, ms: Math.round(ms) };
   }
 
-  #merge(source: CopySource, entries: readonly Entry[], askedMs: number, now: Now): void {
+  #merge(source: PullQueue, entries: readonly Entry[], askedMs: number, now: Now): void {
     const { store, clock, promises, transactions, received, slots, isDead } = this.#parts;
     let bytes = 0;
     for (const entry of entries) {
@@ -466,7 +466,7 @@ export class Copy {
    * entry is stored anyway. Returns `retry` if this node cannot tell yet which case applies.
    */
   #store(
-    { member }: CopySource,
+    { member }: PullQueue,
     entry: Entry,
     { slot, askedMs }: { readonly slot: Slot; readonly askedMs: number },
     now: Now,
@@ -501,7 +501,7 @@ export class Copy {
     }
   }
 
-  #hintSource({ member }: CopySource, key: string, slot: Slot, now: Now): void {
+  #hintSource({ member }: PullQueue, key: string, slot: Slot, now: Now): void {
     const { view, lags } = this.#parts;
     if (!this.#job.isPreCopy && view.ring?.isReplica(slot, member) === true) lags(member, key, slot, now);
   }
@@ -510,7 +510,7 @@ export class Copy {
    * For each slot that the reply completes: the local entries whose keys the source did not send. Call it
    * before the reply is merged, while a new slot is still empty and costs nothing to list.
    */
-  #unsent({ partialKeys }: CopySource, { slots }: Asked, reply: PullReply): readonly EntryHead[][] {
+  #unsent({ partialKeys }: PullQueue, { slots }: Asked, reply: PullReply): readonly EntryHead[][] {
     let keys: ReadonlySet<string> | undefined;
     return slots.slice(0, reply.slotsDone).map((slot, index) => {
       if (this.#job.since > 0 || reply.isSame[index] === true || reply.entitled[index] !== true) return [];
@@ -522,7 +522,7 @@ export class Copy {
   }
 
   #slotsDone(
-    source: CopySource,
+    source: PullQueue,
     { slots, sentMs }: Asked,
     { reply, unsent }: { readonly reply: PullReply; readonly unsent: readonly EntryHead[][] },
     now: Now,
@@ -560,7 +560,7 @@ export class Copy {
    * slot. Also notes the local entries that the member lacks.
    */
   #adoptSlotState(
-    source: CopySource,
+    source: PullQueue,
     slot: Slot,
     { reply, index, unsent, askedMs, newest }: SlotAnswer,
     now: Now,
@@ -587,7 +587,7 @@ export class Copy {
   }
 
   /** Puts the slots queued at this source back, to be pulled from another source or after a pause. */
-  #requeue(source: CopySource, now: Now): void {
+  #requeue(source: PullQueue, now: Now): void {
     source.nextMs = Math.max(source.nextMs, now.monoMs + SOURCE_REST_MS);
     for (const slot of source.giveBack()) {
       this.#inFlight[slot]! -= 1;
@@ -612,7 +612,7 @@ export class Copy {
     return view.isMember(member) || (this.#job.waitsForLeft() && view.hasLeft(member));
   }
 
-  #sourcesOf(candidates: readonly MemberId[]): readonly CopySource[] {
+  #sourcesOf(candidates: readonly MemberId[]): readonly PullQueue[] {
     let sources = this.#byCandidates.get(candidates);
     if (sources === undefined) {
       sources = candidates.map((member) => this.#source(member));
@@ -621,10 +621,10 @@ export class Copy {
     return sources;
   }
 
-  #source(member: MemberId): CopySource {
+  #source(member: MemberId): PullQueue {
     let source = this.#sources.get(member);
     if (source === undefined) {
-      source = new CopySource(member, (slot) => this.#job.isUrgent(slot));
+      source = new PullQueue(member, (slot) => this.#job.isUrgent(slot));
       source.isUsable = this.#parts.view.isUsable(member);
       source.isMember = this.#mayComeBack(member);
       this.#sources.set(member, source);

@@ -6,8 +6,8 @@
 
 import type { Slot } from "../../base/ids.ts";
 import { stampOf, wallMsOf } from "../cluster/hybrid-clock.ts";
-import { isEvictionExempt, isPinned, LOCK_KEPT_MS } from "../entry-metadata.ts";
 import type { Entry } from "../messages/values.ts";
+import { isEvictionExempt, isPinned, LOCK_KEPT_MS } from "../shared/entry-metadata.ts";
 import type { Store } from "../store/store.ts";
 
 /**

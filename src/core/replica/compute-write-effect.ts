@@ -4,6 +4,7 @@
 import { asciiBytes, asciiText } from "../../base/ascii.ts";
 import { assertNever } from "../../base/assert.ts";
 import type { ErrorCode } from "../../base/errors.ts";
+import { type Change, type Entry, type Outcome, VALUE_FORMAT, type ValueFormat } from "../messages/values.ts";
 import {
   asPinned,
   bareValue,
@@ -11,8 +12,7 @@ import {
   hasMetadata,
   isNegativeOrPlaceholder,
   withMetadataOf,
-} from "../entry-metadata.ts";
-import { type Change, type Entry, type Outcome, VALUE_FORMAT, type ValueFormat } from "../messages/values.ts";
+} from "../shared/entry-metadata.ts";
 import { isKept, isLive, isPrepared } from "../store/entry.ts";
 import { preparedOver } from "./write-intents.ts";
 

@@ -15,7 +15,6 @@
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
-import { isFromLoader, LOCK_KEPT_MS } from "../entry-metadata.ts";
 import type {
   Decide,
   DecidedOperation,
@@ -26,6 +25,7 @@ import type {
   ReplicateStatus,
 } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
+import { isFromLoader, LOCK_KEPT_MS } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
 import {
   compareVersions,

@@ -41,7 +41,7 @@ import type {
   ReplicateStatus,
 } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
-import type { AbsenceQuestion, PurgeHistory } from "../purge/missing-key-causes.ts";
+import type { AbsenceQuestion, PurgeHistory } from "../purge/purge-history.ts";
 import type { Now } from "../state-machine.ts";
 import { compareVersions, isBatched, isWrittenBy } from "../store/entry.ts";
 import type { EntryHead, Store } from "../store/store.ts";

@@ -12,7 +12,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
-import { computeZoneRule, type Zoned } from "../zone-placement-rule.ts";
+import { computeZoneRule, type Zoned } from "../shared/zone-placement-rule.ts";
 import { countByMember } from "./slot-owners.ts";
 
 export interface WalkInput {

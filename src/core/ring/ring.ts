@@ -16,7 +16,7 @@ import { assert } from "../../base/assert.ts";
 import { type Hashes, mix32 } from "../../base/hash.ts";
 import { compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { interned } from "../../base/string-interning.ts";
-import { computeZoneRule, type ZoneRule } from "../zone-placement-rule.ts";
+import { computeZoneRule, type ZoneRule } from "../shared/zone-placement-rule.ts";
 import { internLists } from "./intern-preference-lists.ts";
 import { computeReplicaTable } from "./preference-lists.ts";
 import { computeSlotTable, countByMember } from "./slot-owners.ts";

@@ -2,8 +2,8 @@
 // store and the replication code share them, so that all replicas decide alike.
 
 import { emptyAtOf } from "../collections/collection-format.ts";
-import { freshUntil, isEvictionExempt, isNegativeOrPlaceholder } from "../entry-metadata.ts";
 import type { Entry } from "../messages/values.ts";
+import { freshUntil, isEvictionExempt, isNegativeOrPlaceholder } from "../shared/entry-metadata.ts";
 
 /** The part of an entry that orders it among the versions of its key. */
 export type EntryVersion = Pick<Entry, "version" | "origin">;

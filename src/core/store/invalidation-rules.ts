@@ -17,8 +17,8 @@ import {
   databasePrefix,
   isDatabasePrefix,
 } from "../../base/redis-key-encoding.ts";
-import { hasMetadata, tagHashesOf } from "../entry-metadata.ts";
 import type { ValueFormat } from "../messages/values.ts";
+import { hasMetadata, tagHashesOf } from "../shared/entry-metadata.ts";
 import { isRecordKey } from "./entry.ts";
 
 /** The limit on rules of each kind (tag, prefix), about 3 MB. At the limit, the oldest rules are merged. */

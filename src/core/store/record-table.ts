@@ -9,8 +9,8 @@
 
 import { assert } from "../../base/assert.ts";
 import { emptyAtOf, HEADER_BYTES_MAX, headerOf, mayBeCollection } from "../collections/collection-format.ts";
-import { METADATA_BYTES_MAX, metadataBytesOf } from "../entry-metadata.ts";
 import type { Entry } from "../messages/values.ts";
+import { METADATA_BYTES_MAX, metadataBytesOf } from "../shared/entry-metadata.ts";
 import { DatabaseCounts } from "./database-counts.ts";
 import { compareVersions, type EntryVersion, isPrepared, isSameVersion, tombstoneOf } from "./entry.ts";
 import type { KeyBuffer } from "./key-buffer.ts";

@@ -23,6 +23,8 @@ import { databaseOf, isDatabasePrefix } from "../../base/redis-key-encoding.ts";
 import { emptyAtOf, headerOf } from "../collections/collection-format.ts";
 import { type OpenCollection, wholeValueOf } from "../collections/open-collection.ts";
 import { OUTLINE } from "../collections/selection.ts";
+import type { SlotDigest } from "../messages/replicas.ts";
+import { type Entry, VALUE_FORMAT } from "../messages/values.ts";
 import {
   dataVersionOf,
   freshUntil,
@@ -30,9 +32,7 @@ import {
   isEvictionExempt,
   isNegativeOrPlaceholder,
   mayBeEvictionExempt,
-} from "../entry-metadata.ts";
-import type { SlotDigest } from "../messages/replicas.ts";
-import { type Entry, VALUE_FORMAT } from "../messages/values.ts";
+} from "../shared/entry-metadata.ts";
 import { compareVersions, isExpired, isPrepared, isUnevictable, tombstoneOf } from "./entry.ts";
 import { Sweeper } from "./expiry-sweeper.ts";
 import { GhostQueue } from "./ghost-queue.ts";

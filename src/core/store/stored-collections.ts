@@ -15,8 +15,8 @@ import {
   wholeValueOf,
 } from "../collections/open-collection.ts";
 import { packSelected, parseSelection } from "../collections/selection.ts";
-import { bareValue, metadataBytesOf } from "../entry-metadata.ts";
 import type { Entry } from "../messages/values.ts";
+import { bareValue, metadataBytesOf } from "../shared/entry-metadata.ts";
 import { type EntryVersion, isPrepared, isSameVersion } from "./entry.ts";
 import type { RecordTable } from "./record-table.ts";
 import type { Patch } from "./store.ts";

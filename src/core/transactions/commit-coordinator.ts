@@ -12,7 +12,7 @@ import type { TransactionItem } from "../messages/values.ts";
 import { prepareChange, type TransactionOutcome } from "../replica/write-intents.ts";
 import type { Now } from "../state-machine.ts";
 import { FORGOTTEN, failure, type WriteResult } from "../write/write-result.ts";
-import type { OwnReply, Transactions, TransactionsParts } from "./commit-participant.ts";
+import type { CommitParticipant, OwnReply, TransactionsParts } from "./commit-participant.ts";
 
 export interface TransactionPlan {
   /** The key of the transaction record, which stores the commit or abort decision. */
@@ -26,8 +26,8 @@ export interface TransactionPlan {
 }
 
 /** Prepares the keys of one transaction, records the decision and reports it. */
-export class Transaction {
-  readonly #transactions: Transactions;
+export class CommitCoordinator {
+  readonly #transactions: CommitParticipant;
   readonly #call: TransactionsParts["call"];
   readonly #plan: TransactionPlan;
   readonly #answer: (result: WriteResult, now: Now) => void;
@@ -37,7 +37,7 @@ export class Transaction {
 
   /** @param answer Called once, with outcome true if the transaction committed and false on a conflict. */
   constructor(
-    transactions: Transactions,
+    transactions: CommitParticipant,
     call: TransactionsParts["call"],
     plan: TransactionPlan,
     answer: (result: WriteResult, now: Now) => void,

@@ -105,7 +105,7 @@ interface Open {
 }
 
 /** Tracks this node's write intents and the outcomes of transactions, and aborts stalled transactions. */
-export class Transactions implements PreparedValues {
+export class CommitParticipant implements PreparedValues {
   readonly #parts: TransactionsParts;
   /** Decided (`#outcomes`) and undecided (`#open`) transactions by record key, each oldest first. */
   readonly #outcomes = new Map<string, TransactionOutcome>();

@@ -13,9 +13,9 @@ import {
 } from "../collections/collection-format.ts";
 import { patchOf } from "../collections/collection-patch.ts";
 import { type OpenCollection, outlineOf, wholeValueOf } from "../collections/open-collection.ts";
-import { bareValue, withMetadataOf } from "../entry-metadata.ts";
 import { type CollectionEdit, VALUE_FORMAT } from "../messages/values.ts";
 import { type Current, type Decision, instantAfter } from "../replica/compute-write-effect.ts";
+import { bareValue, withMetadataOf } from "../shared/entry-metadata.ts";
 import { applyEdit, type CollectionLimits, KIND_NAMES, MALFORMED, refusal } from "./collection-edits.ts";
 
 export interface EditedValue {

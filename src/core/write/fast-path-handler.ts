@@ -19,8 +19,8 @@
 
 import { mix32, slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
-import { DIRECT } from "../capabilities.ts";
 import { isTooFarAhead, stampOf } from "../cluster/hybrid-clock.ts";
+import { DIRECT } from "../messages/capabilities.ts";
 import type { Replicate, ReplicateReply } from "../messages/replicas.ts";
 import type { ConfirmRequest } from "../messages/requests.ts";
 import type { Entry } from "../messages/values.ts";
@@ -43,7 +43,7 @@ const UNCONFIRMED_MAX = 16_384;
 const BEHIND_MS_MAX = 1_000;
 
 /** Stores writes that clients send straight to all replicas, and tracks each until its client confirms it. */
-export class DirectWrites {
+export class FastPathHandler {
   readonly #requestContext: RequestContext;
   readonly #isChanging: (key: string) => boolean;
   readonly #unconfirmed = new Map<ClientHandle, Unconfirmed>();

@@ -10,8 +10,8 @@
 // are a consistent snapshot.
 
 import { randomUUID } from "node:crypto";
-import { TRANSACTIONS } from "../../core/capabilities.ts";
 import { OUTLINE } from "../../core/collections/selection.ts";
+import { TRANSACTIONS } from "../../core/messages/capabilities.ts";
 import type { Failure } from "../../core/messages/replies.ts";
 import type { Change, TransactionItem } from "../../core/messages/values.ts";
 import { recordKeyOf } from "../../core/replica/write-intents.ts";

@@ -10,7 +10,12 @@
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { SlotSet } from "../../base/slot-set.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
-import type { Changed, ChangedKey, Watch, Watching } from "../../core/messages/redis-server.ts";
+import type {
+  ChangedKey,
+  TrackedChanges,
+  TrackingSlots,
+  TrackSlots,
+} from "../../core/messages/redis-server.ts";
 import { clearInterval, setInterval } from "../../io/real-timers.ts";
 
 /** Interval between checks for lost change notifications. It bounds how long a client's cache is stale. */
@@ -26,7 +31,7 @@ const ANSWER_MS_MAX = 300;
 export interface SlotWatchPorts {
   readonly view: ClusterView;
   /** Sends to a member, which may be this node. Returns false if it is disconnected or lacks this feature. */
-  send(member: MemberId, message: Watch): boolean;
+  send(member: MemberId, message: TrackSlots): boolean;
   nowMs(): number;
   /**
    * The first round number; must exceed those used before a restart. Each reset of the subscriptions starts a
@@ -134,11 +139,11 @@ export class SlotWatch {
   }
 
   /** Handles a message from a node: the confirmation of a subscription, or a list of changed keys. */
-  heard(member: MemberId, message: Watching | Changed): void {
+  heard(member: MemberId, message: TrackingSlots | TrackedChanges): void {
     if (message.round !== this.#round) return;
     const subscription = this.#subscriptions.get(member);
     if (subscription !== undefined) subscription.heardMs = this.#ports.nowMs();
-    if (message.kind === "watching") this.#answered(member, message);
+    if (message.kind === "trackingSlots") this.#answered(member, message);
     else if (subscription?.seq === undefined || message.seq !== subscription.seq + 1) this.#reset();
     else {
       subscription.seq = message.seq;
@@ -183,12 +188,12 @@ export class SlotWatch {
     });
   }
 
-  #message(part: Partial<Watch>): Watch {
+  #message(part: Partial<TrackSlots>): TrackSlots {
     this.#lastId = (this.#lastId + 1) >>> 0;
-    return { kind: "watch", id: this.#lastId, round: this.#round, isAll: false, slots: [], ...part };
+    return { kind: "trackSlots", id: this.#lastId, round: this.#round, isAll: false, slots: [], ...part };
   }
 
-  #answered(member: MemberId, { id, seq }: Watching): void {
+  #answered(member: MemberId, { id, seq }: TrackingSlots): void {
     let subscription = this.#subscriptions.get(member);
     if (subscription?.seq !== undefined && subscription.seq !== seq) {
       this.#reset();

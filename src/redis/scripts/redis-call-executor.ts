@@ -46,7 +46,7 @@ const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 const QUOTED_BYTES_MAX = 128;
 
 /** Executes the Redis commands of one script run, and collects their writes and published messages. */
-export class Run {
+export class RedisCallExecutor {
   /** The protocol that determines how replies convert to Lua values: see `redis.setresp`. */
   protocol: 2 | 3 = 2;
   readonly #run: ScriptRun;

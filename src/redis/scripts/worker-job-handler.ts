@@ -12,7 +12,7 @@ import { type Libraries, LuaBroken } from "./lua-stack.ts";
 import { unpackAll, unpackLimit, unpackOne } from "./msgpack-decoder.ts";
 import { packMessages } from "./msgpack-encoder.ts";
 import { formatNumber } from "./number-format.ts";
-import { Run } from "./redis-call-executor.ts";
+import { RedisCallExecutor } from "./redis-call-executor.ts";
 import { BOOT } from "./sandbox.ts";
 import { untilZero } from "./status-and-error-replies.ts";
 import { STRUCT } from "./struct-library.ts";
@@ -32,9 +32,9 @@ const LIBRARIES: Libraries = {
 };
 
 /** Runs script jobs in a Lua VM, which it creates and replaces as needed. */
-export class ScriptHost {
+export class WorkerJobHandler {
   #lua: Lua | undefined;
-  #run: Run | undefined;
+  #run: RedisCallExecutor | undefined;
   #messages: Logged["messages"][number][] = [];
   #dropped = 0;
   readonly #size: Int32Array;
@@ -57,7 +57,7 @@ export class ScriptHost {
 
   #execute({ id, sha, source, run }: ScriptJob): ScriptResult {
     const lua = this.#vm();
-    this.#run = run === undefined ? undefined : new Run(run, this.#size);
+    this.#run = run === undefined ? undefined : new RedisCallExecutor(run, this.#size);
     try {
       const code = withoutShebang(source);
       const [outcome, value, line] = lua.call([sha, code, run?.keys, run?.args, run?.seed]);

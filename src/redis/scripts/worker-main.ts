@@ -1,8 +1,8 @@
 // Entry point of the worker thread that runs Lua scripts, one job at a time. `script-runner.ts` starts it.
 
 import { parentPort, workerData } from "node:worker_threads";
-import { ScriptHost } from "./worker-job-handler.ts";
+import { WorkerJobHandler } from "./worker-job-handler.ts";
 import type { ScriptJob } from "./worker-messages.ts";
 
-const host = new ScriptHost(workerData as Int32Array);
+const host = new WorkerJobHandler(workerData as Int32Array);
 parentPort?.on("message", (job: ScriptJob) => parentPort?.postMessage(host.take(job)));

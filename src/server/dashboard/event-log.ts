@@ -74,7 +74,7 @@ function about(member: string, what: string, degree: Line["degree"]): Line {
 const MEMBERS_MAX = 2_048;
 
 /** A bounded log of human-readable cluster events. */
-export class Journal {
+export class EventLog {
   readonly #entries: JournalEntry[] = [];
   /** The strings "<event type> <member ID>" of the events seen so far, the most recent last. */
   readonly #seen = new Set<string>();

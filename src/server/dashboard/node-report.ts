@@ -9,7 +9,7 @@ import type { Store } from "../../core/store/store.ts";
 import type { NodeReport } from "../../dashboard/node-and-cluster-reports.ts";
 import { readNow } from "../../io/clock.ts";
 import { BUCKETS_MS, type RequestMetrics } from "../observability/request-metrics.ts";
-import { Journal } from "./event-log.ts";
+import { EventLog } from "./event-log.ts";
 import { type KeyStats, sampleKeyStats } from "./key-stats.ts";
 import { Samples } from "./traffic-samples.ts";
 
@@ -28,7 +28,7 @@ export interface OwnReportPorts {
 /** Records this node's samples and events, and builds its report. */
 export class OwnReport {
   readonly #ports: OwnReportPorts;
-  readonly #journal = new Journal();
+  readonly #journal = new EventLog();
   readonly #samples = new Samples();
   readonly #begun = readNow();
   #lateMs = 0;

@@ -4,7 +4,7 @@
 // the core.
 
 import { NumberMap } from "../../base/number-map.ts";
-import { TOPOLOGY_NEWS } from "../../core/capabilities.ts";
+import { TOPOLOGY_NEWS } from "../../core/messages/capabilities.ts";
 import type { Message } from "../../core/messages/message.ts";
 import type { ClientReply, Failure, Overloaded } from "../../core/messages/replies.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
@@ -34,7 +34,7 @@ export interface ClientLinksPorts {
 /** Replies that are recorded in the request metrics. */
 type CountedReply = Exclude<
   ClientReply,
-  { kind: "pong" | "topology" | "topologyNews" | "overloaded" | "polled" }
+  { kind: "pong" | "topology" | "topologyUpdate" | "overloaded" | "polled" }
 >;
 
 interface Arrival {
@@ -118,7 +118,7 @@ export class ClientLinks {
       return;
     }
     client.link.send(asSeenBy(client.link, message));
-    if (message.kind === "pong" || message.kind === "topology" || message.kind === "topologyNews") return;
+    if (message.kind === "pong" || message.kind === "topology" || message.kind === "topologyUpdate") return;
     // Long polls for watch and pub/sub events do not count as in flight, so shutdown does not wait for them.
     if (message.kind === "polled") return;
     const arrival = this.#settle(handle, client, message.id);

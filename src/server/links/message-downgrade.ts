@@ -2,11 +2,16 @@
 // which would take it for part of the value.
 
 import { isReservedKey } from "../../base/redis-key-encoding.ts";
-import { DATABASES, LOADS } from "../../core/capabilities.ts";
-import { asHeldWithoutMetadata, bareValue, freshUntil, hasMetadata } from "../../core/entry-metadata.ts";
+import { DATABASES, LOADS } from "../../core/messages/capabilities.ts";
 import type { Message } from "../../core/messages/message.ts";
 import type { GetReply, ScanReply } from "../../core/messages/replies.ts";
 import type { Entry } from "../../core/messages/values.ts";
+import {
+  asHeldWithoutMetadata,
+  bareValue,
+  freshUntil,
+  hasMetadata,
+} from "../../core/shared/entry-metadata.ts";
 import type { Link } from "../../io/link.ts";
 
 /** Downgrades the message for the peer if needed; otherwise returns the same object. */

@@ -19,11 +19,11 @@
 import { assert } from "../../base/assert.ts";
 import { CacheError } from "../../base/errors.ts";
 import { isMemberId, type MemberId } from "../../base/ids.ts";
-import { IS_WARM } from "../../core/capabilities.ts";
 import type { NodeEvent } from "../../core/events.ts";
+import { IS_WARM } from "../../core/messages/capabilities.ts";
 import { isGossip } from "../../core/messages/members.ts";
 import type { Message, PeerMessage } from "../../core/messages/message.ts";
-import type { About, ReportMessage, Secrets } from "../../core/messages/node-info.ts";
+import type { BuildInfo, ReportMessage, Secrets } from "../../core/messages/node-info.ts";
 import type { RedisServerMessage } from "../../core/messages/redis-server.ts";
 import type { Failure } from "../../core/messages/replies.ts";
 import type { PollRequest } from "../../core/messages/subscriptions.ts";
@@ -33,7 +33,7 @@ import { type Access, type Link, type LinkHandlers, NO_HANDLERS } from "../../io
 import { setTimeout } from "../../io/real-timers.ts";
 import { FORMATION, ONE_LINK } from "../../wire/handshake.ts";
 import type { SendEffect } from "../state-machine-driver.ts";
-import { Channel, mayReceive, type NodeMessage } from "./peer-send-queue.ts";
+import { mayReceive, type NodeMessage, PeerSendQueue } from "./peer-send-queue.ts";
 import { notApplied } from "./rejection-replies.ts";
 
 /** The two kinds of link between nodes: `peer` carries data, and `gossip` carries membership messages. */
@@ -76,7 +76,7 @@ export interface PeerLinksPorts {
 export class PeerLinks {
   readonly #ports: PeerLinksPorts;
   /** Each member's connections and send queue, separately for data (`peer`) and gossip. */
-  readonly #members: Record<NodePath, Map<MemberId, Channel>> = { peer: new Map(), gossip: new Map() };
+  readonly #members: Record<NodePath, Map<MemberId, PeerSendQueue>> = { peer: new Map(), gossip: new Map() };
   #isDraining = false;
   #isClosed = false;
 
@@ -104,7 +104,7 @@ export class PeerLinks {
   /** Sends over an open connection. Returns false if there is none or the member cannot decode `message`. */
   tell(
     member: MemberId,
-    message: RedisServerMessage | PollRequest | ReportMessage | Secrets | About,
+    message: RedisServerMessage | PollRequest | ReportMessage | Secrets | BuildInfo,
   ): boolean {
     const link = this.#members.peer.get(member)?.link;
     if (this.#isClosed || link === undefined || !mayReceive(link, message)) return false;
@@ -206,7 +206,7 @@ export class PeerLinks {
     for (const link of links) link.close();
   }
 
-  #allChannels(): readonly Channel[] {
+  #allChannels(): readonly PeerSendQueue[] {
     return [...this.#members.peer.values(), ...this.#members.gossip.values()];
   }
 
@@ -214,7 +214,7 @@ export class PeerLinks {
     return this.#allChannels().flatMap(({ links }) => links);
   }
 
-  #memberChannel(path: NodePath, member: MemberId): Channel {
+  #memberChannel(path: NodePath, member: MemberId): PeerSendQueue {
     const channels = this.#members[path];
     const known = channels.get(member);
     if (known !== undefined) return known;
@@ -222,7 +222,7 @@ export class PeerLinks {
       for (const [other, { isIdle }] of channels) if (isIdle) channels.delete(other);
     }
     const { nowMs, random, onDropped } = this.#ports;
-    const channel = new Channel({
+    const channel = new PeerSendQueue({
       dial: (address) => this.#dial(address, path, member),
       onUnknown: (message) => this.#failUnsupportedForward(member, message),
       ...{ nowMs, random, onDropped },
@@ -398,7 +398,7 @@ export class PeerLinks {
 /** Whether a received message is kept out of batches: gossip, and messages not for the state machine. */
 function isUnbatched(message: Message): boolean {
   const { kind } = message;
-  const isForShell = kind === "secrets" || kind === "about" || isReport(message);
+  const isForShell = kind === "secrets" || kind === "buildInfo" || isReport(message);
   return isGossip(message) || isForShell || isForRedisServer(message);
 }
 
@@ -411,16 +411,16 @@ export function isReport(message: Message): message is ReportMessage {
 export function isForRedisServer(message: Message): message is RedisServerMessage {
   const { kind } = message;
   return (
-    kind === "doorAddress" ||
+    kind === "redisAddress" ||
     kind === "publish" ||
     kind === "shardPublish" ||
     kind === "shardListeners" ||
     kind === "polled" ||
     kind === "listeners" ||
     kind === "listening" ||
-    kind === "changed" ||
-    kind === "watch" ||
-    kind === "watching"
+    kind === "trackedChanges" ||
+    kind === "trackSlots" ||
+    kind === "trackingSlots"
   );
 }
 

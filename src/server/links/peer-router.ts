@@ -49,7 +49,7 @@ export class PeerRouter {
       const { from, message } = input;
       if (isForRedisServer(message)) this.#onRedisMessage(from, message);
       else if (message.kind === "secrets") rotation.noteSecrets(from, message.fingerprints);
-      else if (message.kind === "about") this.#builds.set(from, message.build);
+      else if (message.kind === "buildInfo") this.#builds.set(from, message.build);
       else if (isReport(message)) dashboard.reports.onPeerMessage(from, message);
       else driver.feed(input);
       return;
@@ -78,7 +78,7 @@ export class PeerRouter {
   }
 
   #onLinkUp(member: MemberId): void {
-    this.#ports.peers.tell(member, { kind: "about", build: BUILD });
+    this.#ports.peers.tell(member, { kind: "buildInfo", build: BUILD });
     this.#ports.rotation.linkUp(member);
     this.#ports.redis()?.linkUp(member);
   }
@@ -90,7 +90,7 @@ export class PeerRouter {
   }
 
   #onRedisMessage(from: MemberId, message: RedisServerMessage): void {
-    if (message.kind === "watch") this.tell(from, this.#ports.watchers.take(from, message));
+    if (message.kind === "trackSlots") this.tell(from, this.#ports.watchers.take(from, message));
     else if (message.kind === "publish") this.#onPublish(from, message);
     else this.#ports.redis()?.handleMessage(from, message);
   }

@@ -40,7 +40,7 @@ export const CHANNEL_LIMITS: ChannelLimits = Object.freeze({
 });
 
 export interface ChannelPorts {
-  /** Opens a connection and passes it to {@link Channel.add}. Rejects with the reason on failure. */
+  /** Opens a connection and passes it to {@link PeerSendQueue.add}. Rejects with the reason on failure. */
   dial(address: string): Promise<unknown>;
   nowMs(): number;
   /** Returns a random number in [0, 1), for jitter. */
@@ -58,7 +58,7 @@ interface QueuedMessage {
 }
 
 /** Sends messages to one peer, queueing them and dialling with backoff while no link is open. */
-export class Channel {
+export class PeerSendQueue {
   readonly #ports: ChannelPorts;
   readonly #limits: ChannelLimits;
   /** The open connections, oldest first. All lead to the same process: a peer's restart replaces them. */
@@ -114,7 +114,10 @@ export class Channel {
     this.#openedMs = this.#ports.nowMs();
   }
 
-  /** Sends the queued messages. Call it after {@link Channel.add}, once the state machine knows the link. */
+  /**
+   * Sends the queued messages. Call it after {@link PeerSendQueue.add}, once the state machine knows the
+   * link.
+   */
   flush(): void {
     const link = this.link;
     if (link === undefined) return;
@@ -253,7 +256,7 @@ export function roughBytes(message: Message): number {
       return message.items.reduce((sum, { name }) => sum + 32 + name.length, rest);
     case "forwarded":
       return rest + (message.reply.kind === "got" ? message.reply.value.length : 0);
-    case "changed":
+    case "trackedChanges":
       return message.items.reduce((sum, { key }) => sum + rest + key.length, rest);
     case "pull":
       return rest + 32 * message.slots.length;

@@ -6,7 +6,7 @@
 
 import type { NodeEvent } from "../../core/events.ts";
 import type { NodeLogger } from "./logger.ts";
-import type { MetricsOptions, MetricWriter } from "./prometheus.ts";
+import type { MetricsOptions, MetricWriter } from "./metric-writer.ts";
 
 const STALLED_MS = "stalled_milliseconds_total";
 

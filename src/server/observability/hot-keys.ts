@@ -5,7 +5,7 @@
 // than 1/k of the samples is always tracked.
 
 import { describeKey } from "../../base/redis-key-encoding.ts";
-import type { MetricWriter } from "./prometheus.ts";
+import type { MetricWriter } from "./metric-writer.ts";
 
 /** One in this many reads is sampled. Must be a power of two. */
 const SAMPLED = 64;

@@ -18,7 +18,7 @@ import { type Access, OPEN_ACCESS } from "../../io/link.ts";
 import { listenThroughTcpServer } from "../links/bun-listener.ts";
 import { type NodeTls, tlsServerOptions } from "../security/tls.ts";
 import { DEFAULT_USER } from "../security/users.ts";
-import { METRICS_CONTENT_TYPE, type MetricsOptions } from "./prometheus.ts";
+import { METRICS_CONTENT_TYPE, type MetricsOptions } from "./metric-writer.ts";
 
 /**
  * HTTP request timeout. It is longer than the login timeout in connection-limiter.ts, so that the limiter

@@ -3,7 +3,7 @@
 import type { Liveness } from "../../core/messages/members.ts";
 import type { CpuStatus, NodeStatus, SnapshotsStatus } from "../../core/status.ts";
 import type { EventRecorder } from "./events.ts";
-import { type MetricsOptions, MetricWriter } from "./prometheus.ts";
+import { type MetricsOptions, MetricWriter } from "./metric-writer.ts";
 import type { RequestMetrics } from "./request-metrics.ts";
 
 /** The counters and gauges that the I/O layer keeps, as opposed to those of the node's state machine. */

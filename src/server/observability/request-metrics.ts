@@ -4,7 +4,7 @@
 import { ERROR_CODES, type ErrorCode } from "../../base/errors.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
 import { HotKeys } from "./hot-keys.ts";
-import type { MetricWriter } from "./prometheus.ts";
+import type { MetricWriter } from "./metric-writer.ts";
 
 /** The kinds of client request that are measured: all except pings. */
 export type RequestKind = Exclude<ClientRequest["kind"], "ping">;

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { TopologyView } from "../../../src/client/connections/topology-view.ts";
-import type { Topology, TopologyMember, TopologyNews } from "../../../src/core/messages/replies.ts";
+import type { Topology, TopologyMember, TopologyUpdate } from "../../../src/core/messages/replies.ts";
+import { updateOf } from "../../../src/core/messages/topology-updates.ts";
 import { computeRingId, ringParameters } from "../../../src/core/ring/ring.ts";
-import { updateOf } from "../../../src/core/topology-updates.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 
 const hashes = await loadHashes();
@@ -25,9 +25,9 @@ function topologyOf(...names: readonly string[]): Topology {
   return { kind: "topology", ringId, replicas: 3, ...modes, valueBytesMax: 1, members };
 }
 
-function news(before: Topology, after: Topology): TopologyNews {
+function news(before: Topology, after: Topology): TopologyUpdate {
   const told = updateOf(before, after);
-  if (told?.kind !== "topologyNews") throw new Error("expected news");
+  if (told?.kind !== "topologyUpdate") throw new Error("expected news");
   return told;
 }
 

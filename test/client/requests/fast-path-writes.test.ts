@@ -350,7 +350,7 @@ describe("ClientCore with sets of its own", () => {
     harness.set("k");
     harness.advance(600);
     third.answer = answer;
-    const puzzling = { kind: "topologyNews", members: [], gone: [], suspect: [], dead: [] } as const;
+    const puzzling = { kind: "topologyUpdate", members: [], gone: [], suspect: [], dead: [] } as const;
     const message = { ...puzzling, ringId: "0123456789abcdef" as RingId };
     harness.feed({ kind: "message", address: first.address, message });
     harness.advance(10_000);

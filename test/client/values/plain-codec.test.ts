@@ -6,16 +6,16 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { CacheError } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { NOT_PLAIN, PlainReader } from "../../../src/client/values/fast-msgpack-decoder.ts";
-import { PlainWriter } from "../../../src/client/values/fast-msgpack-encoder.ts";
+import { FastMsgpackDecoder, NOT_PLAIN } from "../../../src/client/values/fast-msgpack-decoder.ts";
+import { FastMsgpackEncoder } from "../../../src/client/values/fast-msgpack-encoder.ts";
 import { packGeneral, unpackGeneral } from "../../../src/client/values/full-msgpack-codec.ts";
 import { VALUE_CONTAINERS_MAX } from "../../../src/client/values/validate-value.ts";
 import { decodeValue, encodeValue } from "../../../src/client/values/value-codec.ts";
 import { mutate } from "../../fuzz/mutate.ts";
 import { mixedValue, nested, plainValue, UNUSUAL, wide } from "./arbitraries.ts";
 
-const writer = new PlainWriter();
-const reader = new PlainReader();
+const writer = new FastMsgpackEncoder();
+const reader = new FastMsgpackDecoder();
 
 const hexOf = (bytes: Uint8Array | undefined) => bytes && Buffer.from(bytes).toString("hex");
 const encoded = (value: unknown) => encodeValue(value, Number.POSITIVE_INFINITY).bytes;
@@ -44,7 +44,7 @@ function expectInOnePass(value: unknown): void {
   expect(shown(reader.read(bytes))).toBe(shown(unpackGeneral(bytes)));
 }
 
-describe("PlainWriter and PlainReader", () => {
+describe("FastMsgpackEncoder and FastMsgpackDecoder", () => {
   test("convert plain data themselves, exactly as the general path does", () => {
     fc.assert(fc.property(plainValue, expectInOnePass), { numRuns: 300 });
   });
@@ -65,7 +65,7 @@ describe("PlainWriter and PlainReader", () => {
       const value = ["a", new Array(4_050 + filler).fill(0), "b".repeat(20), new Array(4_030).fill(0), tail];
       const bytes = packGeneral(value);
 
-      expect(hexOf(new PlainWriter().write(value, false))).toBe(hexOf(bytes));
+      expect(hexOf(new FastMsgpackEncoder().write(value, false))).toBe(hexOf(bytes));
       expect(hexOf(packGeneral(reader.read(bytes)))).toBe(hexOf(bytes));
     }
   });
@@ -138,7 +138,7 @@ describe("encodeValue", () => {
   });
 });
 
-describe("PlainReader", () => {
+describe("FastMsgpackDecoder", () => {
   test("accepts damaged bytes only if the general path returns the same value", () => {
     const prng = new Prng(Number(process.env.SEED ?? 1));
     const samples = fc.sample(plainValue, 200).map((value) => new Uint8Array(packGeneral(value)));

@@ -15,9 +15,9 @@ import {
   packRecords,
   scorePayload,
 } from "../../../src/core/collections/collection-format.ts";
-import { asPinned, bareValue, isPinned } from "../../../src/core/entry-metadata.ts";
 import type { WriteRequest } from "../../../src/core/messages/requests.ts";
 import type { Change, CollectionEdit, Entry } from "../../../src/core/messages/values.ts";
+import { asPinned, bareValue, isPinned } from "../../../src/core/shared/entry-metadata.ts";
 import { applyBatch } from "../../../src/core/write/apply-write-batch.ts";
 import { applyEdit } from "../../../src/core/write/collection-edits.ts";
 

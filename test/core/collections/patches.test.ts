@@ -30,8 +30,8 @@ import {
   select,
   selectionOf,
 } from "../../../src/core/collections/selection.ts";
-import { asPinned } from "../../../src/core/entry-metadata.ts";
 import type { CollectionEdit, Entry } from "../../../src/core/messages/values.ts";
+import { asPinned } from "../../../src/core/shared/entry-metadata.ts";
 import { isLive } from "../../../src/core/store/entry.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import { applyEdit } from "../../../src/core/write/collection-edits.ts";

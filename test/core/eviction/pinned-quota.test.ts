@@ -1,9 +1,9 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import { type Hashes, slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
-import { asPinned } from "../../../src/core/entry-metadata.ts";
 import { pinnedGrowth } from "../../../src/core/eviction/pinned-write-size.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
+import { asPinned } from "../../../src/core/shared/entry-metadata.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture } from "../fixture.ts";
 import { setTo } from "../trio.ts";

@@ -3,7 +3,7 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
 import type { Outbox } from "../../../src/core/cluster/outbox.ts";
 import { Channels } from "../../../src/core/feeds/pub-sub-channels.ts";
-import { FeedTable } from "../../../src/core/feeds/subscriber-queues.ts";
+import { SubscriberQueues } from "../../../src/core/feeds/subscriber-queues.ts";
 import type { ChannelMessage, Relay } from "../../../src/core/messages/subscriptions.ts";
 import { Harness, type ScriptedNode } from "../../client/core-harness.ts";
 
@@ -24,7 +24,7 @@ function connectChannels(harness: Harness): ReadonlyMap<MemberId, readonly numbe
       peer: (member: MemberId, relay: Relay) => channels.get(member)!.relayed(relay),
       effects: { push: ({ payload }: ChannelMessage) => delivered.get(node.id)!.push(payload[0]!) },
     } as unknown as Outbox;
-    const feeds = new FeedTable({ view, outbox, onWatching: () => {} });
+    const feeds = new SubscriberQueues({ view, outbox, onWatching: () => {} });
     channels.set(node.id, new Channels({ view, outbox, feeds, valueBytesMax: 100 }));
     node.answer = (request) => {
       if (request.kind === "post") channels.get(node.id)!.post(1, request);

@@ -8,7 +8,11 @@ import {
 } from "../../../src/client/events/event-stream.ts";
 import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
 import { Outbox } from "../../../src/core/cluster/outbox.ts";
-import { ALL_FEEDS_BYTES_MAX, FEEDS_MAX, FeedTable } from "../../../src/core/feeds/subscriber-queues.ts";
+import {
+  ALL_FEEDS_BYTES_MAX,
+  FEEDS_MAX,
+  SubscriberQueues,
+} from "../../../src/core/feeds/subscriber-queues.ts";
 import {
   type FeedItem,
   GAP,
@@ -32,7 +36,7 @@ function setUp(isSupported = true) {
   const outbox = new Outbox(() => undefined);
   const view = { ring: { id: RING_ID }, allSupport: () => isSupported } as unknown as ClusterView;
   const watching: boolean[] = [];
-  const table = new FeedTable({ view, outbox, onWatching: (isWatching) => watching.push(isWatching) });
+  const table = new SubscriberQueues({ view, outbox, onWatching: (isWatching) => watching.push(isWatching) });
   const poll = (client: number, request: PollRequest): PollReply => {
     table.poll(client, request, NOW);
     table.flush(NOW);
@@ -43,7 +47,7 @@ function setUp(isSupported = true) {
   return { table, poll, read, watching };
 }
 
-test("FeedTable bounds the queues of slow readers by gaps, while a fast reader gets every item", () => {
+test("SubscriberQueues bounds the queues of slow readers by gaps, while a fast reader gets every item", () => {
   const { table, poll, read } = setUp();
   for (let client = 0; client <= 8; client++) poll(client, opening({ type: "channel", name: `c${client}` }));
 
@@ -56,7 +60,7 @@ test("FeedTable bounds the queues of slow readers by gaps, while a fast reader g
   expect(read(1, 0).items[0]?.type).toBe("gap");
 });
 
-test("FeedTable keeps no timer, memory or store observer after the last watcher has gone", () => {
+test("SubscriberQueues keeps no timer, memory or store observer after the last watcher has gone", () => {
   const { table, poll, watching } = setUp();
   poll(1, opening({ type: "prefix", name: "a" }));
   table.push(table.index.ofKey("ab"), { ...GAP, type: "set", key: "ab" });
@@ -66,7 +70,7 @@ test("FeedTable keeps no timer, memory or store observer after the last watcher 
   expect([watching, table.deadline(), table.bytes]).toEqual([[true, false], Number.POSITIVE_INFINITY, 0]);
 });
 
-test("FeedTable refuses a feed while an older build is in the ring, and beyond a connection's limit", () => {
+test("SubscriberQueues refuses a feed while an older build is in the ring, and beyond a connection's limit", () => {
   const topic = { type: "key", name: "k" } as const;
   const { poll } = setUp();
 

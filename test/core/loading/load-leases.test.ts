@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { Outbox } from "../../../src/core/cluster/outbox.ts";
-import { withMetadata } from "../../../src/core/entry-metadata.ts";
 import { LoadLeases } from "../../../src/core/loading/load-leases.ts";
 import type { ClaimReply } from "../../../src/core/messages/replies.ts";
 import type { ClaimRequest } from "../../../src/core/messages/requests.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
+import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 import type { Now } from "../../../src/core/state-machine.ts";
 import { value } from "../../contract/store-contract.ts";
 

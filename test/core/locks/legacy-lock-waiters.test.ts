@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { Outbox } from "../../../src/core/cluster/outbox.ts";
-import { withMetadata } from "../../../src/core/entry-metadata.ts";
 import { LegacyLockWaiters } from "../../../src/core/locks/legacy-lock-waiters.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
+import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 import type { ClientHandle } from "../../../src/core/state-machine.ts";
 import type { Store } from "../../../src/core/store/store.ts";
 

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { Awareness } from "../../../src/core/membership/local-health-score.ts";
+import { LocalHealthScore } from "../../../src/core/membership/local-health-score.ts";
 
-test("Awareness keeps its score within its range", () => {
-  const awareness = new Awareness(8);
+test("LocalHealthScore keeps its score within its range", () => {
+  const awareness = new LocalHealthScore(8);
 
   awareness.apply(-1);
   expect(awareness.score).toBe(0);

@@ -4,7 +4,7 @@ import { Outbox } from "../../../src/core/cluster/outbox.ts";
 import { ClockSkewMonitor } from "../../../src/core/node/clock-skew-monitor.ts";
 import type { Cluster } from "../../../src/core/node/cluster.ts";
 import type { Heartbeats } from "../../../src/core/node/heartbeats.ts";
-import { ClusterTime } from "../../../src/core/node/skew-corrected-clock.ts";
+import { SkewCorrectedClock } from "../../../src/core/node/skew-corrected-clock.ts";
 import type { Now } from "../../../src/core/state-machine.ts";
 
 const at = (ms: number): Now => ({ monoMs: ms, wallMs: 1_800_000_000_000 + ms });
@@ -17,7 +17,7 @@ function makeWatch(members = 3) {
     isAnyReachable: false,
   };
   const outbox = new Outbox((member) => `${member}:1`);
-  const time = new ClusterTime(at(0));
+  const time = new SkewCorrectedClock(at(0));
   const cluster = { ring: { members: Array.from({ length: members }) } };
   const watch = new ClockSkewMonitor({
     time,

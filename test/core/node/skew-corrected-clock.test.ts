@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { ClusterTime } from "../../../src/core/node/skew-corrected-clock.ts";
+import { SkewCorrectedClock } from "../../../src/core/node/skew-corrected-clock.ts";
 
 const WALL = 1_800_000_000_000;
 const now = (monoMs: number, errorMs = 0) => ({ monoMs, wallMs: WALL + monoMs + errorMs });
 
-describe("ClusterTime", () => {
+describe("SkewCorrectedClock", () => {
   test("is the own wall clock plus the correction", () => {
-    const time = new ClusterTime(now(0));
+    const time = new SkewCorrectedClock(now(0));
     expect(time.at(now(10))).toEqual(now(10));
 
     time.correct(-70);
@@ -15,7 +15,7 @@ describe("ClusterTime", () => {
   });
 
   test("does not follow a jump until the others' clocks were compared with it", () => {
-    const time = new ClusterTime(now(0));
+    const time = new SkewCorrectedClock(now(0));
     time.correct(0);
     time.at(now(10));
 
@@ -27,7 +27,7 @@ describe("ClusterTime", () => {
 
   test("follows no jump by what was measured before it, however long that is ago", () => {
     let jumps = 0;
-    const time = new ClusterTime(now(0), { jumped: () => void jumps++, leapt: () => {} });
+    const time = new SkewCorrectedClock(now(0), { jumped: () => void jumps++, leapt: () => {} });
     time.correct(0);
     time.at(now(10, 3_600_000));
 
@@ -36,7 +36,7 @@ describe("ClusterTime", () => {
   });
 
   test("follows a jump after a second when nobody objects", () => {
-    const time = new ClusterTime(now(0));
+    const time = new SkewCorrectedClock(now(0));
     time.correct(0);
     time.at(now(20, 5000));
     time.trustOwn();
@@ -45,7 +45,7 @@ describe("ClusterTime", () => {
   });
 
   test("stays corrected when those it was compared with have gone, until it is set", () => {
-    const time = new ClusterTime(now(0, 3_600_000));
+    const time = new SkewCorrectedClock(now(0, 3_600_000));
     time.correct(-3_600_000);
     time.trustOwn();
 
@@ -59,7 +59,7 @@ describe("ClusterTime", () => {
   });
 
   test("holds on to nothing that was never compared, and does not know the time for a second after a jump", () => {
-    const time = new ClusterTime(now(0, 3_600_000));
+    const time = new SkewCorrectedClock(now(0, 3_600_000));
     expect(time.isKnown(now(10, 3_600_000))).toBe(true);
 
     time.trustOwn();
@@ -71,7 +71,7 @@ describe("ClusterTime", () => {
   });
 
   test("follows no jump, and keeps its correction, while there is nothing to compare it with", () => {
-    const time = new ClusterTime(now(0));
+    const time = new SkewCorrectedClock(now(0));
     time.correct(-70);
     time.at(now(20, 5000));
 
@@ -82,7 +82,7 @@ describe("ClusterTime", () => {
   });
 
   test("holds the time from before the first of several jumps", () => {
-    const time = new ClusterTime(now(0));
+    const time = new SkewCorrectedClock(now(0));
     time.correct(-70);
     time.at(now(20, 5000));
     time.at(now(500, -5000));
@@ -93,7 +93,10 @@ describe("ClusterTime", () => {
   describe("after a leap forward", () => {
     function leapt(ms = 3_600_000) {
       const leaps: number[] = [];
-      const time = new ClusterTime(now(0), { jumped: () => {}, leapt: (leapMs) => void leaps.push(leapMs) });
+      const time = new SkewCorrectedClock(now(0), {
+        jumped: () => {},
+        leapt: (leapMs) => void leaps.push(leapMs),
+      });
       time.correct(0);
       time.at(now(20, ms));
       return { time, leaps };
@@ -137,7 +140,7 @@ describe("ClusterTime", () => {
 
   test("takes it for a leap when the others' clocks are suddenly ahead: all of its own stood still", () => {
     const leaps: number[] = [];
-    const time = new ClusterTime(now(0), { jumped: () => {}, leapt: (ms) => void leaps.push(ms) });
+    const time = new SkewCorrectedClock(now(0), { jumped: () => {}, leapt: (ms) => void leaps.push(ms) });
     time.correct(60_000);
     expect(leaps).toEqual([]);
 

@@ -2,23 +2,23 @@
 
 import { describe, expect, test } from "vitest";
 import type { MemberId, Slot } from "../../../src/base/ids.ts";
-import { CopySource } from "../../../src/core/repair/pull-queue.ts";
+import { PullQueue } from "../../../src/core/repair/pull-queue.ts";
 
-function makeSource(slots: number): CopySource {
-  const source = new CopySource("a" as MemberId);
+function makeSource(slots: number): PullQueue {
+  const source = new PullQueue("a" as MemberId);
   for (let slot = 0; slot < slots; slot++) source.queue(slot as Slot);
   return source;
 }
 
-function sourceWith(slots: readonly number[], isUrgent?: (slot: Slot) => boolean): CopySource {
-  const source = new CopySource("a" as MemberId, isUrgent);
+function sourceWith(slots: readonly number[], isUrgent?: (slot: Slot) => boolean): PullQueue {
+  const source = new PullQueue("a" as MemberId, isUrgent);
   for (const slot of slots) source.queue(slot as Slot);
   return source;
 }
 
 /** Requests slots, and completes the first `slotsDone` after `tookMs`. Returns the number requested. */
 function exchange(
-  source: CopySource,
+  source: PullQueue,
   nowMs: number,
   { slotsDone = Number.POSITIVE_INFINITY, tookMs = 1, rests = false },
 ): number {
@@ -29,7 +29,7 @@ function exchange(
   return slots.length;
 }
 
-describe("CopySource", () => {
+describe("PullQueue", () => {
   test("asks for more with each answer that is whole, as long as answers are quick", () => {
     const source = makeSource(4_000);
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { stampOf } from "../../../src/core/cluster/hybrid-clock.ts";
-import { asPinned, LOCK_KEPT_MS, withMetadata } from "../../../src/core/entry-metadata.ts";
 import { forgettingVersion, mayBeHeldUnseen } from "../../../src/core/replica/clear-after-majority-loss.ts";
+import { asPinned, LOCK_KEPT_MS, withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 import { WALL_MS } from "../fixture.ts";
 
 const LEASE_MS = 10_000;

@@ -1,9 +1,9 @@
 // Table-driven tests of what each kind of write does to an entry.
 
 import { describe, expect, test } from "vitest";
-import { withMetadata } from "../../../src/core/entry-metadata.ts";
 import type { Change, Entry } from "../../../src/core/messages/values.ts";
 import { decide, needsCurrent, numberIn } from "../../../src/core/replica/compute-write-effect.ts";
+import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 
 const NOW = 1_800_000_000_000;
 const BYTES = new Uint8Array([1, 2, 3]);

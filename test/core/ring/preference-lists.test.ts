@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { SLOT_COUNT } from "../../../src/base/ids.ts";
 import { computeReplicaTable } from "../../../src/core/ring/preference-lists.ts";
-import { computeZoneRule } from "../../../src/core/zone-placement-rule.ts";
+import { computeZoneRule } from "../../../src/core/shared/zone-placement-rule.ts";
 
 const member = (zone: string, weight = 1) => ({ zone, weight });
 

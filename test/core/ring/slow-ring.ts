@@ -4,7 +4,7 @@
 
 import { SLOT_COUNT } from "../../../src/base/ids.ts";
 import type { RingMember } from "../../../src/core/ring/ring.ts";
-import { computeZoneRule } from "../../../src/core/zone-placement-rule.ts";
+import { computeZoneRule } from "../../../src/core/shared/zone-placement-rule.ts";
 
 /** Returns the rendezvous score of a member, given by index, for a slot. The highest score is preferred. */
 export type ScoreOf = (slot: number, member: number) => number;

@@ -1,8 +1,8 @@
 import { beforeAll, expect, it } from "vitest";
 import { type Hashes, slotOfKey } from "../../../src/base/hash.ts";
-import { withMetadata } from "../../../src/core/entry-metadata.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
+import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 import { PREPARED_UNTIL } from "../../../src/core/store/entry.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { withMetadata } from "../../../src/core/entry-metadata.ts";
+import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 import { type InvalidationRules, Invalidations } from "../../../src/core/store/invalidation-rules.ts";
 
 const tagged = (...hashes: readonly number[]) =>

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { loadPlaceholder } from "../../../src/core/entry-metadata.ts";
 import type { WriteRequest } from "../../../src/core/messages/requests.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
+import { loadPlaceholder } from "../../../src/core/shared/entry-metadata.ts";
 import { applyBatch } from "../../../src/core/write/apply-write-batch.ts";
 import { entry, version, WALL_MS } from "../fixture.ts";
 import { setTo } from "../trio.ts";

@@ -40,7 +40,7 @@ function confirm(trio: Trio, upTo: number, lacking: readonly number[] = [], name
   trio.coordinator.direct.confirm(LINK, { kind: "confirm", id: 0, upTo, lacking, namedBefore }, trio.now);
 }
 
-describe("DirectWrites.take", () => {
+describe("FastPathHandler.take", () => {
   test("stores the version as the client gave it", () => {
     const trio = new Trio(hashes);
     const request = directWrite(trio);
@@ -142,7 +142,7 @@ describe("DirectWrites.take", () => {
   });
 });
 
-describe("DirectWrites, for a client that is gone or slow", () => {
+describe("FastPathHandler, for a client that is gone or slow", () => {
   const held = (trio: Trio) => trio.a.hints.targets();
 
   test("keeps nothing for writes that the client has confirmed", () => {

@@ -1,13 +1,13 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { JOURNAL_MAX } from "../../../src/dashboard/node-and-cluster-reports.ts";
-import { Journal } from "../../../src/server/dashboard/event-log.ts";
+import { EventLog } from "../../../src/server/dashboard/event-log.ts";
 
 const member = "n2" as MemberId;
 
-describe("Journal", () => {
+describe("EventLog", () => {
   test("has what people want to know, in order, and nothing that happens with each call", () => {
-    const journal = new Journal();
+    const journal = new EventLog();
     journal.note({ type: "memberLiveness", member, liveness: "alive", incarnation: 1, by: "" }, 0.5);
     journal.note({ type: "memberRingState", member, ringState: "active" }, 0.5);
 
@@ -25,7 +25,7 @@ describe("Journal", () => {
   });
 
   test("tells of an outage, and of what the recovery from it lost", () => {
-    const journal = new Journal();
+    const journal = new EventLog();
 
     journal.note({ type: "availability", isAvailable: false, slots: 16_384 }, 1);
     journal.note({ type: "majorityRecovered", missing: [member], slotsKept: 0 }, 2);
@@ -45,7 +45,7 @@ describe("Journal", () => {
   });
 
   test("does not take for news what a node learns of the others as it starts", () => {
-    const journal = new Journal();
+    const journal = new EventLog();
 
     journal.note({ type: "memberLiveness", member, liveness: "alive", incarnation: 1, by: "" }, 1);
     journal.note({ type: "memberRingState", member, ringState: "joining" }, 1);
@@ -55,7 +55,7 @@ describe("Journal", () => {
   });
 
   test("says once what is done many times in a row", () => {
-    const journal = new Journal();
+    const journal = new EventLog();
 
     for (let time = 1; time <= 120_001; time += 1_000) journal.say("refuses connections", "bad", time);
 
@@ -63,7 +63,7 @@ describe("Journal", () => {
   });
 
   test("forgets the oldest", () => {
-    const journal = new Journal();
+    const journal = new EventLog();
     for (let ms = 0; ms <= JOURNAL_MAX + 5; ms++)
       journal.note({ type: "memberRingState", member, ringState: "active" }, ms);
 

@@ -4,7 +4,7 @@ import type { Failure } from "../../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../../src/core/messages/requests.ts";
 import type { Input } from "../../../src/core/state-machine.ts";
 import { ClientLinks, CONNECTION_PENDING_MAX } from "../../../src/server/links/client-links.ts";
-import { MetricWriter } from "../../../src/server/observability/prometheus.ts";
+import { MetricWriter } from "../../../src/server/observability/metric-writer.ts";
 import { RequestMetrics } from "../../../src/server/observability/request-metrics.ts";
 import { FakeLink } from "../fakes.ts";
 
@@ -102,7 +102,7 @@ describe("ClientLinks", () => {
       valueBytesMax: 1,
       members: [],
     } as const;
-    const news = { kind: "topologyNews", ringId, members: [], gone: [], suspect: [], dead: [] } as const;
+    const news = { kind: "topologyUpdate", ringId, members: [], gone: [], suspect: [], dead: [] } as const;
 
     clients.publish({ kind: "publish", topology, news });
 

@@ -375,7 +375,7 @@ describe("PeerLinks", () => {
 
   test("hands on what a frame held in one piece, but for what is meant for the door", () => {
     const { accept, inputs } = setUp();
-    const door = { kind: "doorAddress", address: "d:1" } as const;
+    const door = { kind: "redisAddress", address: "d:1" } as const;
 
     accept(new FakeLink("peer", { id: "n3" })).receive(PING, PING, door, PING);
 
@@ -409,7 +409,7 @@ describe("PeerLinks", () => {
 
   test("tells a member only what its version knows, and only on an open link", () => {
     const { accept, links } = setUp();
-    const message = { kind: "doorAddress", address: "d:1" } as const;
+    const message = { kind: "redisAddress", address: "d:1" } as const;
     expect(links.tell(N2, message)).toBe(false);
     const old = accept(new FakeLink("peer", { id: "n3", capabilities: [] }));
     const link = accept(new FakeLink("peer"));

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { withMetadata } from "../../../src/core/entry-metadata.ts";
 import type { Replicate } from "../../../src/core/messages/replicas.ts";
+import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 import {
   CHANNEL_LIMITS,
-  Channel,
   type NodeMessage,
+  PeerSendQueue,
   roughBytes,
 } from "../../../src/server/links/peer-send-queue.ts";
 import { FakeLink } from "../fakes.ts";
@@ -15,7 +15,7 @@ vi.mock("../../../src/io/real-timers.ts", () => import("../../support/global-tim
 function setUp(limits = CHANNEL_LIMITS) {
   const dials: { address: string; succeed(): void; fail(error: Error): void }[] = [];
   let dropped = 0;
-  const channel = new Channel(
+  const channel = new PeerSendQueue(
     {
       dial: (address) =>
         new Promise<void>((succeed, fail) => {
@@ -61,7 +61,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-describe("Channel", () => {
+describe("PeerSendQueue", () => {
   test("dials once for the first send and sends what waited when the link is there", async () => {
     const { channel, dials } = setUp();
     const link = new FakeLink("peer");

@@ -2,8 +2,8 @@ import { describe, expect, test } from "vitest";
 import type { NodeEvent } from "../../../src/core/events.ts";
 import { describe as describeEvent, EventRecorder } from "../../../src/server/observability/events.ts";
 import { createLogger, type NodeLogger } from "../../../src/server/observability/logger.ts";
+import { MetricWriter } from "../../../src/server/observability/metric-writer.ts";
 import { metricsPage } from "../../../src/server/observability/metrics.ts";
-import { MetricWriter } from "../../../src/server/observability/prometheus.ts";
 import { RequestMetrics } from "../../../src/server/observability/request-metrics.ts";
 import { aStatus, ONE_EVENT_OF_EACH_TYPE } from "../fakes.ts";
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { Prng } from "../../../src/base/prng.ts";
 import { HotKeys } from "../../../src/server/observability/hot-keys.ts";
-import { MetricWriter } from "../../../src/server/observability/prometheus.ts";
+import { MetricWriter } from "../../../src/server/observability/metric-writer.ts";
 
 describe("HotKeys", () => {
   test("finds the keys that many reads go to, among any number of others", () => {

@@ -17,7 +17,7 @@
 // value that one replica evicted may stay on the others (`checkers/convergence.ts`).
 
 import type { Prng } from "../../../src/base/prng.ts";
-import { EXACT, LOADS, PURGES, TRANSACTIONS } from "../../../src/core/capabilities.ts";
+import { EXACT, LOADS, PURGES, TRANSACTIONS } from "../../../src/core/messages/capabilities.ts";
 import type { Message } from "../../../src/core/messages/message.ts";
 import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import type { Operation, Settled, SpecialOperation } from "../client-adapter.ts";

@@ -9,8 +9,8 @@
 
 import { areRivals, foundedMsOf, isRecovered, isSameSplit } from "../../../base/cluster-id.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../../base/ids.ts";
-import { MERGE, RECOVERY } from "../../capabilities.ts";
 import { stampOf } from "../../cluster/hybrid-clock.ts";
+import { MERGE, RECOVERY } from "../../messages/capabilities.ts";
 import type { Forget, ForgetSlots } from "../../messages/node-info.ts";
 import { canMerge, mustYield } from "../../recovery/merge-rules.ts";
 import {

@@ -7,9 +7,9 @@
 // - No such member is left in the ring. The node empties its slots.
 
 import { type MemberId, SLOT_COUNT } from "../../../base/ids.ts";
-import { RECOVERY } from "../../capabilities.ts";
 import type { Outbox } from "../../cluster/outbox.ts";
 import type { SlotStates } from "../../cluster/slot-states.ts";
+import { RECOVERY } from "../../messages/capabilities.ts";
 import type { NodeCoreOptions } from "../../options.ts";
 import { canOthersGoOn } from "../../recovery/copy-trust-rules.ts";
 import type { SeedListing } from "../../recovery/seed-listing.ts";

@@ -10,9 +10,9 @@
 
 import { isSameMachine } from "../../../base/address.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../../base/ids.ts";
-import { RECOVERY } from "../../capabilities.ts";
 import type { Outbox } from "../../cluster/outbox.ts";
 import type { SlotStates } from "../../cluster/slot-states.ts";
+import { RECOVERY } from "../../messages/capabilities.ts";
 import { isInRing } from "../../messages/members.ts";
 import type { NodeCoreOptions } from "../../options.ts";
 import { canVouch } from "../../recovery/copy-trust-rules.ts";

@@ -2,9 +2,9 @@
 // written meanwhile (compare-and-set). Always releases the load lease, the exclusive right to load the key.
 
 import { CacheError } from "../../base/errors.ts";
-import { withoutMetadata } from "../../core/entry-metadata.ts";
 import { ABANDONED_REST_MS } from "../../core/messages/requests.ts";
 import type { Change } from "../../core/messages/values.ts";
+import { withoutMetadata } from "../../core/shared/entry-metadata.ts";
 import { deleteOf } from "../api/read-modify-write.ts";
 import type { Claimed } from "../state-machine-types.ts";
 import type { Copy, Encoded, LoadedValue, LoaderPorts, LoadPlan, Storable } from "./loader-types.ts";

@@ -6,10 +6,10 @@
 // notice is repeated until the value is gone or replaced.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { PURGES } from "../capabilities.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
+import { PURGES } from "../messages/capabilities.ts";
 import type { PurgeAck, Purged } from "../messages/eviction-notices.ts";
 import type { Now } from "../state-machine.ts";
 import type { HashedVersion, Store } from "../store/store.ts";

@@ -4,9 +4,9 @@
 // whole topology when it connects, and only differences afterwards. A client may get updates from several
 // nodes. So each update lists all suspect and dead members, and the client treats all other members as alive.
 
-import type { MemberId } from "../base/ids.ts";
-import type { Liveness } from "./messages/members.ts";
-import type { Topology, TopologyMember, TopologyNews } from "./messages/replies.ts";
+import type { MemberId } from "../../base/ids.ts";
+import type { Liveness } from "./members.ts";
+import type { Topology, TopologyMember, TopologyUpdate } from "./replies.ts";
 
 /** If a larger share of the members changed, the whole topology is sent, as an update would save little. */
 const CHANGED_SHARE_MAX = 0.5;
@@ -15,7 +15,7 @@ const CHANGED_SHARE_MAX = 0.5;
  * Returns the message that brings a client from the topology `before` to `topology`: an incremental update,
  * the whole topology if most members changed, or `undefined` if nothing changed.
  */
-export function updateOf(before: Topology, topology: Topology): TopologyNews | Topology | undefined {
+export function updateOf(before: Topology, topology: Topology): TopologyUpdate | Topology | undefined {
   const { ringId, members } = topology;
   if (ringId === "" || before.ringId === "") return ringId === before.ringId ? undefined : topology;
   const known = new Map(before.members.map((member) => [member.id, member]));
@@ -29,13 +29,13 @@ export function updateOf(before: Topology, topology: Topology): TopologyNews | T
   const those = (state: Liveness): MemberId[] =>
     members.filter(({ liveness }) => liveness === state).map(({ id }) => id);
   const [suspect, dead] = [those("suspect"), those("dead")];
-  return { kind: "topologyNews", ringId, members: changed, gone, suspect, dead };
+  return { kind: "topologyUpdate", ringId, members: changed, gone, suspect, dead };
 }
 
 /** Applies a topology update, appending new members. Returns `before` itself if nothing changed. */
 export function withUpdate(
   before: readonly TopologyMember[],
-  update: TopologyNews,
+  update: TopologyUpdate,
 ): readonly TopologyMember[] {
   const notAlive = new Map<MemberId, Liveness>();
   for (const id of update.suspect) notAlive.set(id, "suspect");

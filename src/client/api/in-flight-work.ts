@@ -6,11 +6,11 @@ import { sleep } from "../../io/real-timers.ts";
 /** How long `close` waits for tracked work. Shorter than the ten seconds that a container gets to stop. */
 const DRAIN_MS_MAX = 5_000;
 
-export class InFlight {
+export class InFlightWork {
   #count = 0;
   #onIdle: (() => void) | undefined;
 
-  /** Counts one more operation as in flight. Call {@link InFlight.end} once when it finishes. */
+  /** Counts one more operation as in flight. Call {@link InFlightWork.end} once when it finishes. */
   begin(): void {
     this.#count++;
   }

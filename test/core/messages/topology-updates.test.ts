@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { MemberId, RingId } from "../../src/base/ids.ts";
-import type { Topology, TopologyMember } from "../../src/core/messages/replies.ts";
-import { updateOf, withUpdate } from "../../src/core/topology-updates.ts";
+import type { MemberId, RingId } from "../../../src/base/ids.ts";
+import type { Topology, TopologyMember } from "../../../src/core/messages/replies.ts";
+import { updateOf, withUpdate } from "../../../src/core/messages/topology-updates.ts";
 
 function topologyOf(members: readonly TopologyMember[], ringId = "ring"): Topology {
   const modes = { defaultWrite: "quorum", defaultRead: "one" } as const;
@@ -44,7 +44,7 @@ describe("updateOf", () => {
     const joined = member("n10", { ringState: "warming" });
 
     expect(updateOf(topologyOf(TEN), topologyOf([...TEN, joined], "next"))).toEqual({
-      kind: "topologyNews",
+      kind: "topologyUpdate",
       ringId: "next",
       members: [joined],
       gone: [],
@@ -76,7 +76,7 @@ describe("updateOf", () => {
     fc.assert(
       fc.property(members, members, (before, after) => {
         const news = updateOf(topologyOf(before, "1"), topologyOf(after, "2"));
-        const result = news?.kind === "topologyNews" ? withUpdate(before, news) : (news?.members ?? before);
+        const result = news?.kind === "topologyUpdate" ? withUpdate(before, news) : (news?.members ?? before);
 
         expect(byId(result)).toEqual(byId(after));
       }),
@@ -87,7 +87,7 @@ describe("updateOf", () => {
 describe("withUpdate", () => {
   test("is the same list when another node has told it all", () => {
     const news = updateOf(topologyOf(TEN.slice(1)), topologyOf(TEN, "next"));
-    if (news?.kind !== "topologyNews") throw new Error("expected news");
+    if (news?.kind !== "topologyUpdate") throw new Error("expected news");
 
     expect(withUpdate(TEN, news)).toBe(TEN);
   });
@@ -95,7 +95,7 @@ describe("withUpdate", () => {
   test("forgets who was unwell as another node told", () => {
     const doubted = [member("n0", { liveness: "suspect" }), ...TEN.slice(1)];
     const news = updateOf(topologyOf(TEN), topologyOf(TEN, "next"));
-    if (news?.kind !== "topologyNews") throw new Error("expected news");
+    if (news?.kind !== "topologyUpdate") throw new Error("expected news");
 
     expect(withUpdate(doubted, news)).toEqual(TEN);
   });

@@ -19,7 +19,7 @@
 //
 // An entry's `expiresAt` is when it may no longer be served at all. It is fresh until `staleMs` before that.
 
-import { type Content, type Entry, VALUE_FORMAT, type ValueFormat } from "./messages/values.ts";
+import { type Content, type Entry, VALUE_FORMAT, type ValueFormat } from "../messages/values.ts";
 
 const EXTENSION_32 = 0xc9;
 const TYPE = 0x54;

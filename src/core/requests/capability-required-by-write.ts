@@ -1,9 +1,9 @@
 // Maps a write to the capability that the receiving node needs, whether a client or a peer sends the write.
 
-import { COLLECTIONS, PATCHES, PURGES, TRANSACTIONS, TURNS } from "./capabilities.ts";
-import { needsPatches } from "./collections/needs-patches.ts";
-import { isPinning } from "./eviction/pinned-write-size.ts";
-import { type Change, isTaggedIncrement } from "./messages/values.ts";
+import { needsPatches } from "../collections/needs-patches.ts";
+import { isPinning } from "../eviction/pinned-write-size.ts";
+import { COLLECTIONS, PATCHES, PURGES, TRANSACTIONS, TURNS } from "../messages/capabilities.ts";
+import { type Change, isTaggedIncrement } from "../messages/values.ts";
 
 /** The capability that a node needs to accept this write, if any. Callers may require further ones. */
 export function capabilityOfChange(change: Change): string | undefined {

@@ -2,8 +2,8 @@
 // restored entries may be stale, so the node first compares them with other replicas
 // (repair/replica-warm-up.ts).
 
-import type { MemberRecord } from "./messages/members.ts";
-import type { InvalidationRules } from "./store/invalidation-rules.ts";
+import type { MemberRecord } from "../messages/members.ts";
+import type { InvalidationRules } from "../store/invalidation-rules.ts";
 
 /** A ring member at the time of the snapshot. */
 export type FormerMember = Pick<MemberRecord, "id" | "address" | "zone" | "weight" | "generation">;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { Prng } from "../../src/base/prng.ts";
-import { MessageIds } from "../../src/core/message-ids.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { MessageIds } from "../../../src/core/messages/message-ids.ts";
 
 describe("MessageIds", () => {
   test("issues ascending numbers from a random one", () => {

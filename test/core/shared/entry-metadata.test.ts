@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { pack, unpack } from "msgpackr";
 import { describe, expect, test } from "vitest";
+import type { Entry, ValueFormat } from "../../../src/core/messages/values.ts";
 import {
   asHeldWithoutMetadata,
   bareValue,
@@ -17,8 +18,7 @@ import {
   withMetadata,
   withMetadataOf,
   withoutMetadata,
-} from "../../src/core/entry-metadata.ts";
-import type { Entry, ValueFormat } from "../../src/core/messages/values.ts";
+} from "../../../src/core/shared/entry-metadata.ts";
 
 const bytes = (maxLength: number) => fc.uint8Array({ maxLength });
 const format = fc.constantFrom<ValueFormat>(0, 1, 2, 3);
