@@ -9,7 +9,6 @@ import { NO_PAYLOAD, packRecords } from "../../src/core/collections/collection-f
 import type { KeyReport } from "../../src/dashboard/node-and-cluster-reports.ts";
 import { textOfValue } from "../../src/dashboard/page/value-preview.ts";
 import { type Cache, connect, type EmbeddedNode } from "../../src/index.ts";
-import type { RawRedis } from "../support/raw-redis.ts";
 import { closeDialled, dial, PATIENT_NODE, startThree, stopNodes } from "../support/redis-nodes.ts";
 
 let nodes: readonly EmbeddedNode[];
@@ -207,14 +206,6 @@ describe("The dashboard", () => {
 });
 
 describe("A busy key", () => {
-  /** Runs a script, and retries if a stall made it or its predecessor time out without writing anything. */
-  async function evaluate(redis: RawRedis, words: string): Promise<string> {
-    for (;;) {
-      const reply = await redis.ask(`eval ${words}`);
-      if (!/It ran for longer than|busy running a script/.test(reply)) return reply;
-    }
-  }
-
   test("serves edits, transactions, scripts and pops from all nodes, and applies each once", async () => {
     const ROUNDS = 12;
     const script = `"redis.call('zadd', KEYS[1], 0, ARGV[1]); return redis.call('zcard', KEYS[1])" 1`;
@@ -232,7 +223,7 @@ describe("A busy key", () => {
       connections.map(async (redis, index) => {
         for (const round of range(ROUNDS)) {
           const member = `m${index}-${round}`;
-          if (round % 2 === 0) expect(await evaluate(redis, `${script} busy ${member}`)).toMatch(/^:\d/);
+          if (round % 2 === 0) expect(await redis.ask(`eval ${script} busy ${member}`)).toMatch(/^:\d/);
           else {
             await redis.ask("multi");
             await redis.ask(`zadd busy 0 ${member}`);

@@ -2,6 +2,7 @@
 // script replies NOSCRIPT, and the client then sends the source.
 
 import { createHash } from "node:crypto";
+import { LRUCache } from "lru-cache";
 
 /** Maximum cached scripts. Above this or `SOURCES_BYTES_MAX`, the least recently used script is evicted. */
 const SOURCES_MAX = 10_000;
@@ -16,12 +17,14 @@ export interface Script {
 
 /** An LRU cache of script sources by SHA-1. */
 export class ScriptCache {
-  /** In LRU order, most recently used last. */
-  readonly #sources = new Map<string, string>();
-  #bytes = 0;
+  readonly #scripts = new LRUCache<string, Script>({
+    max: SOURCES_MAX,
+    maxSize: SOURCES_BYTES_MAX,
+    sizeCalculation: ({ source }) => Math.max(1, source.length),
+  });
 
   get size(): number {
-    return this.#sources.size;
+    return this.#scripts.size;
   }
 
   /** Caches a source, and returns it with its SHA-1. */
@@ -30,28 +33,16 @@ export class ScriptCache {
     const known = this.find(sha);
     if (known !== undefined) return known;
     const script = { sha, source: bytes.toString("latin1") };
-    this.#sources.set(sha, script.source);
-    this.#bytes += bytes.length;
-    for (const [oldest, source] of this.#sources) {
-      if (this.#sources.size <= SOURCES_MAX && this.#bytes <= SOURCES_BYTES_MAX) break;
-      this.#sources.delete(oldest);
-      this.#bytes -= source.length;
-    }
+    this.#scripts.set(sha, script);
     return script;
   }
 
   /** Looks up a script by its SHA-1, ignoring case, and marks it as recently used. */
   find(name: string): Script | undefined {
-    const sha = name.toLowerCase();
-    const source = this.#sources.get(sha);
-    if (source === undefined) return undefined;
-    this.#sources.delete(sha);
-    this.#sources.set(sha, source);
-    return { sha, source };
+    return this.#scripts.get(name.toLowerCase());
   }
 
   clear(): void {
-    this.#sources.clear();
-    this.#bytes = 0;
+    this.#scripts.clear();
   }
 }

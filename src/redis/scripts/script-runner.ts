@@ -1,6 +1,7 @@
 // Scripts run in a worker thread, so a looping script blocks other scripts but not the node. Lua enforces an
 // instruction limit. Work that the limit does not count, such as a pattern match with a billion backtracking
-// steps, is stopped by a timeout that terminates and replaces the thread.
+// steps, is stopped by a limit on processor time, which terminates and replaces the thread. Elapsed time
+// would also stop harmless scripts on a busy machine.
 //
 // A script has no side effects in the thread (`worker-messages.ts`), so the scripts queued behind a
 // terminated one are simply sent to the next thread.
@@ -12,10 +13,14 @@ import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import { KILLED, SCRIPT_BYTES_MAX } from "./limits.ts";
 import type { ScriptJob, ScriptResult } from "./worker-messages.ts";
 
-/** Time limit for one script. The worker thread is terminated when a script exceeds it. */
+/** Processor time for one script. The worker thread is terminated when a script exceeds it. */
 export const SCRIPT_MS_MAX = 1_000;
 /** A script gets another millisecond per key or member, enough for cold code on a quarter of a core. */
 const EXTRA_MS_MAX = 60_000;
+/** How often the running script is charged for the processor time used. */
+const CHARGE_INTERVAL_MS = 100;
+/** The least charge per interval, so that a thread that never gets to run is also replaced in the end. */
+const CHARGE_MS_MIN = 2;
 /** When a script is killed, queued scripts that have waited this long fail with BUSY instead of running. */
 const WAIT_MS_MAX = 2_000;
 /** Timeout for a new thread's first job, which includes loading Lua and the commands. */
@@ -36,6 +41,7 @@ const LIMITS = { maxOldGenerationSizeMb: (4 * SCRIPT_BYTES_MAX) / 2 ** 20 };
 /** Queues script jobs for the worker thread, and replaces the thread when a script times out. */
 export class ScriptRunner {
   readonly #nowMs: () => number;
+  readonly #cpuMs: () => number;
   /** The worker thread's source code. It includes Lua, so it is loaded only when the first script runs. */
   #program: string | undefined;
   #thread: Worker | undefined;
@@ -49,7 +55,8 @@ export class ScriptRunner {
   #timer: NodeJS.Timeout | undefined;
 
   /** @param nowMs A monotonic clock. */
-  constructor(nowMs: () => number) {
+  constructor(nowMs: () => number, cpuMs: () => number = processCpuMs) {
+    this.#cpuMs = cpuMs;
     this.#nowMs = nowMs;
   }
 
@@ -84,26 +91,30 @@ export class ScriptRunner {
     this.#thread ??= this.#start();
     while (this.#posted < Math.min(POSTED_MAX, this.#jobs.length))
       this.#thread.postMessage(this.#jobs[this.#posted++]!.job);
-    this.#timer ??= this.#abortAfter(this.#isUp ? SCRIPT_MS_MAX : START_MS_MAX);
+    this.#timer ??= this.#chargeLater(0, undefined);
   }
 
   /**
-   * Starts the running script's timeout, as two consecutive timers of half the limit each. A pause of the
-   * whole process could use up a single timer. With two, a pause uses up at most one of them.
+   * Charges the running script after an interval, and terminates it at its limit. Node.js 20 reports only the
+   * whole process's time, so a charge is capped at the interval: a stall of this thread costs little.
+   * The first interval is charged in full, which saves short scripts a system call.
    */
-  #abortAfter(limitMs: number): NodeJS.Timeout {
+  #chargeLater(chargedMs: number, lastCpuMs: number | undefined): NodeJS.Timeout {
     return setTimeout(() => {
-      this.#timer = setTimeout(() => this.#extendOrAbort(0), limitMs / 2);
-    }, limitMs / 2);
+      const cpuMs = this.#cpuMs();
+      const usedMs = lastCpuMs === undefined ? CHARGE_INTERVAL_MS : cpuMs - lastCpuMs;
+      const totalMs = chargedMs + Math.min(CHARGE_INTERVAL_MS, Math.max(CHARGE_MS_MIN, usedMs));
+      if (totalMs >= this.#limitMs()) this.#replace(TIMED_OUT);
+      else this.#timer = this.#chargeLater(totalMs, cpuMs);
+    }, CHARGE_INTERVAL_MS);
   }
 
-  /** Gives the running script the time that its size earns beyond `grantedMs`, or terminates it. */
-  #extendOrAbort(grantedMs: number): void {
+  /** The running script's time limit, which grows with its size. */
+  #limitMs(): number {
     const run = this.#jobs[0]?.job.run;
     const given = run === undefined ? 0 : Math.max(run.keys.length, run.entries.size + run.existing.size);
-    const earnedMs = Math.min(EXTRA_MS_MAX, Math.max(given, Atomics.load(this.#size, 0)));
-    if (earnedMs <= grantedMs) this.#replace(TIMED_OUT);
-    else this.#timer = setTimeout(() => this.#extendOrAbort(earnedMs), earnedMs - grantedMs);
+    const extraMs = Math.min(EXTRA_MS_MAX, Math.max(given, Atomics.load(this.#size, 0)));
+    return (this.#isUp ? SCRIPT_MS_MAX : START_MS_MAX) + extraMs;
   }
 
   #start(): Worker {
@@ -154,6 +165,11 @@ export class ScriptRunner {
     }
     this.#post();
   }
+}
+
+function processCpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1_000;
 }
 
 function messageOf(error: Error & { readonly code?: string }): string {
