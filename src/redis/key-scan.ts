@@ -10,15 +10,15 @@
 // A page must not end at any of the others: the next page would restart at the first, and the scan would
 // loop.
 
-import { batchesOf } from "../base/batch-by-destination.ts";
 import { type Hashes, slotOfKey } from "../base/hash.ts";
-import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
-import type { ScanReply } from "../core/messages/replies.ts";
+import { SLOT_COUNT, type Slot } from "../base/ids.ts";
+import { SCAN_HEADS_MAX } from "../core/read/key-scan.ts";
+import { allSlots, nodeRouting, type ScanBatch, ScanPlanner } from "../core/read/scan-planner.ts";
 import { sleep } from "../io/real-timers.ts";
 import { SCAN_KEYS_MAX, SLOTS_MAX } from "../wire/limits.ts";
 import { ask, failureOf } from "./command-call.ts";
 import type { Answer, CoreKeyspace, Waiter } from "./keyspace.ts";
-import { CommandError, errorOf } from "./protocol/errors.ts";
+import { CommandError, errorOf, localFailure } from "./protocol/errors.ts";
 
 /** One page of a scan: its keys, and the cursor for the next page, which is 0 when the scan is complete. */
 export interface Page {
@@ -38,10 +38,29 @@ interface ScanRange {
   readonly span?: number;
   readonly limit: number;
   readonly prefix: string;
+  /** Shared by the steps of one page, so that they avoid a member that has failed. */
+  readonly planner?: ScanPlanner;
 }
 
-/** A page starts with this many slots, and then takes as many as it expects to need. */
-const SPAN_FIRST = 128;
+interface BatchReply {
+  readonly batch: ScanBatch;
+  readonly reply: Answer;
+}
+
+export interface KeyScanPorts {
+  readonly keyspace: Pick<CoreKeyspace, "view" | "scan" | "count" | "clear">;
+  readonly hashes: Hashes;
+  /** The number of values that this node stores. It predicts how many slots fill a page. */
+  localEntries(): number;
+  /**
+   * Returns the slots to list and count, in ascending order; by default all. In cluster mode these are only
+   * this node's slots, because Redis Cluster clients query every node.
+   */
+  readonly scope?: (() => readonly Slot[]) | undefined;
+}
+
+/** The fewest slots that a page scans at once. */
+const SPAN_MIN = 16;
 const HASHES = 2 ** 32;
 /** Size of the cursor cache. The oldest entries are dropped first. */
 const POSITIONS_MAX = 4_096;
@@ -49,18 +68,18 @@ const POSITIONS_MAX = 4_096;
 const ROUNDS_MAX = 10;
 const ROUND_PAUSE_MS = 30;
 
+const UNREACHABLE = localFailure("ERR_NO_QUORUM", "Too few replicas of some keys can be reached");
+
 /** Lists, counts and deletes keys across the cluster, slot by slot. */
 export class KeyScan {
-  readonly #keyspace: CoreKeyspace;
+  readonly #keyspace: KeyScanPorts["keyspace"];
+  readonly #localEntries: () => number;
   readonly #hashes: Hashes;
   readonly #positions = new Map<number, string>();
   readonly #scope: () => readonly Slot[];
 
-  /**
-   * @param scope Returns the slots to list and count, in ascending order. In cluster mode these are only this
-   * node's slots, because Redis Cluster clients query every node.
-   */
-  constructor(keyspace: CoreKeyspace, hashes: Hashes, scope: () => readonly Slot[] = () => EVERY_SLOT) {
+  constructor({ keyspace, hashes, localEntries, scope = () => EVERY_SLOT }: KeyScanPorts) {
+    this.#localEntries = localEntries;
     this.#keyspace = keyspace;
     this.#hashes = hashes;
     this.#scope = scope;
@@ -68,37 +87,35 @@ export class KeyScan {
 
   /**
    * Returns the next keys with this prefix: about `count`, and fewer only at the end of the scan.
-   * @throws {CommandError} when no replica of some slot answers
+   * @throws {CommandError} when too few replicas of some slot answer
    */
   async page(cursor: number, count: number, prefix: string): Promise<Page> {
     let position = await this.#positionOf(cursor);
     const slots = this.#scope();
     const keys: string[] = [];
-    let span = SPAN_FIRST;
+    const planner = this.#planner("scan");
+    // Beyond this, replicas would cut their replies short, and the work on later slots would be wasted.
+    const spanMax = this.#slotsHolding(SCAN_HEADS_MAX);
+    let span = this.#slotsHolding(count);
     // A cursor holds the hash of the page's last key. If an earlier key has the same hash, read on until the
     // cursor is unambiguous. The store's index holds only a limited number of keys per hash, so the loop
     // ends.
     while (position.slot < SLOT_COUNT && (keys.length < count || this.#isAmbiguous(position))) {
       const limit = Math.min(SCAN_KEYS_MAX, Math.max(10, count - keys.length));
       const before = keys.length;
-      position = await this.#advance(position, { slots, span, limit, prefix }, keys);
+      position = await this.#advance(position, { slots, span, limit, prefix, planner }, keys);
       const expected = Math.ceil((span * (count - keys.length)) / Math.max(1, keys.length - before));
-      span = Math.min(SLOT_COUNT, Math.max(SPAN_FIRST, keys.length === before ? 16 * span : expected));
+      span = Math.min(spanMax, Math.max(SPAN_MIN, keys.length === before ? 16 * span : expected));
     }
     return { keys, cursor: position.slot >= SLOT_COUNT ? 0 : this.#cursorOf(position) };
   }
 
   /** Counts the keys of a database, asking one replica per slot. */
-  async count(database: number): Promise<number> {
-    let total = 0;
-    await this.#eachBatch(
-      (member, slots, waiter) => this.#keyspace.count(member, { slots, database }, waiter),
-      (answer) => {
-        if (answer.kind === "counted") total += answer.count;
-      },
-      this.#scope(),
+  async count(database: number, scope: readonly Slot[] = this.#scope()): Promise<number> {
+    const replies = await this.#askReplicas(this.#planner("count"), scope, ({ member, slots }, waiter) =>
+      this.#keyspace.count(member, { slots, database }, waiter),
     );
-    return total;
+    return replies.reduce((sum, { reply }) => sum + (reply.kind === "counted" ? reply.count : 0), 0);
   }
 
   /** Deletes the keys that existed when the call began: those of database 0, or of every database. */
@@ -130,13 +147,19 @@ export class KeyScan {
     return keys.filter((key) => slotOfKey(key) === slot).slice(0, limit);
   }
 
-  async countInSlot(slot: number): Promise<number> {
-    const member = this.#replicaPicker(new Set())(slot as Slot);
-    const answer = await ask((waiter) =>
-      this.#keyspace.count(member, { slots: [slot as Slot], database: 0 }, waiter),
-    );
-    if (answer.kind === "failed") throw new CommandError(errorOf(answer, false).text);
-    return answer.kind === "counted" ? answer.count : 0;
+  countInSlot(slot: number): Promise<number> {
+    return this.count(0, [slot as Slot]);
+  }
+
+  #planner(purpose: "scan" | "count"): ScanPlanner {
+    return new ScanPlanner(nodeRouting(this.#keyspace.view), purpose);
+  }
+
+  /** Estimates how many slots hold this many keys. */
+  #slotsHolding(keys: number): number {
+    const { ring, self } = this.#keyspace.view;
+    const slots = (keys * (ring?.slotsReplicatedBy(self) || SLOT_COUNT)) / Math.max(1, this.#localEntries());
+    return Math.min(SLOT_COUNT, SPAN_MIN + Math.ceil(slots));
   }
 
   #numberOf({ slot, after }: Position): number {
@@ -186,86 +209,64 @@ export class KeyScan {
   /** Scans up to `span` slots from `position`, appends their keys, and returns the new position. */
   async #advance(
     position: Position,
-    { slots, span = 1, limit, prefix }: ScanRange,
+    { slots, span = 1, limit, prefix, planner = this.#planner("scan") }: ScanRange,
     keys: string[],
   ): Promise<Position> {
     const from = slots.findIndex((slot) => slot >= position.slot);
     if (from === -1) return { slot: SLOT_COUNT, after: "" };
     const part = slots.slice(from, from + span);
     const end = slots[from + span] ?? SLOT_COUNT;
-    const pages: { slots: readonly Slot[]; reply: ScanReply }[] = [];
-    await this.#eachBatch(
-      (member, batch, waiter) => {
-        const after = batch[0] === position.slot ? position.after : "";
-        this.#keyspace.scan(member, { slots: batch, after, prefix, limit }, waiter);
-      },
-      (answer, batch) => {
-        if (answer.kind === "scanned") pages.push({ slots: batch, reply: answer });
-      },
-      part,
-    );
-    // End the page at the first hash slot that was only partly listed. The next page continues from there.
+    const pages = await this.#askReplicas(planner, part, ({ member, ...batch }, waiter) => {
+      const after = batch.slots[0] === position.slot ? position.after : "";
+      this.#keyspace.scan(member, { ...batch, after, prefix, limit }, waiter);
+    });
+    // End the page where the first reply was cut short. The next page continues from there.
     let next: Position = { slot: end, after: "" };
-    for (const { slots: batch, reply } of pages) {
-      const slot = batch[reply.slotsDone];
-      if (slot !== undefined && slot < next.slot) next = { slot, after: reply.after };
+    const found = new Set<string>();
+    for (const { batch, reply } of pages) {
+      if (reply.kind !== "scanned") continue;
+      for (const key of reply.keys) found.add(key);
+      const reached = { slot: batch.slots[reply.slotsDone] ?? end, after: reply.after };
+      if (comparePositions(reached, next) < 0) next = reached;
     }
-    const listed = pages
-      .flatMap(({ reply }) => reply.keys.map((after): Position => ({ slot: slotOfKey(after), after })))
-      .filter(({ slot, after }) => slot < next.slot || (slot === next.slot && after <= next.after))
-      .sort((a, b) => a.slot - b.slot);
+    const listed = [...found]
+      .map((after): Position => ({ slot: slotOfKey(after), after }))
+      .filter((each) => comparePositions(each, next) <= 0)
+      .sort(comparePositions);
     for (const { after } of listed.slice(0, limit)) keys.push(after);
     return listed.length > limit ? listed[limit - 1]! : next;
   }
 
-  /** Sends each batch of hash slots to one of its replicas. Retries a failed batch on other replicas. */
-  async #eachBatch(
-    start: (member: MemberId, slots: readonly Slot[], waiter: Waiter) => void,
-    take: (answer: Answer, slots: readonly Slot[]) => void,
+  /** Sends the planned requests for the slots in parallel, and replaces those that fail. */
+  async #askReplicas(
+    planner: ScanPlanner,
     slots: readonly Slot[],
-  ): Promise<void> {
-    const avoided = new Set<MemberId>();
-    let left = slots;
-    for (let round = 0; left.length > 0; round++) {
-      const failed: Slot[] = [];
-      let problem: Answer | undefined;
-      const batches = batchesOf(left, this.#replicaPicker(avoided), SLOTS_MAX);
-      await Promise.all(
-        batches.map(async ({ to: member, items: batch }) => {
-          const answer = await ask((waiter) => start(member, batch, waiter));
-          if (answer.kind !== "failed") {
-            take(answer, batch);
-            return;
-          }
-          problem = answer;
-          avoided.add(member);
-          failed.push(...batch);
-        }),
+    start: (batch: ScanBatch, waiter: Waiter) => void,
+  ): Promise<readonly BatchReply[]> {
+    const replies: BatchReply[] = [];
+    const batches = planner.plan(slots);
+    for (let round = 0; batches.length > 0; round++) {
+      if (round > 1) await sleep(ROUND_PAUSE_MS);
+      const asked = batches.splice(0);
+      const answers = await Promise.all(
+        asked.map((batch) =>
+          this.#keyspace.view.isUsable(batch.member) ? ask((waiter) => start(batch, waiter)) : UNREACHABLE,
+        ),
       );
-      if (problem?.kind === "failed" && round >= ROUNDS_MAX)
-        throw new CommandError(errorOf(problem, false).text);
-      left = failed.sort((a, b) => a - b);
-      if (left.length > 0) await sleep(ROUND_PAUSE_MS);
+      for (const [index, reply] of answers.entries()) {
+        const batch = asked[index]!;
+        if (reply.kind !== "failed") replies.push({ batch, reply });
+        else if (round < ROUNDS_MAX) batches.push(...planner.failed(batch));
+        else throw new CommandError(errorOf(reply, false).text);
+      }
     }
-  }
-
-  /**
-   * Returns a function that picks a slot's first usable replica: a later one may still lack an acknowledged
-   * write. Replicas in `avoided` are the last resort.
-   */
-  #replicaPicker(avoided: Set<MemberId>): (slot: Slot) => MemberId {
-    const { view } = this.#keyspace;
-    const { ring } = view;
-    const ids = (ring?.members ?? []).map(({ id }) => id);
-    const usable = new Set(ids.filter((id) => view.isUsable(id) && view.mayBeInSync(id)));
-    return (slot) => {
-      const list = ring?.preferenceList(slot) ?? [];
-      for (const member of list) if (usable.has(member) && !avoided.has(member)) return member;
-      for (const member of list) avoided.delete(member);
-      return list.find((member) => usable.has(member)) ?? view.self;
-    };
+    return replies;
   }
 }
 
+function comparePositions(a: Position, b: Position): number {
+  return a.slot - b.slot || Number(a.after > b.after) - Number(a.after < b.after);
+}
+
 /** Not frozen, because slicing a frozen array is slow. */
-const EVERY_SLOT: readonly Slot[] = Array.from({ length: SLOT_COUNT }, (_, slot) => slot as Slot);
+const EVERY_SLOT: readonly Slot[] = allSlots();

@@ -13,7 +13,7 @@
 // 5. Before the first write to a database other than 0, all nodes are told that such databases are in use.
 
 import { IdTable } from "../base/id-table.ts";
-import type { MemberId, Slot } from "../base/ids.ts";
+import type { MemberId } from "../base/ids.ts";
 import { databaseOf, databasePrefix, SHORTENED_LENGTH_MIN } from "../base/redis-key-encoding.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
 import { OUTLINE } from "../core/collections/selection.ts";
@@ -23,6 +23,7 @@ import type {
   ClientRequest,
   CountDatabaseRequest,
   LocalClearRequest,
+  ScanRequest,
   Want,
 } from "../core/messages/requests.ts";
 import type { Change, Entry, ReadMode, WriteMode } from "../core/messages/values.ts";
@@ -266,12 +267,8 @@ export class CoreKeyspace implements Keyspace {
   }
 
   /** Lists a member's keys in the given slots. Not retried: the caller tries another replica. */
-  scan(
-    to: MemberId,
-    page: { slots: readonly Slot[]; after: string; prefix: string; limit: number },
-    waiter: Waiter,
-  ): void {
-    this.#start({ kind: "scan", id: 0, ...page, isAlone: false }, waiter, to);
+  scan(to: MemberId, page: Omit<ScanRequest, "kind" | "id">, waiter: Waiter): void {
+    this.#start({ kind: "scan", id: 0, ...page }, waiter, to);
   }
 
   /** Counts the keys of a database that a member stores in the given slots. */

@@ -404,7 +404,12 @@ export class RedisServerHandle {
   #services(): Services {
     const { credentials, gate, isCluster, valueBytesMax, memoryBytes, connectionsMax } = this.#options;
     const { wallMs, status, hashes, logger, onDenied } = this.#ports;
-    const sweep = new KeyScan(this.#keyspace, hashes, isCluster ? () => this.#map.ownSlots() : undefined);
+    const sweep = new KeyScan({
+      keyspace: this.#keyspace,
+      hashes,
+      localEntries: () => this.#ports.store()?.stats().entries ?? 0,
+      scope: isCluster ? () => this.#map.ownSlots() : undefined,
+    });
     return {
       keyspace: this.#keyspace,
       edits: new EditQueue(),

@@ -64,7 +64,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "calls in flight per connection (adaptive window)": ["client SIZE_MIN", "client WINDOW_MAX"],
   "calls queued per connection (load shedding)": ["client QUEUED_MAX", "client QUEUE_MS_MAX"],
   "keys that `keys()` remembers to deduplicate results from several replicas": [
-    "client SEEN_MAX scan-cursor.ts",
+    "core SEEN_MAX scan-cursor.ts",
   ],
   "unanswered bytes per connection": [CLIENT_TIMING.linkBytesMax],
   "retry budget": [RETRIES.perSecond],

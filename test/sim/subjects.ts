@@ -1,8 +1,9 @@
 // Adapts the code under test to the simulator's interfaces: NodeCore, ClientCore and the wire codec.
 
+import { assert } from "../../src/base/assert.ts";
 import { CacheError } from "../../src/base/errors.ts";
 import type { Hashes } from "../../src/base/hash.ts";
-import { allSlots, ScanCursor } from "../../src/client/bulk/scan-cursor.ts";
+import { addressOf, clientRouting } from "../../src/client/bulk/scan-routing.ts";
 import { ClientCore } from "../../src/client/client-core.ts";
 import { answerIn, lockRequest } from "../../src/client/locks/lock-requests.ts";
 import type { DistanceOf } from "../../src/client/requests/router.ts";
@@ -11,6 +12,8 @@ import type { CallReply, CallRequest } from "../../src/client/state-machine-type
 import { collectionKindOf } from "../../src/core/collections/collection-format.ts";
 import { type TransactionItem, VALUE_FORMAT } from "../../src/core/messages/values.ts";
 import { NodeCore } from "../../src/core/node-core.ts";
+import { ScanCursor } from "../../src/core/read/scan-cursor.ts";
+import { allSlots, ScanPlanner } from "../../src/core/read/scan-planner.ts";
 import { asPinned, bareValue, withMetadata } from "../../src/core/shared/entry-metadata.ts";
 import type { Now } from "../../src/core/state-machine.ts";
 import { decodeFrame, encodeFrame } from "../../src/wire/codec.ts";
@@ -123,7 +126,7 @@ export class CoreClient implements ClientMachine {
     } else if (isWalk(input.operation)) {
       const walking = {
         call: input.call,
-        walk: new ScanCursor(this.#core),
+        walk: new ScanCursor(new ScanPlanner(clientRouting(this.#core), input.operation.f)),
         isScan: input.operation.f === "scan",
         deadlineMs: now.monoMs + input.timeoutMs,
         keys: new Set<string>(),
@@ -186,7 +189,8 @@ export class CoreClient implements ClientMachine {
       effects.push({ kind: "settle", call: walking.call, settled });
       return;
     }
-    const { address: target, slots, after, isAlone } = question;
+    const { member, slots, after, isAlone } = question;
+    const target = addressOf(this.#core, member);
     const request: CallRequest = walking.isScan
       ? { kind: "scan", target, slots, after, isAlone, prefix: "", limit: PAGE_KEYS }
       : { kind: "count", target, slots };
@@ -210,11 +214,13 @@ export class CoreClient implements ClientMachine {
       return;
     }
     if (result.kind === "scanned") {
-      for (const key of result.keys) walking.keys.add(key);
-      walk.answered(result);
+      for (const key of walk.answered(result)) {
+        assert(!walking.keys.has(key), "a scan that lists each key once");
+        walking.keys.add(key);
+      }
     } else if (result.kind === "counted") {
       walking.count += result.count;
-      walk.answered({ slotsDone: walk.question?.slots.length ?? 0, after: "" });
+      walk.answered({ keys: [], slotsDone: walk.question?.slots.length ?? 0, after: "" });
     }
     this.#askNext(walking, now, effects);
   }

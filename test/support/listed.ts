@@ -1,7 +1,6 @@
-// Test helpers for `keys()`. When a node is slow, as on a busy machine, the client asks several replicas and
-// may list a key twice.
+// Test helpers for `keys()`.
 
-import { expect, vi } from "vitest";
+import { expect } from "vitest";
 
 /** Collects all keys of one iteration, sorted. */
 export async function listed(walk: AsyncIterable<string>): Promise<string[]> {
@@ -10,11 +9,10 @@ export async function listed(walk: AsyncIterable<string>): Promise<string[]> {
   return keys.sort();
 }
 
-/** Asserts that the first iteration lists exactly these keys, and that some later one has no duplicates. */
+/** Asserts that an iteration lists exactly these keys, each once. */
 export async function expectListed(
   walk: () => AsyncIterable<string>,
   keys: readonly string[],
 ): Promise<void> {
-  expect(new Set(await listed(walk()))).toEqual(new Set(keys));
-  await vi.waitFor(async () => expect(await listed(walk())).toEqual([...keys].sort()));
+  expect(await listed(walk())).toEqual([...keys].sort());
 }

@@ -2,11 +2,11 @@
 
 import { CacheError } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
+import { allSlots } from "../../core/read/scan-planner.ts";
 import { amended } from "../driver/call-errors.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { CallReply, CallRequest, GetOptions } from "../state-machine-types.ts";
 import { type BulkLimits, callMany, getMany } from "./bulk-concurrency.ts";
-import { allSlots } from "./scan-cursor.ts";
 
 /** How many hash slots one `clear` request covers. */
 const CLEARED_TOGETHER = 256;

@@ -4,11 +4,13 @@
 import { CacheError } from "../../base/errors.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { PROXY } from "../../core/messages/capabilities.ts";
+import { ScanCursor, type ScanStep } from "../../core/read/scan-cursor.ts";
+import { allSlots, type ScanBatch, ScanPlanner } from "../../core/read/scan-planner.ts";
 import { sleep } from "../../io/real-timers.ts";
 import { SCAN_KEYS_MAX } from "../../wire/limits.ts";
 import type { CallLimits, ClientDriver } from "../driver.ts";
 import { describeFailures } from "../requests/call.ts";
-import { allSlots, planSlots, ScanCursor, type ScanRequest, type SlotBatch } from "./scan-cursor.ts";
+import { addressOf, clientRouting } from "./scan-routing.ts";
 
 /** The pause between retry rounds: long enough to notice a broken link or to reconnect. */
 const ROUND_PAUSE_MS = 20;
@@ -46,21 +48,23 @@ export async function sweepSlots(
 
 async function sweepInRounds(...[driver, limits, ask]: Parameters<typeof sweepSlots>): Promise<void> {
   await awaitRing(driver, limits);
-  const avoided = new Set<string>();
-  let left: readonly Slot[] = allSlots();
+  const planner = new ScanPlanner(clientRouting(driver.core), "count");
+  const failed: ScanBatch[] = [];
   for (;;) {
     await awaitAnyLink(driver, limits);
     await awaitAllLinks(driver, limits);
-    const failed: Slot[] = [];
+    const batches =
+      failed.length === 0
+        ? planner.plan(allSlots())
+        : failed.splice(0).flatMap((batch) => planner.failed(batch));
     let problem: unknown;
-    const tries = planSlots(driver.core, left, avoided).map(async (batch) => {
+    const tries = batches.map(async (batch) => {
       try {
         await ask(routeOf(driver, batch));
       } catch (error) {
         if (!isRetryableElsewhere(error)) throw error;
         problem = error;
-        avoided.add(batch.address);
-        failed.push(...batch.slots);
+        failed.push(batch);
       }
     });
     // Wait for all requests before throwing, so that none is left running.
@@ -70,7 +74,6 @@ async function sweepInRounds(...[driver, limits, ask]: Parameters<typeof sweepSl
     if (driver.nowMs() + ROUND_PAUSE_MS >= limits.deadlineMs) throw withAllAddresses(driver, problem);
     await sleep(ROUND_PAUSE_MS);
     limits.signal?.throwIfAborted();
-    left = failed.sort((a, b) => a - b);
   }
 }
 
@@ -103,13 +106,12 @@ export async function* scanKeys(driver: ClientDriver, options: ScanOptions): Asy
   await awaitRing(driver, setupLimits);
   await awaitAllLinks(driver, setupLimits);
   let deadlineMs = driver.nowMs() + timeoutMs;
-  const walk = new ScanCursor(driver.core);
+  const walk = new ScanCursor(new ScanPlanner(clientRouting(driver.core), "scan"));
   for (let question = walk.question; question !== undefined; question = walk.question) {
     await awaitAnyLink(driver, { deadlineMs, signal });
     try {
       const page = await scanPage(driver, question, { deadlineMs, options });
-      const keys = walk.unseen(page);
-      walk.answered(page);
+      const keys = walk.answered(page);
       if (keys.length > 0) yield keys;
       // Restart the timeout for the next page, so that time spent in the application's loop does not count.
       deadlineMs = driver.nowMs() + timeoutMs;
@@ -163,24 +165,23 @@ async function awaitAllLinks(driver: ClientDriver, { deadlineMs, signal }: CallL
  * Routes a batch to its node, or through another node if the client has no connection, as behind a tunnel.
  * @throws {CacheError} ERR_UNREACHABLE if neither is possible, so that the caller tries another replica
  */
-function routeOf({ core }: ClientDriver, { address, slots }: SlotBatch): SlotRoute {
+function routeOf({ core }: ClientDriver, { member, slots }: ScanBatch): SlotRoute {
+  const address = addressOf(core, member);
   if (core.isConnected(address)) return { target: address, slots };
-  const { members, ring } = core.view;
-  const member = members.find((each) => each.address === address && ring?.has(each.id))?.id;
   const target = core.connectedWith(PROXY);
-  if (member !== undefined && target !== undefined) return { target, member, slots };
+  if (core.view.ring?.has(member) === true && target !== undefined) return { target, member, slots };
   throw new CacheError("ERR_UNREACHABLE", `${address} is not connected`);
 }
 
 async function scanPage(
   driver: ClientDriver,
-  { address, slots, after, isAlone }: ScanRequest,
+  { member, slots, after, isAlone }: ScanStep,
   { deadlineMs, options }: { readonly deadlineMs: number; readonly options: ScanOptions },
 ): Promise<{ readonly keys: readonly string[]; readonly slotsDone: number; readonly after: string }> {
   const reply = await driver.call(
     {
       kind: "scan",
-      ...routeOf(driver, { address, slots }),
+      ...routeOf(driver, { member, slots, isAlone }),
       after,
       isAlone,
       prefix: options.prefix,
@@ -190,5 +191,5 @@ async function scanPage(
   );
   const isPage = reply.kind === "scanned" && reply.slotsDone <= slots.length;
   if (isPage && (reply.slotsDone > 0 || reply.after > after)) return reply;
-  throw new CacheError("ERR_PROTOCOL", `Node ${address} answered a key scan without advancing its cursor`);
+  throw new CacheError("ERR_PROTOCOL", `Node ${member} answered a key scan without advancing its cursor`);
 }

@@ -14,7 +14,7 @@ const SCAN_BYTES_MAX = 256 * 1024;
  * The most entries that one scan reply examines (about 5 ms of work), though it always finishes one slot. The
  * client continues from the returned cursor.
  */
-const SCAN_HEADS_MAX = 20_000;
+export const SCAN_HEADS_MAX = 20_000;
 
 /**
  * Lists the keys of the requested hash slots, in slot order, up to the request's limit. `mayAnswer` says
@@ -32,13 +32,14 @@ export function scanSlots(
   let heads = 0;
   const database = databaseOf(request.prefix);
   const isWanted = (key: string): boolean => key.startsWith(request.prefix) && databaseOf(key) === database;
-  for (const [index, slot] of request.slots.entries()) {
+  while (slotsDone < request.slots.length) {
+    const slot = request.slots[slotsDone]!;
     if (!mayAnswer(slot) || heads >= SCAN_HEADS_MAX) break;
     if (store.countIn(database, slot) === 0) {
       slotsDone++;
       continue;
     }
-    const cursor = index === 0 ? request.after : "";
+    const cursor = slotsDone === 0 ? request.after : "";
     const found: string[] = [];
     for (const head of store.heads(slot)) {
       heads++;

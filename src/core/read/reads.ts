@@ -221,23 +221,29 @@ export class Reads {
   scan(request: ScanRequest, replyTo: ReplyTo, now: Now): void {
     const { slots, store } = this.#context;
     const isFit = this.#unavailableReason(now) === undefined;
-    const mayAnswer = (slot: Slot) =>
-      isFit && (request.isAlone ? this.#mayListAlone(slot, now) : slots.isInSync(slot));
-    const found = scanSlots(request, { store, wallMs: now.wallMs }, mayAnswer);
+    const mayAnswer = request.isAlone ? this.#mayListAlone(now) : (slot: Slot) => slots.isInSync(slot);
+    const found = scanSlots(request, { store, wallMs: now.wallMs }, isFit ? mayAnswer : () => false);
     if (found === undefined)
       this.#fail(replyTo, "ERR_NO_QUORUM", "Cannot list keys: this node's data may be stale");
     else this.#requestContext.replies.send(replyTo, { kind: "scanned", id: replyTo.id, ...found });
   }
 
   /**
-   * Whether a key scan may use only this node's copy of the hash slot. The copy must be fit to answer reads
-   * alone. All replicas must also be responsive, because a silent one may hold writes that this node lacks.
+   * Returns a test of whether a key scan may use only this node's copy of a slot. The copy must be fit to
+   * answer reads alone. All replicas must also be responsive: a silent one may hold writes that this node
+   * lacks.
    */
-  #mayListAlone(slot: Slot, now: Now): boolean {
-    const { view } = this.#context;
-    const list = view.ring?.preferenceList(slot) ?? [];
-    if (this.#isFloorAhead(slot, now) || this.suspects.size > 0) return false;
-    return this.#mayAnswerAlone(slot, "one") && list.every((member) => view.isResponsive(member));
+  #mayListAlone(now: Now): (slot: Slot) => boolean {
+    const { view, slots } = this.#context;
+    const { ring, self } = view;
+    if (ring === undefined || this.suspects.size > 0 || this.#requestContext.state.isBehind())
+      return () => false;
+    const silent = ring.members.filter(({ id }) => !view.isResponsive(id));
+    return (slot) =>
+      ring.ownerOf(slot) === self &&
+      slots.canServeAlone(slot) &&
+      !this.#isFloorAhead(slot, now) &&
+      (silent.length === 0 || !silent.some(({ id }) => ring.isReplica(slot, id)));
   }
 
   /** Counts the local live entries of the slots, whether or not this node is in sync for them. */

@@ -34,7 +34,7 @@ export interface Failure {
 
 type Answer = GetReply | ScanReply | Failure;
 
-export type ScanRange = Pick<ScanRequest, "slots" | "after" | "prefix" | "limit">;
+export type ScanRange = Omit<ScanRequest, "kind" | "id">;
 
 export interface KeyLookupPorts {
   feed(input: Input): void;
@@ -76,7 +76,7 @@ export class KeyLookup {
 
   /** Lists keys from one member's copy of some slots. */
   scan(member: MemberId, range: ScanRange): Promise<ScanReply | Failure> {
-    const request = { kind: "scan", id: this.#nextId(), isAlone: false, ...range } as const;
+    const request = { kind: "scan", id: this.#nextId(), ...range } as const;
     return this.#call(member, request, (answer) => answer as ScanReply | Failure);
   }
 

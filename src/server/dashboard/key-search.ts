@@ -1,13 +1,13 @@
-// The dashboard's search for keys by prefix. Keys are not indexed, so it scans each slot on one replica,
+// The dashboard's search for keys by prefix. Keys are not indexed, so it scans slot after slot,
 // until it has enough keys or its time is up. The result says if some slots could not be listed.
 
-import { batchesOf } from "../../base/batch-by-destination.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { isReservedKey } from "../../base/redis-key-encoding.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
+import { ScanCursor } from "../../core/read/scan-cursor.ts";
+import { nodeRouting, ScanPlanner, type ScanRouting } from "../../core/read/scan-planner.ts";
 import type { SearchReport } from "../../dashboard/node-and-cluster-reports.ts";
 import { sleep } from "../../io/real-timers.ts";
-import { SLOTS_MAX } from "../../wire/limits.ts";
 import type { KeyLookup } from "./key-lookup.ts";
 
 /** A search stops when it has found more keys than this. */
@@ -23,13 +23,6 @@ export interface KeySearchPorts {
   readonly view: Pick<ClusterView, "ring" | "isUsable" | "mayBeInSync">;
   readonly scan: KeyLookup["scan"];
   monoMs(): number;
-}
-
-/** Hash slots whose keys to list on one node. In the first slot, the listing starts after key `after`. */
-interface Batch {
-  readonly member: MemberId;
-  readonly slots: readonly Slot[];
-  readonly after: string;
 }
 
 /** Runs bounded searches across the cluster. */
@@ -54,46 +47,39 @@ export class KeySearch {
   }
 
   async #search(prefix: string): Promise<SearchReport> {
-    const { scan, monoMs } = this.#ports;
+    const { scan, monoMs, view } = this.#ports;
     const untilMs = monoMs() + SEARCH_MS_MAX;
     const failed = new Set<MemberId>();
-    const found = new Set<string>();
-    const everySlot = Array.from({ length: SLOT_COUNT }, (_, slot) => slot as Slot);
-    const batches = this.#plan(everySlot, failed);
-    let slotsDone = 0;
-    while (batches.length > 0 && found.size <= FOUND_KEYS_MAX && monoMs() < untilMs) {
-      const { member, slots, after } = batches.pop()!;
-      const limit = FOUND_KEYS_MAX + 1;
-      const answer = failed.has(member) ? undefined : await scan(member, { slots, after, prefix, limit });
-      if (answer?.kind === "scanned") {
-        for (const key of answer.keys) if (!isReservedKey(key)) found.add(key);
-        slotsDone += answer.slotsDone;
-        const left = slots.slice(answer.slotsDone);
-        if (left.length > 0) batches.push({ member, slots: left, after: answer.after });
+    const routing = nodeRouting(view);
+    const stateOf: ScanRouting["stateOf"] = (id) => (failed.has(id) ? "unreachable" : routing.stateOf(id));
+    const cursor = new ScanCursor(new ScanPlanner({ ...routing, stateOf }, "scan"));
+    const found: string[] = [];
+    const [searched, skipped] = [new Set<Slot>(), new Set<Slot>()];
+    while (cursor.question !== undefined && found.length <= FOUND_KEYS_MAX && monoMs() < untilMs) {
+      const { member, ...range } = cursor.question;
+      if (stateOf(member) === "unreachable") {
+        for (const slot of range.slots) skipped.add(slot);
+        cursor.answered({ keys: [], slotsDone: range.slots.length, after: "" });
+        continue;
+      }
+      const answer = await scan(member, { ...range, prefix, limit: FOUND_KEYS_MAX + 1 });
+      if (answer.kind === "scanned") {
+        found.push(...cursor.answered(answer).filter((key) => !isReservedKey(key)));
+        for (const slot of range.slots.slice(0, answer.slotsDone)) searched.add(slot);
       } else {
-        failed.add(member);
-        batches.push(...this.#plan(slots, failed));
+        // A member that may not answer alone can still answer as one of several.
+        if (!range.isAlone) failed.add(member);
+        cursor.failed();
       }
       await sleep(PAUSE_MS);
     }
-    const keys = [...found].sort().slice(0, FOUND_KEYS_MAX);
-    const hasMore = found.size > FOUND_KEYS_MAX;
-    if (hasMore || slotsDone === SLOT_COUNT) return { keys, hasMore };
-    const reason = batches.length > 0 ? "the time limit was reached" : "no node could list the rest";
-    const percent = Math.floor((100 * slotsDone) / SLOT_COUNT);
+    const keys = found.sort().slice(0, FOUND_KEYS_MAX);
+    const hasMore = found.length > FOUND_KEYS_MAX;
+    const isOver = cursor.question === undefined;
+    if (hasMore || (isOver && skipped.size === 0)) return { keys, hasMore };
+    for (const slot of [...skipped, ...(cursor.question?.slots ?? [])]) searched.delete(slot);
+    const reason = isOver ? "too few replicas of the rest answered" : "the time limit was reached";
+    const percent = Math.floor((100 * searched.size) / SLOT_COUNT);
     return { keys, hasMore, problem: `Only ${percent} % of the slots were searched: ${reason}` };
-  }
-
-  /** Groups the hash slots by the first healthy replica that can list them. Omits slots that have none. */
-  #plan(slots: readonly Slot[], failed: ReadonlySet<MemberId>): Batch[] {
-    const { view } = this.#ports;
-    const { ring } = view;
-    if (ring === undefined) return [];
-    const isFit = (id: MemberId) => !failed.has(id) && view.isUsable(id) && view.mayBeInSync(id);
-    const fit = new Set(ring.members.map(({ id }) => id).filter(isFit));
-    const replicaOf = (slot: Slot) => ring.preferenceList(slot).find((id) => fit.has(id));
-    return batchesOf(slots, replicaOf, SLOTS_MAX).flatMap(({ to, items }) =>
-      to === undefined ? [] : [{ member: to, slots: items, after: "" }],
-    );
   }
 }

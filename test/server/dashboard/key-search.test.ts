@@ -38,11 +38,23 @@ function searchOf({ dead = [], failing = [], scanMs = 0 }: Faults = {}) {
 }
 
 describe("KeySearch", () => {
-  test("finds every key with the prefix while each slot has a replica that answers", async () => {
-    const { search, asked } = searchOf({ dead: ["n1"], failing: ["n2"] });
+  test.each([{ dead: ["n2"] }, { failing: ["n2"] }])(
+    "finds every key with the prefix, with %j",
+    async (faults) => {
+      const { search, asked } = searchOf(faults);
 
-    expect(await search.find("few:")).toEqual({ keys: FEW, hasMore: false });
-    expect(asked.filter((id) => id === "n1" || id === "n2")).toEqual(["n2"]);
+      expect(await search.find("few:")).toEqual({ keys: FEW, hasMore: false });
+      expect(asked.filter((id) => id === "n2")).toEqual(faults.failing ?? []);
+    },
+  );
+
+  test("lists the keys and reports a problem when some slots have only one replica left", async () => {
+    const { search } = searchOf({ dead: ["n1"], failing: ["n2"] });
+
+    expect(await search.find("few:")).toMatchObject({
+      keys: FEW,
+      problem: expect.stringContaining("too few"),
+    });
   });
 
   test("stops at 100 keys, and says that there are more", async () => {
@@ -62,7 +74,7 @@ describe("KeySearch", () => {
     expect(keys).toEqual(
       FEW.filter((key) => ring.preferenceList(slotOfKey(key)).some((id) => !dead.includes(id))),
     );
-    expect(problem).toMatch(/^Only \d\d % of the slots were searched: no node/);
+    expect(problem).toMatch(/^Only \d\d % of the slots were searched: too few/);
   });
 
   test("stops at its time limit, and says so", async () => {

@@ -1,45 +1,43 @@
 import { describe, expect, test } from "vitest";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";
-import { ScanCursor, type SlotRouting } from "../../../src/client/bulk/scan-cursor.ts";
+import { ScanCursor } from "../../../src/core/read/scan-cursor.ts";
+import { ScanPlanner } from "../../../src/core/read/scan-planner.ts";
 
 const LIST = ["a", "b", "c"] as MemberId[];
 
-/** Builds a routing table in which every hash slot has the replicas a, b and c, in this order. */
-function routing(connected: readonly string[] = LIST): SlotRouting {
-  const view = {
-    isHealthy: () => true,
-    preferenceList: () => LIST,
-    member: (id: MemberId) => ({ id, address: id, ringState: "active" }),
-  };
-  return { view, connected, isConnected: (address: string) => connected.includes(address) } as never;
+/** Builds a planner in which every hash slot has the replicas a, b and c, in this order. */
+function planner(connected: readonly string[] = LIST): ScanPlanner {
+  return new ScanPlanner(
+    { preferenceList: () => LIST, stateOf: (id) => (connected.includes(id) ? "ready" : "unreachable") },
+    "scan",
+  );
 }
 
 /** Runs a full scan, and returns the nodes asked for each hash slot. `fails` selects requests that fail. */
-function walk(all: SlotRouting, fails: (address: string, isAlone: boolean) => boolean) {
+function walk(all: ScanPlanner, fails: (member: string, isAlone: boolean) => boolean) {
   const askedOf = new Map<Slot, string[]>();
   const walk = new ScanCursor(all);
   for (let question = walk.question; question !== undefined; question = walk.question) {
-    if (fails(question.address, question.isAlone)) {
+    if (fails(question.member, question.isAlone)) {
       walk.failed();
       continue;
     }
     for (const slot of question.slots)
       askedOf.set(slot, [
         ...(askedOf.get(slot) ?? []),
-        `${question.address}${question.isAlone ? " alone" : ""}`,
+        `${question.member}${question.isAlone ? " alone" : ""}`,
       ]);
-    walk.answered({ slotsDone: question.slots.length, after: "" });
+    walk.answered({ keys: [], slotsDone: question.slots.length, after: "" });
   }
   return askedOf;
 }
 
 describe("ScanCursor", () => {
   test("gives each key once, also where a node fails halfway and two others are asked", () => {
-    const walk = new ScanCursor(routing());
+    const walk = new ScanCursor(planner());
     const keys: string[] = [];
     const answer = (page: { keys: string[]; slotsDone: number; after: string }) => {
-      keys.push(...walk.unseen(page));
-      walk.answered(page);
+      keys.push(...walk.answered(page));
     };
 
     answer({ keys: ["in slot 0", "in slot 1"], slotsDone: 1, after: "in slot 1" });
@@ -51,30 +49,30 @@ describe("ScanCursor", () => {
   });
 
   test("asks the first replica of each slot alone", () => {
-    const askedOf = walk(routing(), () => false);
+    const askedOf = walk(planner(), () => false);
 
     expect(askedOf.size).toBe(SLOT_COUNT);
     expect(new Set([...askedOf.values()].flat())).toEqual(new Set(["a alone"]));
   });
 
   test("asks two others where the first may not answer alone", () => {
-    const askedOf = walk(routing(), (_, isAlone) => isAlone);
+    const askedOf = walk(planner(), (_, isAlone) => isAlone);
 
     expect(askedOf.size).toBe(SLOT_COUNT);
     for (const asked of askedOf.values()) expect([...asked].sort()).toEqual(["b", "c"]);
   });
 
   test("asks the first replica as well when one of the others fails", () => {
-    const askedOf = walk(routing(), (address, isAlone) => isAlone || address === "b");
+    const askedOf = walk(planner(), (member, isAlone) => isAlone || member === "b");
 
     for (const asked of askedOf.values()) expect([...asked].sort()).toEqual(["a", "c"]);
   });
 
   test("never ends with one replica where two are needed", () => {
-    const all = new ScanCursor(routing(["c"]));
+    const all = new ScanCursor(planner(["c"]));
     for (let tries = 0; tries < 50 && all.question !== undefined; tries++) {
-      const { address, slots, isAlone } = all.question;
-      if (address === "c" && !isAlone) all.answered({ slotsDone: slots.length, after: "" });
+      const { member, slots, isAlone } = all.question;
+      if (member === "c" && !isAlone) all.answered({ keys: [], slotsDone: slots.length, after: "" });
       else all.failed();
     }
 
@@ -82,10 +80,10 @@ describe("ScanCursor", () => {
   });
 
   test("goes on behind the last key within a slot", () => {
-    const all = new ScanCursor(routing());
+    const all = new ScanCursor(planner());
     const first = all.question!;
 
-    all.answered({ slotsDone: 3, after: "k" });
+    all.answered({ keys: [], slotsDone: 3, after: "k" });
 
     expect(all.question).toMatchObject({ after: "k", slots: first.slots.slice(3) });
   });
