@@ -1,0 +1,355 @@
+// Creates the components of a node's core, one feature at a time. A feature receives the features that were
+// created before it. It reaches a later one only from a callback, through `later`.
+
+import type { MemberId, Slot } from "../../base/ids.ts";
+import { HybridClock, stampOf } from "../cluster/hybrid-clock.ts";
+import { Outbox } from "../cluster/outbox.ts";
+import { SlotStates } from "../cluster/slot-states.ts";
+import { LargeCollections } from "../collections/large-collections.ts";
+import { Coordinator } from "../coordinator/coordinator.ts";
+import { AccessReports } from "../eviction/key-access-reports.ts";
+import { PinnedQuota } from "../eviction/pinned-quota.ts";
+import { KeyChanges } from "../feeds/key-changes.ts";
+import { Channels } from "../feeds/pub-sub-channels.ts";
+import { SubscriberQueues } from "../feeds/subscriber-queues.ts";
+import { InvalidationSync } from "../invalidation/invalidation-sync.ts";
+import { LoadLeases } from "../loading/load-leases.ts";
+import { LegacyLockWaiters } from "../locks/legacy-lock-waiters.ts";
+import { LockQueues } from "../locks/lock-queues.ts";
+import { RECOVERY } from "../messages/capabilities.ts";
+import { MessageIds } from "../messages/message-ids.ts";
+import type { Entry } from "../messages/values.ts";
+import type { NodeCoreOptions } from "../options.ts";
+import { PurgeLog } from "../purge/evicted-keys-log.ts";
+import { SlotPeers } from "../purge/other-slot-holders.ts";
+import { PurgeHistory } from "../purge/purge-history.ts";
+import { PurgeNotices } from "../purge/purge-notices.ts";
+import type { TaskContext } from "../quorum/in-flight-tasks.ts";
+import { Probation } from "../rebalance/probation.ts";
+import { CopyScheduler } from "../repair/copy-scheduler.ts";
+import { HintedHandoff } from "../repair/hinted-handoff.ts";
+import { CatchUp } from "../repair/missed-write-catch-up.ts";
+import { noCopies } from "../repair/slot-copy-job.ts";
+import { OperationTable } from "../replica/deduplication-table.ts";
+import { Acceptor } from "../replica/paxos-acceptor.ts";
+import { Promises } from "../replica/paxos-promises.ts";
+import { Replica } from "../replica/replica.ts";
+import { ORIGIN_MAX } from "../replica/write-intents.ts";
+import { isPinned } from "../shared/entry-metadata.ts";
+import type { Now } from "../state-machine.ts";
+import { BATCH_SEQ_MIN, isPrepared } from "../store/entry.ts";
+import type { Store } from "../store/store.ts";
+import { CommitParticipant } from "../transactions/commit-participant.ts";
+import { ClientDispatcher } from "./client-dispatcher.ts";
+import { ClockSkewMonitor } from "./clock-skew-monitor.ts";
+import { Cluster, type ClusterListener } from "./cluster.ts";
+import type {
+  ClusterComponents,
+  CoordinatorComponents,
+  DispatchComponents,
+  EvictionComponents,
+  FeedComponents,
+  LifecycleComponents,
+  LockComponents,
+  NodeComponents,
+  NodeCorePorts,
+  RepairComponents,
+  ReplicaComponents,
+} from "./components.ts";
+import { GracefulStop } from "./graceful-stop.ts";
+import { Heartbeats } from "./heartbeats.ts";
+import { IdleDetector } from "./idle-detector.ts";
+import { ViewLease } from "./membership-lease.ts";
+import { MovedSlotCleanup } from "./moved-slot-cleanup.ts";
+import { OutageMonitor } from "./outage-monitor.ts";
+import { PeerDispatcher } from "./peer-dispatcher.ts";
+import { createRecoveryComponents } from "./recovery/recovery-components.ts";
+import { RingLifecycle } from "./ring-lifecycle.ts";
+import { SafetyCheck } from "./safe-to-stop-check.ts";
+import { SkewCorrectedClock } from "./skew-corrected-clock.ts";
+import { SnapshotData } from "./snapshot-restore-state.ts";
+
+/** A snapshot may lack the writes of this many ms before it, because of replication lag and clock skew. */
+const LATE_WRITES_MS = 5_000;
+
+/** What the components report to the state machine, or ask of it. */
+export interface CoreHooks {
+  readonly listener: ClusterListener;
+  /** The wall clock has jumped forward. */
+  leapt(ms: number): void;
+  askToCompare(member: MemberId, slot: Slot, now: Now): void;
+  flagShared(member: MemberId): void;
+  isInSync(): boolean;
+}
+
+interface Setup extends NodeCorePorts {
+  readonly options: NodeCoreOptions;
+  readonly hooks: CoreHooks;
+  readonly now: Now;
+  /** Returns all components. Must not be called until all have been created. */
+  later(): NodeComponents;
+}
+
+/** The dependencies that nearly every component has. */
+interface Shared extends Pick<ClusterComponents, "clock" | "outbox" | "slots"> {
+  readonly store: Store;
+  readonly view: Cluster;
+  readonly purges: PurgeHistory;
+  nextId(): number;
+  isTimeKnown(now: Now): boolean;
+}
+
+interface Base extends Setup, ClusterComponents {
+  readonly shared: Shared;
+}
+
+export function createComponents(given: Omit<Setup, "later">): NodeComponents {
+  const setup: Setup = { ...given, later: () => all };
+  const { store, prng } = setup;
+  const membership = createCluster(setup);
+  const { cluster, clock, clockWatch, outbox, slots, loaded } = membership;
+  const messageIds = new MessageIds(prng.fork("message ids"));
+  const nextId = () => messageIds.next();
+  const isTimeKnown = (at: Now) => clockWatch.isTimeKnown(at);
+  const peers = new SlotPeers(cluster);
+  const log = new PurgeLog();
+  const purges = new PurgeHistory({ log, store, slots, peers }, loaded.isKept);
+  const shared = { store, clock, view: cluster, outbox, slots, nextId, isTimeKnown, purges };
+  const base: Base = { ...setup, ...membership, shared };
+
+  const eviction = createEviction(base, log, peers);
+  const locks = {
+    legacyLockWaiters: new LegacyLockWaiters(store, outbox),
+    lockQueues: new LockQueues(store, outbox),
+  };
+  const replica = createReplica(base, { ...eviction, ...locks });
+  const data = { ...eviction, ...locks, ...replica, ...createRepair(base, replica), ...createFeeds(base) };
+  const serving = { ...data, ...createCoordinator(base, data) };
+  const running = { ...membership, ...serving, ...createLifecycle(base, serving) };
+  const all: NodeComponents = { ...running, ...createDispatchers(base, running) };
+  return all;
+}
+
+function createCluster({ options, store, hashes, prng, warm, hooks, now, later }: Setup): ClusterComponents {
+  const { replication } = options;
+  const { clockSkewMsMax } = replication;
+  const slots = new SlotStates();
+  const time = new SkewCorrectedClock(now, { jumped: () => heartbeats.wallClockSet(), leapt: hooks.leapt });
+  const outbox = new Outbox((member) => cluster.membership.get(member)?.address);
+  const heartbeats = new Heartbeats(
+    { missedMax: replication.missedHeartbeatsMax, leaseMs: options.membership.leaseMs },
+    outbox,
+  );
+  const clock = new HybridClock(clockSkewMsMax);
+  const loaded = new SnapshotData(store, warm);
+  const parts = {
+    ...{ options, hashes, prng, heartbeats, slots },
+    formerMembers: () => loaded.formerMembers,
+    // In a ring of two, eviction does not wait for recovery. A quorum of two replicas needs both, so the
+    // survivor has every quorum write, and can evict the other node once that process is known to be gone.
+    isAwaitingRecovery: () =>
+      options.recover !== "never" && cluster.ringMemberIds().length > 2 && later().recovery.isMajorityLost,
+  };
+  const cluster: Cluster = new Cluster(parts, hooks.listener, now);
+  const clockWatch = new ClockSkewMonitor({ time, heartbeats, clock, cluster, outbox, clockSkewMsMax });
+  const lease = new ViewLease({
+    self: options.id,
+    leaseMs: options.membership.leaseMs,
+    ringMemberIds: () => cluster.ringMemberIds(),
+    answeredMs: (member) => heartbeats.answeredMs(member),
+  });
+  return { time, outbox, heartbeats, clock, clockWatch, slots, loaded, cluster, lease };
+}
+
+function createEviction(base: Base, log: PurgeLog, peers: SlotPeers): EvictionComponents {
+  const { shared, hooks, later } = base;
+  const { store, purges } = shared;
+  const suspect = (key: string) => later().coordinator.reads.suspect(key);
+  const notices = new PurgeNotices({
+    ...shared,
+    log,
+    suspect,
+    mayBeStale: (member, slot, at) => hooks.askToCompare(member, slot, at),
+  });
+  const uses = new AccessReports({ ...shared, peers });
+  const quota = new PinnedQuota(shared);
+  store.listen({
+    purged: (purged, tombstone) => purges.purged(purged, tombstone),
+    used: (slot, hash) => uses.used(slot, hash),
+    idle: (slot, hash) => uses.idle(slot, hash),
+  });
+  return { notices, uses, quota };
+}
+
+function createReplica(base: Base, earlier: EvictionComponents & LockComponents): ReplicaComponents {
+  const { shared, store, warm, now, later } = base;
+  const { quota, legacyLockWaiters, lockQueues } = earlier;
+  const { operationsMax, requestMsMax, clockSkewMsMax } = base.options.replication;
+  const operations = new OperationTable(operationsMax);
+  const largeCollections = new LargeCollections();
+  const onStored = (entry: Entry, at: Now) => {
+    later().loads.stored(entry.key, entry.version, at);
+    largeCollections.stored(entry, at.monoMs);
+    legacyLockWaiters.stored(entry);
+    lockQueues.stored(entry.key, at);
+    if (isPrepared(entry)) transactions.prepared(entry, at);
+    if (isPinned(entry) || (store.eviction === "volatile" && entry.expiresAt === 0)) quota.maybeReport(at);
+  };
+  const transactions = new CommitParticipant({
+    ...shared,
+    requestMsMax,
+    call: (request, then, at) => later().coordinator.call(request, then, at),
+    restartedMs: () =>
+      warm !== undefined && warm.genesisId !== later().bootstrap.id ? now.wallMs : undefined,
+    onSettled: onStored,
+    repair: (key, at) => later().coordinator.reads.repair(key, at),
+  });
+  const promises = new Promises();
+  const copies = { ...shared, operations, promises, transactions, clockSkewMsMax, onStored };
+  const replica = new Replica({ ...copies, onDemand: (slot) => later().fill.demand(slot) });
+  const acceptor = new Acceptor(copies, replica);
+  return { operations, promises, transactions, replica, acceptor, largeCollections };
+}
+
+function createRepair(base: Base, earlier: ReplicaComponents): RepairComponents {
+  const { shared, options, cluster, slots, loaded, warm, hooks, now, later } = base;
+  const { replica, acceptor, promises, transactions } = earlier;
+  const copied = noCopies();
+  const invalidationSync = new InvalidationSync(shared);
+  const hints = new HintedHandoff({
+    ...shared,
+    options: options.replication,
+    shouldThrottle: (at) => later().clients.isBusy(at),
+    repair: (key, at) => later().coordinator.reads.repair(key, at),
+    clearOwn: (message, at) => replica.clear(message, at),
+    acceptor,
+  });
+  const fill = new CopyScheduler({
+    ...shared,
+    leftGraceMs: options.membership.deadGraceMs,
+    startedMs: now.monoMs,
+    loadedVersion: warm === undefined ? undefined : stampOf(warm.wallMs - LATE_WRITES_MS),
+    received: copied,
+    loaded,
+    isAnyWarm: () => cluster.isAnyWarm,
+    // If writes go to all replicas, any one trusted copy has them all.
+    mustForget: (copies) => cluster.allSupport(RECOVERY) && (options.defaultWrite !== "all" || copies === 0),
+    isServing: (at) => later().clients.isServing(at),
+    lags: (member, key, slot, at) => hints.add(member, { key, slot }, at),
+    mayBeStale: (member, slot, at) => hooks.askToCompare(member, slot, at),
+    hasHint: (key) => hints.has(key),
+    suspect: (key) => later().coordinator.reads.suspect(key),
+    isDead: (entry) => replica.isDead(entry),
+    copied: (entry, slot, at) => {
+      replica.copied(entry, slot, at);
+      if (isPrepared(entry) && slots.isWarming(slot)) loaded.preparedKeys.add(entry.key);
+    },
+    promises,
+    transactions,
+  });
+  const catchUp = new CatchUp({
+    ...shared,
+    flagShared: (member) => hooks.flagShared(member),
+    flagForRepair: (flagged) => {
+      for (const slot of flagged) slots.flagForRepair(slot);
+    },
+  });
+  return { invalidationSync, hints, fill, copied, catchUp };
+}
+
+function createFeeds({ shared, store, options }: Base): FeedComponents {
+  const feeds = new SubscriberQueues({
+    ...shared,
+    onWatching: (isWatching) => store.observe?.(isWatching ? keyChanges : undefined),
+  });
+  const keyChanges: KeyChanges = new KeyChanges({ ...shared, feeds });
+  const channels = new Channels({ ...shared, feeds, valueBytesMax: options.valueBytesMax });
+  return { feeds, keyChanges, channels };
+}
+
+function createCoordinator(
+  base: Base,
+  earlier: EvictionComponents & ReplicaComponents & RepairComponents & FeedComponents,
+): CoordinatorComponents {
+  const { shared, options, hashes, outbox, clockWatch, lease, later } = base;
+  const { keyChanges, replica, acceptor, transactions, hints, quota, catchUp } = earlier;
+  const originOf = (member: MemberId) => Math.min(ORIGIN_MAX, hashes.hash32(member));
+  const origin = originOf(options.id);
+  const coordinator = new Coordinator(
+    {
+      keyChanges,
+      ...{ ...shared, replica, acceptor, transactions, hints, quota, options: options.replication, origin },
+      originOf,
+      nextOperation: operationNames(origin, options.generation),
+    },
+    {
+      isBehind: () => catchUp.isBehind,
+      writeObstacle: (at) => clockWatch.writeObstacle(at),
+      readObstacle: (at) => clockWatch.readObstacle(at),
+      hasLease: (at) => lease.isHeld(at) && !later().isolation.mayBeBehind,
+      silenceMs: (at) => lease.silenceMs(at),
+      valueBytesMax: options.valueBytesMax,
+    },
+    shared.nextId,
+  );
+  const loads = new LoadLeases({
+    outbox,
+    writePlaceholder: (key, at, then) => coordinator.writePlaceholder(key, at, then),
+    find: (key, at, then) => coordinator.reads.find(key, at, then),
+  });
+  return { coordinator, loads };
+}
+
+function createLifecycle(base: Base, earlier: RepairComponents & CoordinatorComponents): LifecycleComponents {
+  const { shared, options, hashes, prng, cluster, heartbeats, slots, outbox, loaded, warm, hooks, now } =
+    base;
+  const { fill, hints, copied, coordinator } = earlier;
+  const machineZone = options.zone === "" ? options.machineZone : "";
+  const probation = new Probation(options.probationMs);
+  const ringLifecycle = new RingLifecycle({
+    probation,
+    cluster,
+    fill,
+    hints,
+    slots,
+    outbox,
+    machineZone,
+    copied,
+  });
+  const failRequests = (at: Now): void => coordinator.giveUp(at);
+  const recovery = createRecoveryComponents(
+    { ...shared, options, hashes, prng, heartbeats, cluster, loaded, probation, failRequests },
+    now,
+  );
+  const stop = new GracefulStop({
+    ...shared,
+    cluster,
+    hints,
+    ringLifecycle,
+    hasSnapshots: warm !== undefined,
+  });
+  const outage = new OutageMonitor(cluster, outbox);
+  const idle = new IdleDetector({ cluster, isInSync: () => hooks.isInSync() }, now);
+  return { ...recovery, probation, ringLifecycle, stop, outage, idle };
+}
+
+function createDispatchers(
+  { shared, options, changes, hooks }: Base,
+  earlier: Omit<NodeComponents, keyof DispatchComponents>,
+): DispatchComponents {
+  const services = { ...shared, ...earlier };
+  const clients = new ClientDispatcher({ ...services, options, changes });
+  const foreignSlots = new MovedSlotCleanup(services);
+  const safety = new SafetyCheck(services);
+  const peers = new PeerDispatcher({ ...services, clients, safety, isInSync: hooks.isInSync });
+  return { clients, peers, foreignSlots, safety };
+}
+
+/**
+ * Returns a generator of operation IDs for batched writes, from a range that clients never use. The first ID
+ * is derived from the node's start time, so a restarted node normally reuses no ID.
+ */
+function operationNames(origin: number, generation: number): TaskContext["nextOperation"] {
+  let opSeq = BATCH_SEQ_MIN + 1_000 * (generation % 2 ** 42);
+  return () => ({ opClient: 1 + origin, opSeq: opSeq++ });
+}
