@@ -16,15 +16,11 @@ export type {
   Ttl,
   WriteOptions,
 } from "./client/api/arguments.ts";
-export {
-  type Cache,
-  type CacheEntry,
-  type ClusterMember,
-  type ClusterTopology,
-  connect,
-  type KeyLocation,
-  type ManyEntries,
-} from "./client/api/cache.ts";
+export type { Cache, KeyLocation } from "./client/api/cache.ts";
+export type { CacheEntry } from "./client/api/cache-reads.ts";
+export type { ManyEntries } from "./client/api/cache-writes.ts";
+export type { ClusterMember, ClusterTopology } from "./client/api/cluster-topology.ts";
+export { connect } from "./client/api/connect.ts";
 export type { CacheOptions, ClientSecret, ConnectTarget } from "./client/api/options.ts";
 export type { CollectionOptions } from "./client/collections/collection-requests.ts";
 export type { Hash } from "./client/collections/hash.ts";

@@ -2,14 +2,10 @@
 // clients. Keys and values are never recorded.
 
 import { type Attributes, context, metrics, SpanKind, SpanStatusCode, trace } from "@opentelemetry/api";
+import { TRACED_CALLS, TRACED_COLLECTION_CALLS } from "../base/traced-calls.ts";
 import type { Cache } from "../index.ts";
 
-/** The cache methods that are traced, because they contact the cluster. */
-const OPERATIONS: ReadonlySet<unknown> = new Set<keyof Cache>([
-  ...(["get", "getEntry", "getMany", "getOrSet", "has", "size", "take"] as const),
-  ...(["set", "setMany", "touch", "increment", "delete", "deleteMany", "clear", "invalidateTags"] as const),
-  "transaction",
-]);
+const COLLECTIONS: ReadonlyMap<unknown, readonly string[]> = new Map(Object.entries(TRACED_COLLECTION_CALLS));
 /** Methods whose result is a hit or a miss. */
 const LOOKUPS: ReadonlySet<unknown> = new Set<keyof Cache>(["get", "getEntry", "take"]);
 
@@ -19,8 +15,8 @@ const BUCKETS = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10];
 type Call = (...args: readonly unknown[]) => Promise<unknown>;
 
 /**
- * Wraps a cache so that each call produces a span and a sample in `db.client.operation.duration`. Caches
- * returned by `view()` are instrumented too. A `getOrSet` loader or a transaction body runs inside the span.
+ * Wraps a cache so that each call produces a span and a sample in `db.client.operation.duration`. Its views
+ * and collections are instrumented too. A `getOrSet` loader or a transaction body runs inside the span.
  *
  * @example
  * ```ts
@@ -60,19 +56,21 @@ export function instrument(cache: Cache): Cache {
     });
   };
 
-  const wrap = (target: Cache): Cache =>
+  const wrap = <T extends object>(target: T, methods: readonly unknown[], prefix = ""): T =>
     new Proxy(target, {
       get(_, name) {
         const member: unknown = Reflect.get(target, name, target);
         if (typeof member !== "function") return member;
-        const call = member.bind(target) as Call;
-        if (name === "view") return (...args: Parameters<Cache["view"]>) => wrap(target.view(...args));
-        return OPERATIONS.has(name)
-          ? (...args: readonly unknown[]) => traceCall(String(name), call, args)
-          : call;
+        const call = member.bind(target) as (...args: readonly unknown[]) => object;
+        if (name === "view") return (...args: readonly unknown[]) => wrap(call(...args), methods);
+        const ofCollection = COLLECTIONS.get(name);
+        if (ofCollection !== undefined)
+          return (...args: readonly unknown[]) => wrap(call(...args), ofCollection, `${String(name)}.`);
+        if (!methods.includes(name)) return call;
+        return (...args: readonly unknown[]) => traceCall(prefix + String(name), call as Call, args);
       },
     });
-  return wrap(cache);
+  return wrap(cache, TRACED_CALLS);
 }
 
 /** Binds a callback to the active span. A callback run from a socket event would otherwise lack the span. */

@@ -107,8 +107,9 @@ export async function withCache(
   const { user, secret } = readLogin(options);
   const tls = readTls(options) ?? options.server.isTls;
   const client = await import("../client/api/cache.ts");
+  const { connectDriver } = await import("../client/api/connect.ts");
   const { server, timeout, cluster } = options;
-  const driver = await client.connectDriver({ seeds: server.seeds }, { timeout, cluster, user, secret, tls });
+  const driver = await connectDriver({ seeds: server.seeds }, { timeout, cluster, user, secret, tls });
   const cache = new client.Cache(driver);
   try {
     await use(cache, driver);

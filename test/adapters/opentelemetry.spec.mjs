@@ -59,6 +59,22 @@ test("Calls are spans, of views too, without keys and values", async () => {
   expect(JSON.stringify(told())).not.toMatch(/Ada|user/);
 });
 
+test("instrument records a span for publish, lock and each call of a collection", async () => {
+  const view = cache.view("spans:");
+  await view.hash("hash").set("name", "Ada");
+  expect(await view.hash("hash").get("name")).toBe("Ada");
+  await view.setOf("set").add("ada");
+  await view.sortedSet("scores").range();
+  await view.publish("news", "hello");
+  await (await view.lock("job")).release();
+
+  expect(
+    told()
+      .map(({ name }) => name)
+      .join(" "),
+  ).toBe("hash.set hash.get setOf.add sortedSet.range publish lock");
+});
+
 test("What getOrSet loads is a part of its span", async () => {
   await cache.delete("loaded");
   const load = () => trace.getTracer("test").startActiveSpan("query", (span) => span.end());

@@ -1,7 +1,8 @@
 // Tests bulk calls while nodes join and leave.
 
 import { afterEach, expect, test, vi } from "vitest";
-import { type Cache, connect } from "../../src/client/api/cache.ts";
+import type { Cache } from "../../src/client/api/cache.ts";
+import { connect } from "../../src/client/api/connect.ts";
 import { FakeCluster } from "./fake-node.ts";
 
 const open: { close(): Promise<void> }[] = [];

@@ -30,8 +30,8 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   // Finds or starts the node behind `createCache`.
   hosting: ["base", "io", "disk", "server", "client"],
   index: ["base", "core", "wire", "io", "server", "client", "hosting"],
-  // Adapters for other libraries use only the public API, as an application would.
-  adapters: ["index"],
+  // Adapters for other libraries reach the cache only through the public API, as an application would.
+  adapters: ["base", "index"],
   local: ["base", "core", "wire", "io", "disk", "server", "index"],
   // The benchmarks that the command ships.
   benchmarks: ["base", "core", "io", "server", "client", "index", "local"],

@@ -1,64 +1,31 @@
-// The public `Cache` API. Each method validates its arguments, makes one or more calls through the driver,
-// and decodes the replies. Routing, failover and deadlines are in `client-core.ts`.
+// The public `Cache` API and its documentation. Reads are implemented in `cache-reads.ts` and writes in
+// `cache-writes.ts`. Routing, failover and deadlines are in `client-core.ts`.
 
-import { type Applied, CacheError } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
-import { SLOT_COUNT } from "../../base/ids.ts";
-import { isReservedKey } from "../../base/redis-key-encoding.ts";
+import { TRACED_CALLS } from "../../base/traced-calls.ts";
 import type { CollectionKind } from "../../core/collections/collection-format.ts";
-import { isInRing, type Liveness, type RingState } from "../../core/messages/members.ts";
-import type { GetReply } from "../../core/messages/replies.ts";
-import type { Want } from "../../core/messages/requests.ts";
-import type { Change, Outcome } from "../../core/messages/values.ts";
-import { freshUntil, hasMetadata, isPinned, tagsOf } from "../../core/shared/entry-metadata.ts";
-import { unlessAborted } from "../../io/abort-signals.ts";
-import { loadHashes } from "../../io/hashes.ts";
-import { nextTurn, sleep } from "../../io/real-timers.ts";
-import { RULES_MAX } from "../../wire/limits.ts";
-import type { BulkLimits } from "../bulk/bulk-concurrency.ts";
-import { clearAll, readMany, writeMany } from "../bulk/bulk-operations.ts";
-import { scanKeys, sweepSlots } from "../bulk/scatter-gather.ts";
 import { CollectionKey, type CollectionOptions } from "../collections/collection-requests.ts";
 import { Hash } from "../collections/hash.ts";
 import { MemberSet } from "../collections/member-set.ts";
 import { SortedSet } from "../collections/sorted-set.ts";
-import type { Dial } from "../connections/connections.ts";
-import { amended, closedError } from "../driver/call-errors.ts";
-import { withStartAdvice } from "../driver/first-connection.ts";
-import { type CallLimits, ClientDriver } from "../driver.ts";
+import type { ClientDriver } from "../driver.ts";
 import type { EventStream } from "../events/event-stream.ts";
 import { EventStreams, type KeyEvent, type SubscribeOptions } from "../events/open-streams.ts";
-import { collectionMetadata, counterMetadata, encodeKept } from "../load/encode-with-metadata.ts";
+import { collectionMetadata } from "../load/encode-with-metadata.ts";
 import type { CacheStats } from "../load/load-stats.ts";
 import type { LoadContext } from "../load/loader-types.ts";
-import { checkTags, type KeepPlan, type LoadOptions, resolveKeep, resolveLoad } from "../load/options.ts";
+import { type KeepPlan, type LoadOptions, resolveKeep } from "../load/options.ts";
 import { ReadThrough } from "../load/read-through.ts";
 import { Election } from "../locks/election.ts";
 import type { Lock } from "../locks/lock.ts";
 import { Locks } from "../locks/locks.ts";
 import { resolveCandidate, resolveLock } from "../locks/options.ts";
-import type { CallReply, CallRequest, GetOptions } from "../state-machine-types.ts";
-import { type RunPorts, runTransaction } from "../transactions/run-transaction.ts";
 import type { Transaction } from "../transactions/transaction.ts";
 import type { Member } from "../values/collection-value.ts";
 import { encodeField, encodeValue } from "../values/value-codec.ts";
 import {
-  decodedValue,
-  OutcomeWaiter,
-  outcomeIn,
-  SingleWaiter,
-  ValueWaiter,
-  type Waiter,
-} from "../waiters.ts";
-import { type Caller, checkMany, listablePrefixes } from "./acl-checks.ts";
-import {
   type CallOptions,
-  checkCondition,
-  checkEntries,
-  checkIncrement,
   checkKey,
-  checkKeys,
-  checkLifetime,
   checkOptions,
   checkPrefix,
   checkTtlOptions,
@@ -70,8 +37,6 @@ import {
   type KeepOptions,
   type KeysOptions,
   type LockOptions,
-  type ManyEntry,
-  mapItems,
   OPTION_NAMES,
   type ReadOptions,
   type SetManyOptions,
@@ -79,25 +44,12 @@ import {
   type Ttl,
   type WriteOptions,
 } from "./arguments.ts";
-import { traceCalls, traceFailure } from "./diagnostics.ts";
-import { invalidate } from "./invalidate.ts";
-import { type CacheOptions, type ConnectTarget, resolveClientOptions } from "./options.ts";
+import { type CacheEntry, CacheReads } from "./cache-reads.ts";
+import { CacheWrites, type ManyEntries } from "./cache-writes.ts";
+import { CallContext } from "./call-context.ts";
+import { type ClusterTopology, topologyOf } from "./cluster-topology.ts";
+import { traceCalls } from "./diagnostics.ts";
 import { CallerQueues } from "./per-key-wait-queues.ts";
-import { deleteOf, type ReadThenWritePorts, setKeepingTtl, take } from "./read-modify-write.ts";
-
-type SetChange = Extract<Change, { type: "set" }>;
-
-const NO_OPTIONS: SetOptions = Object.freeze({});
-const DELETE: Change = Object.freeze({ type: "delete" });
-const NOT_FOUND: GetReply = Object.freeze({
-  kind: "got",
-  id: 0,
-  found: false,
-  format: 0,
-  value: new Uint8Array(0),
-  version: 0,
-  expiresAt: 0,
-});
 
 /** The settings of a namespace created by `Cache.view`. */
 interface View {
@@ -114,22 +66,6 @@ interface Shared {
   streams?: EventStreams;
 }
 
-/** A value with its metadata. */
-export interface CacheEntry<T = unknown> {
-  readonly value: T;
-  /**
-   * The entry's version, for compare-and-set (`set` with `ifVersion`). Every write changes it. A retried call
-   * can also change it without changing the value; if compare-and-set fails, read the entry again.
-   */
-  readonly version: number;
-  /** When the value expires, as a Unix time in milliseconds; omitted if it never expires. */
-  readonly expiresAt?: number;
-  /** The entry's tags; omitted when it has none. */
-  readonly tags?: readonly string[];
-  /** Left out when the entry is not pinned. */
-  readonly pinned?: true;
-}
-
 /** The slot and the replicas of a key. */
 export interface KeyLocation {
   /** The key's hash slot, 0 to 16,383. */
@@ -137,78 +73,6 @@ export interface KeyLocation {
   /** IDs of the nodes that store the key, the slot's owner first. */
   readonly replicas: readonly string[];
 }
-
-/** A cluster member, as last reported to this client. */
-export interface ClusterMember {
-  readonly id: string;
-  /** The member's `host:port`. */
-  readonly address: string;
-  readonly zone: string;
-  readonly weight: number;
-  /** The member's state in the ring. */
-  readonly state: RingState;
-  readonly liveness: Liveness;
-  /** The fraction of all slots that the member owns, 0 to 1. */
-  readonly share: number;
-  /** Whether this client has a usable connection to the member. */
-  readonly isConnected: boolean;
-}
-
-/** The cluster, as last reported to this client. */
-export interface ClusterTopology {
-  /** Identifies the ring: equal IDs mean equal slot assignments. */
-  readonly ringId: string;
-  /** Replicas per key. */
-  readonly replicas: number;
-  /** Sorted by ID. */
-  readonly members: readonly ClusterMember[];
-}
-
-/** What {@link Cache.setMany} takes: pairs, objects, a Map, or an object of values by key. */
-export type ManyEntries =
-  | Iterable<readonly [string, unknown] | ManyEntry>
-  | Readonly<Record<string, unknown>>;
-
-/**
- * Connects to a cluster and resolves to a ready cache. The other nodes are discovered from the seeds.
- *
- * @param target A URL (`ringhold://host:port,host:port`, `ringholds://` for TLS) or an object with `seeds`.
- * @throws {CacheError} ERR_INVALID_OPTION for a bad URL or option; ERR_UNREACHABLE when no seed could be used
- * within `connectTimeout`; ERR_UNAUTHORIZED when the seeds refused the secret; ERR_PROTOCOL when they are not
- * nodes of this cluster. The message names each seed and why it failed.
- * @example
- * ```ts
- * import { connect } from "ringhold";
- * const cache = await connect("ringhold://127.0.0.1:7400,127.0.0.1:7401", { timeout: 1000 });
- * await cache.set("greeting", "hello");
- * ```
- */
-export async function connect(target: string | ConnectTarget, options: CacheOptions = {}): Promise<Cache> {
-  return connectWith(target, options);
-}
-
-/** {@link connect} with a custom dialler, for tests. */
-export async function connectWith(target: unknown, options: unknown = {}, dial?: Dial): Promise<Cache> {
-  return new Cache(await connectDriver(target, options, dial));
-}
-
-/** Like {@link connect}, but returns the low-level `ClientDriver` instead of wrapping it in a `Cache`. */
-export async function connectDriver(target: unknown, options: unknown, dial?: Dial): Promise<ClientDriver> {
-  const resolved = resolveClientOptions(target, options);
-  const driver = new ClientDriver(resolved, await loadHashes(), dial);
-  if (resolved.isLazy) driver.firstConnection.connectInBackground();
-  if (resolved.isLazy || (await driver.ready(resolved.connectTimeoutMs))) return driver;
-  const error = withStartAdvice(driver.connectError(), driver.core);
-  await driver.close();
-  throw error;
-}
-
-/** The methods that are traced on the diagnostics channel. */
-const TRACED = [
-  ...(["get", "getEntry", "getMany", "getOrSet", "has", "size", "take"] as const),
-  ...(["set", "setMany", "touch", "increment", "delete", "deleteMany", "clear", "invalidateTags"] as const),
-  "transaction",
-] satisfies (keyof Cache)[];
 
 /**
  * A client of a cluster. Any number of calls may run concurrently; calls made in one turn of the event loop
@@ -222,37 +86,33 @@ const TRACED = [
  */
 export class Cache {
   static {
-    traceCalls(Cache.prototype, TRACED, (cache, key) =>
-      typeof key === "string" ? cache.#prefix + key : undefined,
+    traceCalls(Cache.prototype, { methods: TRACED_CALLS }, (cache, key) =>
+      typeof key === "string" ? cache.#context.prefix + key : undefined,
     );
   }
 
   readonly #driver: ClientDriver;
   /** A custom `close`, set by `createCache` so that closing the cache also stops the node that it started. */
   readonly #close: (() => Promise<void>) | undefined;
-  /** The default read options, computed once and reused by every `get` that passes no options. */
-  readonly #plainGet: GetOptions;
-  /** The key prefix of a view; "" for the root cache. */
-  readonly #prefix: string;
-  readonly #keep: KeepPlan;
   readonly #readThrough: ReadThrough;
   readonly #shared: Shared;
-  /** This cache's default tags, encoded as the metadata that `increment` sends. Computed on first use. */
-  #counterMetadata: Uint8Array | undefined;
+  readonly #context: CallContext;
+  readonly #reads: CacheReads;
+  readonly #writes: CacheWrites;
 
   /** Use `createCache`, {@link connect}, or {@link Cache.view}. */
   constructor(driver: ClientDriver, view?: View, close?: () => Promise<void>) {
     this.#driver = driver;
     this.#close = close;
-    this.#prefix = view?.prefix ?? "";
-    this.#keep = view?.keep ?? driver.options.keep;
+    this.#context = new CallContext(driver, view?.prefix ?? "", view?.keep ?? driver.options.keep);
     this.#shared = view?.shared ?? {
       source: new ReadThrough(driver),
       locks: new Locks(driver),
       transactions: new CallerQueues(),
     };
     this.#readThrough = this.#shared.source;
-    this.#plainGet = this.#getOptions("value", {});
+    this.#reads = new CacheReads(this.#context, this.#readThrough);
+    this.#writes = new CacheWrites(this.#context, this.#readThrough, this.#shared.transactions);
   }
 
   /**
@@ -265,15 +125,7 @@ export class Cache {
    * ```
    */
   get<T = unknown>(key: string, options?: ReadOptions): Promise<T | undefined> {
-    if (options === undefined && this.#isNear(this.#plainGet, {})) {
-      const near = this.#near(key);
-      if (near !== undefined) return near as Promise<T>;
-    }
-    // Not an async function: that would cost a second promise and two microtasks per call.
-    return new Promise<T | undefined>((resolve, reject) => {
-      const waiter = new ValueWaiter(resolve as (value: unknown) => void, reject, this.#readThrough);
-      this.#startRead(key, "value", options, waiter, reject);
-    });
+    return this.#reads.get(key, options);
   }
 
   /**
@@ -285,19 +137,8 @@ export class Cache {
    * if (entry) await cache.set("stock:7", entry.value - 1, { ifVersion: entry.version, keepTtl: true });
    * ```
    */
-  async getEntry<T = unknown>(key: string, options?: ReadOptions): Promise<CacheEntry<T> | undefined> {
-    const reply = await this.#read(key, "entry", options);
-    if (!reply.found) return undefined;
-    const value = this.#readThrough.decode(reply.format, reply.value) as T;
-    const expiresAt = freshUntil(reply);
-    const tags = tagsIn(reply);
-    return {
-      value,
-      version: reply.version,
-      ...(expiresAt > 0 ? { expiresAt } : {}),
-      ...(tags.length > 0 ? { tags } : {}),
-      ...(isPinned(reply) ? { pinned: true } : {}),
-    };
+  getEntry<T = unknown>(key: string, options?: ReadOptions): Promise<CacheEntry<T> | undefined> {
+    return this.#reads.getEntry(key, options);
   }
 
   /**
@@ -308,9 +149,8 @@ export class Cache {
    * if (!(await cache.has("user:1"))) console.log("not cached");
    * ```
    */
-  async has(key: string, options?: ReadOptions): Promise<boolean> {
-    const reply = await this.#read(key, "exists", options);
-    return reply.found;
+  has(key: string, options?: ReadOptions): Promise<boolean> {
+    return this.#reads.has(key, options);
   }
 
   /**
@@ -331,22 +171,7 @@ export class Cache {
    * ```
    */
   set(key: string, value: unknown, options?: SetOptions | Ttl): Promise<boolean> {
-    return new Promise<boolean>((resolve, reject) => {
-      const name = this.#fullKey(key);
-      const given =
-        options === undefined ? NO_OPTIONS : checkTtlOptions<SetOptions>(options, OPTION_NAMES.set);
-      const change = this.#setChange(value, given);
-      if (given.keepTtl === true && change.condition !== "absent") {
-        resolve(setKeepingTtl(change, this.#readThenWrite(name, given)));
-      } else if (given.signal === undefined) {
-        // The outcome of a set is always a boolean.
-        const waiter = new OutcomeWaiter(resolve as (outcome: Outcome) => void, reject);
-        const request = this.#writeRequest(name, change, given);
-        this.#driver.startWithin(request, this.#timeoutOf(given), waiter);
-      } else {
-        resolve(this.#write(name, change, given) as Promise<boolean>);
-      }
-    });
+    return this.#writes.set(key, value, options);
   }
 
   /**
@@ -367,27 +192,12 @@ export class Cache {
    * const user = await cache.getOrSet("user:1", () => db.user(1), keep);
    * ```
    */
-  async getOrSet<T>(
+  getOrSet<T>(
     key: string,
     load: (context: LoadContext<T>) => T | Promise<T>,
     options?: LoadOptions | Ttl,
   ): Promise<T> {
-    const name = this.#fullKey(key);
-    if (typeof load !== "function") throw invalidArgument("load", "a function that returns the value", load);
-    const given = checkTtlOptions<LoadOptions>(options, OPTION_NAMES.getOrSet);
-    const plan = resolveLoad(given, this.#keep);
-    if (this.#driver.isClosed) await this.#rejectClosed();
-    const run = async (context: LoadContext<unknown>) =>
-      plan.complete(await load({ ...context, key } as LoadContext<T>));
-    const { loadTimeoutMs } = plan;
-    const onError = (error: unknown): void => {
-      traceFailure({ operation: "refresh", key: name }, error);
-      // Ignore errors of the `onError` handler itself: there is no caller to report them to.
-      new Promise((resolve) => resolve(given.onError?.(error, { key }))).catch(() => undefined);
-    };
-    const asked = { key: name, timeoutMs: this.#timeoutOf(given), loadTimeoutMs, load: run, onError };
-    const limits = { signal: given.signal, isNear: given.near !== false };
-    return (await this.#readThrough.get(asked, limits)) as T;
+    return this.#reads.getOrSet(key, load, options);
   }
 
   /**
@@ -399,14 +209,8 @@ export class Cache {
    * await cache.invalidateTags(["user:1", "prices"]);
    * ```
    */
-  async invalidateTags(tags: string | readonly string[], options?: CallOptions): Promise<void> {
-    const list = checkTags(tags);
-    const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
-    if (this.#driver.isClosed) await this.#rejectClosed("no");
-    const hashes = list.map((tag) => this.#driver.hashes.hash32(tag));
-    const limits = this.#limits(given);
-    for (let at = 0; at < hashes.length; at += RULES_MAX)
-      await invalidate(this.#driver, { tags: hashes.slice(at, at + RULES_MAX), prefixes: [] }, limits);
+  invalidateTags(tags: string | readonly string[], options?: CallOptions): Promise<void> {
+    return this.#writes.invalidateTags(tags, options);
   }
 
   /**
@@ -420,9 +224,12 @@ export class Cache {
    * ```
    */
   view(prefix: string, defaults: KeepOptions = {}): Cache {
-    const name = this.#prefix + checkPrefix(prefix);
-    if (name === this.#prefix) throw invalidArgument("prefix", "at least one character", prefix);
-    const keep = resolveKeep(checkOptions<KeepOptions & CallOptions>(defaults, KEEP_NAMES), this.#keep);
+    const name = this.#context.prefix + checkPrefix(prefix);
+    if (name === this.#context.prefix) throw invalidArgument("prefix", "at least one character", prefix);
+    const keep = resolveKeep(
+      checkOptions<KeepOptions & CallOptions>(defaults, KEEP_NAMES),
+      this.#context.keep,
+    );
     return new Cache(this.#driver, { prefix: checkPrefix(name), keep, shared: this.#shared });
   }
 
@@ -447,11 +254,8 @@ export class Cache {
    * await cache.delete("user:1");
    * ```
    */
-  async delete(key: string, options?: DeleteOptions): Promise<boolean> {
-    const name = this.#fullKey(key);
-    const given = checkOptions<DeleteOptions>(options, OPTION_NAMES.delete);
-    const { ifVersion } = checkCondition(given);
-    return (await this.#write(name, ifVersion === 0 ? DELETE : deleteOf(ifVersion), given)) === true;
+  delete(key: string, options?: DeleteOptions): Promise<boolean> {
+    return this.#writes.delete(key, options);
   }
 
   /**
@@ -463,11 +267,8 @@ export class Cache {
    * const login = await cache.take("login-code:9f3c"); // works once
    * ```
    */
-  async take<T = unknown>(key: string, options?: WriteOptions): Promise<T | undefined> {
-    const name = this.#fullKey(key);
-    const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
-    const taken = await take(this.#readThenWrite(name, given));
-    return taken && (decodedValue(taken, this.#readThrough.decode) as T);
+  take<T = unknown>(key: string, options?: WriteOptions): Promise<T | undefined> {
+    return this.#writes.take(key, options);
   }
 
   /**
@@ -478,11 +279,8 @@ export class Cache {
    * await cache.touch("session:9", "30m");
    * ```
    */
-  async touch(key: string, ttl: Ttl, options?: WriteOptions): Promise<boolean> {
-    const name = this.#fullKey(key);
-    const ttlMs = checkLifetime(ttl);
-    const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
-    return (await this.#write(name, { type: "touch", ttlMs }, given)) === true;
+  touch(key: string, ttl: Ttl, options?: WriteOptions): Promise<boolean> {
+    return this.#writes.touch(key, ttl, options);
   }
 
   /**
@@ -498,27 +296,7 @@ export class Cache {
    * ```
    */
   increment(key: string, by = 1, options?: IncrementOptions | Ttl): Promise<number> {
-    return new Promise<number>((resolve, reject) => {
-      const name = this.#fullKey(key);
-      const amount = checkIncrement(by);
-      const given = checkTtlOptions<IncrementOptions>(options, OPTION_NAMES.increment);
-      const change = this.#incrementChange(amount, given);
-      const orUntagged = (error: unknown): void => {
-        const { terms, ...untagged } = change;
-        // During a rolling upgrade the cluster cannot tag counters: retry without the tags.
-        const isUnsupported = error instanceof CacheError && error.code === "ERR_UNSUPPORTED";
-        if (terms !== undefined && isUnsupported)
-          resolve(this.#write(name, untagged, given) as Promise<number>);
-        else reject(error);
-      };
-      const done = (outcome: Outcome): void => resolve(Number(outcome));
-      if (given.signal !== undefined) {
-        this.#write(name, change, given).then(done, orUntagged);
-        return;
-      }
-      const request = this.#writeRequest(name, change, given);
-      this.#driver.batchIncrement(request, this.#timeoutOf(given), new OutcomeWaiter(done, orUntagged));
-    });
+    return this.#writes.increment(key, by, options);
   }
 
   /**
@@ -535,8 +313,8 @@ export class Cache {
   async lock(name: string, options?: LockOptions): Promise<Lock> {
     const given = checkOptions<LockOptions>(options, OPTION_NAMES.lock);
     const plan = { ...resolveLock(given), name, key: this.#lockKey(name), as: "", signal: given.signal };
-    if (this.#driver.isClosed) await this.#rejectClosed("no");
-    return this.#shared.locks.take({ ...plan, timeoutMs: this.#timeoutOf(given) });
+    if (this.#driver.isClosed) await this.#context.rejectClosed("no");
+    return this.#shared.locks.take({ ...plan, timeoutMs: this.#context.timeoutOf(given) });
   }
 
   /**
@@ -565,7 +343,7 @@ export class Cache {
   /**
    * Changes several keys atomically: other clients see all changes that `run` made, or none. Uses optimistic
    * concurrency control: `run` is repeated when a key that it read has changed, so it should have no side
-   * effects outside the transaction. See `docs/transactions.md`.
+   * effects outside the transaction. See `docs/locks.md`.
    *
    * @param run Gets the transaction: `get`, `set`, `delete` and `increment`, on at most 100 keys.
    * @returns what `run` returns
@@ -579,27 +357,8 @@ export class Cache {
    * });
    * ```
    */
-  async transaction<T>(run: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
-    if (typeof run !== "function") throw invalidArgument("run", "a function that takes a transaction", run);
-    const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
-    if (this.#driver.isClosed) await this.#rejectClosed("no");
-    const read = { want: "entry", read: "quorum", readFrom: "first" } as const;
-    const call = (request: CallRequest) =>
-      this.#driver.call(request, { ...this.#limits(given), isSubCall: true });
-    const ports: RunPorts = {
-      nameOf: (key) => this.#fullKey(key),
-      read: (key) => call({ kind: "get", key, ...read }) as Promise<GetReply>,
-      decode: this.#readThrough.decode,
-      setChange: (value, keep) => this.#unconditional(value, resolveKeep(keep, this.#keep)),
-      incrementChange: (by, keep) => this.#incrementChange(by, keep),
-      wallMs: this.#driver.wallMs,
-      commit: async (record, items) =>
-        outcomeIn(await call(this.#writeRequest(record, { type: "commit", items }, { write: "quorum" }))) ===
-        true,
-      bytesMax: () => this.#driver.core.view.valueBytesMax,
-      queues: this.#shared.transactions,
-    };
-    return this.#driver.inFlight.track(runTransaction(ports, run, given.signal));
+  transaction<T>(run: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
+    return this.#writes.transaction(run, options);
   }
 
   /**
@@ -653,23 +412,8 @@ export class Cache {
    * const [ada, bob] = await cache.getMany(["user:1", "user:2"]);
    * ```
    */
-  async getMany<T = unknown>(keys: Iterable<string>, options?: ReadOptions): Promise<(T | undefined)[]> {
-    const list = this.#fullKeys(keys);
-    const given = checkOptions<ReadOptions>(options, OPTION_NAMES.read);
-    if (this.#driver.isClosed) await this.#rejectClosed();
-    if (this.#driver.firstConnection.attempt !== undefined) await this.#awaitFirstAttempt(given);
-    checkMany(this.#caller(), "read", list);
-    if (this.#isUnconnected()) return list.map(() => undefined);
-    const get = this.#getOptions("value", given);
-    const near = this.#isNear(get, given) ? this.#driver.near : undefined;
-    const found = list.map((key) => near?.get(key) ?? this.#driver.readOwnReplica(key, get));
-    const left = list.filter((_, index) => found[index] === undefined);
-    const read = left.length === 0 ? [] : await readMany(this.#driver, left, get, this.#bulkLimits(given));
-    let next = 0;
-    const replies = found.map((reply) => reply ?? read[next++]!);
-    const { stats } = this.#readThrough;
-    for (const { found } of replies) stats.read(found);
-    return replies.map((reply) => decodedValue(reply, this.#readThrough.decode) as T | undefined);
+  getMany<T = unknown>(keys: Iterable<string>, options?: ReadOptions): Promise<(T | undefined)[]> {
+    return this.#reads.getMany(keys, options);
   }
 
   /**
@@ -683,21 +427,8 @@ export class Cache {
    * await cache.setMany([{ key: "c", value: 3, ttl: 5000 }]);
    * ```
    */
-  async setMany(entries: ManyEntries, options?: SetManyOptions | Ttl): Promise<void> {
-    const list = checkEntries(entries);
-    const given = checkTtlOptions<SetManyOptions>(options, OPTION_NAMES.setMany);
-    const keep = resolveKeep(given, this.#keep);
-    if (this.#driver.isClosed) await this.#rejectClosed("no");
-    const names = this.#fullKeys(list.map(({ key }) => key));
-    checkMany(this.#caller(), "write", names);
-    // Send only the last value of a duplicate key: two writes could be reordered.
-    const requests = new Map<string, CallRequest>();
-    mapItems("entries", list, ({ value, ttl }, index) => {
-      const name = names[index]!;
-      const change = this.#unconditional(value, resolveKeep({ ttl }, keep));
-      requests.set(name, this.#writeRequest(name, change, given));
-    });
-    await writeMany(this.#driver, [...requests.values()], this.#bulkLimits(given));
+  setMany(entries: ManyEntries, options?: SetManyOptions | Ttl): Promise<void> {
+    return this.#writes.setMany(entries, options);
   }
 
   /**
@@ -709,14 +440,8 @@ export class Cache {
    * await cache.deleteMany(["user:1", "user:2"]);
    * ```
    */
-  async deleteMany(keys: Iterable<string>, options?: WriteOptions): Promise<number> {
-    const list = this.#fullKeys(keys);
-    const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
-    if (this.#driver.isClosed) await this.#rejectClosed("no");
-    checkMany(this.#caller(), "delete", list);
-    const requests = list.map((key) => this.#writeRequest(key, DELETE, given));
-    const replies = await writeMany(this.#driver, requests, this.#bulkLimits(given));
-    return replies.filter((reply) => reply.kind === "written" && reply.outcome === true).length;
+  deleteMany(keys: Iterable<string>, options?: WriteOptions): Promise<number> {
+    return this.#writes.deleteMany(keys, options);
   }
 
   /**
@@ -728,22 +453,8 @@ export class Cache {
    * for await (const key of cache.keys({ prefix: "user:" })) console.log(key);
    * ```
    */
-  async *keys(options?: KeysOptions): AsyncGenerator<string, void, undefined> {
-    const given = checkOptions<KeysOptions>(options, OPTION_NAMES.keys);
-    const prefix = this.#prefix + checkPrefix(given.prefix);
-    const { signal } = given;
-    signal?.throwIfAborted();
-    if (this.#driver.isClosed) await this.#rejectClosed();
-    const timeoutMs = this.#timeoutOf(given);
-    for (const part of listablePrefixes(this.#caller(), prefix)) {
-      for await (const page of scanKeys(this.#driver, { prefix: part, timeoutMs, signal })) {
-        for (const key of page) {
-          if (isReservedKey(key)) continue;
-          yield key.slice(this.#prefix.length);
-          signal?.throwIfAborted();
-        }
-      }
-    }
+  keys(options?: KeysOptions): AsyncGenerator<string, void, undefined> {
+    return this.#reads.keys(options);
   }
 
   /**
@@ -755,15 +466,8 @@ export class Cache {
    * await cache.clear();
    * ```
    */
-  async clear(options?: CallOptions): Promise<void> {
-    const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
-    given.signal?.throwIfAborted();
-    if (this.#driver.isClosed) await this.#rejectClosed("no");
-    if (this.#prefix === "") {
-      await clearAll(this.#driver, this.#bulkLimits(given));
-    } else {
-      await invalidate(this.#driver, { tags: [], prefixes: [this.#prefix] }, this.#limits(given));
-    }
+  clear(options?: CallOptions): Promise<void> {
+    return this.#writes.clear(options);
   }
 
   /**
@@ -774,21 +478,8 @@ export class Cache {
    * console.log(`${await cache.size()} keys`);
    * ```
    */
-  async size(options?: CallOptions): Promise<number> {
-    const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
-    given.signal?.throwIfAborted();
-    if (this.#driver.isClosed) await this.#rejectClosed();
-    const limits = { ...this.#limits(given), isSubCall: true };
-    let size = 0;
-    if (this.#prefix !== "") {
-      for await (const _ of this.keys(given)) size++;
-      return size;
-    }
-    await sweepSlots(this.#driver, limits, async (route) => {
-      const reply = await this.#driver.call({ kind: "count", ...route }, limits);
-      if (reply.kind === "counted") size += reply.count;
-    });
-    return size;
+  size(options?: CallOptions): Promise<number> {
+    return this.#reads.size(options);
   }
 
   /**
@@ -810,12 +501,12 @@ export class Cache {
   watch(target: string | { readonly prefix: string }, options?: CallOptions): EventStream<KeyEvent> {
     const isKey = typeof target !== "object" || target === null;
     const name = isKey
-      ? this.#fullKey(target)
-      : checkPrefix(this.#prefix + checkPrefix(checkOptions<KeysOptions>(target, ["prefix"]).prefix));
+      ? this.#context.fullKey(target)
+      : checkPrefix(this.#context.prefix + checkPrefix(checkOptions<KeysOptions>(target, ["prefix"]).prefix));
     const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
     return this.#streams().open({ type: isKey ? "key" : "prefix", name }, given, ({ type, key }) => ({
       type: type === "evict" ? "expire" : (type as KeyEvent["type"]),
-      key: (type === "gap" ? name : key).slice(this.#prefix.length),
+      key: (type === "gap" ? name : key).slice(this.#context.prefix.length),
     }));
   }
 
@@ -831,10 +522,10 @@ export class Cache {
    * ```
    */
   async publish(channel: string, message: unknown, options?: CallOptions): Promise<void> {
-    const key = this.#fullKey(channel);
+    const key = this.#context.fullKey(channel);
     const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
     const { format, bytes: payload } = encodeValue(message, this.#driver.core.view.valueBytesMax);
-    await this.#driver.call({ kind: "post", key, format, payload }, this.#limits(given));
+    await this.#driver.call({ kind: "post", key, format, payload }, this.#context.limits(given));
   }
 
   /**
@@ -853,7 +544,7 @@ export class Cache {
    * ```
    */
   subscribe<T = unknown>(channel: string, options?: SubscribeOptions): EventStream<T> {
-    const name = this.#fullKey(channel);
+    const name = this.#context.fullKey(channel);
     const given = checkOptions<SubscribeOptions>(options, OPTION_NAMES.subscribe);
     const { onGap } = given;
     if (onGap !== undefined && typeof onGap !== "function")
@@ -876,8 +567,8 @@ export class Cache {
    * ```
    */
   locate(key: string): KeyLocation {
-    const name = this.#fullKey(key);
-    this.#checkOpen();
+    const name = this.#context.fullKey(key);
+    this.#context.checkOpen();
     const slot = slotOfKey(name);
     return { slot, replicas: [...this.#driver.core.view.preferenceList(slot)] };
   }
@@ -893,19 +584,8 @@ export class Cache {
    * ```
    */
   topology(): ClusterTopology {
-    this.#checkOpen();
-    const { view } = this.#driver.core;
-    const members = view.members.map((member) => ({
-      id: member.id,
-      address: member.address,
-      zone: member.zone,
-      weight: member.weight,
-      state: member.ringState,
-      liveness: member.liveness,
-      share: isInRing(member.ringState) ? (view.ring?.slotsOwnedBy(member.id) ?? 0) / SLOT_COUNT : 0,
-      isConnected: this.#driver.core.isConnected(member.address),
-    }));
-    return { ringId: view.ringId, replicas: view.ring?.replicas ?? 0, members };
+    this.#context.checkOpen();
+    return topologyOf(this.#driver.core);
   }
 
   /**
@@ -920,7 +600,7 @@ export class Cache {
    * ```
    */
   async close(): Promise<void> {
-    if (this.#prefix === "") await (this.#close?.() ?? this.#driver.close());
+    if (this.#context.prefix === "") await (this.#close?.() ?? this.#driver.close());
   }
 
   /** {@link Cache.close}, for `await using`. */
@@ -928,84 +608,21 @@ export class Cache {
     await this.close();
   }
 
-  /** @param want What to return of the entry, or the encoded selection from a collection. */
-  #read(key: unknown, want: Want | Uint8Array, options: unknown): Promise<GetReply> {
-    return new Promise<CallReply>((resolve, reject) => {
-      this.#startRead(key, want, options, new SingleWaiter(resolve, reject), reject);
-    }) as Promise<GetReply>;
-  }
-
-  /** Validates and starts a read. Reads without an abort signal are batched until the calling code yields. */
-  #startRead(
-    key: unknown,
-    want: Want | Uint8Array,
-    options: unknown,
-    waiter: Waiter,
-    reject: (error: unknown) => void,
-  ): void {
-    const name = this.#fullKey(key);
-    const given = checkOptions<ReadOptions>(options, OPTION_NAMES.read);
-    if (this.#driver.firstConnection.attempt !== undefined && !this.#driver.isClosed) {
-      const startMs = this.#driver.nowMs();
-      const read = (): void => {
-        const timeout = Math.max(1, this.#timeoutOf(given) - (this.#driver.nowMs() - startMs));
-        if (this.#driver.firstConnection.attempt !== undefined) waiter.settle(NOT_FOUND);
-        else this.#startRead(key, want, { ...given, timeout }, waiter, reject);
-      };
-      this.#awaitFirstAttempt(given).then(read).catch(reject);
-      return;
-    }
-    const isPlain = options === undefined && want === "value";
-    const get = isPlain ? this.#plainGet : this.#getOptions(typeof want === "string" ? want : "value", given);
-    const near = this.#isNear(get, given) ? this.#driver.near?.get(name) : undefined;
-    if (near !== undefined || this.#isUnconnected()) {
-      waiter.settle(near ?? NOT_FOUND);
-      return;
-    }
-    // The near cache holds whole values, so a read that may fill it selects nothing.
-    const part =
-      typeof want === "string" || this.#isNear(get, given)
-        ? undefined
-        : ({ want: "value", select: want } as const);
-    if (given.signal === undefined && part === undefined) {
-      this.#driver.batchRead(name, get, this.#timeoutOf(given), waiter);
-    } else {
-      const reply = this.#driver.call({ kind: "get", key: name, ...get, ...part }, this.#limits(given));
-      reply.then((got) => waiter.settle(got), reject);
-    }
-  }
-
-  async #write(key: string, change: Change, given: WriteOptions): Promise<Outcome> {
-    const reply = await this.#driver.call(this.#writeRequest(key, change, given), this.#limits(given));
-    return outcomeIn(reply);
-  }
-
-  #readThenWrite(key: string, given: WriteOptions): ReadThenWritePorts {
-    const limits = this.#limits(given);
-    return {
-      read: async (mode) => {
-        const get = this.#getOptions("entry", { read: mode });
-        return (await this.#driver.call({ kind: "get", key, ...get }, limits)) as GetReply;
-      },
-      write: async (step) =>
-        outcomeIn(await this.#driver.call(this.#writeRequest(key, step, given), limits)) === true,
-    };
-  }
-
   #collection(kind: CollectionKind, key: string, options: unknown): CollectionKey {
-    const name = this.#fullKey(key);
+    const name = this.#context.fullKey(key);
     const keep = resolveKeep(
       checkTtlOptions<CollectionOptions & CallOptions>(options, OPTION_NAMES.collection),
-      this.#keep,
+      this.#context.keep,
     );
     const bytesMax = (): number => this.#driver.core.view.valueBytesMax;
     return new CollectionKey(kind, {
+      key: name,
       ttlMs: keep.ttlMs,
       terms: collectionMetadata(keep, this.#driver.hashes),
       // A selection that is larger than any collection would not fit into a frame.
-      read: (select, given) => this.#read(key, select.length > bytesMax() ? "value" : select, given),
+      read: (select, given) => this.#reads.read(key, select.length > bytesMax() ? "value" : select, given),
       wallMs: this.#driver.wallMs,
-      write: (edit, given) => this.#write(name, edit, given),
+      write: (edit, given) => this.#writes.write(name, edit, given),
       decode: this.#readThrough.decode,
       encode: (value) => encodeField(value, bytesMax()),
       bytesMax,
@@ -1013,135 +630,13 @@ export class Cache {
   }
 
   #streams(): EventStreams {
-    this.#checkOpen();
+    this.#context.checkOpen();
     this.#shared.streams ??= new EventStreams(this.#driver);
     return this.#shared.streams;
   }
 
   #lockKey(name: unknown): string {
     checkKey(name);
-    return this.#fullKey(`lock:${name}`);
+    return this.#context.fullKey(`lock:${name}`);
   }
-
-  /** Returns the value from the near cache; `undefined` on a miss. */
-  #near(key: string): Promise<unknown> | undefined {
-    try {
-      const value = this.#driver.near?.value(this.#prefix + key, this.#readThrough.decode);
-      if (value === undefined) return undefined;
-      this.#readThrough.stats.read(true);
-      return Promise.resolve(value);
-    } catch (error) {
-      return Promise.reject(error);
-    }
-  }
-
-  /** Whether the near cache may answer this read. */
-  #isNear({ read }: GetOptions, { near }: Pick<ReadOptions, "near">): boolean {
-    return this.#driver.near !== undefined && near !== false && read !== "quorum" && !this.#driver.isClosed;
-  }
-
-  #getOptions(wanted: Want, given: ReadOptions): GetOptions {
-    const { options } = this.#driver;
-    // The near cache (this process's local copy) needs each value's version and expiry, so fetch those too.
-    const want = wanted === "value" && options.near !== undefined ? "entry" : wanted;
-    return { want, read: given.read ?? options.read, readFrom: given.readFrom ?? options.readFrom };
-  }
-
-  /** With option `lazy`: waits for the first background attempt to connect, within the call's timeout. */
-  async #awaitFirstAttempt(given: CallOptions): Promise<void> {
-    const ended = new AbortController();
-    const timeout = sleep(this.#timeoutOf(given), ended.signal);
-    await unlessAborted(Promise.race([this.#driver.firstConnection.attempt, timeout]), given.signal).finally(
-      () => ended.abort(),
-    );
-  }
-
-  /** Whether a `lazy` client has not connected yet. Throws ERR_UNAUTHORIZED if its secret was refused. */
-  #isUnconnected(applied?: Applied): boolean {
-    const { options, core, isClosed } = this.#driver;
-    if (!options.isLazy || core.view.ring !== undefined || isClosed) return false;
-    const refusal = this.#driver.firstConnection.refusal();
-    if (refusal !== undefined) throw amended(refusal, { applied });
-    return true;
-  }
-
-  #writeRequest<C extends Change>(key: string, change: C, given: WriteOptions) {
-    if (this.#driver.firstConnection.attempt === undefined && this.#isUnconnected("no")) {
-      const message = "No node of the cluster has been reached yet";
-      throw new CacheError("ERR_UNREACHABLE", message, { applied: "no" });
-    }
-    return { kind: "write", key, change, write: given.write ?? this.#driver.options.write } as const;
-  }
-
-  #setChange(value: unknown, given: SetOptions): SetChange {
-    if (given === NO_OPTIONS) return this.#unconditional(value, this.#keep);
-    const condition = checkCondition(given);
-    return { ...this.#unconditional(value, resolveKeep(given, this.#keep)), ...condition };
-  }
-
-  #incrementChange(by: number, { ttl, pinned }: IncrementOptions): Extract<Change, { type: "increment" }> {
-    const keep = resolveKeep({ ttl, pinned }, this.#keep);
-    this.#counterMetadata ??= counterMetadata(this.#keep, this.#driver.hashes);
-    const terms = this.#counterMetadata;
-    const change = { type: "increment", by, ttlMs: keep.ttlMs, ...(terms && { terms }) } as const;
-    return keep.isPinned ? { ...change, isPinned: true } : change;
-  }
-
-  #unconditional(value: unknown, keep: KeepPlan): SetChange {
-    const { core, hashes, options } = this.#driver;
-    const encoding = { hashes, bytesMax: core.view.valueBytesMax, useRecords: options.useRecords };
-    const { format, bytes, ttlMs } = encodeKept(value, keep, encoding);
-    return { type: "set", value: bytes, format, ttlMs, condition: "none", ifVersion: 0 };
-  }
-
-  /** Validates the key and prepends `#prefix`. @throws {CacheError} ERR_INVALID_ARGUMENT */
-  #fullKey(key: unknown): string {
-    checkKey(key);
-    if (this.#prefix === "") return key;
-    const name = this.#prefix + key;
-    checkKey(name);
-    return name;
-  }
-
-  #fullKeys(keys: unknown): readonly string[] {
-    const list = checkKeys(keys);
-    return this.#prefix === "" ? list : checkKeys(list.map((key) => this.#prefix + key));
-  }
-
-  #limits(given: CallOptions): CallLimits {
-    return { deadlineMs: this.#driver.nowMs() + this.#timeoutOf(given), signal: given.signal };
-  }
-
-  #bulkLimits({ timeout, signal }: CallOptions): BulkLimits {
-    const { timeoutMs, isTimeoutGiven } = this.#driver.options;
-    return {
-      timeoutMs: timeout ?? timeoutMs,
-      isTotalTimeout: timeout !== undefined || isTimeoutGiven,
-      signal,
-    };
-  }
-
-  #timeoutOf({ timeout }: CallOptions): number {
-    return timeout ?? this.#driver.options.timeoutMs;
-  }
-
-  #caller(): Caller {
-    return { user: this.#driver.options.user, grants: this.#driver.grants };
-  }
-
-  #checkOpen(): void {
-    if (this.#driver.isClosed) throw closedError();
-  }
-
-  /** Rejects with ERR_CLOSED asynchronously, so that a caller's retry loop cannot block the event loop. */
-  async #rejectClosed(applied?: Applied): Promise<void> {
-    await nextTurn();
-    throw closedError(applied);
-  }
-}
-
-const decoder = new TextDecoder();
-
-function tagsIn({ format, value }: GetReply): readonly string[] {
-  return hasMetadata(format, value) ? tagsOf(value).map((tag) => decoder.decode(tag)) : [];
 }

@@ -5,9 +5,9 @@ import { tracingChannel } from "node:diagnostics_channel";
 
 /** Describes one call to subscribers of the tracing channel. Node.js adds `result` or `error` to it. */
 export interface CallEvent {
-  /** The name of the `Cache` method, such as `get`; `refresh` or `store` for a background failure. */
+  /** The method, such as `get` or `hash.set`; `refresh` or `store` for a background failure. */
   readonly operation: string;
-  /** The full key, for single-key calls. */
+  /** The full key, channel or lock name, for calls that have one. */
   readonly key: string | undefined;
 }
 
@@ -19,17 +19,21 @@ type Method = (this: object, ...args: unknown[]) => Promise<unknown>;
 /** Wraps methods of a class to trace their calls. `keyOf` maps a call's first argument to its full key. */
 export function traceCalls<Client extends object>(
   prototype: Client,
-  names: readonly (keyof Client & string)[],
+  {
+    methods,
+    prefix = "",
+  }: { readonly methods: readonly (keyof Client & string)[]; readonly prefix?: string },
   keyOf: (client: Client, argument: unknown) => string | undefined,
 ): void {
-  for (const operation of names) {
-    const plain = prototype[operation] as Method;
+  for (const method of methods) {
+    const operation = prefix + method;
+    const plain = prototype[method] as Method;
     const traced = function (this: Client, ...args: unknown[]): Promise<unknown> {
       if (!channel.hasSubscribers) return plain.apply(this, args);
       return channel.tracePromise(plain, { operation, key: keyOf(this, args[0]) }, this, ...args);
     };
-    Object.defineProperties(traced, { name: { value: operation }, length: { value: plain.length } });
-    (prototype as Record<string, unknown>)[operation] = traced;
+    Object.defineProperties(traced, { name: { value: method }, length: { value: plain.length } });
+    (prototype as Record<string, unknown>)[method] = traced;
   }
 }
 

@@ -36,6 +36,7 @@ import type { Decode } from "../values/value-codec.ts";
 export type CollectionOptions = Omit<KeepOptions, "staleFor">;
 
 export interface CollectionPorts extends Pick<CollectionEdit, "ttlMs" | "terms"> {
+  readonly key: string;
   /** Returns the selected part of the collection, or its whole value. */
   read(select: Uint8Array, options: ReadOptions | undefined): Promise<GetReply>;
   /** The time on the cluster's clock. */

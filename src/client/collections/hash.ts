@@ -1,8 +1,10 @@
 // The public API of a hash: fields with values under one key.
 
+import { TRACED_COLLECTION_CALLS } from "../../base/traced-calls.ts";
 import { fieldOf, type MemberRecord } from "../../core/collections/collection-format.ts";
 import { byRanks } from "../../core/collections/selection.ts";
 import { invalidArgument, type ReadOptions, type WriteOptions } from "../api/arguments.ts";
+import { traceCalls } from "../api/diagnostics.ts";
 import { decodeMember, encodeMember } from "../values/collection-value.ts";
 import type { CollectionKey } from "./collection-requests.ts";
 
@@ -11,6 +13,11 @@ import type { CollectionKey } from "./collection-requests.ts";
  * atomic and is applied once. Calls reject with ERR_WRONG_TYPE if the key holds something else.
  */
 export class Hash<T extends object = Record<string, unknown>> {
+  static {
+    const calls = { methods: TRACED_COLLECTION_CALLS.hash, prefix: "hash." };
+    traceCalls(Hash.prototype, calls, (hash) => hash.#key.ports.key);
+  }
+
   readonly #key: CollectionKey;
 
   /** @internal */

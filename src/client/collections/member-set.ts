@@ -1,7 +1,9 @@
 // The public API of a set: distinct members under one key.
 
+import { TRACED_COLLECTION_CALLS } from "../../base/traced-calls.ts";
 import { byRanks } from "../../core/collections/selection.ts";
 import type { ReadOptions, WriteOptions } from "../api/arguments.ts";
+import { traceCalls } from "../api/diagnostics.ts";
 import { decodeMember, type Member } from "../values/collection-value.ts";
 import { bareRecords, type CollectionKey } from "./collection-requests.ts";
 
@@ -10,6 +12,11 @@ import { bareRecords, type CollectionKey } from "./collection-requests.ts";
  * ERR_WRONG_TYPE if the key holds something else.
  */
 export class MemberSet<M extends Member = string> {
+  static {
+    const calls = { methods: TRACED_COLLECTION_CALLS.setOf, prefix: "setOf." };
+    traceCalls(MemberSet.prototype, calls, (set) => set.#key.ports.key);
+  }
+
   readonly #key: CollectionKey;
 
   /** @internal */

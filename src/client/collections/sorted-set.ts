@@ -1,5 +1,6 @@
 // The public API of a sorted set: members that are ordered by their scores, under one key.
 
+import { TRACED_COLLECTION_CALLS } from "../../base/traced-calls.ts";
 import { type MemberRecord, scorePayload } from "../../core/collections/collection-format.ts";
 import { boundOf, byRanks, type Selection, selectionOf } from "../../core/collections/selection.ts";
 import {
@@ -9,6 +10,7 @@ import {
   type ReadOptions,
   type WriteOptions,
 } from "../api/arguments.ts";
+import { traceCalls } from "../api/diagnostics.ts";
 import { checkScore, decodeMember, encodeMember, type Member } from "../values/collection-value.ts";
 import type { CollectionKey } from "./collection-requests.ts";
 
@@ -34,6 +36,11 @@ const RANK_NAMES = [...OPTION_NAMES.read, "reverse"];
  * change is atomic and is applied once. Calls reject with ERR_WRONG_TYPE if the key holds something else.
  */
 export class SortedSet<M extends Member = string> {
+  static {
+    const calls = { methods: TRACED_COLLECTION_CALLS.sortedSet, prefix: "sortedSet." };
+    traceCalls(SortedSet.prototype, calls, (set) => set.#key.ports.key);
+  }
+
   readonly #key: CollectionKey;
 
   /** @internal */

@@ -4,7 +4,7 @@ import { afterAll, afterEach, describe, expect, test, vi } from "vitest";
 import { CacheError } from "../../../src/base/errors.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { Cache } from "../../../src/client/api/cache.ts";
-import { connect } from "../../../src/client/api/cache.ts";
+import { connect } from "../../../src/client/api/connect.ts";
 import { wallMsOf } from "../../../src/core/cluster/hybrid-clock.ts";
 import type { Failure } from "../../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../../src/core/messages/requests.ts";

@@ -1,6 +1,6 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { afterEach, expect, test } from "vitest";
-import { connect } from "../../../src/client/api/cache.ts";
+import { connect } from "../../../src/client/api/connect.ts";
 import { FakeCluster } from "../fake-node.ts";
 
 const undo: (() => unknown)[] = [];
@@ -8,14 +8,14 @@ afterEach(async () => {
   for (const step of undo.splice(0).reverse()) await step();
 });
 
-interface News {
+interface Traced {
   readonly operation: string;
   readonly key?: string;
   readonly result?: unknown;
   readonly error?: { readonly code: string };
 }
 
-test("Cache tells Node's diagnostics channels of each call: its start, its end, its error", async () => {
+test("Cache publishes the start, the result and the error of a call on the diagnostics channel", async () => {
   const cluster = await FakeCluster.start();
   undo.push(() => cluster.stop());
   const cache = await connect(cluster.url, { timeout: 20_000, connectTimeout: 20_000 });
@@ -25,7 +25,7 @@ test("Cache tells Node's diagnostics channels of each call: its start, its end, 
   for (const event of ["start", "asyncEnd", "error"]) {
     const name = `tracing:ringhold:call:${event}`;
     const listen = (message: unknown) => {
-      const { operation, key, result, error } = message as News;
+      const { operation, key, result, error } = message as Traced;
       heard.push([event, operation, key, error?.code ?? result].join(" ").trim());
     };
     subscribe(name, listen);
@@ -46,4 +46,38 @@ test("Cache tells Node's diagnostics channels of each call: its start, its end, 
     ...["start increment user:1", "error increment user:1 ERR_NOT_A_NUMBER"],
     "asyncEnd increment user:1 ERR_NOT_A_NUMBER",
   ]);
+});
+
+test("every method of Cache and its collections is traced, unless it sends nothing or has no end", async () => {
+  const cluster = await FakeCluster.start();
+  undo.push(() => cluster.stop());
+  const cache = await connect(cluster.url, { connectTimeout: 20_000 });
+  // A closed cache rejects every call, whatever its arguments.
+  await cache.close();
+  const heard: string[] = [];
+  const listen = (message: unknown) =>
+    heard.push(`${(message as Traced).operation} ${(message as Traced).key}`);
+  subscribe("tracing:ringhold:call:start", listen);
+  undo.push(() => unsubscribe("tracing:ringhold:call:start", listen));
+  const view = cache.view("v:");
+  const targets = {
+    "": view,
+    "hash.": view.hash("k"),
+    "setOf.": view.setOf("k"),
+    "sortedSet.": view.sortedSet("k"),
+  };
+  const local = ["constructor", "view", "stats", "hash", "setOf", "sortedSet", "locate", "topology", "close"];
+  const untraced = [...local, "keys", "watch", "subscribe", "election"];
+
+  const called: string[] = [];
+  for (const [prefix, target] of Object.entries(targets)) {
+    for (const name of Object.getOwnPropertyNames(Object.getPrototypeOf(target))) {
+      if (untraced.includes(name)) continue;
+      called.push(`${prefix}${name} v:k`);
+      await expect(Reflect.get(target, name).call(target, prefix === "" ? "k" : "member")).rejects.toThrow();
+    }
+  }
+
+  expect(heard).toEqual(called);
+  expect(heard).toEqual(expect.arrayContaining(["publish v:k", "sortedSet.rank v:k"]));
 });

@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, test } from "vitest";
-import { type Cache, connect } from "../../../src/client/api/cache.ts";
+import type { Cache } from "../../../src/client/api/cache.ts";
+import { connect } from "../../../src/client/api/connect.ts";
 import { FakeCluster, type FakeNode } from "../fake-node.ts";
 
 const KEYS = Array.from({ length: 300 }, (_, index) => `key ${index}`);

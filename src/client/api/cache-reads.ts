@@ -1,0 +1,265 @@
+// The calls of `Cache` that read. `cache.ts` documents them.
+
+import { isReservedKey } from "../../base/redis-key-encoding.ts";
+import type { GetReply } from "../../core/messages/replies.ts";
+import type { Want } from "../../core/messages/requests.ts";
+import { freshUntil, hasMetadata, isPinned, tagsOf } from "../../core/shared/entry-metadata.ts";
+import { unlessAborted } from "../../io/abort-signals.ts";
+import { sleep } from "../../io/real-timers.ts";
+import { readMany } from "../bulk/bulk-operations.ts";
+import { scanKeys, sweepSlots } from "../bulk/scatter-gather.ts";
+import type { ClientDriver } from "../driver.ts";
+import type { LoadContext } from "../load/loader-types.ts";
+import { type LoadOptions, resolveLoad } from "../load/options.ts";
+import type { ReadThrough } from "../load/read-through.ts";
+import type { CallReply, GetOptions } from "../state-machine-types.ts";
+import { decodedValue, SingleWaiter, ValueWaiter, type Waiter } from "../waiters.ts";
+import { checkMany, listablePrefixes } from "./acl-checks.ts";
+import {
+  type CallOptions,
+  checkOptions,
+  checkPrefix,
+  checkTtlOptions,
+  invalidArgument,
+  type KeysOptions,
+  OPTION_NAMES,
+  type ReadOptions,
+  type Ttl,
+} from "./arguments.ts";
+import type { CallContext } from "./call-context.ts";
+import { traceFailure } from "./diagnostics.ts";
+
+const NOT_FOUND: GetReply = Object.freeze({
+  kind: "got",
+  id: 0,
+  found: false,
+  format: 0,
+  value: new Uint8Array(0),
+  version: 0,
+  expiresAt: 0,
+});
+
+/** A value with its metadata. */
+export interface CacheEntry<T = unknown> {
+  readonly value: T;
+  /**
+   * The entry's version, for compare-and-set (`set` with `ifVersion`). Every write changes it. A retried call
+   * can also change it without changing the value; if compare-and-set fails, read the entry again.
+   */
+  readonly version: number;
+  /** When the value expires, as a Unix time in milliseconds; omitted if it never expires. */
+  readonly expiresAt?: number;
+  /** The entry's tags; omitted when it has none. */
+  readonly tags?: readonly string[];
+  /** Left out when the entry is not pinned. */
+  readonly pinned?: true;
+}
+
+export class CacheReads {
+  readonly #context: CallContext;
+  readonly #driver: ClientDriver;
+  readonly #readThrough: ReadThrough;
+  /** The default read options, computed once and reused by every `get` that passes no options. */
+  readonly #plainGet: GetOptions;
+
+  constructor(context: CallContext, readThrough: ReadThrough) {
+    this.#context = context;
+    this.#driver = context.driver;
+    this.#readThrough = readThrough;
+    this.#plainGet = context.getOptions("value", {});
+  }
+
+  get<T = unknown>(key: string, options?: ReadOptions): Promise<T | undefined> {
+    if (options === undefined && this.#isNear(this.#plainGet, {})) {
+      const near = this.#near(key);
+      if (near !== undefined) return near as Promise<T>;
+    }
+    // Not an async function: that would cost a second promise and two microtasks per call.
+    return new Promise<T | undefined>((resolve, reject) => {
+      const waiter = new ValueWaiter(resolve as (value: unknown) => void, reject, this.#readThrough);
+      this.#startRead(key, "value", options, waiter, reject);
+    });
+  }
+
+  async getEntry<T = unknown>(key: string, options?: ReadOptions): Promise<CacheEntry<T> | undefined> {
+    const reply = await this.read(key, "entry", options);
+    if (!reply.found) return undefined;
+    const value = this.#readThrough.decode(reply.format, reply.value) as T;
+    const expiresAt = freshUntil(reply);
+    const tags = tagsIn(reply);
+    return {
+      value,
+      version: reply.version,
+      ...(expiresAt > 0 ? { expiresAt } : {}),
+      ...(tags.length > 0 ? { tags } : {}),
+      ...(isPinned(reply) ? { pinned: true } : {}),
+    };
+  }
+
+  async has(key: string, options?: ReadOptions): Promise<boolean> {
+    const reply = await this.read(key, "exists", options);
+    return reply.found;
+  }
+
+  async getOrSet<T>(
+    key: string,
+    load: (context: LoadContext<T>) => T | Promise<T>,
+    options?: LoadOptions | Ttl,
+  ): Promise<T> {
+    const name = this.#context.fullKey(key);
+    if (typeof load !== "function") throw invalidArgument("load", "a function that returns the value", load);
+    const given = checkTtlOptions<LoadOptions>(options, OPTION_NAMES.getOrSet);
+    const plan = resolveLoad(given, this.#context.keep);
+    if (this.#driver.isClosed) await this.#context.rejectClosed();
+    const run = async (context: LoadContext<unknown>) =>
+      plan.complete(await load({ ...context, key } as LoadContext<T>));
+    const { loadTimeoutMs } = plan;
+    const onError = (error: unknown): void => {
+      traceFailure({ operation: "refresh", key: name }, error);
+      // Ignore errors of the `onError` handler itself: there is no caller to report them to.
+      new Promise((resolve) => resolve(given.onError?.(error, { key }))).catch(() => undefined);
+    };
+    const asked = { key: name, timeoutMs: this.#context.timeoutOf(given), loadTimeoutMs, load: run, onError };
+    const limits = { signal: given.signal, isNear: given.near !== false };
+    return (await this.#readThrough.get(asked, limits)) as T;
+  }
+
+  async getMany<T = unknown>(keys: Iterable<string>, options?: ReadOptions): Promise<(T | undefined)[]> {
+    const list = this.#context.fullKeys(keys);
+    const given = checkOptions<ReadOptions>(options, OPTION_NAMES.read);
+    if (this.#driver.isClosed) await this.#context.rejectClosed();
+    if (this.#driver.firstConnection.attempt !== undefined) await this.#awaitFirstAttempt(given);
+    checkMany(this.#context.caller(), "read", list);
+    if (this.#context.isUnconnected()) return list.map(() => undefined);
+    const get = this.#context.getOptions("value", given);
+    const near = this.#isNear(get, given) ? this.#driver.near : undefined;
+    const found = list.map((key) => near?.get(key) ?? this.#driver.readOwnReplica(key, get));
+    const left = list.filter((_, index) => found[index] === undefined);
+    const read =
+      left.length === 0 ? [] : await readMany(this.#driver, left, get, this.#context.bulkLimits(given));
+    let next = 0;
+    const replies = found.map((reply) => reply ?? read[next++]!);
+    const { stats } = this.#readThrough;
+    for (const { found } of replies) stats.read(found);
+    return replies.map((reply) => decodedValue(reply, this.#readThrough.decode) as T | undefined);
+  }
+
+  async *keys(options?: KeysOptions): AsyncGenerator<string, void, undefined> {
+    const given = checkOptions<KeysOptions>(options, OPTION_NAMES.keys);
+    const prefix = this.#context.prefix + checkPrefix(given.prefix);
+    const { signal } = given;
+    signal?.throwIfAborted();
+    if (this.#driver.isClosed) await this.#context.rejectClosed();
+    const timeoutMs = this.#context.timeoutOf(given);
+    for (const part of listablePrefixes(this.#context.caller(), prefix)) {
+      for await (const page of scanKeys(this.#driver, { prefix: part, timeoutMs, signal })) {
+        for (const key of page) {
+          if (isReservedKey(key)) continue;
+          yield key.slice(this.#context.prefix.length);
+          signal?.throwIfAborted();
+        }
+      }
+    }
+  }
+
+  async size(options?: CallOptions): Promise<number> {
+    const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
+    given.signal?.throwIfAborted();
+    if (this.#driver.isClosed) await this.#context.rejectClosed();
+    const limits = { ...this.#context.limits(given), isSubCall: true };
+    let size = 0;
+    if (this.#context.prefix !== "") {
+      for await (const _ of this.keys(given)) size++;
+      return size;
+    }
+    await sweepSlots(this.#driver, limits, async (route) => {
+      const reply = await this.#driver.call({ kind: "count", ...route }, limits);
+      if (reply.kind === "counted") size += reply.count;
+    });
+    return size;
+  }
+
+  /** @param want What to return of the entry, or the encoded selection from a collection. */
+  read(key: unknown, want: Want | Uint8Array, options: unknown): Promise<GetReply> {
+    return new Promise<CallReply>((resolve, reject) => {
+      this.#startRead(key, want, options, new SingleWaiter(resolve, reject), reject);
+    }) as Promise<GetReply>;
+  }
+
+  /** Validates and starts a read. Reads without an abort signal are batched until the calling code yields. */
+  #startRead(
+    key: unknown,
+    want: Want | Uint8Array,
+    options: unknown,
+    waiter: Waiter,
+    reject: (error: unknown) => void,
+  ): void {
+    const name = this.#context.fullKey(key);
+    const given = checkOptions<ReadOptions>(options, OPTION_NAMES.read);
+    if (this.#driver.firstConnection.attempt !== undefined && !this.#driver.isClosed) {
+      const startMs = this.#driver.nowMs();
+      const read = (): void => {
+        const timeout = Math.max(1, this.#context.timeoutOf(given) - (this.#driver.nowMs() - startMs));
+        if (this.#driver.firstConnection.attempt !== undefined) waiter.settle(NOT_FOUND);
+        else this.#startRead(key, want, { ...given, timeout }, waiter, reject);
+      };
+      this.#awaitFirstAttempt(given).then(read).catch(reject);
+      return;
+    }
+    const isPlain = options === undefined && want === "value";
+    const get = isPlain
+      ? this.#plainGet
+      : this.#context.getOptions(typeof want === "string" ? want : "value", given);
+    const near = this.#isNear(get, given) ? this.#driver.near?.get(name) : undefined;
+    if (near !== undefined || this.#context.isUnconnected()) {
+      waiter.settle(near ?? NOT_FOUND);
+      return;
+    }
+    // The near cache holds whole values, so a read that may fill it selects nothing.
+    const part =
+      typeof want === "string" || this.#isNear(get, given)
+        ? undefined
+        : ({ want: "value", select: want } as const);
+    if (given.signal === undefined && part === undefined) {
+      this.#driver.batchRead(name, get, this.#context.timeoutOf(given), waiter);
+    } else {
+      const reply = this.#driver.call(
+        { kind: "get", key: name, ...get, ...part },
+        this.#context.limits(given),
+      );
+      reply.then((got) => waiter.settle(got), reject);
+    }
+  }
+
+  /** Returns the value from the near cache; `undefined` on a miss. */
+  #near(key: string): Promise<unknown> | undefined {
+    try {
+      const value = this.#driver.near?.value(this.#context.prefix + key, this.#readThrough.decode);
+      if (value === undefined) return undefined;
+      this.#readThrough.stats.read(true);
+      return Promise.resolve(value);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  /** Whether the near cache may answer this read. */
+  #isNear({ read }: GetOptions, { near }: Pick<ReadOptions, "near">): boolean {
+    return this.#driver.near !== undefined && near !== false && read !== "quorum" && !this.#driver.isClosed;
+  }
+
+  /** With option `lazy`: waits for the first background attempt to connect, within the call's timeout. */
+  async #awaitFirstAttempt(given: CallOptions): Promise<void> {
+    const ended = new AbortController();
+    const timeout = sleep(this.#context.timeoutOf(given), ended.signal);
+    await unlessAborted(Promise.race([this.#driver.firstConnection.attempt, timeout]), given.signal).finally(
+      () => ended.abort(),
+    );
+  }
+}
+
+const decoder = new TextDecoder();
+
+function tagsIn({ format, value }: GetReply): readonly string[] {
+  return hasMetadata(format, value) ? tagsOf(value).map((tag) => decoder.decode(tag)) : [];
+}

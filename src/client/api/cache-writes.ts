@@ -1,0 +1,257 @@
+// The calls of `Cache` that write. `cache.ts` documents them.
+
+import { CacheError } from "../../base/errors.ts";
+import type { GetReply } from "../../core/messages/replies.ts";
+import type { Change, Outcome } from "../../core/messages/values.ts";
+import { RULES_MAX } from "../../wire/limits.ts";
+import { clearAll, writeMany } from "../bulk/bulk-operations.ts";
+import type { ClientDriver } from "../driver.ts";
+import { counterMetadata, encodeKept } from "../load/encode-with-metadata.ts";
+import { checkTags, type KeepPlan, resolveKeep } from "../load/options.ts";
+import type { ReadThrough } from "../load/read-through.ts";
+import type { CallRequest } from "../state-machine-types.ts";
+import { type RunPorts, runTransaction } from "../transactions/run-transaction.ts";
+import type { Transaction } from "../transactions/transaction.ts";
+import { decodedValue, OutcomeWaiter, outcomeIn } from "../waiters.ts";
+import { checkMany } from "./acl-checks.ts";
+import {
+  type CallOptions,
+  checkCondition,
+  checkEntries,
+  checkIncrement,
+  checkLifetime,
+  checkOptions,
+  checkTtlOptions,
+  type DeleteOptions,
+  type IncrementOptions,
+  invalidArgument,
+  type ManyEntry,
+  mapItems,
+  OPTION_NAMES,
+  type SetManyOptions,
+  type SetOptions,
+  type Ttl,
+  type WriteOptions,
+} from "./arguments.ts";
+import type { CallContext } from "./call-context.ts";
+import { invalidate } from "./invalidate.ts";
+import type { CallerQueues } from "./per-key-wait-queues.ts";
+import { deleteOf, type ReadThenWritePorts, setKeepingTtl, take } from "./read-modify-write.ts";
+
+type SetChange = Extract<Change, { type: "set" }>;
+
+const NO_OPTIONS: SetOptions = Object.freeze({});
+const DELETE: Change = Object.freeze({ type: "delete" });
+
+/** What {@link Cache.setMany} takes: pairs, objects, a Map, or an object of values by key. */
+export type ManyEntries =
+  | Iterable<readonly [string, unknown] | ManyEntry>
+  | Readonly<Record<string, unknown>>;
+
+export class CacheWrites {
+  readonly #context: CallContext;
+  readonly #driver: ClientDriver;
+  readonly #readThrough: ReadThrough;
+  readonly #transactions: CallerQueues;
+  /** This cache's default tags, encoded as the metadata that `increment` sends. Computed on first use. */
+  #counterMetadata: Uint8Array | undefined;
+
+  constructor(context: CallContext, readThrough: ReadThrough, transactions: CallerQueues) {
+    this.#context = context;
+    this.#driver = context.driver;
+    this.#readThrough = readThrough;
+    this.#transactions = transactions;
+  }
+
+  set(key: string, value: unknown, options?: SetOptions | Ttl): Promise<boolean> {
+    return new Promise<boolean>((resolve, reject) => {
+      const name = this.#context.fullKey(key);
+      const given =
+        options === undefined ? NO_OPTIONS : checkTtlOptions<SetOptions>(options, OPTION_NAMES.set);
+      const change = this.#setChange(value, given);
+      if (given.keepTtl === true && change.condition !== "absent") {
+        resolve(setKeepingTtl(change, this.#readThenWrite(name, given)));
+      } else if (given.signal === undefined) {
+        // The outcome of a set is always a boolean.
+        const waiter = new OutcomeWaiter(resolve as (outcome: Outcome) => void, reject);
+        const request = this.#writeRequest(name, change, given);
+        this.#driver.startWithin(request, this.#context.timeoutOf(given), waiter);
+      } else {
+        resolve(this.write(name, change, given) as Promise<boolean>);
+      }
+    });
+  }
+
+  async delete(key: string, options?: DeleteOptions): Promise<boolean> {
+    const name = this.#context.fullKey(key);
+    const given = checkOptions<DeleteOptions>(options, OPTION_NAMES.delete);
+    const { ifVersion } = checkCondition(given);
+    return (await this.write(name, ifVersion === 0 ? DELETE : deleteOf(ifVersion), given)) === true;
+  }
+
+  async take<T = unknown>(key: string, options?: WriteOptions): Promise<T | undefined> {
+    const name = this.#context.fullKey(key);
+    const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
+    const taken = await take(this.#readThenWrite(name, given));
+    return taken && (decodedValue(taken, this.#readThrough.decode) as T);
+  }
+
+  async touch(key: string, ttl: Ttl, options?: WriteOptions): Promise<boolean> {
+    const name = this.#context.fullKey(key);
+    const ttlMs = checkLifetime(ttl);
+    const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
+    return (await this.write(name, { type: "touch", ttlMs }, given)) === true;
+  }
+
+  increment(key: string, by: number, options?: IncrementOptions | Ttl): Promise<number> {
+    return new Promise<number>((resolve, reject) => {
+      const name = this.#context.fullKey(key);
+      const amount = checkIncrement(by);
+      const given = checkTtlOptions<IncrementOptions>(options, OPTION_NAMES.increment);
+      const change = this.#incrementChange(amount, given);
+      const orUntagged = (error: unknown): void => {
+        const { terms, ...untagged } = change;
+        // During a rolling upgrade the cluster cannot tag counters: retry without the tags.
+        const isUnsupported = error instanceof CacheError && error.code === "ERR_UNSUPPORTED";
+        if (terms !== undefined && isUnsupported)
+          resolve(this.write(name, untagged, given) as Promise<number>);
+        else reject(error);
+      };
+      const done = (outcome: Outcome): void => resolve(Number(outcome));
+      if (given.signal !== undefined) {
+        this.write(name, change, given).then(done, orUntagged);
+        return;
+      }
+      const request = this.#writeRequest(name, change, given);
+      this.#driver.batchIncrement(
+        request,
+        this.#context.timeoutOf(given),
+        new OutcomeWaiter(done, orUntagged),
+      );
+    });
+  }
+
+  async setMany(entries: ManyEntries, options?: SetManyOptions | Ttl): Promise<void> {
+    const list = checkEntries(entries);
+    const given = checkTtlOptions<SetManyOptions>(options, OPTION_NAMES.setMany);
+    const keep = resolveKeep(given, this.#context.keep);
+    if (this.#driver.isClosed) await this.#context.rejectClosed("no");
+    const names = this.#context.fullKeys(list.map(({ key }) => key));
+    checkMany(this.#context.caller(), "write", names);
+    // Send only the last value of a duplicate key: two writes could be reordered.
+    const requests = new Map<string, CallRequest>();
+    mapItems("entries", list, ({ value, ttl }, index) => {
+      const name = names[index]!;
+      const change = this.#unconditional(value, resolveKeep({ ttl }, keep));
+      requests.set(name, this.#writeRequest(name, change, given));
+    });
+    await writeMany(this.#driver, [...requests.values()], this.#context.bulkLimits(given));
+  }
+
+  async deleteMany(keys: Iterable<string>, options?: WriteOptions): Promise<number> {
+    const list = this.#context.fullKeys(keys);
+    const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
+    if (this.#driver.isClosed) await this.#context.rejectClosed("no");
+    checkMany(this.#context.caller(), "delete", list);
+    const requests = list.map((key) => this.#writeRequest(key, DELETE, given));
+    const replies = await writeMany(this.#driver, requests, this.#context.bulkLimits(given));
+    return replies.filter((reply) => reply.kind === "written" && reply.outcome === true).length;
+  }
+
+  async invalidateTags(tags: string | readonly string[], options?: CallOptions): Promise<void> {
+    const list = checkTags(tags);
+    const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
+    if (this.#driver.isClosed) await this.#context.rejectClosed("no");
+    const hashes = list.map((tag) => this.#driver.hashes.hash32(tag));
+    const limits = this.#context.limits(given);
+    for (let at = 0; at < hashes.length; at += RULES_MAX)
+      await invalidate(this.#driver, { tags: hashes.slice(at, at + RULES_MAX), prefixes: [] }, limits);
+  }
+
+  async clear(options?: CallOptions): Promise<void> {
+    const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
+    given.signal?.throwIfAborted();
+    if (this.#driver.isClosed) await this.#context.rejectClosed("no");
+    if (this.#context.prefix === "") {
+      await clearAll(this.#driver, this.#context.bulkLimits(given));
+    } else {
+      await invalidate(
+        this.#driver,
+        { tags: [], prefixes: [this.#context.prefix] },
+        this.#context.limits(given),
+      );
+    }
+  }
+
+  async transaction<T>(run: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
+    if (typeof run !== "function") throw invalidArgument("run", "a function that takes a transaction", run);
+    const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
+    if (this.#driver.isClosed) await this.#context.rejectClosed("no");
+    const read = { want: "entry", read: "quorum", readFrom: "first" } as const;
+    const call = (request: CallRequest) =>
+      this.#driver.call(request, { ...this.#context.limits(given), isSubCall: true });
+    const ports: RunPorts = {
+      nameOf: (key) => this.#context.fullKey(key),
+      read: (key) => call({ kind: "get", key, ...read }) as Promise<GetReply>,
+      decode: this.#readThrough.decode,
+      setChange: (value, keep) => this.#unconditional(value, resolveKeep(keep, this.#context.keep)),
+      incrementChange: (by, keep) => this.#incrementChange(by, keep),
+      wallMs: this.#driver.wallMs,
+      commit: async (record, items) =>
+        outcomeIn(await call(this.#writeRequest(record, { type: "commit", items }, { write: "quorum" }))) ===
+        true,
+      bytesMax: () => this.#driver.core.view.valueBytesMax,
+      queues: this.#transactions,
+    };
+    return this.#driver.inFlight.track(runTransaction(ports, run, given.signal));
+  }
+
+  async write(key: string, change: Change, given: WriteOptions): Promise<Outcome> {
+    const reply = await this.#driver.call(
+      this.#writeRequest(key, change, given),
+      this.#context.limits(given),
+    );
+    return outcomeIn(reply);
+  }
+
+  #readThenWrite(key: string, given: WriteOptions): ReadThenWritePorts {
+    const limits = this.#context.limits(given);
+    return {
+      read: async (mode) => {
+        const get = this.#context.getOptions("entry", { read: mode });
+        return (await this.#driver.call({ kind: "get", key, ...get }, limits)) as GetReply;
+      },
+      write: async (step) =>
+        outcomeIn(await this.#driver.call(this.#writeRequest(key, step, given), limits)) === true,
+    };
+  }
+
+  #writeRequest<C extends Change>(key: string, change: C, given: WriteOptions) {
+    if (this.#driver.firstConnection.attempt === undefined && this.#context.isUnconnected("no")) {
+      const message = "No node of the cluster has been reached yet";
+      throw new CacheError("ERR_UNREACHABLE", message, { applied: "no" });
+    }
+    return { kind: "write", key, change, write: given.write ?? this.#driver.options.write } as const;
+  }
+
+  #setChange(value: unknown, given: SetOptions): SetChange {
+    if (given === NO_OPTIONS) return this.#unconditional(value, this.#context.keep);
+    const condition = checkCondition(given);
+    return { ...this.#unconditional(value, resolveKeep(given, this.#context.keep)), ...condition };
+  }
+
+  #incrementChange(by: number, { ttl, pinned }: IncrementOptions): Extract<Change, { type: "increment" }> {
+    const keep = resolveKeep({ ttl, pinned }, this.#context.keep);
+    this.#counterMetadata ??= counterMetadata(this.#context.keep, this.#driver.hashes);
+    const terms = this.#counterMetadata;
+    const change = { type: "increment", by, ttlMs: keep.ttlMs, ...(terms && { terms }) } as const;
+    return keep.isPinned ? { ...change, isPinned: true } : change;
+  }
+
+  #unconditional(value: unknown, keep: KeepPlan): SetChange {
+    const { core, hashes, options } = this.#driver;
+    const encoding = { hashes, bytesMax: core.view.valueBytesMax, useRecords: options.useRecords };
+    const { format, bytes, ttlMs } = encodeKept(value, keep, encoding);
+    return { type: "set", value: bytes, format, ttlMs, condition: "none", ifVersion: 0 };
+  }
+}
