@@ -28,6 +28,7 @@ import type {
 } from "../core/messages/requests.ts";
 import type { Change, Entry, ReadMode, WriteMode } from "../core/messages/values.ts";
 import { NOT_ALONE } from "../core/read/reads.ts";
+import { REQUEST_KINDS } from "../core/requests/request-kinds.ts";
 import { bareValue, freshUntil } from "../core/shared/entry-metadata.ts";
 import type { Input } from "../core/state-machine.ts";
 import { IN_USE_VERSION } from "../core/store/invalidation-rules.ts";
@@ -390,7 +391,7 @@ export class CoreKeyspace implements Keyspace {
 
   #settle(operation: Operation, answer: Answer, outcome: "ok" | Failure["code"], nowMs: number): void {
     const { request, sinceMs, waiter } = operation;
-    this.#ports.metrics.observe(measuredKindOf(request), outcome, Math.max(0, nowMs - sinceMs));
+    this.#ports.metrics.observe(REQUEST_KINDS[request.kind].metric, outcome, Math.max(0, nowMs - sinceMs));
     if (answer.kind === "got") this.#ports.metrics.read(answer.found);
     waiter.settle(answer);
   }
@@ -432,16 +433,9 @@ function isOrdinary(key: string): boolean {
   return key.length < SHORTENED_LENGTH_MIN && key.charCodeAt(0) !== 0;
 }
 
-/** The request kind under which the metrics count an operation. */
-function measuredKindOf({ kind }: Request): Request["kind"] {
-  if (kind === "countDatabase") return "count";
-  return kind === "invalidateUpTo" ? "invalidateAll" : kind;
-}
-
 /** The failure of an operation that got no answer. A write or clear may still have been applied. */
 function abandoned({ id, request }: Operation, code: Failure["code"], message: string): Failure {
-  const { kind } = request;
-  const applied = kind === "write" || kind === "clear" || kind === "invalidateUpTo" ? "maybe" : "no";
+  const applied = REQUEST_KINDS[request.kind].isWrite ? "maybe" : "no";
   return { ...localFailure(code, message), id, applied };
 }
 

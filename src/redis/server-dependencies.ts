@@ -3,7 +3,7 @@
 
 import type { Server } from "node:net";
 import type { ErrorCode } from "../base/errors.ts";
-import type { ClientRequest } from "../core/messages/requests.ts";
+import type { MetricLabel } from "../core/requests/request-kinds.ts";
 import type { Access } from "../io/link.ts";
 
 export interface Credentials {
@@ -23,7 +23,7 @@ export interface ConnectionGate {
 export interface RequestMetrics {
   readonly hotKeys: { read(key: string): void };
   read(isFound: boolean): void;
-  observe(kind: Exclude<ClientRequest["kind"], "ping">, outcome: "ok" | ErrorCode, ms: number): void;
+  observe(kind: MetricLabel, outcome: "ok" | ErrorCode, ms: number): void;
 }
 
 export type Logger = Readonly<Record<"info" | "error", (facts: object, text: string) => void>>;

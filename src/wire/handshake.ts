@@ -55,6 +55,7 @@ import {
 import type { Message, Path } from "../core/messages/message.ts";
 import { canMerge } from "../core/recovery/merge-rules.ts";
 import { capabilityOfChange } from "../core/requests/capability-required-by-write.ts";
+import { REQUEST_KINDS } from "../core/requests/request-kinds.ts";
 import { HASH_VERSION, ringParameters } from "../core/ring/ring.ts";
 import type { ClusterStanding } from "../core/state-machine.ts";
 import { packValue, unpackValue } from "./codec.ts";
@@ -139,35 +140,34 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   PATCHES,
 ]);
 
-/** The message kinds that a receiver understands only if it has the capability. */
+/** The kinds that a receiver understands only with the capability, apart from client requests. */
 const KINDS_BY_CAPABILITY: Readonly<Record<string, readonly Message["kind"][]>> = {
   [REDIS_SERVER]: ["redisAddress", "publish", "trackSlots", "trackingSlots", "trackedChanges"],
   [LISTENERS]: ["listeners", "listening"],
   [SECRETS]: ["secrets"],
   [ABOUT]: ["buildInfo"],
   [REPORTS]: ["askReport", "report"],
-  [LOADS]: ["claim", "release", "invalidateAll", "invalidate", "invalidated"],
-  [SNAPSHOTS]: ["pullLoaded", "pullNewer", "snapshot"],
+  [LOADS]: ["invalidate", "invalidated"],
+  [SNAPSHOTS]: ["pullLoaded", "pullNewer"],
   [EXACT]: ["promise", "promised", "decide"],
   [TRANSACTIONS]: ["settle"],
-  [FOLLOW]: ["follow", "followed"],
-  [TURNS]: ["await", "awaited"],
-  [LOCK_QUEUES]: ["queue", "queued"],
-  [INVALIDATE_UP_TO]: ["invalidateUpTo"],
-  [DIRECT]: ["confirm"],
+  [FOLLOW]: ["followed"],
+  [TURNS]: ["awaited"],
+  [LOCK_QUEUES]: ["queued"],
   [DEPARTED]: ["departed"],
   [TOPOLOGY_NEWS]: ["topologyUpdate"],
-  [PURGES]: ["purged", "purgeAck", "absenceQuery", "absenceReply", "used", "idle", "pinnedRoom", "use"],
+  [PURGES]: ["purged", "purgeAck", "absenceQuery", "absenceReply", "used", "idle", "pinnedRoom"],
   [SAFETY]: ["safetyQuery", "safetyReply"],
-  [EVENTS]: ["poll", "polled", "post", "relay", "shardPublish", "shardListeners"],
-  [RECOVERY]: ["recover", "stopping", "forget"],
+  [EVENTS]: ["polled", "relay", "shardPublish", "shardListeners"],
+  [RECOVERY]: ["stopping", "forget"],
   [MERGE]: ["forgetSlots"],
-  [PROXY]: ["proxy"],
-  [DATABASES]: ["countDatabase"],
 };
-const CAPABILITY_BY_KIND = new Map(
-  Object.entries(KINDS_BY_CAPABILITY).flatMap(([name, kinds]) => kinds.map((kind) => [kind, name] as const)),
-);
+const CAPABILITY_BY_KIND = new Map<string, string | undefined>([
+  ...Object.entries(REQUEST_KINDS).map(([kind, { capability }]) => [kind, capability] as const),
+  ...Object.entries(KINDS_BY_CAPABILITY).flatMap(([name, kinds]) =>
+    kinds.map((kind) => [kind, name] as const),
+  ),
+]);
 
 /** The capability that a receiver needs for this message; `undefined` if every version understands it. */
 export function capabilityFor(message: Message): string | undefined {

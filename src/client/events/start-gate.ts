@@ -7,6 +7,7 @@
 // lost events).
 
 import type { Topic } from "../../core/messages/subscriptions.ts";
+import { REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
 import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import type { CallRequest, ClientInput } from "../state-machine-types.ts";
 
@@ -79,7 +80,7 @@ function isOfCaller(input: ClientInput): boolean {
 /** Whether the request could cause an event on the watched key or prefix, or the subscribed channel. */
 function concerns(request: CallRequest, { type, name }: Topic): boolean {
   if (type === "channel") return request.kind === "post" && request.key === name;
-  if (request.kind !== "write") return request.kind === "clear" || "tags" in request;
+  if (request.kind !== "write") return REQUEST_KINDS[request.kind].changesAnyKey === true;
   if (request.change.type === "commit") return true;
   return type === "key" ? request.key === name : request.key.startsWith(name);
 }

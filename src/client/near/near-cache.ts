@@ -16,6 +16,7 @@ import { NumberMap } from "../../base/number-map.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Want } from "../../core/messages/requests.ts";
 import { PackedKeys } from "../../core/purge/packed-keys.ts";
+import { REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
 import { freshUntil } from "../../core/shared/entry-metadata.ts";
 import type { NearStats } from "../load/load-stats.ts";
 import type { CallRequest } from "../state-machine-types.ts";
@@ -214,12 +215,8 @@ export class NearCache {
       // A `claim` (from `getOrSet`) may see a newer value than the cached one, so treat it like a write.
       case "claim":
         return this.#writing(request.key, waiter);
-      case "clear":
-      case "invalidateAll":
-      case "invalidateUpTo":
-        return this.#clearing(waiter);
       default:
-        return waiter;
+        return REQUEST_KINDS[request.kind].changesAnyKey ? this.#clearing(waiter) : waiter;
     }
   }
 

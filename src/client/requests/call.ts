@@ -13,18 +13,12 @@ import {
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import type { Alarmed } from "../../base/timer-wheel.ts";
-import {
-  EVENTS,
-  FOLLOW,
-  INVALIDATE_UP_TO,
-  LOADS,
-  LOCK_QUEUES,
-  PURGES,
-} from "../../core/messages/capabilities.ts";
+import { LOADS } from "../../core/messages/capabilities.ts";
 import type { ClientReply, Failure } from "../../core/messages/replies.ts";
 import type { ClientRequest, ProxyRequest } from "../../core/messages/requests.ts";
 import type { ReadMode, ReadScope } from "../../core/messages/values.ts";
 import { capabilityOfChange } from "../../core/requests/capability-required-by-write.ts";
+import { REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
 import { hasMetadata } from "../../core/shared/entry-metadata.ts";
 import type { Now } from "../../core/state-machine.ts";
 import type { NodeLink } from "../connections/node-link.ts";
@@ -125,7 +119,7 @@ export class Call implements Alarmed, QueuedCall {
     const firstSlot = "slots" in request ? request.slots[0] : undefined;
     this.slot = "key" in request ? slotOfKey(request.key) : ((firstSlot ?? 0) as Slot);
     this.target = "target" in request ? request.target : "";
-    this.isWrite = WRITES.has(request.kind);
+    this.isWrite = REQUEST_KINDS[request.kind].isWrite === true;
   }
 
   /** Unanswered attempts, in order. */
@@ -266,44 +260,14 @@ export class Call implements Alarmed, QueuedCall {
   }
 }
 
-const WRITES: ReadonlySet<CallRequest["kind"]> = new Set([
-  "write",
-  "clear",
-  "command",
-  "release",
-  "post",
-  "invalidateAll",
-  "invalidateUpTo",
-]);
-
 /** The capability that a node needs for the request; `undefined` if every node supports it. */
 export function capabilityOf(request: CallRequest): string | undefined {
-  switch (request.kind) {
-    case "claim":
-    case "release":
-    case "invalidateAll":
-      return LOADS;
-    case "follow":
-      return FOLLOW;
-    case "poll":
-    case "post":
-      return EVENTS;
-    case "use":
-      return PURGES;
-    case "queue":
-      return LOCK_QUEUES;
-    case "invalidateUpTo":
-      return INVALIDATE_UP_TO;
-    case "write": {
-      const { change } = request;
-      const needed = capabilityOfChange(change);
-      if (needed !== undefined) return needed;
-      const isValue = change.type === "set" || change.type === "put";
-      return isValue && hasMetadata(change.format, change.value) ? LOADS : undefined;
-    }
-    default:
-      return undefined;
-  }
+  if (request.kind !== "write") return REQUEST_KINDS[request.kind].capability;
+  const { change } = request;
+  const needed = capabilityOfChange(change);
+  if (needed !== undefined) return needed;
+  const isValue = change.type === "set" || change.type === "put";
+  return isValue && hasMetadata(change.format, change.value) ? LOADS : undefined;
 }
 
 /** Resolves a read's options to the replicas that may answer it. */
@@ -350,11 +314,6 @@ export function buildRequest(
       return askedOf(request.member, { kind: "count", id, slots: request.slots });
     case "command":
       return { kind: "command", id, command: request.command, member: request.member };
-    case "claim":
-    case "queue":
-    case "invalidateUpTo":
-    case "invalidateAll":
-      return { id, notAfter, ...request };
     case "use":
       return { kind: "use", id, keys: request.keys };
     case "poll": {
@@ -373,6 +332,8 @@ export function buildRequest(
       const { key, version, restMs } = request;
       return { kind: "release", id, key, version, restMs };
     }
+    default:
+      return { id, notAfter, ...request };
   }
 }
 
@@ -383,27 +344,9 @@ function askedOf(
   return member === undefined ? request : { kind: "proxy", id: request.id, member, request };
 }
 
-const REPLY_KINDS = {
-  get: "got",
-  write: "written",
-  scan: "scanned",
-  clear: "cleared",
-  count: "counted",
-  command: "commanded",
-  follow: "followed",
-  claim: "claimed",
-  queue: "queued",
-  invalidateUpTo: "written",
-  release: "cleared",
-  invalidateAll: "cleared",
-  use: "cleared",
-  poll: "polled",
-  post: "cleared",
-} as const satisfies Record<CallRequest["kind"], ClientReply["kind"]>;
-
 /** Whether the message is the kind of answer that the request asks for. */
 export function isReplyTo(request: CallRequest, message: ClientReply): boolean {
-  return message.kind === REPLY_KINDS[request.kind];
+  return message.kind === REQUEST_KINDS[request.kind].reply;
 }
 
 export interface AddressFailure {

@@ -8,6 +8,7 @@
 
 import { slotOfKey } from "../../base/hash.ts";
 import { NumberMap } from "../../base/number-map.ts";
+import { REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
 import type { CallRequest } from "../state-machine-types.ts";
 
 export const RECENT_WRITE_MS = 1_000;
@@ -73,5 +74,5 @@ function groupsOf({ key, change }: Extract<CallRequest, { kind: "write" }>): rea
 }
 
 function changesAnyKey({ kind }: CallRequest): boolean {
-  return kind === "clear" || kind === "invalidateAll" || kind === "invalidateUpTo";
+  return REQUEST_KINDS[kind].changesAnyKey === true;
 }

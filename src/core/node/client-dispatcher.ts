@@ -17,6 +17,7 @@ import type { CommandReply, Failure, FollowReply, Topology } from "../messages/r
 import type { ClientRequest, FollowRequest } from "../messages/requests.ts";
 import { updateOf } from "../messages/topology-updates.ts";
 import type { NodeCoreOptions } from "../options.ts";
+import { REQUEST_KINDS } from "../requests/request-kinds.ts";
 import { isFromLoader } from "../shared/entry-metadata.ts";
 import type { ClientHandle, Input, Now } from "../state-machine.ts";
 import type { ChangeLog } from "../store/change-log.ts";
@@ -46,28 +47,12 @@ export interface ClientsParts {
   readonly changes: ChangeLog | undefined;
 }
 
-type RequestKind = ClientRequest["kind"];
-
-const NEVER_SHED = new Set<RequestKind>([
-  "command",
-  "place",
-  "snapshot",
-  "recover",
-  "follow",
-  "release",
-  "confirm",
-  "use",
-  "poll",
-  // Publishing is never rejected for overload: a retried message would arrive out of order.
-  "post",
-]);
-
 /**
  * Whether the request is exempt from load shedding, as heartbeats are. Operator commands are exempt. So are
  * requests that reduce load, such as releasing a load lease or storing a freshly loaded value.
  */
 function isNeverShed(request: ClientRequest): boolean {
-  if (NEVER_SHED.has(request.kind)) return true;
+  if (REQUEST_KINDS[request.kind].isNeverShed) return true;
   return request.kind === "write" && request.change.type === "put" && isFromLoader(request.change);
 }
 

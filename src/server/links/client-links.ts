@@ -8,9 +8,10 @@ import { TOPOLOGY_NEWS } from "../../core/messages/capabilities.ts";
 import type { Message } from "../../core/messages/message.ts";
 import type { ClientReply, Failure, Overloaded } from "../../core/messages/replies.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
+import { type MetricLabel, REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
 import type { ClientHandle, Input } from "../../core/state-machine.ts";
 import type { Access, Link, LinkHandlers } from "../../io/link.ts";
-import type { RequestKind, RequestMetrics } from "../observability/request-metrics.ts";
+import type { RequestMetrics } from "../observability/request-metrics.ts";
 import { denialReason, filterScanReply } from "../security/authorization.ts";
 import type { PublishEffect } from "../state-machine-driver.ts";
 import { downgradeFor, downgradeScan } from "./message-downgrade.ts";
@@ -38,7 +39,7 @@ type CountedReply = Exclude<
 >;
 
 interface Arrival {
-  readonly kind: RequestKind;
+  readonly kind: MetricLabel;
   readonly sinceMs: number;
 }
 
@@ -58,7 +59,7 @@ interface CurrentBatch {
   /** The IDs of the requests in this batch that the node has already answered. */
   readonly answered: number[];
   /** Request kinds by ID, for metrics. Built on the first reply that could answer several request kinds. */
-  kinds: ReadonlyMap<number, RequestKind> | undefined;
+  kinds: ReadonlyMap<number, MetricLabel> | undefined;
 }
 
 /**
@@ -75,7 +76,7 @@ export class ClientLinks {
   readonly #clients = new Map<ClientHandle, Client>();
   #batch: CurrentBatch | undefined;
   /** The metrics label for requests rejected as overloaded: the kind of the current batch's first request. */
-  #batchKind: RequestKind = "get";
+  #batchKind: MetricLabel = "get";
   #lastHandle = 0;
   #isDraining = false;
   #inFlightCount = 0;
@@ -164,18 +165,18 @@ export class ClientLinks {
   }
 
   /** Returns the kind of request, for the metrics, that an immediate reply belongs to. */
-  #kindOfSyncReply(message: CountedReply, batch: CurrentBatch): RequestKind {
+  #kindOfSyncReply(message: CountedReply, batch: CurrentBatch): MetricLabel {
     if (message.kind === "failed") return this.#batchKind;
     const isAmbiguous =
       message.kind === "cleared" || (message.kind === "written" && this.#batchKind === "invalidateAll");
-    if (!isAmbiguous) return REQUEST_OF[message.kind];
+    if (!isAmbiguous) return METRIC_OF_REPLY.get(message.kind);
     batch.kinds ??= new Map(
       batch.requests.flatMap((request) => (request.kind === "ping" ? [] : [[request.id, kindOf(request)]])),
     );
-    return batch.kinds.get(message.id) ?? "clear";
+    return batch.kinds.has(message.id) ? batch.kinds.get(message.id) : "clear";
   }
 
-  #observe(message: ClientReply, kind: RequestKind, ms: number): void {
+  #observe(message: ClientReply, kind: MetricLabel, ms: number): void {
     this.#ports.metrics.observe(kind, message.kind === "failed" ? message.code : "ok", ms);
     if (message.kind === "got") this.#ports.metrics.read(message.found);
   }
@@ -244,7 +245,7 @@ export class ClientLinks {
       count++;
       if (isAnswered?.has(request.id) === true) continue;
       const kind = kindOf(request);
-      if (arrival?.kind !== kind) arrival = { kind, sinceMs };
+      if (arrival === undefined || arrival.kind !== kind) arrival = { kind, sinceMs };
       client.inFlight ??= new NumberMap();
       client.inFlight.set(request.id, arrival);
     }
@@ -302,25 +303,14 @@ function asSeenBy(link: Link, message: ClientReply): ClientReply {
   return downgradeFor(link, message);
 }
 
-const REQUEST_OF = {
-  got: "get",
-  written: "write",
-  replicated: "write",
-  scanned: "scan",
-  counted: "count",
-  commanded: "command",
-  claimed: "claim",
-  followed: "follow",
-  awaited: "await",
-  queued: "await",
-} as const;
+/** The metric for each kind of reply: that of the first request in the table that has this reply. */
+const METRIC_OF_REPLY = new Map(
+  Object.values(REQUEST_KINDS)
+    .reverse()
+    .map(({ reply, metric }) => [reply, metric]),
+);
 
-function kindOf(request: ClientRequest): RequestKind {
-  if (request.kind === "replicate") return "write";
-  if (request.kind === "recover") return "command";
-  if (request.kind === "proxy") return request.request.kind;
-  if (request.kind === "countDatabase") return "count";
-  if (request.kind === "queue") return "await";
-  if (request.kind === "invalidateUpTo") return "invalidateAll";
-  return request.kind === "ping" ? "get" : request.kind;
+function kindOf(request: ClientRequest): MetricLabel {
+  if (request.kind === "ping") return "get";
+  return REQUEST_KINDS[request.kind === "proxy" ? request.request.kind : request.kind].metric;
 }

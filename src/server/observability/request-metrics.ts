@@ -2,33 +2,15 @@
 // Recording costs a lookup, a short scan and two additions, and allocates nothing.
 
 import { ERROR_CODES, type ErrorCode } from "../../base/errors.ts";
-import type { ClientRequest } from "../../core/messages/requests.ts";
+import { type MetricLabel, REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
 import { HotKeys } from "./hot-keys.ts";
 import type { MetricWriter } from "./metric-writer.ts";
 
-/** The kinds of client request that are measured: all except pings. */
-export type RequestKind = Exclude<ClientRequest["kind"], "ping">;
 export type RequestOutcome = "ok" | ErrorCode;
 
-/** The kinds of request that have metrics. Long polls and one-way messages (`confirm`, `use`) have none. */
-const KINDS = [
-  "get",
-  "write",
-  "scan",
-  "clear",
-  "count",
-  "command",
-  "place",
-  "snapshot",
-  "claim",
-  "release",
-  "invalidateAll",
-  "follow",
-  "await",
-  "post",
-] as const satisfies RequestKind[];
+const KINDS = [...new Set(Object.values(REQUEST_KINDS).flatMap(({ metric }) => metric ?? []))];
 /** Requests that wait for another client to release a lock or load a value, and so are slow by design. */
-const WAITING: ReadonlySet<string> = new Set<RequestKind>(["claim", "await"]);
+const WAITING: ReadonlySet<string> = new Set(["claim", "await"]);
 const OUTCOMES: readonly RequestOutcome[] = ["ok", ...ERROR_CODES];
 /** Upper bounds of the latency buckets: from a local read to a write that waited until its deadline. */
 export const BUCKETS_MS = [
@@ -75,8 +57,8 @@ export class RequestMetrics {
   }
 
   /** Records a request that was answered `ms` milliseconds after it arrived. */
-  observe(kind: RequestKind, outcome: RequestOutcome, ms: number): void {
-    const metrics = this.#kinds.get(kind);
+  observe(kind: MetricLabel, outcome: RequestOutcome, ms: number): void {
+    const metrics = kind && this.#kinds.get(kind);
     const index = this.#outcomeIndex.get(outcome);
     if (metrics === undefined || index === undefined) return;
     metrics.outcomes[index]! += 1;

@@ -1,0 +1,118 @@
+// One row for each kind of client request: its reply, permission, capability, metric and effect on caches.
+//
+// A new request needs a type (`messages/requests.ts`), a layout (`wire/schema.ts`), a row here and a handler
+// (`node/client-dispatcher.ts`). To send it, add it to `CallRequest` (`client/state-machine-types.ts`).
+
+import type { Grants } from "../../base/acl-grants.ts";
+import {
+  DATABASES,
+  DIRECT,
+  EVENTS,
+  FOLLOW,
+  INVALIDATE_UP_TO,
+  LOADS,
+  LOCK_QUEUES,
+  PROXY,
+  PURGES,
+  RECOVERY,
+  SNAPSHOTS,
+  TURNS,
+} from "../messages/capabilities.ts";
+import type { ClientReply } from "../messages/replies.ts";
+import type { ClientRequest } from "../messages/requests.ts";
+import {
+  anyUser,
+  changeCluster,
+  invalidateKeys,
+  listKeys,
+  onAllKeys,
+  onKey,
+  type PermissionCheck,
+  readKey,
+  readTopic,
+  writeKeys,
+} from "./permissions.ts";
+
+export interface RequestRules<Request> {
+  /** The kind of a successful reply; `undefined` if that depends on the request. */
+  readonly reply: ClientReply["kind"] | undefined;
+  readonly permission: PermissionCheck<Request>;
+  /** The label `kind` under which the metrics count the request; `undefined` if they do not. */
+  readonly metric: MetricLabel;
+  /** What the node must support. Some reads and writes need more (`wire/handshake.ts`). */
+  readonly capability?: string;
+  /** Whether a failure must say if the request may have been applied. */
+  readonly isWrite?: true;
+  /** Whether it removes keys that it does not name, so that a client must drop all its copies. */
+  readonly changesAnyKey?: true;
+  /** Exempt from load shedding: operators' commands, and requests that reduce the load. */
+  readonly isNeverShed?: true;
+}
+
+export type MetricLabel = ClientRequest["kind"] | undefined;
+
+const OPERATOR = { reply: "commanded", permission: changeCluster, isWrite: true, isNeverShed: true } as const;
+const COUNT = { reply: "counted", permission: onAllKeys("read", "count all keys"), metric: "count" } as const;
+const REMOVAL = { reply: "cleared", isWrite: true, changesAnyKey: true } as const;
+const INVALIDATION = { ...REMOVAL, permission: invalidateKeys, metric: "invalidateAll" } as const;
+const NOTICE = { reply: "cleared", permission: anyUser, metric: undefined, isNeverShed: true } as const;
+
+export const REQUEST_KINDS: { readonly [R in ClientRequest as R["kind"]]: RequestRules<R> } = {
+  get: { reply: "got", permission: readKey, metric: "get" },
+  write: { reply: "written", permission: writeKeys, metric: "write", isWrite: true },
+  replicate: {
+    reply: "replicated",
+    permission: ({ entry }, grants) => onKey("write", entry.key, grants),
+    metric: "write",
+    isWrite: true,
+  },
+  scan: { reply: "scanned", permission: listKeys, metric: "scan" },
+  clear: { ...REMOVAL, permission: onAllKeys("delete", "delete all keys"), metric: "clear" },
+  count: COUNT,
+  countDatabase: { ...COUNT, capability: DATABASES },
+  // Answered, authorised and counted as the request that it carries.
+  proxy: {
+    reply: undefined,
+    permission: ({ request }, grants) => forbiddenAction(request, grants),
+    metric: undefined,
+    capability: PROXY,
+  },
+  command: { ...OPERATOR, metric: "command" },
+  place: { ...OPERATOR, metric: "place" },
+  snapshot: { ...OPERATOR, metric: "snapshot", capability: SNAPSHOTS },
+  recover: { ...OPERATOR, metric: "command", capability: RECOVERY },
+  claim: { reply: "claimed", permission: readKey, metric: "claim", capability: LOADS },
+  release: { ...NOTICE, permission: readKey, metric: "release", capability: LOADS, isWrite: true },
+  invalidateAll: { ...INVALIDATION, capability: LOADS },
+  invalidateUpTo: { ...INVALIDATION, reply: "written", capability: INVALIDATE_UP_TO },
+  follow: {
+    reply: "followed",
+    // The reply contains hashes of all changed keys.
+    permission: onAllKeys("read", "follow the changes of all keys"),
+    metric: "follow",
+    capability: FOLLOW,
+    isNeverShed: true,
+  },
+  await: { reply: "awaited", permission: readKey, metric: "await", capability: TURNS },
+  queue: { reply: "queued", permission: readKey, metric: "await", capability: LOCK_QUEUES },
+  poll: { reply: "polled", permission: readTopic, metric: undefined, capability: EVENTS, isNeverShed: true },
+  post: {
+    reply: "cleared",
+    permission: ({ channel }, grants) => onKey("write", channel, grants),
+    metric: "post",
+    capability: EVENTS,
+    isWrite: true,
+    // A retried message would arrive out of order.
+    isNeverShed: true,
+  },
+  confirm: { ...NOTICE, capability: DIRECT },
+  use: { ...NOTICE, capability: PURGES },
+  ping: { ...NOTICE, reply: "pong" },
+};
+
+/** The action of the request that the grants do not allow; `undefined` if they allow it. */
+export function forbiddenAction(request: ClientRequest, grants: Grants): string | undefined {
+  const rules = REQUEST_KINDS[request.kind] as RequestRules<ClientRequest> | undefined;
+  // Deny by default: other messages need the cluster's secret.
+  return rules === undefined ? "do that" : rules.permission(request, grants);
+}
