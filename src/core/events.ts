@@ -8,7 +8,7 @@ import type { Liveness, RingState } from "./messages/members.ts";
 export type DiscardReason = "majorityLost" | "replicasLost" | "isolated" | "superseded" | "changedElsewhere";
 
 export type NodeEvent =
-  /** A member's liveness changed in this node's view. */
+  /** A member's liveness changed in this node's view. `by` is the member that first suspected it. */
   | {
       readonly type: "memberLiveness";
       readonly member: MemberId;

@@ -30,11 +30,16 @@ export interface MemberStatus extends TopologyMember {
 }
 
 export interface NodeStatus {
+  /** The node's name. */
   readonly id: MemberId;
+  /** The advertised `host:port`. */
   readonly address: string;
   readonly clusterName: string;
+  /** The cluster's ID; empty until the node has found a cluster. */
   readonly genesisId: string;
+  /** The ring that this node uses; empty until it has one. */
   readonly ringId: RingId | "";
+  /** The configured number of copies of each key. */
   readonly replicas: number;
   readonly uptimeMs: number;
   /** Whether this node serves requests: it is in the ring, or on probation with its data copied. */
@@ -43,6 +48,7 @@ export interface NodeStatus {
   readonly isSafe: boolean;
   /** A one-line summary for operators. Starts with SAFE, UNSAFE, DEGRADED, WAITING or UNAVAILABLE. */
   readonly verdict: string;
+  /** Every member that this node knows, including itself. */
   readonly members: readonly MemberStatus[];
   /** The ring change in progress. */
   readonly change: ChangeStatus;
@@ -62,8 +68,11 @@ export interface NodeStatus {
   readonly recover?: RecoverMode;
   /** What this node last discarded because it may have been stale, and why. Missing if nothing was. */
   readonly lastDiscard?: string;
+  /** The writes that this node keeps for unreachable replicas (hinted handoff). */
   readonly hints: { readonly count: number; readonly bytes: number };
+  /** The requests in flight on this node. */
   readonly pending: number;
+  /** This node's clock minus the cluster's median. */
   readonly clockSkewMs: number;
   readonly store: StoreStats;
   /** The collections above 128 KiB that this node stored in the last minute. Missing if there are none. */

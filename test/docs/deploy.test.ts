@@ -25,7 +25,9 @@ test.each(["Dockerfile", "compose.yaml", "embedded.yaml", STATEFUL_SET, "ringhol
 
 test.each(["alerts.yaml", "grafana.json"])("%s asks only for metrics that there are", (name) => {
   const named = read(name).match(/ringhold_[a-z_]+/g) ?? [];
-  const known = allRows(readPage("docs/metrics.md")).flatMap(({ metric = "" }) => codesIn(metric)[0] ?? []);
+  const known = allRows(readPage("docs/api/metrics.md")).flatMap(
+    ({ metric = "" }) => codesIn(metric)[0] ?? [],
+  );
 
   expect(named.length).toBeGreaterThan(2);
   expect(named.filter((metric) => !known.includes(metric.replace(/_bucket$/, "")))).toEqual([]);

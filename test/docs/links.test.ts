@@ -1,7 +1,7 @@
 // Checks that the manual has no broken links, and that every command it names exists.
 
-import { existsSync, readFileSync, statSync } from "node:fs";
-import { dirname, join, normalize } from "node:path";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { basename, dirname, join, normalize } from "node:path";
 import { describe, expect, test } from "vitest";
 import { ROOT } from "../support/ensure-built.ts";
 import {
@@ -46,13 +46,13 @@ function missingCommands(page: Page): readonly string[] {
 describe("The manual", () => {
   const pages = [...allPages(), ...nestedPages()];
 
-  test("has no link that leads nowhere", () => {
+  test("has no link to a missing file or heading", () => {
     expect(pages.length).toBeGreaterThan(12);
     expect(pages.flatMap(linksOf).length).toBeGreaterThan(30);
     expect(pages.flatMap(brokenLinks)).toEqual([]);
   });
 
-  test("finds a link that leads nowhere", () => {
+  test("is reported as broken when a link names a missing file or heading", () => {
     const text = "# A b\n[a](#a-b) [b](#c) [c](no.md) [d](docs/sdk.md#errors) [e](docs/sdk.md#nothing)\n";
 
     expect(brokenLinks({ path: "README.md", text })).toEqual([
@@ -72,7 +72,18 @@ describe("The manual", () => {
     ).toHaveLength(2);
   });
 
-  test("has pages that can be read at a sitting, and a README that is read before deciding", () => {
+  test("names no source file or benchmark that does not exist", () => {
+    const text = pages.flatMap((page) => (page.path === "CHANGELOG.md" ? [] : page.text)).join("\n");
+    const paths = text.match(/(?<=`)(?:src|test|cluster|bench|docs)\/[\w./-]+(?=`)/g)!;
+    const files = readdirSync(join(ROOT, "bench"), { recursive: true, encoding: "utf8" });
+    const known = ["list", "load", "failover", "rebalance", ...files.map((file) => basename(file, ".ts"))];
+    const benchmarks = text.match(/(?<=npm run bench -- )[a-z-]+/g)!;
+
+    expect(paths.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
+    expect(benchmarks.filter((name) => !known.includes(name))).toEqual([]);
+  });
+
+  test("has pages of at most 30 KiB, and a README below 8 KiB", () => {
     const large = pages.filter(({ path }) => statSync(join(ROOT, path)).size > 30 * KIB);
     const readme = statSync(join(ROOT, "README.md")).size;
 
@@ -89,7 +100,7 @@ describe("The manual", () => {
     expect(docs.filter((path) => !listed.includes(path))).toEqual([]);
   });
 
-  test("says of each example what language it is in", () => {
+  test("has a language tag on every code block", () => {
     const unnamed = pages.flatMap((page) =>
       examplesOf(page)
         .filter(({ language }) => language === "")

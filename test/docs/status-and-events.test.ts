@@ -1,6 +1,6 @@
-// Checks that docs/status-and-events.md lists exactly the fields of `NodeStatus` and `NodeEvent`. Types do
-// not exist at run time, so the test reads their declarations from the sources. It finds them by name, so
-// they can move between files.
+// Checks that the API reference has exactly the fields of `NodeStatus` and `NodeEvent`, which a fault in its
+// generator could drop. Types do not exist at run time, so the test reads their declarations from the
+// sources. It finds them by name, so they can move between files.
 
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,16 +8,22 @@ import { describe, expect, test } from "vitest";
 import type { NodeEvent } from "../../src/core/events.ts";
 import { describe as describeEvent } from "../../src/server/observability/events.ts";
 import { ROOT } from "../support/ensure-built.ts";
-import { allRows, codesIn, readPage, tableBelow } from "../support/pages.ts";
+import { codesIn, examplesOf, readPage, tableBelow } from "../support/pages.ts";
 
-const page = readPage("docs/status-and-events.md");
+const COMMENT = /^\s*(?:\/\*.*?\*\/|\/\/[^\n]*)/gms;
+
+/** The reference's declarations, in the form that they have in the sources. */
+const reference = examplesOf(readPage("docs/api/status.md"))
+  .map(({ text }) => `export ${text}`)
+  .join("\n")
+  .replaceAll(COMMENT, "");
 
 /** All sources of the core, without comments. */
 const core = readdirSync(join(ROOT, "src/core"), { recursive: true, encoding: "utf8" })
   .filter((file) => file.endsWith(".ts"))
   .map((file) => readFileSync(join(ROOT, "src/core", file), "utf8"))
   .join("\n")
-  .replaceAll(/^\s*(?:\/\*.*?\*\/|\/\/[^\n]*)/gms, "");
+  .replaceAll(COMMENT, "");
 
 /** The name and type of each field in the body of an object type. Inline objects can nest one level deep. */
 function fieldsOf(body: string): readonly (readonly [name: string, type: string])[] {
@@ -28,59 +34,57 @@ function fieldsOf(body: string): readonly (readonly [name: string, type: string]
 }
 
 /** The fields of an interface, with those of the interface that it extends. */
-function bodyOf(name: string | undefined): string | undefined {
-  const picked = new RegExp(`^export type ${name} = Pick<(.*?)>;`, "ms").exec(core)?.[1];
+function bodyOf(name: string | undefined, code: string): string | undefined {
+  const picked = new RegExp(`^export type ${name} = Pick<(.*?)>;`, "ms").exec(code)?.[1];
   if (picked !== undefined)
     return [...picked.matchAll(/"(\w+)"/g)].map(([, key]) => `${key}: unknown;`).join("");
-  const declared = new RegExp(`^export interface ${name} (?:extends (\\w+) )?\\{(.*?)^\\}`, "ms").exec(core);
-  return declared === null ? undefined : `${bodyOf(declared[1]) ?? ""}${declared[2]}`;
+  const declared = new RegExp(`^export interface ${name} (?:extends (\\w+) )?\\{(.*?)^\\}`, "ms").exec(code);
+  return declared === null ? undefined : `${bodyOf(declared[1], code) ?? ""}${declared[2]}`;
 }
 
 /** The paths of all leaf fields of a type, such as `members[].id`. */
-function pathsOf(type: string, path: string): readonly string[] {
+function pathsOf(type: string, path: string, code: string): readonly string[] {
   const name = /^(?:readonly |Readonly<)?(\w+)/.exec(type)?.[1];
-  const body = /\{(.*)\}/s.exec(type)?.[1] ?? bodyOf(name);
+  const body = /\{(.*)\}/s.exec(type)?.[1] ?? bodyOf(name, code);
   if (body === undefined) return [path];
   const prefix = path === "" ? "" : `${path}${type.endsWith("[]") ? "[]" : ""}.`;
-  return fieldsOf(body).flatMap(([field, fieldType]) => pathsOf(fieldType, prefix + field));
+  return fieldsOf(body).flatMap(([field, fieldType]) => pathsOf(fieldType, prefix + field, code));
 }
 
 /** The right-hand side of a type alias. */
-function aliasOf(name: string): string {
-  return new RegExp(`^export type ${name} =(.*?);\\n(?! )`, "ms").exec(core)![1]!;
+function aliasOf(name: string, code: string): string {
+  return new RegExp(`^export type ${name} =(.*?);\\n(?![ }])`, "ms").exec(code)![1]!;
 }
 
-describe("The status tables", () => {
-  test("list every field of NodeStatus", () => {
-    const documented = allRows(page).flatMap((row) => codesIn(row.field ?? ""));
-    const declared = pathsOf("NodeStatus", "");
+/** Each event's type and fields, such as `stalled ms`. */
+function eventsOf(code: string): readonly string[] {
+  return [...aliasOf("NodeEvent", code).matchAll(/\{([^}]*)\}/g)].map(([, body]) =>
+    fieldsOf(body!)
+      .map(([name, type]) => (name === "type" ? type.replaceAll('"', "") : name))
+      .join(" "),
+  );
+}
+
+describe("The API reference", () => {
+  test("lists every field of NodeStatus", () => {
+    const declared = pathsOf("NodeStatus", "", core);
 
     expect(declared).toEqual(expect.arrayContaining(["id", "copied.largest.ms", "secrets.behind[].member"]));
-    expect(documented.sort()).toEqual([...declared].sort());
+    expect(pathsOf("NodeStatus", "", reference)).toEqual(declared);
   });
 
-  test("list every ring state", () => {
-    const documented = tableBelow(page, "Ring states").flatMap((row) => codesIn(row.state!));
-
-    expect(documented).toEqual(aliasOf("RingState").match(/\w+/g));
+  test("lists every ring state", () => {
+    expect(aliasOf("RingState", reference).match(/\w+/g)).toEqual(aliasOf("RingState", core).match(/\w+/g));
   });
-});
-
-describe("The event table", () => {
-  const rows = tableBelow(page, "Events");
 
   test("lists every NodeEvent with its fields", () => {
-    const documented = rows.map((row) => [...codesIn(row.event!), ...codesIn(row.fields!)].join(" "));
-    const declared = [...aliasOf("NodeEvent").matchAll(/\{([^}]*)\}/g)].map(([, body]) =>
-      fieldsOf(body!)
-        .map(([name, type]) => (name === "type" ? type.replaceAll('"', "") : name))
-        .join(" "),
-    );
-
-    expect(documented.sort()).toEqual(declared.sort());
+    expect(eventsOf(reference)).toEqual(eventsOf(core));
   });
 
   test("gives the log level of each event", () => {
+    const rows = tableBelow(readPage("docs/api/metrics.md"), "Events");
+
+    expect(rows).toHaveLength(eventsOf(core).length);
     for (const row of rows) {
       const [type] = codesIn(row.event!);
       // The events `clockOff` and `availability` have a log level that depends on a field, so try both

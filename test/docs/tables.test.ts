@@ -13,7 +13,7 @@ import { fullMetricsPage } from "../support/metrics-page.ts";
 import { allPages, allRows, codesIn, type Row, readPage, tableBelow } from "../support/pages.ts";
 
 const sdk = readPage("docs/sdk.md");
-const cli = readPage("docs/cli.md");
+const cli = readPage("docs/reference.md");
 
 /** Returns the valid option names, which a parser lists in its error for a completely unknown option. */
 function knownNames(resolve: () => unknown): readonly string[] {
@@ -41,12 +41,6 @@ describe("The table of errors", () => {
     const codes = tableBelow(sdk, "Errors").flatMap((row) => codesIn(row.code ?? ""));
 
     expect([...codes].sort()).toEqual([...ERROR_CODES].sort());
-  });
-
-  test("has a counterpart with every code in the troubleshooting guide", () => {
-    const rows = tableBelow(readPage("docs/troubleshooting.md"), "Calls fail");
-
-    expect(rows.flatMap((row) => codesIn(row.code!)).sort()).toEqual([...ERROR_CODES].sort());
   });
 });
 
@@ -120,12 +114,16 @@ describe("The table of a node's options", () => {
 });
 
 test.each([
-  ["Membership options", MEMBERSHIP_DEFAULTS],
-  ["Replication options", REPLICATION_DEFAULTS],
-])("The table %s has every option with its default", (heading, defaults) => {
-  const rows = tableBelow(cli, heading).map((row) => [codesIn(row.option!)[0], literalOf(row.default!)]);
+  ["MembershipOptions", MEMBERSHIP_DEFAULTS],
+  ["ReplicationOptions", REPLICATION_DEFAULTS],
+])("The API reference gives every field of %s with its default", (name, defaults) => {
+  const units: Readonly<Record<string, number>> = { MiB: 2 ** 20, minutes: 60_000 };
+  const [body] = new RegExp(`^interface ${name} .*?^}`, "ms").exec(readPage("docs/api/node.md").text)!;
+  const fields = [...body.matchAll(/@default (\d+) ?(\w*).*?readonly (\w+)/gs)].map(
+    ([, count, unit, field]) => [field, Number(count) * (units[unit!] ?? 1)],
+  );
 
-  expect(Object.fromEntries(rows)).toEqual(defaults);
+  expect(Object.fromEntries(fields)).toEqual(defaults);
 });
 
 describe("The tables of commands", () => {
@@ -148,9 +146,8 @@ describe("The tables of commands", () => {
   });
 
   test("name no flag that the command does not have", () => {
-    const wrong = allRows(cli).flatMap((row) => {
-      const [code] = codesIn(row.command ?? "");
-      if (code === undefined || code.startsWith("ringhold bench")) return [];
+    const named = allRows(cli).flatMap((row) => codesIn(row.command ?? "").map((code) => ({ row, code })));
+    const wrong = named.flatMap(({ row, code }) => {
       const path = code
         .replace(/( [A-Z-].*)?$/, "")
         .split(" ")
@@ -160,7 +157,7 @@ describe("The tables of commands", () => {
         buildProgram(),
       );
       const known = command.options.map(({ long }) => long);
-      const flags = [...`${row.command} ${row.does}`.matchAll(/--[\w-]+/g)].map(([flag]) => flag);
+      const flags = [...`${code} ${row.does}`.matchAll(/--[\w-]+/g)].map(([flag]) => flag);
       return flags.filter((flag) => !known.includes(flag)).map((flag) => `${code}: ${flag}`);
     });
 
@@ -179,13 +176,13 @@ describe("The table of Redis commands", () => {
 });
 
 describe("The tables of metrics", () => {
-  const rows = allRows(readPage("docs/metrics.md")).filter((row) => row.metric !== undefined);
+  const rows = allRows(readPage("docs/api/metrics.md")).filter((row) => row.metric !== undefined);
 
   test("have every metric with its type", () => {
     const types = [...fullMetricsPage().matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(
       ([, name, type]) => `${name} ${type}`,
     );
-    const told = rows.map((row) => `${codesIn(row.metric!)[0]} ${row.type ?? "counter"}`);
+    const told = rows.map((row) => `${codesIn(row.metric!)[0]} ${row.type}`);
 
     expect([...told].sort()).toEqual([...types].sort());
   });

@@ -54,7 +54,7 @@ test.runIf(HAS_REDIS).each(["no", "yes"])(
     for (const key of keys) await old.ask(`set ${key} ${key} ex 3600`);
     const node = await start(SMALL_VALUES);
     const [, recipe] = /## Migrating data from Redis.*?```sh\n(.*?)```/s.exec(
-      readPage("docs/operations.md").text,
+      readPage("docs/redis.md").text,
     )!;
 
     const variables = `cd '${folder}'; OLD=redis://${address} NEW=redis://${node.redisAddress}`;

@@ -233,7 +233,7 @@ function since(
   };
 }
 
-/** Reports the figures for the table in docs/performance.md. */
+/** Reports the figures of the transfer. */
 function report(what: string, received: number, gained: number, atKill: number): void {
   console.log(`${what}: ${received} entries received, ${gained} gained; ${atKill} at the kill`);
 }

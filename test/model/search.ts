@@ -1,4 +1,4 @@
-// Exhaustive breadth-first search of the recovery model, which checks the rules of docs/recovery.md.
+// Exhaustive breadth-first search of the recovery model, which checks the rules of docs/guarantees.md.
 
 import { hash } from "node:crypto";
 import { eventsOf } from "./events.ts";

@@ -76,7 +76,7 @@ export class FullLoad extends Callers {
   /** @throws {Violation} when the node has evicted a hot key of a healthy cluster */
   evicted(node: NodeProcess, key: string): void {
     const { world } = this;
-    // Replicas evict independently until the last node is upgraded (docs/eviction.md).
+    // Replicas evict independently until the last node is upgraded (docs/operations.md).
     if (world.isMixed) return;
     const use = this.#inUse.get(key);
     if (use === undefined || world.nowMs - use.lastMs > 2 * HOT_PAUSE_MS_MAX) return;

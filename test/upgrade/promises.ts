@@ -84,7 +84,7 @@ export function keepPromises(cache: Cache, name: string, other: string) {
     const entry = await cache.getEntry(key);
     must(entry?.value === turn, `${key} is ${entry?.value}, and not ${turn}`);
     let version = entry?.version ?? 1;
-    // A node failure may give an entry a new version (docs/consistency.md), but never another value.
+    // A node failure may give an entry a new version, but never another value.
     while (!(await cache.set(key, turn + 1, { ifVersion: version }))) {
       const again = await cache.getEntry(key, { read: "quorum" });
       const isRewritten = again?.value === turn && again.version > version;

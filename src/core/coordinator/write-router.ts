@@ -1,5 +1,5 @@
-// Write routing: which node coordinates a write, and which path it takes (docs/replication.md, "Write
-// paths"). A conditional write depends on the current value: delete, touch, increment, an edit of a
+// Write routing: which node coordinates a write, and which path it takes (docs/architecture.md,
+// "Writes"). A conditional write depends on the current value: delete, touch, increment, an edit of a
 // collection, or a set with a condition.
 //
 //   path                 used for                                               code in `core/`

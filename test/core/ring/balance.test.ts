@@ -1,5 +1,5 @@
-// Tests how evenly the ring spreads slots and how few of them move, against the bounds in the README. Each
-// ring must meet a bound by itself, unless the README promises only an average.
+// Tests how evenly the ring spreads slots and how few of them move, against fixed bounds. Each
+// ring must meet a bound by itself, unless the bound is on an average.
 
 import { describe, expect, test } from "vitest";
 import { SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";

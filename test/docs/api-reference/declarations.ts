@@ -20,7 +20,9 @@ export interface Declaration {
 }
 
 const HEAD = /^(export )?(?:default |declare |abstract )*(?:class|interface|type|function|const) (\w+)/m;
-const STATEMENT_START = /(?<=[;}]\n)(?=\/\*\*|export |import |declare |interface |type )/;
+/** A doc comment before `|` belongs to a member of a union, and starts no statement. */
+const STATEMENT_START =
+  /(?<=[;}]\n)(?=\/\*\*(?:(?!\*\/)[\s\S])*\*\/(?!\s*\|)|export |import |declare |interface |type )/;
 const IMPORT = /^(?:import|export) (type )?\{([^}]*)\} from "(\.[^"]+)\.[jt]s";/gm;
 /** Matches class members to omit: private ones, and internal ones whose whole doc comment is `Use ...`. */
 const HIDDEN_MEMBER = /^ {4}(?:#private;|private .*|\/\*\* Use .*\*\/\n {4}constructor\([\s\S]*?\);)\n/gm;

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "../../support/ensure-built.ts";
 import { type Declaration, Declarations, typeNamesIn } from "./declarations.ts";
+import { metricsSections } from "./metrics.ts";
 
 /** A declaration goes to the first page that matches `MODULE NAME`. Add a page when one reaches 30 KB. */
 const PAGES = [
@@ -25,7 +26,7 @@ const MEMBER_START = /(?<=;\n)(?= {4}[^ })\]>])/;
 /** Returns the text of each page by its file name. */
 export function apiPages(): ReadonlyMap<string, string> {
   const all = readDeclarations();
-  const pages = PAGES.map(({ file, title }) => {
+  const declared = PAGES.map(({ file, title }) => {
     const own = all.filter((each) => pageOf(each) === file);
     const sections = own.map((each) => section(each, all));
     const links = own.filter(({ isExported }) => isExported).map((each) => link(each));
@@ -35,6 +36,12 @@ export function apiPages(): ReadonlyMap<string, string> {
       summary: `## [${title}](${file})\n\n${links.join(", ")}`,
     };
   });
+  const metrics = {
+    file: "metrics.md",
+    text: ["# Metrics and log lines", NOTICE, ...metricsSections()],
+    summary: "## [Metrics and log lines](metrics.md)",
+  };
+  const pages = [...declared, metrics];
   const introduction = "The declarations of the package. [SDK](../sdk.md) explains how to use them.";
   const index = ["# API reference", NOTICE, introduction, ...pages.map(({ summary }) => summary)];
   return new Map(

@@ -27,7 +27,7 @@ export function findDivergence(world: World, keys: Iterable<string>): string[] {
 
 const NOTHING = "nothing";
 
-/** During an upgrade each replica evicts independently (docs/eviction.md), so others may keep a value. */
+/** During an upgrade each replica evicts independently (docs/operations.md), so others may keep a value. */
 function wasEvictedIndependently(world: World, entry: Entry | undefined): boolean {
   if (entry?.value === undefined) return false;
   const held = new TextDecoder().decode(entry.value);

@@ -1,4 +1,4 @@
-// Incidents that the rules of docs/recovery.md must survive, with default options unless a scenario says
+// Incidents that the rules of docs/guarantees.md must survive, with default options unless a scenario says
 // otherwise. `../incident.ts` has the checks.
 
 import { Incident } from "../incident.ts";
