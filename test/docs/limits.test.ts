@@ -27,7 +27,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "tags per value": ["core TAGS_MAX", "core TAG_BYTES_MAX"],
   "duration of a `getOrSet` load": ["core/coordinator LOAD_MS_MAX"],
   "keys per transaction": ["wire TRANSACTION_KEYS_MAX"],
-  "members of a [hash, set or sorted set](collections.md)": ["core/collections COLLECTION_MEMBERS_MAX"],
+  "members of a [hash, set or sorted set](sdk.md#collections)": ["core/collections COLLECTION_MEMBERS_MAX"],
   "size of a hash, set or sorted set": ["server VALUE_BYTES_DEFAULT"],
   // This limit follows from the size of a hash slot's index, and has no constant.
   "keys with the same hash tag (`{tag}`)": [],
@@ -47,7 +47,9 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "clients queued for [locks](locks.md)": ["core WAITERS_MAX lock-queues.ts"],
   "keys being [loaded](loading.md) (stampede protection)": ["core/loading LOADS_MAX"],
   "operations remembered to deduplicate retries": [REPLICATION_DEFAULTS.operationsMax],
-  "different [watches and subscriptions](events.md) of one client on one node": ["core/feeds FEEDS_MAX"],
+  "different [watches and subscriptions](sdk.md#watching-keys) of one client on one node": [
+    "core/feeds FEEDS_MAX",
+  ],
   "unread items of one stream, in the client and on each node": [
     "core/feeds FEED_BYTES_MAX",
     "client/events BUFFERED_BYTES_MAX",
@@ -214,16 +216,16 @@ function isWritten(text: string, value: number): boolean {
 }
 
 describe("The tables of limits", () => {
-  const rows = allRows(readPage("docs/limits.md"));
+  const rows = allRows(readPage("docs/reference.md")).filter((row) => row.what !== undefined);
 
-  test("have rows whose source in the code is known", () => {
+  test("have exactly one row for each limit in SOURCES", () => {
     const named = rows.map((row) => row.what!);
 
     expect(named).toEqual([...new Set(named)]);
     expect([...named].sort()).toEqual(Object.keys(SOURCES).sort());
   });
 
-  test.each(rows.map((row) => [row.what!, row] as const))("say of %s what the code says", (what, row) => {
+  test.each(rows.map((row) => [row.what!, row] as const))("give the code's figures for %s", (what, row) => {
     const text = `${row.what} ${row.limit} ${row["at the limit"]}`;
     for (const source of SOURCES[what] ?? []) {
       const value = typeof source === "number" ? source : numberIn(source);
@@ -231,7 +233,7 @@ describe("The tables of limits", () => {
     }
   });
 
-  test("would notice another figure", () => {
+  test("are not matched by a figure that only contains the expected digits", () => {
     expect(isWritten("8 MiB (option)", 8 * 1024 * 1024)).toBe(true);
     expect(isWritten("18 MiB", 8 * 1024 * 1024)).toBe(false);
     expect(isWritten("1,024 bytes", 24)).toBe(false);
