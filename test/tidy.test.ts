@@ -354,7 +354,7 @@ describe("The rules on exports, comments and types", () => {
     expect(found("const a: any = 1;")).toBe(1);
   });
 
-  test("say where", () => {
+  test("report the file and line of a violation", () => {
     expect(violationsIn("src/core/a.ts", "\nconst a = 1;\nDate.now();")).toEqual([
       "src/core/a.ts:4: pure code reads a clock: Date",
     ]);

@@ -71,7 +71,7 @@ describe("assert", () => {
     expect(() => assert(true, "the truth")).not.toThrow();
   });
 
-  test("throws an AssertionError that says what was expected when it does not", () => {
+  test("throws an AssertionError that names the expectation when the condition is false", () => {
     expect(() => assert(false, "a slot from 0 to 16383")).toThrow(AssertionError);
     expect(() => assert(false, "a slot from 0 to 16383")).toThrow(
       "Assertion failed, expected a slot from 0 to 16383",

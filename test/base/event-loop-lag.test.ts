@@ -51,7 +51,7 @@ describe("EventLoopLag", () => {
     expect(watch.ownMs(36)).toBe(35);
   });
 
-  test("says once per turn that it began", () => {
+  test("enter returns true once per turn of the event loop", () => {
     const watch = new EventLoopLag();
 
     const first = [watch.enter(0), watch.enter(1)];

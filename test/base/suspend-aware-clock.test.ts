@@ -64,7 +64,7 @@ describe("SuspendAwareClock", () => {
     }
   });
 
-  test("does not leap later for a sleep during which the wall clock was set back", () => {
+  test("does not jump later for a suspension during which the wall clock was set back", () => {
     const machine = new Machine();
     machine.sleep(5_000);
     machine.wallMs -= 20_000;
@@ -76,7 +76,7 @@ describe("SuspendAwareClock", () => {
     expect(machine.read() - awakeMs).toBe(30);
   });
 
-  test("counts no more than the wall clock shows, whatever the system says", () => {
+  test("caps a suspension that the system reports at the wall clock's advance", () => {
     const machine = new Machine();
     machine.bootMs += 30 * 24 * HOUR_MS;
     machine.wallMs += 300;

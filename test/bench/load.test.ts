@@ -60,7 +60,7 @@ test("cpuMicrosOf sees this process work and knows nothing of one that is not th
   expect(cpuMicrosOf([2 ** 22 + 1])).toBe(0);
 });
 
-test("hasClient says so when a package is not needed", () => {
+test("hasClient returns true for clients that need no package", () => {
   expect(hasClient("null")).toBe(true);
   expect(hasClient("ringhold")).toBe(true);
 });

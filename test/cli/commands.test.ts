@@ -89,7 +89,7 @@ describe("ringhold get and set", () => {
     },
   );
 
-  test("set says that a bare small ttl counts milliseconds", async () => {
+  test("set prints a note about milliseconds for a small TTL without a unit", async () => {
     const said = "60 is 60 milliseconds: write 60s for seconds, or 60ms";
 
     expect(await run("set", "k", "v", "--ttl", "60")).toEqual({
@@ -189,7 +189,7 @@ describe("ringhold status", () => {
 });
 
 describe("ringhold dashboard", () => {
-  test("says where the page is", async () => {
+  test("prints a URL that serves the dashboard", async () => {
     const { code, stdout } = await run("dashboard", "--print");
 
     expect([code, stdout]).toEqual([0, `${node.url.replace("ringhold:", "http:")}/\n`]);

@@ -109,7 +109,7 @@ describe("lifetime", () => {
     ["60s", 60_000, ""],
     ["60ms", 60, ""],
     ["3600000", 3_600_000, ""],
-  ])("takes %s as %i ms, and says so where seconds may be meant", (text, ms, words) => {
+  ])("parses %s as %i ms, with a note if seconds may be meant", (text, ms, words) => {
     const stderr = vi.spyOn(process.stderr, "write").mockReturnValue(true);
 
     expect(lifetime(text)).toBe(ms);

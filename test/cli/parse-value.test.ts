@@ -24,7 +24,7 @@ describe("parseNumber", () => {
     expect(stderr).not.toHaveBeenCalled();
   });
 
-  test("says when a number with a fraction has more digits than it can keep", () => {
+  test("prints a note when it rounds a fraction with too many digits", () => {
     const stderr = vi.spyOn(process.stderr, "write").mockReturnValue(true);
 
     expect(parseNumber("1234567890123456.78")).toBe(1234567890123456.8);
@@ -37,7 +37,7 @@ describe("parseNumber", () => {
 });
 
 describe("parseJson", () => {
-  test("keeps large integers, wherever they stand, and texts that look like them", () => {
+  test("parses large integers as bigint at any depth, and leaves numeric strings unchanged", () => {
     const text =
       '{ "id": 12345678901234567890, "ids": [-9007199254740993, 1.5], "text": "12345678901234567890 \\" 1" }';
 

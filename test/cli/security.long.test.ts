@@ -46,7 +46,7 @@ function commandsOfPage(): string[] {
 }
 
 describe("The page on security", () => {
-  test("sets up secrets, users and TLS with the commands that stand in it, and changes the secret", async () => {
+  test("sets up secrets, users and TLS, and rotates the secret, when its commands are run as printed", async () => {
     const [first, second] = await findFreePorts(2);
     const here = (text: string) => text.replaceAll("7400", String(first)).replaceAll("7401", String(second));
     const commands = commandsOfPage().map((line) =>

@@ -32,7 +32,7 @@ const snapshot = (on: EmbeddedNode, ...args: string[]) =>
   ringhold(["snapshot", ...args, "--server", on.url], { env: { RINGHOLD_URL: on.url } });
 
 describe("ringhold snapshot", () => {
-  test("writes one on every node, and says who has no folder", async () => {
+  test("writes a snapshot on every node, and exits with 1 for a node without a data folder", async () => {
     const written = await snapshot(node);
     const refused = await snapshot(other, "--json");
 

@@ -186,7 +186,7 @@ describe("ringhold", () => {
     }
   });
 
-  test("says what went wrong as JSON when asked for JSON", async () => {
+  test("prints errors as JSON with --json", async () => {
     const { code, stderr } = await ringhold(["cluster", "status", "--json"], { cwd: root });
 
     expect(JSON.parse(stderr)).toEqual({ error: { message: expect.stringMatching(/^No local cluster/) } });
@@ -287,15 +287,12 @@ describe("ringhold", () => {
     expect([code, stderr]).toEqual([0, ""]);
   });
 
-  test.each(["load", "rebalance", "failover"])(
-    "says all options of bench %s when asked for help",
-    async (name) => {
-      const { code, stdout } = await ringhold(["bench", name, "--help"]);
+  test.each(["load", "rebalance", "failover"])("lists the options of bench %s in its help", async (name) => {
+    const { code, stdout } = await ringhold(["bench", name, "--help"]);
 
-      expect(code).toBe(0);
-      expect(stdout).toContain("--rate");
-    },
-  );
+    expect(code).toBe(0);
+    expect(stdout).toContain("--rate");
+  });
 
   test.each<[string, readonly string[], RegExp]>([
     ["a warm-up that is no number", ["--warmup", "abc"], /--warmup must be a number/],
@@ -344,7 +341,7 @@ describe("ringhold", () => {
     for (const { stderr } of [inFile, inVariable]) expect(stderr).not.toMatch(/--secret /);
   });
 
-  test("says which flag chooses another port when a port for Redis clients is in use", async () => {
+  test("suggests --redis-port when the Redis port is in use", async () => {
     const server = createServer().listen(0, "127.0.0.1");
     await once(server, "listening");
     const { port } = server.address() as { port: number };

@@ -4,7 +4,7 @@
 import { expect, test } from "vitest";
 import { failure, Harness } from "./core-harness.ts";
 
-test("ClientCore tells at the deadline what stood in the way last, not an overload long past", () => {
+test("ClientCore rejects at the deadline with the latest failure, not an earlier overload", () => {
   const harness = Harness.connected();
   let isFirst = true;
   for (const node of harness.nodes) {

@@ -194,7 +194,7 @@ describe("LockMachine", () => {
     expect(other.phase).toBe("asking");
   });
 
-  test("goes on while it may wait when a request fails, and says why it failed when it may not", () => {
+  test("retries a failed request while it may wait, and otherwise ends with that failure", () => {
     const cluster = new Cluster();
     const failure = { kind: "failed", error: new Error("away"), isPassing: true } as const;
     const fail = (waitMs: number) => {

@@ -213,7 +213,7 @@ describe("NearCache", () => {
     expect(result.failed).toBe(true);
   });
 
-  test("serves nothing from before a change of many keys, nor what is read while it is under way", () => {
+  test("serves no value that was read before or during a change of many keys", () => {
     let nowMs = 0;
     const near = new NearCache({ bytesMax: 10_000, staleMs: STALE_MS }, TEST_HASHES.hash32, () => nowMs);
     const read = (key: string) => near.reading(key, "entry", IGNORED);

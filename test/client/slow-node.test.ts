@@ -97,7 +97,7 @@ describe("ClientCore with one slow node", () => {
     expect(slow.requests.length - before).toBe(10);
   });
 
-  test("spares it for longer each time, and for eight seconds at most", () => {
+  test("avoids the node for longer each time, up to eight seconds", () => {
     const { harness, slow, keys } = spared();
     const askedMs: number[] = [];
     let known = slow.requests.length;
@@ -143,7 +143,7 @@ describe("ClientCore with nodes that are not slow", () => {
     expect(durations.at(-1)).toBe(180);
   });
 
-  test("spares no more than one of five when all of them are slow", () => {
+  test("avoids at most one of five nodes when all are slow", () => {
     const harness = Harness.connected();
     warmUp(harness);
     for (const node of harness.nodes) node.answer = () => 300;
@@ -158,7 +158,7 @@ describe("ClientCore with nodes that are not slow", () => {
     expect(asked.length).toBeGreaterThanOrEqual(4);
   });
 
-  test("spares nobody after this process stood still", () => {
+  test("avoids no node after the client's own process stalled", () => {
     const harness = Harness.connected();
     warmUp(harness);
     const slow = harness.node("n1");

@@ -104,18 +104,18 @@ describe("Ledger.check", () => {
       undefined,
       "ok",
     ],
-  ])("says %s", (_name, steps, held, finding) => {
+  ])("returns %s", (_name, steps, held, finding) => {
     expect(ledgerOf(steps).check("k", held)).toBe(finding);
   });
 
-  test("says phantom when a key holds something that nobody wrote", () => {
+  test("returns phantom when a key holds a value that was never written", () => {
     expect(new Ledger().check("k", "x")).toBe("phantom");
     expect(new Ledger().check("k", undefined)).toBe("ok");
   });
 });
 
 describe("Ledger.judgeRead", () => {
-  test("says stale when a read returns less than what was acknowledged before it", () => {
+  test("returns stale when a read is older than a write acknowledged before it", () => {
     const ledger = ledgerOf([
       ["set", "acknowledged"],
       ["set", "acknowledged"],
@@ -127,7 +127,7 @@ describe("Ledger.judgeRead", () => {
     expect(ledger.judgeRead(mark, value(2))).toBe("ok");
   });
 
-  test("says ok when a write that began during the read is seen, or removed the key", () => {
+  test("returns ok when a read sees a concurrent write or delete", () => {
     const ledger = ledgerOf([["set", "acknowledged"]]);
     const mark = ledger.markRead("k");
     ledger.begin("k", { isDelete: true });

@@ -136,7 +136,7 @@ describe("LoadGenerator", () => {
     expect(result.staleReads).toBe(result.calls);
   });
 
-  test("skips calls and says so when a caller's queue is full", async () => {
+  test("skips and reports calls when a caller's queue is full", async () => {
     const target = new MemoryTarget();
     let open = () => {};
     const gate = new Promise<void>((resolve) => {

@@ -36,7 +36,7 @@ test("verdictOf is safe since the last node is", () => {
   expect(verdictOf(clusterOf(nodes))).toMatchObject({ degree: "safe", sinceMs: 9 });
 });
 
-test("verdictOf takes the word of whoever doubts, since the first one does", () => {
+test("verdictOf returns an unsafe node's verdict, dated from the first node that became unsafe", () => {
   const verdict = "DEGRADED: 5 of 16384 slots lack a copy";
   const nodes = [
     node({}),
@@ -56,7 +56,7 @@ test.each([
   [{ phase: "settling" as const }, "DEGRADED: x", "Slots are being copied"],
   [{}, "UNSAFE: every key has 1 copy", "Add nodes"],
   [{ replicas: 1 }, "UNSAFE: every key has 1 copy", "--replicas 3"],
-])("verdictOf says what to do: %j %s", (facts, verdict, advice) => {
+])("verdictOf includes advice for %j %s", (facts, verdict, advice) => {
   expect(verdictOf(clusterOf([node({ isSafe: false, verdict })], facts))?.advice).toContain(advice);
 });
 
@@ -90,7 +90,7 @@ test("verdictOf puts one node's outage before the milder verdicts, such as those
   });
 });
 
-test("verdictOf says nothing before its node has", () => {
+test("verdictOf returns undefined before any node has reported", () => {
   expect(verdictOf(clusterOf([]))).toBeUndefined();
 });
 

@@ -29,7 +29,7 @@ describe("History", () => {
     ]);
   });
 
-  test("says of whom a node speaks that speaks of itself", () => {
+  test("names the reporting node in an event about that node itself", () => {
     const history = new History();
 
     history.add({

@@ -12,7 +12,7 @@ describe("quantile", () => {
     expect(quantile([0, 0, 9], [1, 3], 0.5)).toBe(3);
   });
 
-  test("says nothing where nothing was called", () => {
+  test("returns undefined for an empty histogram", () => {
     expect(quantile([0, 0, 0], [1, 3], 0.5)).toBeUndefined();
   });
 });

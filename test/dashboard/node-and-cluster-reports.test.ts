@@ -31,7 +31,7 @@ describe("parseReport", () => {
     expect(parseReport(packReport(REPORT))).toEqual(REPORT);
   });
 
-  test("makes a report in good order of whatever a node says", () => {
+  test("returns a well-formed report for malformed input", () => {
     const odd = { id: "n1", uptimeMs: "long", samples: [[1, "x"], 7], journal: new Array(5_000).fill(null) };
 
     const report = parseReport(JSON.stringify(odd))!;

@@ -207,7 +207,7 @@ test.each([
   ["ENOSPC", "is on a full disk"],
   ["EACCES", "cannot be written"],
   ["EIO", "cannot be used (EIO)"],
-])("%s says what to do", (code, words) => {
+])("%s on the data folder gives ERR_INVALID_OPTION with advice", (code, words) => {
   const error = folderError("/data", Object.assign(new Error(), { code })) as Error;
 
   expect(error).toMatchObject({ code: "ERR_INVALID_OPTION", details: { option: "data", reason: code } });

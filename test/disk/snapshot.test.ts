@@ -228,7 +228,7 @@ test("a file that was cut short is refused, wherever it was cut", async () => {
   );
 });
 
-test("a damaged byte costs its slot, or the file says what is wrong: nothing false is ever loaded", async () => {
+test("loading a snapshot with a damaged byte drops its slot or fails, and never yields wrong data", async () => {
   const file = join(await newFolder(), "damaged");
   const { bytes, before } = await sample(file);
 

@@ -187,7 +187,7 @@ describe("The tables of metrics", () => {
     expect([...told].sort()).toEqual([...types].sort());
   });
 
-  test("are right about the names that stand elsewhere in the manual", () => {
+  test("include every metric that another page names", () => {
     const known = rows.map((row) => codesIn(row.metric!)[0]!);
     const named = allPages().flatMap(({ text }) => text.match(/\bringhold_[a-z_]+/g) ?? []);
 

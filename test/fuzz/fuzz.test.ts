@@ -40,7 +40,7 @@ describe("The core", () => {
     expect(fuzzClientCore(hashes, 1, 150)).toEqual([]);
   });
 
-  test("throws at nothing that a member or a stranger says", () => {
+  test("does not throw on fuzzed messages from members or unknown peers", () => {
     expect(() => fuzzPeerCore(hashes, 1, 60)).not.toThrow();
   });
 });
@@ -69,7 +69,7 @@ describe("A node", () => {
   });
 });
 
-test("The SDK does what it says or rejects with a documented code, whatever it is given", async () => {
+test("The SDK succeeds or rejects with a documented code for fuzzed arguments", async () => {
   const report = await fuzzArguments(node.cache(), 1, 600);
 
   expect(report.wrong).toEqual([]);

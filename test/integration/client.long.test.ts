@@ -121,7 +121,7 @@ describe("Cache on real nodes", () => {
     for (const [key, value] of written) expect(await cache.get(key)).toBe(value);
   });
 
-  test("EmbeddedNode leaves once, and says so however often it is told", async () => {
+  test("EmbeddedNode.leave leaves once when it is called repeatedly", async () => {
     const [, node] = await startCluster(2);
 
     await Promise.all([node!.leave(), node!.leave()]);
@@ -147,7 +147,7 @@ describe("Cache on real nodes", () => {
     await expectListed(() => node!.cache().keys(PATIENT_CALL), keys);
   });
 
-  test("EmbeddedNode opens its cache anew when somebody has closed it, until it stops", async () => {
+  test("EmbeddedNode.cache returns a new cache after the last was closed, until the node stops", async () => {
     const [node] = await startCluster(1);
     {
       await using cache = node!.cache();
@@ -160,7 +160,7 @@ describe("Cache on real nodes", () => {
     await expect(node!.cache().get("a")).rejects.toMatchObject({ code: "ERR_CLOSED" });
   });
 
-  test("startNode says for whom a node waits that may not join", async () => {
+  test("startNode rejects with ERR_TIMEOUT naming the members that block its join", async () => {
     // Two nodes must stay dead, because a new node could replace a single dead member at once. They stop
     // without handing over their data, a long lease prevents their eviction, and five replicas keep every key
     // available.

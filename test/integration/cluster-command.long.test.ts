@@ -42,7 +42,7 @@ describe("npm start", () => {
 });
 
 describe("ringhold cluster restart", { tags: "soak" }, () => {
-  test("says what a node that was evicted waits for, as add does for a new one", async () => {
+  test("prints what an evicted node is waiting for, as add does for a new one", async () => {
     await cluster("start", "--nodes", "4", "--port", "0", "--memory", "16mb", "--detach");
     const local = folder.open();
     const [first, , , last] = local.nodes();
@@ -70,7 +70,7 @@ describe("ringhold cluster restart", { tags: "soak" }, () => {
 });
 
 describe("ringhold member set", { tags: "soak" }, () => {
-  test("says what another weight would move, then gives it to a running node, and no key is missed", async () => {
+  test("previews a new weight with --dry-run, and applies it without a missed key", async () => {
     await cluster("start", "--nodes", "4", "--port", "0", "--detach");
     const local = folder.open();
     const env = { RINGHOLD_URL: local.url() };

@@ -75,7 +75,7 @@ describe("ringhold cluster start", () => {
     expect(new Set(folder.nodes().map(({ port }) => port)).size).toBe(3);
   });
 
-  test("replaces the state of a cluster whose processes are gone, and says so", async () => {
+  test("replaces the state of a cluster whose processes are gone, with a note", async () => {
     await cluster("start", "--nodes", "1", "--port", "0", "--detach");
     for (const node of folder.nodes()) process.kill(node.pid!, "SIGKILL");
     await waitFor(() => !isOpen(), { what: "the node to be gone" });
@@ -87,7 +87,7 @@ describe("ringhold cluster start", () => {
     expect(code).toBe(0);
   });
 
-  test("says which port is in use and what to do, and starts nothing", async () => {
+  test("exits with 1, names the port and starts nothing when a port is in use", async () => {
     const server = createServer().listen(0, "127.0.0.1");
     await once(server, "listening");
     const { port } = server.address() as { port: number };

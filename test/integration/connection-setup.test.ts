@@ -49,7 +49,7 @@ test("answers a probe that offers HTTP/2, as Java's client and curl --http2 do",
   expect(status).toBe(200);
 });
 
-test("says which option is wrong when certificates given as texts cannot be used", async () => {
+test("rejects with ERR_INVALID_OPTION when certificates given as text are unusable", async () => {
   const pem = "-----BEGIN CERTIFICATE-----\nno\n-----END CERTIFICATE-----\n";
   const error = await startNode({ listen: "127.0.0.1:0", tls: { cert: pem, key: pem, ca: pem } }).catch(
     (e) => e,

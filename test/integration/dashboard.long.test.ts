@@ -156,7 +156,7 @@ describe.runIf(hasBrowser)("The page", () => {
     expect(problems).toEqual([]);
   });
 
-  test("says where else it is when its node is gone", async () => {
+  test("the dashboard points to other nodes when its own node is gone", async () => {
     await folder.run("start", "--nodes", "2", "--port", "0", "--memory", "16mb", "--detach");
     const [first, second] = folder.nodes();
     const { page } = await open(first!.address);
@@ -172,7 +172,7 @@ describe.runIf(hasBrowser)("The page", () => {
     await degree(page, "unsafe");
   });
 
-  test("lists those of a thousand nodes that somebody should look at, and the chosen one", async () => {
+  test("the dashboard lists 100 of 1,000 nodes, including the dead and the selected one", async () => {
     await folder.run("start", "--nodes", "2", "--port", "0", "--memory", "16mb", "--detach");
     const [first] = folder.nodes();
     const { page, problems } = await open(first!.address, { report: asThousand });

@@ -285,7 +285,7 @@ describe("embedded nodes", () => {
     expect(founder.status().members.map(({ id }) => id)).toEqual(["n1"]);
   });
 
-  test("a node whose seeds do not answer says which and why, and frees its port", async () => {
+  test("startNode rejects with each seed's failure and frees its port when no seed answers", async () => {
     const seeds = [await closedAddress(), await closedAddress()];
 
     const error = await rejection(start({ join: seeds.join(), readyTimeout: 300 }));

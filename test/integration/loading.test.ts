@@ -84,7 +84,7 @@ describe("getOrSet", () => {
     expect(await other.get("deleted meanwhile")).toBeUndefined();
   });
 
-  test("gives whoever asks after a change nothing that was loaded before it", async () => {
+  test("does not return a value that was loaded before a change to a caller that arrives after it", async () => {
     const { calls, load, open } = source();
     const before = one.getOrSet("changed meanwhile", load, "1m");
     await waitFor(() => calls.length > 0, { what: "the load to begin" });

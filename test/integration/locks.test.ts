@@ -46,7 +46,7 @@ describe("cache.lock", () => {
     expect(await one.getEntry("lock:shared")).toBeUndefined();
   });
 
-  test("says ERR_LOCKED when somebody else keeps it for longer than is waited", async () => {
+  test("rejects with ERR_LOCKED when another caller holds the lock for longer than wait", async () => {
     await using lock = await one.lock("kept");
 
     await expect(other.lock("kept")).rejects.toMatchObject({ code: "ERR_LOCKED", details: { name: "kept" } });
@@ -93,7 +93,7 @@ describe("cache.lock", () => {
     expect(lock.signal.reason).toMatchObject({ code: "ERR_LOCKED" });
   });
 
-  test("has ended for a holder that stood still when it goes on, and somebody else has a higher token", async () => {
+  test("aborts a paused holder's signal when it resumes, and gives the next holder a higher token", async () => {
     const program = join(ROOT, "test/support/lock-holder.ts");
     const holder = spawn(process.execPath, ["--import", "tsx", program, nodes[0]!.url, "stopped"], {
       cwd: ROOT,

@@ -129,7 +129,7 @@ describe("The manual's commands", () => {
   });
 
   test.each(runnable.map((page) => [page.path, page] as const))(
-    "of %s do what stands below them",
+    "in %s print the output that the page shows",
     async (_, page) => {
       for (const { command, expected } of stepsOf(page)) {
         expect(command).toMatch(RUN);

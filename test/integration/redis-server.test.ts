@@ -144,7 +144,7 @@ describe("The Redis server", () => {
     expect(page).toMatch(/^ringhold_requests_total\{kind="get",outcome="ok"\} [1-9]/m);
   });
 
-  test("gives what EXPIRE and SET say of time to the SDK, to the millisecond", async () => {
+  test("shows the SDK the expiry of EXPIRE and SET, to the millisecond", async () => {
     await fresh();
     await redis.ask("set timed v pxat 4000000000123");
 
@@ -248,7 +248,7 @@ describe("The Redis server", () => {
     expect(await redis.reply()).toBe("-ERR Protocol error: invalid bulk length\r\n");
   });
 
-  test("answers who has said all it wants to say, and then closes", async () => {
+  test("answers pending requests and then closes when the client half-closes", async () => {
     await fresh();
     redis.write("SET half 1\r\nINCR half\r\nGET half\r\n");
     redis.end();
@@ -330,7 +330,7 @@ describe("The Redis server", () => {
     expect(await other.ask("ping")).toBe("+PONG\r\n");
   });
 
-  test("refuses a reply over its bound while it gathers it", async () => {
+  test("returns an error as soon as a reply exceeds the size limit", async () => {
     await fresh();
     redis.write(encode([Buffer.from("SET"), Buffer.from("much"), Buffer.alloc(4 * 1024 * 1024, "x")]));
     expect(await redis.reply()).toBe("+OK\r\n");
@@ -345,7 +345,7 @@ describe("The Redis server", () => {
     expect(process.memoryUsage().rss - before).toBeLessThan(900_000_000);
   });
 
-  test("does not gather replies for who does not read them", async () => {
+  test("keeps its memory bounded when a client does not read its replies", async () => {
     const slow = await dial(node);
     await fresh();
     await redis.ask(`set large ${"x".repeat(100_000)}`);

@@ -266,7 +266,7 @@ describe("CLIENT TRACKING", () => {
     expect(await reader.ask("client trackinginfo")).toContain("broken_redirect");
   });
 
-  test("says what Redis says of options that do not go together", async () => {
+  test("returns Redis's errors for conflicting options", async () => {
     const raw = await dial(0);
 
     expect(await raw.ask("client tracking on redirect 999999")).toBe(

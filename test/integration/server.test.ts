@@ -238,7 +238,7 @@ describe("openServer", () => {
     expect((await ask(server.address, "/healthz")).status).toBe(200);
   });
 
-  test("says over HTTP how the core is", async () => {
+  test("reports the core's state at /readyz, /safez and /status", async () => {
     const { server, core } = await open();
 
     expect(await ask(server.address, "/readyz")).toEqual({ status: 200, body: "ready\n" });
@@ -393,7 +393,7 @@ describe("RunningServer.stop", () => {
     expect(again.server.address).toBe(server.address);
   });
 
-  test("answers what is under way, refuses what is new, then closes the links", async () => {
+  test("answers requests in flight, refuses new ones, and then closes the connections", async () => {
     const { server, core } = await open();
     const { link, received, closed } = await dial(server.address, "client");
     link.send(readRequest);
@@ -416,7 +416,7 @@ describe("RunningServer.stop", () => {
     expect(received.at(-1)).toEqual(readReply);
   });
 
-  test("does not wait for ever for what is under way", async () => {
+  test("closes the connections when a request in flight never finishes", async () => {
     const { server, core } = await open();
     const { link, closed } = await dial(server.address, "client");
     link.send(readRequest);
@@ -538,7 +538,7 @@ describe("startServer", () => {
     expect(error.message).not.toContain(SECRET);
   });
 
-  test("says so when the seed is of another cluster", async () => {
+  test("rejects with ERR_PROTOCOL when the seed belongs to another cluster", async () => {
     const seed = await open({ name: "seed", cluster: "other" });
     const { address } = seed.server;
 
@@ -548,7 +548,7 @@ describe("startServer", () => {
     expect(error.message).toContain('"other"');
   });
 
-  test("says what is missing when the cluster answers but does not take the node in", async () => {
+  test("rejects with ERR_TIMEOUT and the reason when the cluster does not admit the node", async () => {
     const seed = await open({ name: "seed" });
     tellTables(seed.core);
     const { address } = seed.server;

@@ -210,7 +210,7 @@ describe("A node with certificates", () => {
     await expect(attempt).rejects.toThrow(words);
   });
 
-  test("says so where one side speaks TLS and the other does not", async () => {
+  test("names the TLS mismatch when only one side uses TLS", async () => {
     const plain = await start({ name: "p1" });
     extra.push(plain);
     const joiner = { name: "x", readyTimeout: 1_000 };
@@ -219,7 +219,7 @@ describe("A node with certificates", () => {
     await expect(start({ ...joiner, join: node.url })).rejects.toThrow("the node may require TLS");
   });
 
-  test("asks the secret of whoever has a certificate as well", async () => {
+  test("refuses a node that has a valid certificate but a wrong secret", async () => {
     const certificate = authority.issue("n8");
     const join = { ...{ name: "x", join: node.url, tls: certificate }, readyTimeout: 5_000 };
 

@@ -26,7 +26,7 @@ const sumOf = (cache: Cache) =>
     return values.reduce<number>((sum, value) => sum + Number(value), 0);
   });
 
-test("money that moves between accounts stays the same while nodes are killed and stand still", async () => {
+test("transaction keeps the sum of the accounts while nodes are killed and paused", async () => {
   await withLocalSession({ nodes: 4, client: { timeout: 5_000 } }, async ({ cluster, cache }) => {
     await using other = await connect(cluster.url(), { timeout: 5_000 });
     await cache.setMany(ACCOUNTS.map((key) => ({ key, value: EACH })));

@@ -62,7 +62,7 @@ describe("cache.transaction", () => {
     expect(await one.getMany(["order", "stock"])).toEqual([undefined, 0]);
   });
 
-  test("keeps the sum of many accounts, whoever looks at them", async () => {
+  test("shows every reader the same sum during concurrent transfers", async () => {
     const accounts = Array.from({ length: 6 }, (_, index) => `account:${index}`);
     await one.setMany(accounts.map((key) => ({ key, value: 100 })));
     const sums = new Set<number>();

@@ -83,7 +83,7 @@ function ended(child: ChildProcess): Promise<unknown> {
 }
 
 describe.runIf(process.platform === "linux")("A node whose log is not taken", () => {
-  test("answers, and goes on with its log when somebody reads", async () => {
+  test("keeps answering, and resumes its log when the output is read again", async () => {
     const { writeEnd, readEnd } = fullPipe();
     await startInto(writeEnd);
 

@@ -107,7 +107,7 @@ describe("the handshake with a secret", () => {
       expect(Buffer.from(frameOf(refused)).includes(word)).toBe(false);
   });
 
-  test("ends without a word for a proof or a second hello out of turn", () => {
+  test("refuses an early proof or a second hello without a reply", () => {
     const { acceptor, dialer, proof } = begin(SAME);
     const fresh = new AcceptorHandshake(NODE, "peer", { secret: "sesame" });
 
@@ -155,7 +155,7 @@ describe("the handshake with several secrets", () => {
       ["a", "b", "c", "new"],
       ["new", "d"],
     ],
-  ])("stands between %j and %j, which have one in common", (dialerSecrets, acceptorSecrets) => {
+  ])("succeeds between %j and %j, which share a secret", (dialerSecrets, acceptorSecrets) => {
     const { accepted, ready } = meet(dialerSecrets, acceptorSecrets);
 
     expect([accepted.kind, ready.kind]).toEqual(["done", "done"]);

@@ -58,7 +58,7 @@ describe("nodeCertificateFault", () => {
     expect(await faultOf(authority, subject)).toBe(fault);
   });
 
-  test("trusts no certificate for servers that somebody else signed, whatever comes with it", async () => {
+  test("returns untrusted for a server certificate of another CA, whatever chain comes with it", async () => {
     // A forged certificate authority with the same name as the real one.
     const forger = new Authority(mkdtempSync(join(folder, "forger-")));
 
@@ -89,7 +89,7 @@ describe("nodeCertificateFault", () => {
     expect(await faultOf(middle, SERVER_ONLY, [middle])).toMatch(/untrusted|date/);
   });
 
-  test("says that there is none", () => {
+  test("returns missing when the peer shows no certificate", () => {
     expect(nodeCertificateFault(Object.create(TLSSocket.prototype) as Socket, ca)).toBe("missing");
   });
 });

@@ -31,7 +31,7 @@ describe("processState", () => {
     expect(identifyProcess(identity.pid)).toBeUndefined();
   });
 
-  test("says gone when the id belongs to another process by now", () => {
+  test("returns gone when the process ID has been reused", () => {
     const pid = startIdle();
 
     expect(processState({ pid, startTime: "1" })).toBe("gone");

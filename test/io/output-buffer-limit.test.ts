@@ -18,7 +18,7 @@ function make(count: number) {
 }
 
 describe("OutputBufferLimit", () => {
-  test("is full above the bound, and not any more when somebody has read", () => {
+  test("isFull returns true above the limit, and false again after a client has read", () => {
     const { unread, readers } = make(2);
 
     unread.setBuffered(readers[0]!, 60);

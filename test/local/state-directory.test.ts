@@ -38,7 +38,7 @@ describe("StateDirectory", () => {
     expect(existsSync(join(root, "state"))).toBe(false);
   });
 
-  test("says what to do when there is no cluster, or the file is something else", () => {
+  test("throws with advice when the state file is missing or is not a cluster's", () => {
     const directory = new StateDirectory(root);
     expect(() => directory.readOrThrow()).toThrow(
       /^No local cluster in .*: start one with `ringhold cluster start`/,
@@ -49,13 +49,16 @@ describe("StateDirectory", () => {
   });
 
   // The test needs /proc, where even root cannot create a directory. Only Linux has it.
-  test.skipIf(!existsSync("/proc/self"))("says so where no directory can be made", () => {
-    const directory = new StateDirectory("/proc/ringhold/state");
+  test.skipIf(!existsSync("/proc/self"))(
+    "write throws with the path when the directory cannot be created",
+    () => {
+      const directory = new StateDirectory("/proc/ringhold/state");
 
-    expect(() => directory.write(state)).toThrow(
-      /^Cannot write to the state directory \/proc\/ringhold\/state \(ENOENT\)/,
-    );
-  });
+      expect(() => directory.write(state)).toThrow(
+        /^Cannot write to the state directory \/proc\/ringhold\/state \(ENOENT\)/,
+      );
+    },
+  );
 
   test("counts as living only nodes whose very process still runs", () => {
     const self = identifyProcess(process.pid)!;
@@ -70,7 +73,7 @@ describe("StateDirectory", () => {
 });
 
 describe("LocalCluster", () => {
-  test("open says what to do when the processes are gone", () => {
+  test("open throws with advice when the processes are gone", () => {
     new StateDirectory(root).write(state);
 
     expect(() => LocalCluster.open(root)).toThrow(/is not running any more: start it again with/);

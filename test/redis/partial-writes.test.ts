@@ -54,20 +54,20 @@ describe("A command of several keys, one of which finds no quorum,", () => {
     ["MSET", ["mset", "a", "1", "b", "2"], ["b"]],
     ["DEL", ["del", "a", "b"], ["b"]],
     ["RENAME", ["rename", "source", "target"], ["source"]],
-  ])("does not say NOREPLICAS, certainly not done, of a half done %s", async (_name, words, failing) => {
+  ])("does not reply NOREPLICAS to a partly applied %s", async (_name, words, failing) => {
     const { text, written } = await run(words, failing);
 
     expect(written).toHaveLength(1);
     expect(text).not.toMatch(/^NOREPLICAS/);
   });
 
-  test("says with MSETNX what it says with SETNX when nothing was done", async () => {
+  test("replies NOREPLICAS to MSETNX, as to SETNX, when nothing was written", async () => {
     expect((await run(["setnx", "a", "1"], ["a"])).text).toMatch(/^NOREPLICAS/);
     expect((await run(["msetnx", "a", "1"], ["a"])).text).toMatch(/^NOREPLICAS/);
   });
 });
 
-test("MSETNX has no more than 2,048 keys under way", async () => {
+test("MSETNX keeps at most 2,048 keys in flight", async () => {
   let inFlight = 0;
   let most = 0;
   const waiters: Waiter[] = [];

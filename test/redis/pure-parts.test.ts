@@ -56,7 +56,7 @@ describe("matchesGlob", () => {
     expect(matchesGlob(pattern, text)).toBe(isMatch);
   });
 
-  test("takes no time for patterns that made Redis stand still", () => {
+  test("returns within a second for patterns that invite backtracking", () => {
     const startMs = performance.now();
 
     expect(matchesGlob(`${"a*".repeat(5_000)}b`, "a".repeat(5_000))).toBe(false);
@@ -196,7 +196,7 @@ describe("ClusterMap", async () => {
       .nodes()
       .reduce((sum, { ranges }) => sum + ranges.reduce((n, [first, last]) => n + last - first + 1, 0), 0);
 
-  test("shows every slot once, at its owner where that has a door", () => {
+  test("lists every slot once, at its owner if that has a Redis port", () => {
     const map = new ClusterMap(view, { host: "h", port: 1 });
     map.setRedisServer("b" as MemberId, "h:2");
     map.setRedisServer("c" as MemberId, "h:3");
@@ -207,7 +207,7 @@ describe("ClusterMap", async () => {
     expect(map.ownSlots()).toHaveLength(ring.slotsOwnedBy("a" as MemberId));
   });
 
-  test("gives the slots of a member without a door, or that is down, to others", () => {
+  test("lists a member's slots at others when it is down or has no Redis port", () => {
     const map = new ClusterMap(view, { host: "h", port: 1 });
     map.setRedisServer("b" as MemberId, "h:2");
 

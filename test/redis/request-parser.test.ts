@@ -72,7 +72,7 @@ describe("RequestParser", () => {
     );
   });
 
-  test("comes to the same end however garbage is cut", () => {
+  test("returns the same result however malformed input is split into chunks", () => {
     const piece = fc.oneof(
       fc.constantFrom(
         "*1\r\n",
@@ -163,7 +163,7 @@ describe("RequestParser", () => {
     expect(found.at(-1)).toBe(message);
   });
 
-  test("says the same for ever after an error", () => {
+  test("keeps returning the error after a malformed request", () => {
     const parser = new RequestParser(LIMITS);
     parser.push(Buffer.from("*x\r\n"));
     parser.next();
@@ -172,7 +172,7 @@ describe("RequestParser", () => {
     expect(parser.next()).toBeInstanceOf(RequestError);
   });
 
-  test("gives strangers little", () => {
+  test("rejects a long request before authentication", () => {
     const parser = new RequestParser({ argumentsMax: 10, argumentBytesMax: 16_384, requestBytesMax: 65_536 });
     parser.push(Buffer.from("*11\r\n"));
 

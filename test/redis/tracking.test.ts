@@ -157,7 +157,7 @@ describe("SlotWatchers", () => {
     expect(sent[1]!.message.seq).toBe(102);
   });
 
-  test("says that all is void when slots are cleared, and when more changed than it tells", async () => {
+  test("sends a full invalidation when slots are cleared or too many keys have changed", async () => {
     const { sent, watchers, ask } = setUp();
     ask(N1, { isAll: true });
 

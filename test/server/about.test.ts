@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { startNode } from "../../src/index.ts";
 import { BUILD } from "../../src/server/observability/build-version.ts";
 
-test("A node says in its status which build each member runs, as long as it is there", async () => {
+test("status reports each member's build while that member is reachable", async () => {
   const options = { listen: "127.0.0.1:0", memory: "64mb" };
   const first = await startNode({ ...options, name: "n1" });
   onTestFinished(() => first.stop());

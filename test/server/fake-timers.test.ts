@@ -55,7 +55,7 @@ test("a node and a client work when they are loaded after the fakes were put in 
   expect(await useAll(later)).toEqual({ values: [1, 2, 3, "a", "b", "c"], own: 1 });
 });
 
-test("readNow reads the real clocks while fakes stand still", async () => {
+test("readNow reads the real clocks under fake timers", async () => {
   const later = await import("../../src/io/clock.ts");
   const before = [readNow(), later.readNow()];
   vi.setSystemTime(0);

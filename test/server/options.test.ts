@@ -184,7 +184,7 @@ describe("resolveNodeOptions", () => {
   });
 
   test.each(["0.0.0.0:7400", "[::]:7400", "10.1.2.3:7400", "example.com:7400"])(
-    "refuses to listen on %s without a secret, in one line that says what to do",
+    "refuses to listen on %s without a secret, with one line of advice",
     (listen) => {
       const error = refusal({ listen, advertise: "10.1.2.3:7400" });
 

@@ -227,7 +227,7 @@ describe("Driver", () => {
     driver.stop();
   });
 
-  test("steps a core that threw no more, and says at what", () => {
+  test("reports the failing input and stops stepping a core that has thrown", () => {
     const { core, driver, fatal, log } = setUp();
     const bug = new Error("bug");
     core.nextDeadlineMs = 10;
@@ -285,7 +285,7 @@ describe("Driver", () => {
     expect(core.inputs).toEqual([]);
   });
 
-  test("says on each beat how late the event loop was", () => {
+  test("reports the event loop's lag on each beat", () => {
     const { driver, ports, jump } = setUp();
     const lateness: number[] = [];
     ports.onBeat = (lateMs) => lateness.push(Math.round(lateMs));

@@ -84,7 +84,7 @@ describe("Connections", () => {
     expect(isAscending(received)).toBe(false);
   });
 
-  test("hold frames back during a cut and say nothing", () => {
+  test("hold frames back silently during a cut, and deliver them in order afterwards", () => {
     const { world, core } = pair();
     world.run(1000);
     const heal = world.cut(["a"], ["b"]);

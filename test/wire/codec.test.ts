@@ -52,7 +52,7 @@ describe.each(KINDS)("a message of kind %s", (kind) => {
     );
   });
 
-  test("costs no more than costOf says", () => {
+  test("costOf is an upper bound on the encoded bytes and items", () => {
     fc.assert(
       fc.property(arbitrary, (message) => {
         const cost = costOf(message);
@@ -332,7 +332,7 @@ describe("decodeFrame", () => {
     expect(decodeFrame(frame, { path: "peer", from: "node" }).ok).toBe(false);
   });
 
-  test("builds no object that a stranger names", () => {
+  test("rejects frames that contain msgpack records or maps", () => {
     const records = new Packr({ useRecords: true }).pack([1, [7, { a: 1 }]]);
     const maps = new Packr({ useRecords: false }).pack([1, { constructor: 1, toString: 2 }]);
 

@@ -163,7 +163,7 @@ describe("A handshake of a later build", () => {
   const identity = [1, "prod", "g1", "n1", 5, "10.0.0.1:7400", 0, [16_384, 104, 1, 3, ...ADDED], ...ADDED];
   const nonce = new Uint8Array(32).fill(7);
 
-  test("begins with a hello that says more", () => {
+  test("decodes when its hello has additional fields", () => {
     const hello = [0, [1, 3, capabilities, false, nonce, identity, "", ...ADDED], ...ADDED];
 
     expect(decodeHandshake(packValue(hello))).toEqual({
@@ -172,7 +172,7 @@ describe("A handshake of a later build", () => {
     });
   });
 
-  test("ends with an answer that says more", () => {
+  test("decodes when its answer has additional fields", () => {
     const grants = { classes: ["read"], prefixes: ["a/"] } as const;
     const forUser = unpacked(encodeWelcome({ protocol: 1, capabilities, identity: node, grants }))[3];
 

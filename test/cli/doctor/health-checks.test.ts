@@ -29,7 +29,7 @@ const store = (changes: Partial<NodeStatus["store"]>) => ({
 });
 
 describe("diagnose", () => {
-  test("says nothing about a healthy cluster", () => {
+  test("returns no findings for a healthy cluster", () => {
     expect(diagnose(look(0), look(5_000))).toEqual([]);
   });
 

@@ -101,7 +101,7 @@ describe("renderMembers", () => {
     expect(second).toBe("node-2  stopped");
   });
 
-  test("says who runs which build, and what an upgrade waits for, while it is under way", () => {
+  test("lists each node's build and the disabled features during an upgrade", () => {
     const members = [
       member("node-1", { build: "0.2.0+abc" }),
       member("node-2"),
@@ -121,7 +121,7 @@ describe("renderMembers", () => {
     ]);
   });
 
-  test("says nothing of builds when all run the same, or none says", () => {
+  test("omits the builds when all are equal or none is reported", () => {
     const build = "0.2.0+abc";
     const same = status("node-1", [member("node-1", { build }), member("node-2", { build })], {
       lacking: {},
@@ -143,7 +143,7 @@ describe("renderMembers", () => {
     ["filling", { isSettled: false }],
     ["joining", { ringState: "joining" }],
     ["leaving", { ringState: "leaving" }],
-  ] as const)("says %s when the member is that", (word, patch) => {
+  ] as const)("prints the state %s for a member in that state", (word, patch) => {
     const [, line] = renderMembers(viewOf(status("node-1", [member("node-1", patch)])));
 
     expect(line?.split(/ +/)[1]).toBe(word);
@@ -151,7 +151,7 @@ describe("renderMembers", () => {
 });
 
 describe("renderVerdict", () => {
-  test("is the doubter's when any node that answered does not see all as safe", () => {
+  test("returns the worse verdict when any node does not report SAFE", () => {
     const members = [member("node-1"), member("node-2")];
     const doubter = status("node-2", members, { isSafe: false, verdict: "7 slots are being filled" });
 

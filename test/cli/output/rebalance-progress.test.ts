@@ -20,7 +20,7 @@ function lineOf(...changes: readonly Partial<ChangeStatus>[]): string | undefine
 }
 
 describe("changeLine", () => {
-  test("says nothing when nothing changes, nor of nodes that do not tell", () => {
+  test("returns undefined without a ring change, or for nodes that report none", () => {
     expect(lineOf({}, {})).toBeUndefined();
     const { change: _change, ...older } = aStatus({});
     expect(changeLine({ asked: older as NodeStatus, answers: new Map() })).toBeUndefined();

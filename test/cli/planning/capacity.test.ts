@@ -52,7 +52,7 @@ describe("planCapacity", () => {
     expect(plan.inBytesPerSecond * 7).toBeGreaterThan(200_000 * 24 + 60_000 * 124);
   });
 
-  test("says so when no ring is large enough", () => {
+  test("returns undefined when no ring is large enough", () => {
     expect(planCapacity({ ...DEMAND, keys: 1e12 })).toBeUndefined();
   });
 

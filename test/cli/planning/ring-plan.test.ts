@@ -29,7 +29,7 @@ function planOf(over: Partial<RingPlanInput>) {
 }
 
 describe("planChange", () => {
-  test("moves to a newcomer what the tables say, at the size of what the nodes hold", () => {
+  test("counts the slots, entries and bytes that a joining node gains", () => {
     const plan = planOf({ add: [member(4)] });
 
     const to = Ring.build([1, 2, 3, 4].map(member), ringParameters(3), hashes);
@@ -44,7 +44,7 @@ describe("planChange", () => {
     expect(others.every(({ after }) => after!.entries === after!.slotsReplicated)).toBe(true);
   });
 
-  test("moves a member to another place, and says which", () => {
+  test("reports the member and the moved slots when a weight changes", () => {
     const heavier = { ...member(2), weight: 2, zone: "b" };
     const members = [1, 2, 3, 4].map(member);
     const plan = planOf({ members, add: [heavier], remove: [heavier.id] });
@@ -99,7 +99,7 @@ describe("planChange", () => {
 });
 
 describe("renderPlan", () => {
-  test("says what moves, to whom, and on which measurement the time rests", () => {
+  test("prints the data to move, its targets, and the measurement behind the estimated time", () => {
     const pace = { entries: 20_000, bytes: 1, ms: 2_000 };
 
     const text = renderPlan(planOf({ add: [member(4)], loads: loads(1_638_400, pace) })).join("\n");

@@ -98,7 +98,7 @@ describe("Cache calls", () => {
     expect(ttls).toEqual(expect.arrayContaining([60_000, 1_501, 120_000, 3_600_000, 30_000, 31_000, 32_000]));
   });
 
-  test("Cache passes conditions on and says whether they held", async () => {
+  test("Cache.set returns whether its condition was met", async () => {
     const { cache } = await start();
 
     expect(await cache.set("a", 1, { ifPresent: true })).toBe(false);
@@ -186,7 +186,7 @@ describe("Cache calls", () => {
     expect(await expiryOf("e")).toBeUndefined();
   });
 
-  test("Cache keeps the expiry of the entry that is there, whatever others write and old replicas say", async () => {
+  test("Cache.set with keepTtl keeps the current expiry despite concurrent writes and stale replicas", async () => {
     const { cache, cluster } = await start();
     await cache.set("a", 1, "1h");
     let isFirst = true;
@@ -213,7 +213,7 @@ describe("Cache calls", () => {
     expect(reads.slice(0, 3)).toEqual(["one", "quorum", "quorum"]);
   });
 
-  test("Cache says that nothing was written when it could not look for the expiry to keep", async () => {
+  test("Cache.set with keepTtl rejects with applied: no when it cannot read the expiry", async () => {
     const { cache, cluster } = await start();
     for (const node of cluster.nodes)
       node.answer = (request) => ({ ...refusal(request.id), elsewhere: false });
@@ -339,7 +339,7 @@ describe("Cache calls", () => {
     expect(Object.fromEntries(ttls)).toEqual({ a: 0, b: 5_000, c: 1_000, d: 0 });
   });
 
-  test("Cache says how many writes of a bulk call have failed", async () => {
+  test("Cache reports the number of failed writes in the error of a bulk call", async () => {
     const { cache, cluster } = await start();
     for (const node of cluster.nodes) {
       node.answer = (request) =>
@@ -369,7 +369,7 @@ describe("Cache calls", () => {
     expect(await failureOf(cache.setMany([["bad1", 2]]))).toMatchObject({ applied: "no" });
   });
 
-  test("Cache says when to try again to whoever asks for more than it can hold", async () => {
+  test("Cache rejects with ERR_OVERLOADED and retryAfterMs when too many calls are in flight", async () => {
     const { cache, cluster } = await start();
     for (const node of cluster.nodes) node.answer = () => undefined;
 
@@ -382,7 +382,7 @@ describe("Cache calls", () => {
     });
   });
 
-  test("Cache refuses calls so that whoever tries again at once does not stop the process", async () => {
+  test("Cache lets the event loop run when rejected calls are retried in a tight loop", async () => {
     const { cache, cluster } = await start();
     for (const node of cluster.nodes) node.answer = () => undefined;
     const calls = Array.from({ length: 100_000 }, () => cache.set("a", 1, { timeout: 1_000 }));
@@ -406,7 +406,7 @@ describe("Cache calls", () => {
     expect(await tryUntilLater()).toBe(true);
   });
 
-  test("Cache says of a bulk call that ran out of time what its time was", async () => {
+  test("Cache names the timeout in the error of a bulk call that timed out", async () => {
     const { cache, cluster } = await start();
     for (const node of cluster.nodes) node.answer = () => undefined;
     const keys = Array.from({ length: 300 }, (_, index) => `key:${index}`);
@@ -859,7 +859,7 @@ describe("Cache failing over", () => {
 });
 
 describe("Cache closing", () => {
-  test("Cache lets calls under way end, refuses new ones, and closes once", async () => {
+  test("Cache.close waits for calls in flight, rejects new ones, and is idempotent", async () => {
     const { cache, cluster } = await start();
     const pending = cache.set("a", 1);
     const read = cache.get("b");
@@ -888,7 +888,7 @@ describe("Cache closing", () => {
     expect(() => cache.locate("a")).toThrowError(expect.objectContaining({ code: "ERR_CLOSED" }));
   });
 
-  test("Cache lets bulk calls under way end with all of their parts", async () => {
+  test("Cache.close waits for all parts of the bulk calls in flight", async () => {
     const { cache, cluster } = await start();
     // Far more keys than a bulk call sends at a time.
     const keys = Array.from({ length: 2_000 }, (_, index) => `key:${index}`);
@@ -918,7 +918,7 @@ describe("Cache closing", () => {
     expect(await failureOf(cache.getMany(keys))).toMatchObject({ code: "ERR_CLOSED" });
   });
 
-  test("Cache confirms its sets to their replicas when it closes with no call under way", async () => {
+  test("Cache.close confirms finished sets to their replicas when no call is in flight", async () => {
     const { cache, cluster } = await start({ nodes: 3 });
     await waitFor(() => cache.topology().members.every(({ isConnected }) => isConnected));
     await cache.set("a", 1);
@@ -1034,7 +1034,7 @@ describe("connect", () => {
     expect(performance.now() - startMs).toBeLessThan(15_000);
   });
 
-  test("connect says so when the nodes have no ring yet", async () => {
+  test("connect rejects with ERR_UNREACHABLE and the reason when the nodes have no ring yet", async () => {
     const cluster = await startCluster({ nodes: 1 });
     cluster.hasRing = false;
 

@@ -61,7 +61,7 @@ describe("increments of one moment", () => {
     expect(counter.writes).toEqual([7]);
   });
 
-  test("go by themselves where one write cannot stand for both", () => {
+  test("are sent separately when their options prevent combining them", () => {
     const counter = new Counter();
     const short = increment(1, { change: { type: "increment", by: 1, ttlMs: 50 } });
 

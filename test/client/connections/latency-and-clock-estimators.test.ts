@@ -15,7 +15,7 @@ test("a node's clock is told early by what the fastest of its answers leaves ope
   expect(clock.toRemoteMs(400)).toBe(1_398);
 });
 
-test("a node's clock that has stood still is known with the next answer", () => {
+test("toRemoteMs is corrected by the next reply after a node's clock was paused", () => {
   const clock = new ClockOffset();
   clock.sample(1_001, { sentMs: 0, receivedMs: 2 });
 

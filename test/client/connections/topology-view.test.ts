@@ -43,7 +43,7 @@ function viewOf(topology: Topology): TopologyView {
 }
 
 describe("TopologyView", () => {
-  test("builds the ring that news lead to, and finds nothing new in what a second node says", () => {
+  test("applyUpdate builds the new ring, and returns known when a second node sends the same update", () => {
     const view = viewOf(ABCD);
 
     expect(view.applyUpdate(news(ABCD, WITH_E))).toBe("taken");
@@ -64,7 +64,7 @@ describe("TopologyView", () => {
     expect(view.isHealthy("a" as MemberId)).toBe(false);
   });
 
-  test("keeps its ring when news do not lead to the one they name, and goes on when the rest has come", () => {
+  test("applyUpdate keeps the ring on a mismatch, and accepts a later update that fits", () => {
     const view = viewOf(WITH_E);
 
     // This update comes from a node that knows of member f, but not of member e.

@@ -119,7 +119,7 @@ describe("ClientCore with sets of its own", () => {
     expect(harness.result(callId)).toMatchObject({ kind: "written" });
   });
 
-  test("says that a set may have been applied when somebody may have it", () => {
+  test("rejects with applied: maybe when a replica may have stored the set", () => {
     const harness = connected();
     for (const node of harness.nodes) node.answer = () => undefined;
 
@@ -129,7 +129,7 @@ describe("ClientCore with sets of its own", () => {
     expect(harness.error(callId)).toMatchObject({ code: "ERR_TIMEOUT", applied: "maybe" });
   });
 
-  test("says that a set was not applied which its user may not make", () => {
+  test("rejects with ERR_FORBIDDEN and applied: no when the user may not write", () => {
     const harness = connected();
     for (const node of harness.nodes)
       node.answer = (request) => failure(request, "ERR_FORBIDDEN", { elsewhere: false });
@@ -158,7 +158,7 @@ describe("ClientCore with sets of its own", () => {
     expect(requestsTo(first!, "replicate")).toHaveLength(2);
   });
 
-  test("leaves everything to coordinators for a while when a replica says that it is no time for this", () => {
+  test("uses coordinators for a while after a replica declines direct writes", () => {
     const harness = connected();
     for (const node of harness.nodes)
       node.answer = (request) => (request.kind === "replicate" ? refuse("ring")(request) : 0);
@@ -325,7 +325,7 @@ describe("ClientCore with sets of its own", () => {
     expect(requestsTo(second, "confirm").flatMap((confirm) => confirm.lacking)).toEqual([]);
   });
 
-  test("says with each confirmation how many sets it has named to that node before", () => {
+  test("includes in each confirmation the number of sets reported to that node before", () => {
     const harness = connected({ nodes: 3 });
     const [first, second, third] = harness.replicasOf("k") as [ScriptedNode, ScriptedNode, ScriptedNode];
     const { answer } = third;
@@ -374,7 +374,7 @@ describe("ClientCore with sets of its own", () => {
     expect(harness.nodes.flatMap((node) => requestsTo(node, "confirm"))).toHaveLength(3);
   });
 
-  test("settles what is under way when it is closed", () => {
+  test("rejects sets in flight with ERR_CLOSED when it is closed", () => {
     const harness = connected();
     const callId = harness.set("k");
 

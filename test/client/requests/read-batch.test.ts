@@ -92,7 +92,7 @@ describe("reads of one moment", () => {
     for (const key of keys) if (key !== victim) expect(harness.requestsOf(key)).toHaveLength(1);
   });
 
-  test("end one by one with what a node says for good", () => {
+  test("fail individually when a node returns a non-retryable error for one of them", () => {
     const harness = clusterOf((request, node) =>
       request.kind === "get" && request.key === "key 3"
         ? failure(request, "ERR_UNAUTHORIZED", { elsewhere: false })
@@ -170,7 +170,7 @@ describe("reads of one moment", () => {
     expectValues(harness, ["a"], [callId!]);
   });
 
-  test("are settled by nothing that a node says of other links' tries", () => {
+  test("ignore replies to attempts that were sent on another connection", () => {
     const harness = clusterOf();
     const key = "a";
     const [owner, other] = harness.replicasOf(key);
@@ -227,7 +227,7 @@ describe("reads of one moment", () => {
     for (const key of keys) expect(harness.requestsOf(key)).toHaveLength(1);
   });
 
-  test("are refused one by one beyond the calls that a client may have under way", () => {
+  test("are rejected with ERR_OVERLOADED beyond the limit of calls in flight", () => {
     const harness = clusterOf(() => undefined, { timing: { pendingMax: 10 } });
     const calls = harness.gets(keysOf(15));
 

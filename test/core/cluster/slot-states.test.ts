@@ -96,7 +96,7 @@ describe("SlotStates", () => {
     expect(slots.lostCount).toBe(0);
   });
 
-  test("a doubtful slot counts and is not trusted", () => {
+  test("keeps a slot that needs repair in sync, but does not serve it alone", () => {
     const slots = new SlotStates();
     slots.adopt(ringOf("a"), SELF, true);
 
@@ -111,7 +111,7 @@ describe("SlotStates", () => {
     expect(slots.repairCount).toBe(0);
   });
 
-  test("a slot that is doubted again while it is compared stays doubtful", () => {
+  test("keeps a slot flagged for repair when it is flagged again during the comparison", () => {
     const slots = new SlotStates();
     slots.adopt(ringOf("a"), SELF, true);
     slots.flagForRepair(5 as Slot);
@@ -124,7 +124,7 @@ describe("SlotStates", () => {
     expect(slots.repairCount).toBe(1);
   });
 
-  test("a warming slot that is doubted counts when it is filled and is not trusted", () => {
+  test("marks a slot in sync but does not serve it alone when it was flagged during its copy", () => {
     const slots = new SlotStates();
     slots.adopt(ringOf("a", "b", "c"), SELF, false);
 
@@ -135,7 +135,7 @@ describe("SlotStates", () => {
     expect(slots.canServeAlone(5 as Slot)).toBe(false);
   });
 
-  test("doubt does nothing to a slot of others", () => {
+  test("ignores a request to repair a slot that this node does not store", () => {
     const slots = new SlotStates();
 
     slots.flagForRepair(5 as Slot);

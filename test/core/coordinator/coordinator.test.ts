@@ -174,7 +174,7 @@ describe("Coordinator.write", () => {
     ["does not know them", false, "Cannot keep tags and stale values: b must be upgraded first"],
     ["has not been reached yet", true, "Cannot keep tags and stale values: nothing has been heard of b yet"],
   ])(
-    "refuses terms where a member %s, and says whether another node may do it",
+    "rejects entry metadata when a member %s, and reports whether another node may accept it",
     (_why, elsewhere, message) => {
       const trio = new Trio(hashes);
       trio.a.change.lacking = ["b" as MemberId];
@@ -238,7 +238,7 @@ describe("Coordinator.write", () => {
     expect(forwards(trio)).toMatchObject([{ message: { request: translated } }]);
   });
 
-  test("is not handed on while nobody can say when it would be too late there", () => {
+  test("fails instead of forwarding when the deadline cannot be converted to the replica's clock", () => {
     const trio = new Trio(hashes, FIVE);
     trio.a.change.peersAheadMs = undefined;
 
@@ -370,7 +370,7 @@ describe("Coordinator.write", () => {
     expect(trio.entryIn("a", key)?.value).toEqual(bytes("w"));
   });
 
-  test("refuses changes of a call that began later than now: this node has stood still, and its clock too", () => {
+  test("rejects a call that started in the future, as after a suspension of this node", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     const begunAt = (ms: number) => ({ begunAt: trio.now.monoMs + ms });
@@ -393,7 +393,7 @@ describe("Coordinator.write", () => {
     expect(trio.sent).toEqual([]);
   });
 
-  test("refuses more than it may have under way, and takes more once some are done", () => {
+  test("replies overloaded at the limit of requests in flight, and accepts more when some finish", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     Object.assign(trio.a.options, { pendingMax: 3 });
@@ -556,7 +556,7 @@ describe("Coordinator.scan", () => {
     expect(scan(trio, { slots: slots.slice(1) })).toMatchObject({ keys: [`${second}1`, `${second}2`] });
   });
 
-  test("says so when this node has no complete copy", () => {
+  test("fails with ERR_NO_QUORUM when this node has no complete copy", () => {
     const trio = new Trio(hashes);
     trio.a.slots.reset();
 

@@ -41,7 +41,7 @@ function told() {
 }
 
 describe("LegacyLockWaiters", () => {
-  test("tells only whoever the new entry names, and what it holds", () => {
+  test("sends the new entry only to the waiter that it names", () => {
     wait(ADA, 8);
     wait(BOB, 9);
 

@@ -115,7 +115,7 @@ describe("EvictionGuard", () => {
     expect(guard.decide(ring, 5_000).evict).toEqual(["x"]);
   });
 
-  test("EvictionGuard keeps its distance from the last eviction, whoever made it", () => {
+  test("EvictionGuard waits for the spacing after an eviction by any member", () => {
     const ring = ["a", "b", "c", "d", "e", "f"].map((name) => alive(name));
     const guard = guardOf("a");
 
@@ -167,7 +167,7 @@ describe("EvictionGuard", () => {
     expect(late("lost")).toEqual(["x"]);
   });
 
-  test("EvictionGuard counts the evicted still when somebody else has come in their place", () => {
+  test("EvictionGuard still counts an evicted member towards the rate limit after another has joined", () => {
     const ring = ["a", "b", "c", "new"].map((name) => alive(name));
     const guard = guardOf("a");
     guard.note({ weight: 1, zone: "" }, 0);
@@ -243,7 +243,7 @@ describe("EvictionGuard and newcomers", () => {
     ["is suspect", { liveness: "suspect" }],
     ["fills its slots after a start", { isActive: false }],
     ["fills what the ring gave it", { isSettled: false }],
-  ] as const)("EvictionGuard gives no place away while somebody else %s", (_, patch) => {
+  ] as const)("EvictionGuard replaces no member while another one %s", (_, patch) => {
     const ring = [alive("a"), alive("b"), alive("c"), alive("d", patch), stopped("x")];
 
     expect(guardOf("a").decide(ring, 0, 1).evict).toEqual([]);

@@ -40,7 +40,7 @@ describe("MemberTable", () => {
     expect(table.clusterSize).toBe(2);
   });
 
-  test("MemberTable remembers since when a member says the same of its life, whatever else changes", () => {
+  test("MemberTable keeps livenessSinceMs when other fields of a record change", () => {
     const table = tableOf("a");
     table.put(recordOf("a", { liveness: "dead" }), 10);
     table.put(recordOf("a", { liveness: "dead", ringSeq: 1 }), 20);
@@ -71,7 +71,7 @@ describe("MemberTable", () => {
     expect(table.version).toBe(before + 2);
   });
 
-  test("MemberTable believes no record of a boot that was out, in whatever order it hears, sweeps and recalls", () => {
+  test("MemberTable keeps a departed generation out under any order of updates, sweeps and recalls", () => {
     const outOf = (record: MemberRecord) => isOut(record.ringState);
     fc.assert(
       fc.property(

@@ -222,15 +222,18 @@ describe("Membership and its own record", () => {
     expect(node.livenessOf("a")).toBe("alive");
   });
 
-  test.each([0, 7])("Membership enters the ring by others' word at sequence number %i", (ringSeq) => {
-    const node = new Node({ startsInRing: false });
+  test.each([0, 7])(
+    "Membership enters the ring when another member admits it at sequence number %i",
+    (ringSeq) => {
+      const node = new Node({ startsInRing: false });
 
-    node.gossip("a", recordOf("me", { ringSeq, ringState: "warming" }));
+      node.gossip("a", recordOf("me", { ringSeq, ringState: "warming" }));
 
-    expect(node.membership.self).toMatchObject({ ringSeq: ringSeq + 1, ringState: "warming" });
-  });
+      expect(node.membership.self).toMatchObject({ ringSeq: ringSeq + 1, ringState: "warming" });
+    },
+  );
 
-  test("Membership forgets whom it held dead when it hears that it has left, tells them too, and takes others' word from then on", () => {
+  test("Membership resets dead members to suspect and notifies them when it learns that it has left", () => {
     const node = new Node();
     const dead = ["a", "b"].map((name) => recordOf(name, { liveness: "dead" }));
     node.gossip("c", ...dead, recordOf("c"));
@@ -245,7 +248,7 @@ describe("Membership and its own record", () => {
     expect(["a", "b"].map((name) => node.membership.get(id(name))?.liveness)).toEqual(["dead", "suspect"]);
   });
 
-  test("Membership holds dead whom it held dead when another member leaves", () => {
+  test("Membership keeps a member dead when another member leaves", () => {
     const node = nodeWith("a", "b");
     node.gossip("b", recordOf("a", { liveness: "dead" }));
 
@@ -254,7 +257,7 @@ describe("Membership and its own record", () => {
     expect(node.livenessOf("a")).toBe("dead");
   });
 
-  test("Membership that is condemned and lives says that it is what it was", () => {
+  test("Membership restores and gossips its ring state when it is condemned while alive", () => {
     const node = nodeWith("a", "b");
 
     const effects = node.gossip("a", recordOf("me", { ringState: "condemned" }));
@@ -284,7 +287,7 @@ describe("Membership and its own record", () => {
     expect(node.enact(["me", "evicted"])).toEqual([]);
   });
 
-  test("Membership keeps its own word on its place in the ring against a later number that it never wrote", () => {
+  test("Membership reasserts its ring state against a higher sequence number that it never wrote", () => {
     const node = nodeWith("a");
 
     node.gossip("a", recordOf("me", { ringSeq: 7, ringState: "leaving" }));
@@ -388,7 +391,7 @@ describe("Membership of a node that starts", () => {
     expect(node.membership.self.ringState).toBe("joining");
   });
 
-  test("Membership does not believe old news that it is in the ring once it knows that it is out", () => {
+  test("Membership ignores an old record that puts it in the ring once it knows that it is out", () => {
     const node = new Node({ startsInRing: false, seeds: ["a:7400"] });
     const earlier = (ringState: RingState) =>
       recordOf("me", { generation: GENERATION - 1, ringSeq: 8, ringState });
@@ -399,7 +402,7 @@ describe("Membership of a node that starts", () => {
     expect(node.membership.self.ringState).toBe("joining");
   });
 
-  test("Membership says that it waits for its seeds", () => {
+  test("Membership emits waitingForSeeds while no seed answers", () => {
     const node = new Node({ startsInRing: false, seeds: ["a:7400"] });
 
     expect(eventsOf(node.run(7_000), "waitingForSeeds")).toEqual([
@@ -412,7 +415,7 @@ describe("Membership of a node that starts", () => {
     expect(new Node().membership.deadline()).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test("Membership asks whoever a link opens to while it has no table", () => {
+  test("Membership requests a full sync on a new connection while it has no member table", () => {
     const node = new Node({ startsInRing: false, seeds: ["a:7400"] });
 
     const asked = node.link("b", true, "b:7400");
@@ -435,7 +438,7 @@ describe("Membership of a node that starts", () => {
 });
 
 describe("Membership at the end of a process", () => {
-  test("Membership says of itself that it is dead, and to everybody", () => {
+  test("Membership announces its own death to every member", () => {
     const node = nodeWith("a", "b");
 
     const told = messagesOf(node.farewell(), "gossip");
@@ -446,7 +449,7 @@ describe("Membership at the end of a process", () => {
     });
   });
 
-  test("Membership knows that a process is gone by its own word, and by another one at its address", () => {
+  test("Membership treats a process as gone after its goodbye, or when another has its address", () => {
     const node = nodeWith("a", "b", "c", "d");
     const isGone = (member: string) => node.membership.isGone(id(member));
 
@@ -481,7 +484,7 @@ describe("Membership and others", () => {
     expect(probe?.message).toHaveProperty("updates.0.accuser", "b");
   });
 
-  test("Membership probes next whom somebody else accuses", () => {
+  test("Membership next probes a member that another one suspects", () => {
     for (const suspect of ["a", "b", "c", "d", "e", "f"]) {
       const node = nodeWith("a", "b", "c", "d", "e", "f");
       node.gossip("a", recordOf(suspect, { liveness: "suspect" }));
@@ -594,7 +597,7 @@ describe("Membership and others", () => {
     expect(node.membership.get(id("a"))).toMatchObject({ address: "elsewhere:1", ringState: "joining" });
   });
 
-  test("Membership corrects who still believes in a member that left", () => {
+  test("Membership corrects a peer that still lists a member that left", () => {
     const node = nodeWith("a", "b");
     node.gossip("b", recordOf("b", { ringState: "left", ringSeq: 1 }));
 
@@ -675,7 +678,7 @@ describe("Membership and others", () => {
     expect(node.membership.get(id("b"))?.ringState).toBe("joining");
   });
 
-  test("Membership tells a node that has just started who departed, and that one does not believe old records either", () => {
+  test("Membership sends the departed members to a new node, which then ignores their old records", () => {
     const node = nodeWith("a", "b");
     node.gossip("b", recordOf("b", { ringState: "left", ringSeq: 1 }));
     node.tickAfter(1_000_000);
@@ -750,7 +753,7 @@ describe("Membership after standing still", () => {
     expect(node.livenessOf("a")).toBe("dead");
   });
 
-  test("Membership gives suspects back the time of a reported stall, and doubts its own health", () => {
+  test("Membership extends suspicions by the length of a stall, and worsens its own health score", () => {
     const node = suspicious();
     node.monoMs += 1_900;
     node.wallMs += 1_900;

@@ -104,7 +104,7 @@ describe("Prober in rounds", () => {
 });
 
 describe("Prober and answers", () => {
-  test("Prober believes an answer of the target only, or of a helper that was asked", () => {
+  test("Prober accepts an answer only from the target or from a helper that it asked", () => {
     const { prober, out, view, startMs } = start();
     prober.prefer(id("a"), startMs);
     prober.tickRound(view, startMs, out);
@@ -152,7 +152,7 @@ describe("Prober and answers", () => {
     expect(take(out)).toMatchObject([{ do: "verdict", target: "a", outcome: "silent", awarenessDelta: 0 }]);
   });
 
-  test("Prober decides an urgent probe after 1.25 timeouts when helpers say nothing", () => {
+  test("Prober decides an urgent probe after 1.25 timeouts when no helper replies", () => {
     const { prober, out, view } = start();
     prober.probeUrgently(id("a"), view, 1_000, out);
     take(out);
@@ -164,7 +164,7 @@ describe("Prober and answers", () => {
     expect(take(out)).toMatchObject([{ outcome: "silent", awarenessDelta: 3 }]);
   });
 
-  test("Prober drops what is under way about a member without a verdict", () => {
+  test("Prober cancels a member's probes in flight without a verdict", () => {
     const { prober, out, view } = start();
     prober.probeUrgently(id("a"), view, 1_000, out);
     take(out);

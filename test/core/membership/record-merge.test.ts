@@ -40,7 +40,7 @@ describe("mergeRecords is a join", () => {
     );
   });
 
-  test("mergeRecords of any order and repetition of the same news ends in one record", () => {
+  test("mergeRecords returns the same record for any order and repetition of the same updates", () => {
     fc.assert(
       fc.property(
         fc.array(anyRecord, { minLength: 1, maxLength: 8 }),

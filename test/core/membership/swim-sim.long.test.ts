@@ -412,7 +412,7 @@ describe("In a cluster of 90, changes of the ring", () => {
     expect(Math.max(...changesOfRing({}))).toBeLessThan(3_000);
   });
 
-  test("reach those in the end whom the news passed by", { timeout: 120_000 }, () => {
+  test("reach members that missed the gossip within 20 s", { timeout: 120_000 }, () => {
     const took = changesOfRing({ retransmitMult: 3 });
 
     expect(Math.max(...took)).toBeGreaterThan(2_000);

@@ -36,7 +36,7 @@ const members = fc.uniqueArray(
 const byId = (list: readonly TopologyMember[]) => new Map(list.map((each) => [each.id, each]));
 
 describe("updateOf", () => {
-  test("says nothing of a topology that is the same", () => {
+  test("returns undefined for an unchanged topology", () => {
     expect(updateOf(topologyOf(TEN), topologyOf(TEN.map((each) => ({ ...each }))))).toBeUndefined();
   });
 

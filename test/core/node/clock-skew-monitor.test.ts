@@ -152,7 +152,7 @@ describe("ClockSkewMonitor", () => {
     expect(time.at(at(200)).wallMs).toBe(at(200).wallMs + 3_000_000);
   });
 
-  test("waits for nobody in a ring of two, where nobody can say which clock is wrong", () => {
+  test("allows writes at once in a ring of two, which has no majority of clocks", () => {
     expect(makeWatch(2).watch.writeObstacle(at(0))).toBeUndefined();
   });
 
@@ -207,7 +207,7 @@ describe("ClockSkewMonitor", () => {
       expect(watch.writeObstacle(leapt(5_000))).toMatch("too large");
     });
 
-    test("believes no single clock that shows neither", () => {
+    test("keeps blocking reads when a single other clock matches neither the old nor the new time", () => {
       const { watch, measured } = afterLeap();
 
       measured.skewsMs = [-HOUR_MS / 2];

@@ -230,7 +230,7 @@ describe("A member that holds the secret and forges", () => {
   });
 
   test.each(["joining", "active"] as const)(
-    "an endless list of %s members: a thousand are believed in at most, and it is not heard any more",
+    "an endless list of %s members is quarantined after adding at most 1,024",
     (ringState) => {
       const cluster = started();
       const ringBefore = cluster.nodes.get("n1")!.core.view.ring;
@@ -254,7 +254,7 @@ describe("A member that holds the secret and forges", () => {
     },
   );
 
-  test("leaps of an incarnation: refused, so that nobody is driven to numbers that nobody believes", () => {
+  test("huge incarnation numbers changes no member's state", () => {
     const cluster = started();
     const before = state(cluster);
 

@@ -51,7 +51,7 @@ describe("Heartbeats", () => {
     expect(makeHeartbeats([]).heartbeats.deadline()).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test("reaches a member once it is heard, and says so once", () => {
+  test("heard marks a member reachable, and returns true only the first time", () => {
     const { heartbeats } = makeHeartbeats();
 
     expect(heartbeats.isReachable(B)).toBe(false);
@@ -135,7 +135,7 @@ describe("Heartbeats", () => {
     expect(heartbeats.toPeerMono(B, 50_000)).toBe(50_090);
   });
 
-  test("forgets the clock of a process that was replaced without a word", () => {
+  test("forgets a peer's clock offset when its process was silently replaced", () => {
     const { heartbeats } = makeHeartbeats();
     heartbeats.pong(B, pong(0, 0, { monoMs: 7_000 }), at(0));
 
@@ -169,7 +169,7 @@ describe("Heartbeats", () => {
     expect(heartbeats.heard(B, at(1))).toBe(false);
   });
 
-  test("believes no answer from before a leap of the clock, and asks at once", () => {
+  test("discards earlier pongs and pings again after a clock jump", () => {
     const { heartbeats, kinds } = makeHeartbeats();
     heartbeats.heard(B, at(0));
     heartbeats.pong(B, pong(0, 10, {}), at(10));
@@ -253,7 +253,7 @@ describe("Heartbeats of a large cluster", () => {
     expect(lost.map(({ member }) => member)).toEqual([needed, other]);
   });
 
-  test("say that a member answers only when it did of late, and ask it for who wants to know", () => {
+  test("report a member as answering only after a recent reply, and ping it on demand", () => {
     const { heartbeats, runTo } = settled();
     const [longAgo] = [...MEMBERS].sort((a, b) => heartbeats.answeredMs(a) - heartbeats.answeredMs(b));
 

@@ -138,7 +138,7 @@ describe("SkewCorrectedClock", () => {
     });
   });
 
-  test("takes it for a leap when the others' clocks are suddenly ahead: all of its own stood still", () => {
+  test("reports a clock jump when the other nodes' clocks are suddenly ahead", () => {
     const leaps: number[] = [];
     const time = new SkewCorrectedClock(now(0), { jumped: () => {}, leapt: (ms) => void leaps.push(ms) });
     time.correct(60_000);

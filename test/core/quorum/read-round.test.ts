@@ -110,7 +110,7 @@ describe("ReadRound", () => {
     expect(textOf(trio.reply(id))).toBe("v");
   });
 
-  test("a read of one does not believe a slot in doubt while somebody else can tell, and goes on when nobody can", () => {
+  test("reads from another replica when the local slot needs repair, and locally when none can answer", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("c", "a", "b");
     trio.put("a", valued(key, "old", 1));
@@ -183,7 +183,7 @@ describe("ReadRound", () => {
 
     const again = { opSeq: 50, attempt: 2, begunAt: 800 };
 
-    test("believes them once a majority of the ring before does not know it", () => {
+    test("applies the write once a majority of the previous replicas has not seen it", () => {
       const { trio, key } = changedRing();
       trio.held.add("d").add("e");
 
@@ -195,7 +195,7 @@ describe("ReadRound", () => {
       expect(trio.reply(id)).toMatchObject({ kind: "written" });
     });
 
-    test("believes nobody when too few of the ring before can be asked", () => {
+    test("fails the write when too few of the previous replicas are reachable", () => {
       const { trio, key } = changedRing();
       trio.lose("d");
       trio.node("e").slots.reset();

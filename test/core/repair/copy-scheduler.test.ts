@@ -207,7 +207,7 @@ describe("Fill", () => {
     expect(slots.isInSync(SLOT)).toBe(true);
   });
 
-  test("compares a doubtful slot with everybody who can be reached", () => {
+  test("repairs a flagged slot from all reachable replicas", () => {
     const { slots, store, node, run, now } = makeFill();
     node("c").store.merge(SLOT, entry(), now().wallMs);
     slots.flagForRepair(SLOT);
@@ -218,7 +218,7 @@ describe("Fill", () => {
     expect(store.peek(SLOT, "k")).toBeDefined();
   });
 
-  test("compares a doubtful slot with those who held it before, while its other replicas have just gained it", () => {
+  test("repairs a flagged slot from its previous replicas when the others have just gained it", () => {
     const { fill, ring, slots, store, usable, change, node, run, now } = makeFill();
     const previous = ringOf(["a", "d"]);
     for (const id of ["b", "c"]) gain(node(id));
@@ -237,7 +237,7 @@ describe("Fill", () => {
     expect(store.peek(SLOT, "k")).toBeDefined();
   });
 
-  test("asks again for a doubtful slot as long as those who gained it cannot tell and those who held it cannot be reached", () => {
+  test("retries a repair while the new replicas lack the slot and the previous ones are unreachable", () => {
     const { fill, slots, store, change, node, run, now } = makeFill();
     for (const id of ["b", "c"]) gain(node(id));
     change.isSettled = false;
@@ -254,7 +254,7 @@ describe("Fill", () => {
     expect(store.peek(SLOT, "k")).toBeDefined();
   });
 
-  test("waits for the absent about a doubtful slot when whoever answers has lost its memory", () => {
+  test("waits for unreachable replicas to repair a slot when the reachable ones have lost their data", () => {
     const { slots, store, usable, node, run, now } = makeFill();
     lose(node("b"));
     usable.delete("c");
@@ -270,7 +270,7 @@ describe("Fill", () => {
     expect(store.peek(SLOT, "k")).toBeDefined();
   });
 
-  test("compares what comes into doubt while nobody can tell about other slots", () => {
+  test("repairs a newly flagged slot while the repair of others is blocked", () => {
     const { slots, usable, node, run } = makeFill();
     const other = slotOfKey("another");
     lose(node("b"));
@@ -286,7 +286,7 @@ describe("Fill", () => {
     expect(slots.canServeAlone(SLOT)).toBe(false);
   });
 
-  test("compares a slot again that was doubted after a source had been asked", () => {
+  test("compares a slot again when it was flagged after a source had been asked", () => {
     const { slots, store, node, run, release, now } = makeFill();
     slots.flagForRepair(SLOT);
     run((to) => to === "c");
@@ -303,7 +303,7 @@ describe("Fill", () => {
     expect(slots.canServeAlone(SLOT)).toBe(true);
   });
 
-  test("compares a slot that was doubted while it was filled", () => {
+  test("compares a slot that was flagged for repair during its copy", () => {
     const { fill, slots, ring, node, run, release, store, now } = makeFill();
     slots.reset();
     slots.adopt(ring, SELF, false);
@@ -426,7 +426,7 @@ describe("Fill", () => {
     expect(slots.warmingCount).toBe(0);
   });
 
-  test("rehearses a planned ring and says when it has", () => {
+  test("pre-copies a planned ring, and then reports it as preparedRingId", () => {
     const { fill, usable, run, now, node, store } = makeFill();
     node("b").store.merge(SLOT, entry(), now().wallMs);
     const target = Ring.build(

@@ -69,7 +69,7 @@ describe("Hints", () => {
     expect(again).toEqual({ ...message, id: expect.any(Number) as number });
   });
 
-  test("has four messages under way while callers have to wait, and the others when they no longer do", () => {
+  test("keeps four messages in flight while clients are waiting, and sends the rest afterwards", () => {
     const { hints, usable, outbox, busy } = withHints(["k1", "k2", "k3", "k4", "k5"]);
     usable.add(TARGET);
 
@@ -233,7 +233,7 @@ describe("Hints", () => {
     });
   });
 
-  test("tells the other replicas of slots that were cleared by the word of a member that is none of them", () => {
+  test("passes a clear on to the other replicas when its coordinator is no replica", () => {
     const { hints, outbox } = makeFixture(hashes);
     const slot = slotOfKey("k");
 
@@ -246,7 +246,7 @@ describe("Hints", () => {
       expect(message).toMatchObject({ kind: "clearReplica", slots: [slot], version: version(1) });
   });
 
-  test("tells nobody of slots that were cleared by the word of a replica: when it is gone, the others compare them", () => {
+  test("stores no hint for a clear whose coordinator is a replica", () => {
     const { hints } = makeFixture(hashes);
 
     hints.keepClears(TARGET, [slotOfKey("k")], version(1));

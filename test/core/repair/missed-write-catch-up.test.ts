@@ -92,7 +92,7 @@ describe("CatchUp", () => {
     expect(catchUp.isBehind).toBe(false);
   });
 
-  test("gives up who cannot be reached after two seconds, and doubts what they share", () => {
+  test("stops waiting for an unreachable member after two seconds, and flags the shared slots for repair", () => {
     const { catchUp, usable, doubted } = makeCatchUp();
     usable.delete(B);
     catchUp.begin([B], at(0));
@@ -114,7 +114,7 @@ describe("CatchUp", () => {
     expect(catchUp.isBehind).toBe(false);
   });
 
-  test("doubts the slots that a member names, asked or not", () => {
+  test("flags the slots that a member reports for repair, even without having asked", () => {
     const { catchUp, slots, reply } = makeCatchUp();
 
     catchUp.replied(B, reply(0, { slots: [slotOfKey("k")] }), at(0));

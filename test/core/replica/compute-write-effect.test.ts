@@ -159,7 +159,7 @@ describe("decide", () => {
     expect(decide({ ...put, condition: "present" }, current, NOW)).toMatchObject({ value: put.value });
   });
 
-  test("put leaves exactly what it says, or nothing, where its condition holds", () => {
+  test("put stores exactly the given entry, or removes the key, when its condition holds", () => {
     const put = { type: "put", value: BYTES, format: 1, expiresAt: NOW + 7 } as const;
     const onVersion = { ...put, condition: "version", ifVersion: 7 } as const;
     const none = { ...onVersion, value: undefined } as const;

@@ -32,7 +32,7 @@ describe("OperationTable", () => {
     expect(table.find(1, 1)).toEqual({ fence: 3, version: 9, attempt: 1, number: 0, wasInSync: true });
   });
 
-  test("remembers the latest attempt that stored a version, whoever tells of it again", () => {
+  test("find returns the latest attempt that stored a version when that version is reported again", () => {
     const table = new OperationTable(10);
     table.record(1, 1, { version: 9, attempt: 3, number: 7, wasInSync: true });
 

@@ -18,7 +18,7 @@ beforeAll(async () => {
 });
 
 describe("Replica.replicate", () => {
-  test("stores what is newer and says that it counts", () => {
+  test("stores a newer version, and replies that it counts towards the quorum", () => {
     const { replica, replicate, store } = makeFixture(hashes);
 
     const reply = replica.replicate(replicate(), FROM, at(0));
@@ -68,7 +68,7 @@ describe("Replica.replicate", () => {
     expect(replica.replicate(again, FROM, at(10)).status).toBe("stored");
   });
 
-  test("does not say of a write that came while it was being filled that it is stored, once it was filled with something newer (3)", () => {
+  test("replies newer to a repeated write when the slot's copy has since brought a newer version (3)", () => {
     const { replica, replicate, store, slots, ring, operations } = makeFixture(hashes);
     slots.reset();
     slots.adopt(ring, SELF, false);
@@ -148,16 +148,19 @@ describe("Replica.replicate", () => {
     { name: "an instant that is past", over: { notAfter: 1 }, needsRepair: true },
     { name: "a clock ahead", over: { entry: entry({ version: version(9_000) }) }, needsRepair: true },
     { name: "what it holds", over: { entry: entry({ version: version(-1) }) }, needsRepair: false },
-  ])("has its slot in doubt after it refused a write for $name: $isDoubtful (6)", ({ over, needsRepair }) => {
-    const { replica, replicate, slots } = makeFixture(hashes);
-    replica.replicate(replicate(), FROM, at(0));
-    expect(slots.canServeAlone(SLOT)).toBe(true);
+  ])(
+    "flags its slot for repair after refusing a write for $name: $needsRepair (6)",
+    ({ over, needsRepair }) => {
+      const { replica, replicate, slots } = makeFixture(hashes);
+      replica.replicate(replicate(), FROM, at(0));
+      expect(slots.canServeAlone(SLOT)).toBe(true);
 
-    const reply = replica.replicate(replicate(over), FROM, at(10));
+      const reply = replica.replicate(replicate(over), FROM, at(10));
 
-    expect(reply.status).not.toBe("stored");
-    expect(slots.canServeAlone(SLOT)).toBe(!needsRepair);
-  });
+      expect(reply.status).not.toBe("stored");
+      expect(slots.canServeAlone(SLOT)).toBe(!needsRepair);
+    },
+  );
 
   test("refuses earlier attempts once a later one asked (3)", () => {
     const { replica, replicate, ring } = makeFixture(hashes);
@@ -351,7 +354,7 @@ describe("Replica.read", () => {
     expect(ask(1_000)).toMatchObject({ status: "ok", counts: true });
   });
 
-  test("says that it is none where the slot is others', and remembers nothing of the question", () => {
+  test("replies notReplica and sets no fence for a slot that it does not store", () => {
     const { replica, ring, operations } = makeFixture(hashes, ["a", "b", "c", "d"]);
     const keys = Array.from({ length: 100 }, (_, index) => `k${index}`);
     const key = keys.find((each) => !ring.isReplica(slotOfKey(each), SELF))!;
@@ -411,7 +414,7 @@ describe("Replica.clear", () => {
     );
   });
 
-  test("says under which version it knows the operation, and refuses earlier attempts once a later one asked (3)", () => {
+  test("returns the operation's known version, and refuses earlier attempts after a later one (3)", () => {
     const { replica, ring, store } = makeFixture(hashes);
     const clear = (attempt: number, of: number) =>
       replica.clear(

@@ -58,7 +58,7 @@ describe("computeReplicaTable", () => {
     expect(replicasOf(1, [0, 1, 2, 3, 4, 5], "aabbcc")).toEqual([1, 2, 4]);
   });
 
-  test("takes the nearest other zone second and then whoever is next when zones are too few", () => {
+  test("takes the nearest other zone second, and then the next member, when zones are too few", () => {
     expect(replicasOf(0, [0, 1, 2, 3], "aaab")).toEqual([0, 3, 1]);
     expect(replicasOf(2, [0, 1, 2, 3], "aaab")).toEqual([2, 3, 0]);
   });

@@ -103,7 +103,7 @@ describe("Ring.preferenceList", () => {
 });
 
 describe("Ring lookups", () => {
-  test("count what the preference lists say", () => {
+  test("return slot counts that match the preference lists", () => {
     const ring = build(plainMembers(7));
 
     for (const { id } of ring.members) {
@@ -117,7 +117,7 @@ describe("Ring lookups", () => {
     }
   });
 
-  test("say nothing of a stranger", () => {
+  test("return false or 0 for a member outside the ring", () => {
     const ring = build();
 
     expect(ring.has(stranger)).toBe(false);

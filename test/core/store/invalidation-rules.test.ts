@@ -31,7 +31,7 @@ describe("Invalidations", () => {
     expect(invalidations.versionFor(key, 0, value)).toBe(version);
   });
 
-  test("keep the newest version of each, and say whether something was news", () => {
+  test("keep the newest version of each rule, and return whether it changed", () => {
     const invalidations = new Invalidations();
 
     const news = [20, 10, 20, 21].map((version) => invalidations.add(rules({ tags: [[1, version]] })));

@@ -66,7 +66,7 @@ describe("outcomes of repeated attempts", () => {
     // One replica does not answer, so a tombstone is left.
     { what: "found nothing", prepare: (trio: Trio) => void trio.lost.add("c") },
     { what: "found what had expired", prepare: expire },
-  ])("a delete that $what says so again when it is repeated", ({ prepare }) => {
+  ])("a delete that $what returns the same result when it is retried", ({ prepare }) => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     prepare(trio, key);

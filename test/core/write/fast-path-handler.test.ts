@@ -66,7 +66,7 @@ describe("FastPathHandler.take", () => {
     expect(trio.entryIn("a", request.entry.key)).toBeUndefined();
   });
 
-  test("doubts its copy after a refusal unless it is the first replica, without which nothing is acknowledged", () => {
+  test("flags its slot for repair after refusing a write, unless it is the first replica", () => {
     const trio = new Trio(hashes);
     trio.hasLease = false;
     const [own, other] = [trio.keyOf("a"), trio.keyOf("b")];

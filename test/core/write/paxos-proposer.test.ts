@@ -47,7 +47,7 @@ function promised(trio: Trio, member: string, key: string, n: number): void {
 }
 
 describe("a change that depends on what is there", () => {
-  test("takes one round trip where all is well, whoever wrote what is there", () => {
+  test("takes one round trip in a healthy cluster, whichever node wrote the current value", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     for (const member of ["a", "b", "c"]) trio.put(member, number("4", 1, { key, origin: 5 }));

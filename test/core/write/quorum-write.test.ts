@@ -76,7 +76,7 @@ describe("An unconditional write", () => {
     expect(trio.coordinator.pending).toBe(0);
   });
 
-  test("says no when nothing was sent", () => {
+  test("fails with applied: no when nothing was sent", () => {
     const trio = new Trio(hashes);
     trio.a.usable.delete("b");
     trio.a.usable.delete("c");
@@ -113,7 +113,7 @@ describe("An unconditional write", () => {
     expect(trio.entryIn("b", "k")?.version).toBeGreaterThan(version(1_400));
   });
 
-  test("leaves a hint for whoever did not answer, and for whoever was lost", () => {
+  test("stores hints for replicas that were silent or disconnected", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     trio.lost.add("b");
@@ -253,7 +253,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
       expect(trio.coordinator.pending).toBe(0);
     });
 
-    test("delete of a value that only one replica still holds leaves a tombstone and says that there was none", () => {
+    test("delete returns false and leaves a tombstone when only one replica still holds the value", () => {
       const trio = new Trio(hashes, undefined, { hasPaxos });
       const key = trio.keyOf("a");
       trio.put("c", entry({ key, value: bytes("old"), format: 1 }));
@@ -345,7 +345,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
       },
     );
 
-    test("joins the attempt that is still under way on the same node", () => {
+    test("joins the attempt that is still in flight on the same node", () => {
       const trio = new Trio(hashes, undefined, { hasPaxos });
       trio.held.add("b").add("c");
       const first = trio.write("k", setTo("v"), operation);
@@ -417,7 +417,7 @@ describe("A write without Paxos", () => {
       expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe" });
     });
 
-    test("leaves a hint for whoever was silent when it was refused and then found to be known", () => {
+    test("stores a hint for a silent replica when a refused write turns out to have been applied", () => {
       const trio = withoutPaxos();
       const key = trio.keyOf("a", "b", "c");
       trio.put("b", entry({ key, format: 1, value: bytes("v"), version: version(900) }));

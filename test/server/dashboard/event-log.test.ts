@@ -44,7 +44,7 @@ describe("EventLog", () => {
     ]);
   });
 
-  test("does not take for news what a node learns of the others as it starts", () => {
+  test("omits what a starting node learns about existing members", () => {
     const journal = new EventLog();
 
     journal.note({ type: "memberLiveness", member, liveness: "alive", incarnation: 1, by: "" }, 1);
@@ -54,7 +54,7 @@ describe("EventLog", () => {
     expect(journal.since(0).map(({ what }) => what)).toEqual(["joined the ring"]);
   });
 
-  test("says once what is done many times in a row", () => {
+  test("records a repeated event once a minute", () => {
     const journal = new EventLog();
 
     for (let time = 1; time <= 120_001; time += 1_000) journal.say("refuses connections", "bad", time);

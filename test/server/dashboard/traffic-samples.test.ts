@@ -55,7 +55,7 @@ describe("Samples", () => {
     expect(samples.since((2 * SAMPLES_MAX - 3) * SAMPLE_MS)).toHaveLength(2);
   });
 
-  test("say no hit ratio and no times of a node that nobody calls", () => {
+  test("omit the hit ratio and latencies when the node had no calls", () => {
     expect(new Samples().traffic).toEqual({ callsPerSecond: 0 });
   });
 });

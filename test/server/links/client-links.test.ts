@@ -89,7 +89,7 @@ describe("ClientLinks", () => {
     expect(links.map(({ sent }) => sent)).toEqual([[], [{ kind: "commanded", id: 1 }]]);
   });
 
-  test("tells a change of the topology to those that know of such news, and all to the others", () => {
+  test("sends a topology update to clients that support it, and the whole topology to the others", () => {
     const { clients, open } = setUp();
     const links = [open(["topology-news"]), open()];
     const ringId = "00000000000000aa" as RingId;
@@ -195,7 +195,7 @@ describe("ClientLinks", () => {
     expect(page()).toContain('ringhold_reads_total{result="miss"} 2\n');
   });
 
-  test("knows how many requests are under way, whatever clients do with their ids", () => {
+  test("counts the requests in flight correctly whatever IDs clients use", () => {
     const { clients, open } = setUp();
     const link = open();
 

@@ -118,7 +118,7 @@ describe("ConnectionGate", () => {
     expect(Math.max(...perTurn)).toBe(1);
   });
 
-  test("cuts strangers that take too long, and nobody else", async () => {
+  test("closes only the connections that take too long to authenticate", async () => {
     const { gate, refused, clock, dial, remoteOf } = await setUp();
     const [stranger, friend] = [await dial(), await dial()];
     await vi.waitFor(() => expect(gate.unauthenticatedCount).toBe(2));
@@ -134,7 +134,7 @@ describe("ConnectionGate", () => {
     expect([friend.destroyed, late.destroyed]).toEqual([false, false]);
   });
 
-  test("drops strangers of one address that are too many", async () => {
+  test("drops unauthenticated connections beyond the limit of one address", async () => {
     const { gate, refused, dial } = await setUp({ connectionsMax: 1_000, connectionsPerAddressMax: 1_000 });
     await Promise.all(Array.from({ length: 512 }, dial));
     await vi.waitFor(() => expect(gate.unauthenticatedCount).toBe(512));
@@ -189,7 +189,7 @@ describe("ConnectionGate", () => {
     await vi.waitFor(() => expect(accepted).toHaveLength(1));
   });
 
-  test("survives strangers that reset their connection", async () => {
+  test("forgets unauthenticated connections that are reset", async () => {
     const { gate, dial } = await setUp();
     const strangers = await Promise.all(Array.from({ length: 5 }, dial));
     await vi.waitFor(() => expect(gate.count).toBe(5));
@@ -214,7 +214,7 @@ describe("ConnectionGate", () => {
     expect(counts.size).toBeGreaterThan(2);
   });
 
-  test("cuts its strangers when it stops", async () => {
+  test("closes unauthenticated connections when it stops", async () => {
     const { gate, dial } = await setUp();
     const stranger = await dial();
     await vi.waitFor(() => expect(gate.unauthenticatedCount).toBe(1));

@@ -131,7 +131,7 @@ describe("PeerLinks", () => {
     ]);
   });
 
-  test("tells the membership who departed, whichever link says it", () => {
+  test("passes a list of departed members to the membership from either kind of connection", () => {
     const { accept, inputs } = setUp();
     const message: Departed = { kind: "departed", boots: [] };
 
@@ -141,7 +141,7 @@ describe("PeerLinks", () => {
     expect(inputs.filter(({ kind }) => kind !== "link")).toMatchObject([said, said]);
   });
 
-  test("says a member is down when its last link on the path closed", () => {
+  test("reports a member as down when its last connection on the path closes", () => {
     const { accept, inputs } = setUp();
     const links = [accept(new FakeLink("peer")), accept(new FakeLink("peer"))];
     accept(new FakeLink("gossip"));
@@ -210,7 +210,7 @@ describe("PeerLinks", () => {
     expect([data.isOpen, data.sent, own.sent]).toEqual([true, [], [GOSSIP]]);
   });
 
-  test("does not redial whom it has no link with and nothing to say", () => {
+  test("does not redial a member without a connection or queued messages", () => {
     const { links, dials } = setUp();
 
     links.redial(N2, "peer");
@@ -248,7 +248,7 @@ describe("PeerLinks", () => {
     expect(inputs).toEqual(links.map(() => up("n2")));
   });
 
-  test("does not send to a stranger what was meant for the member that had the address before", async () => {
+  test("does not send a member's messages to another node that has taken its address", async () => {
     const { dials, ping, inputs } = setUp();
     const link = new FakeLink("peer", { id: "n9" });
 
@@ -260,7 +260,7 @@ describe("PeerLinks", () => {
     expect(link.isOpen).toBe(true);
   });
 
-  test("calls the address that it is told, and says who answered", async () => {
+  test("dials the given address, and returns the identity of the node that answered", async () => {
     const { dials, inputs, links } = setUp("");
 
     const met = links.dialSeed("s:1", "10.0.0.1");
@@ -300,7 +300,7 @@ describe("PeerLinks", () => {
     expect(inputs).toEqual([up("n2", "gossip"), down("n2", "gossip")]);
   });
 
-  test("does not let whoever calls first say which cluster this is", () => {
+  test("does not adopt the cluster ID of the first node that dials in", () => {
     const { accept, inputs } = setUp("");
 
     const link = accept(new FakeLink("gossip", { genesisId: "g7" }));
@@ -324,7 +324,7 @@ describe("PeerLinks", () => {
     ["its own name", { id: "n1", generation: 6 }, "ERR_PROTOCOL", "names must differ"],
     ["another cluster", { genesisId: "g2" }, "ERR_PROTOCOL", "belongs to another cluster"],
     ["something nameless", { id: "" }, "ERR_PROTOCOL", "is not a node"],
-  ])("turns away %s and says why", async (_what, remote, code, text) => {
+  ])("dialSeed rejects %s with the reason", async (_what, remote, code, text) => {
     const { dials, links, inputs } = setUp();
     const link = new FakeLink("gossip", remote);
 
@@ -373,7 +373,7 @@ describe("PeerLinks", () => {
     expect(events).toEqual([{ type: "duplicateId", member: "n1", address: "x:1" }]);
   });
 
-  test("hands on what a frame held in one piece, but for what is meant for the door", () => {
+  test("passes a frame's messages on as one batch, except those for the Redis server", () => {
     const { accept, inputs } = setUp();
     const door = { kind: "redisAddress", address: "d:1" } as const;
 

@@ -59,21 +59,21 @@ const B = introductionOf("b");
 const C = introductionOf("c");
 
 describe("SeedDiscovery", () => {
-  test("calls everybody for whom a name stands, and leaves this node itself out", async () => {
+  test("dials every address of a DNS name except this node's own", async () => {
     const { look, inputs } = setUp({ "10.0.0.1:7400": undefined, "10.0.0.2:7400": B, "10.0.0.3:7400": C });
 
     expect(await look("all:7400")).toEqual([{ at: "all:7400", met: [B, C], hasSelf: true, isWhole: true }]);
     expect(inputs).toHaveLength(1);
   });
 
-  test("says so when one of a name's addresses does not answer, and why", async () => {
+  test("reports the reason when one of a name's addresses does not answer", async () => {
     const { look, seedDiscovery } = setUp({ "10.0.0.1:7400": undefined, "10.0.0.2:7400": B });
 
     expect(await look("all:7400")).toEqual([{ at: "all:7400", met: [B], hasSelf: true, isWhole: false }]);
     expect(seedDiscovery.problems.get("all:7400")?.message).toBe("10.0.0.3:7400 refused the connection");
   });
 
-  test("takes a name that has no address yet for somebody who does not answer", async () => {
+  test("treats a name without addresses as a seed that does not answer", async () => {
     const { look, seedDiscovery } = setUp({ "10.0.0.2:7400": B });
 
     expect(await look("later:7400", "10.0.0.2:7400")).toEqual([
@@ -122,7 +122,7 @@ describe("SeedDiscovery", () => {
     expect(called).toEqual(["10.0.0.1:7400", "10.0.0.3:7400"]);
   });
 
-  test("has a refusal when all refuse this node, and none when somebody may still answer", async () => {
+  test("reports a refusal only when all seeds refuse this node", async () => {
     const refused = new CacheError("ERR_UNAUTHORIZED", "The secrets of the two sides differ");
     const { look, seedDiscovery } = setUp({}, { meet: () => Promise.reject(refused) });
 

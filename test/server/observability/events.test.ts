@@ -98,7 +98,7 @@ describe("EventRecorder", () => {
     expect(lines[0]?.[1]).toEqual({ seeds: ["a:1"], reasons: { "a:1": "nothing listens there" } });
   });
 
-  test("survives a listener that throws, and says so", () => {
+  test("logs an error and continues when a listener throws", () => {
     const { logger, lines } = recordingLogger();
     const fold = new EventRecorder(logger, () => {
       throw new Error("mine");

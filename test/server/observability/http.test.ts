@@ -133,7 +133,7 @@ describe("servePages", () => {
     expect(await ask(port, path)).toMatchObject({ status, body });
   });
 
-  test("says what the pages are made of", async () => {
+  test("sets the content type of /metrics and /status", async () => {
     const port = await listen();
 
     expect((await ask(port, "/metrics")).headers["content-type"]).toBe(
@@ -188,7 +188,7 @@ describe("servePages", () => {
     expect(await run(program, argumentsFor(`http://127.0.0.1:${port}/status`))).toBe('{"id":"n1"}\n');
   });
 
-  test("says how to log in, the way that browsers know first", async () => {
+  test("offers Basic authentication first in its challenge", async () => {
     const port = await listen({ secret: SECRET });
 
     expect((await ask(port, "/status")).headers["www-authenticate"]).toBe(
@@ -209,7 +209,7 @@ describe("servePages", () => {
     expect((await ask(port, path)).status).toBe(status);
   });
 
-  test("refuses a request of more than 64 headers, whatever stands in the last", async () => {
+  test("returns 431 for a request with more than 64 headers", async () => {
     const port = await listen({ secret: SECRET });
     const headers = (count: number) =>
       Object.fromEntries(Array.from({ length: count }, (_, index) => [`x-${index}`, "1"]));
@@ -258,7 +258,7 @@ describe("servePages", () => {
     expect(answer.toLowerCase()).toContain("connection: close");
   });
 
-  test("keeps no connection of somebody who has not given the secret, and keeps the others", async () => {
+  test("closes the connection after an unauthenticated request, and keeps authenticated ones", async () => {
     const port = await listen({ secret: SECRET });
     const authorization = `Bearer ${Buffer.from(SECRET).toString("latin1")}`;
 
@@ -275,7 +275,7 @@ describe("servePages", () => {
     ]);
   });
 
-  test("makes one page for somebody who has not given the secret, however many are asked for at once", async () => {
+  test("answers only the first of several pipelined unauthenticated requests", async () => {
     let made = 0;
     const safe = async () => {
       made++;
@@ -302,7 +302,7 @@ describe("servePages", () => {
 });
 
 describe("createHttpServer", () => {
-  test("bounds how long a connection may take over a request, or say nothing at all", () => {
+  test("sets timeouts for slow requests and idle connections", () => {
     const server = createHttpServer({ tls: undefined, connectionsMax: 5 });
 
     expect(server).toMatchObject({
@@ -394,7 +394,7 @@ describe("The page for browsers", () => {
     expect((await ask(port, "/page/other")).status).toBe(404);
   });
 
-  test("gets them for itself only, and not for a page of somebody else", async () => {
+  test("serves its data to same-origin requests, and returns 403 to other sites", async () => {
     const port = await listen({ pages });
     const as = (site: string) => ask(port, "/page/cluster", { headers: { "sec-fetch-site": site } });
 

@@ -68,7 +68,7 @@ describe("LogSink", () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
-  test("holds a bounded number of bytes and says at their place how many lines are missing", () => {
+  test("drops lines beyond its buffer, and reports their number at the gap", () => {
     const { file, sink } = newSink();
     const line = `${"x".repeat(1023)}\n`;
     file.room = 0;
@@ -80,7 +80,7 @@ describe("LogSink", () => {
     expect(file.text).toBe(`${line.repeat(64)}36 missing\nnext\n`);
   });
 
-  test("says what is missing although nothing follows", () => {
+  test("reports dropped lines even when no further line is written", () => {
     const { file, sink } = newSink();
     file.room = 0;
     for (let count = 0; count < 3; count++) sink.write("x".repeat(60_000));

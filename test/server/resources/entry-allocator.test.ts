@@ -113,7 +113,7 @@ const container = (mib: number, usedMib: number): MemoryLimit[] => [
 ];
 
 describe("entryAllocator", () => {
-  test("gives memory while enough is left for the rest of the node, and says once that it does not", () => {
+  test("allocates until only the reserve is left, and then warns once", () => {
     const { logger, warnings } = recordingLogger();
     let usedMib = 430;
     const allocate = entryAllocator(

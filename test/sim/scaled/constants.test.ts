@@ -14,7 +14,7 @@ describe("the scaled-down build", () => {
     }
   });
 
-  test("says so when a constant is gone, and leaves other modules alone", () => {
+  test("throws when a scaled constant is missing, and leaves other modules unchanged", () => {
     expect(() => scaleSource("/x/src/base/ids.ts", "export const SLOTS = 3;")).toThrow("SLOT_COUNT");
     expect(isScaled("/x/src/base/idle.ts")).toBe(false);
     expect(isScaled("/x/.sim/src/base/ids.js?v=1")).toBe(true);

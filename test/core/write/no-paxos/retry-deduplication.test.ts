@@ -129,16 +129,19 @@ describe("judgeEarlierAttempts", () => {
       change: set,
       type: "askAll",
     },
-  ])("of a $change.type that $name know as replaced says $type", ({ known, by, replicas, change, type }) => {
-    const answers = ["a", "b"].map((member, index) =>
-      answer(member, {
-        entry: other(6),
-        ...(index < by ? { known: { version: version(known), outcome: 0 } } : {}),
-      }),
-    );
+  ])(
+    "of a $change.type that $name know as replaced returns $type",
+    ({ known, by, replicas, change, type }) => {
+      const answers = ["a", "b"].map((member, index) =>
+        answer(member, {
+          entry: other(6),
+          ...(index < by ? { known: { version: version(known), outcome: 0 } } : {}),
+        }),
+      );
 
-    expect(judge(answers, { request: request({ change }), replicas }).type).toBe(type);
-  });
+      expect(judge(answers, { request: request({ change }), replicas }).type).toBe(type);
+    },
+  );
 
   it("takes a set that only a replica which was being filled has stored as a new one, when the others do not know it", () => {
     const filled = answer("a", { entry: other(6), known, counts: false });
