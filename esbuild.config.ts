@@ -4,7 +4,7 @@
 // `dist/src` is what Node.js and Deno load. Its only third-party code is the dashboard's page and the Lua
 // binary: the dependencies come from `node_modules`. The library is CommonJS, and its ES modules only
 // re-export it, so a program that uses both `import` and `require` gets one copy. The server is a part that
-// loads on first use.
+// loads on first use. The command and the background process use the same parts.
 //
 // `dist/self-contained` is the library for bundlers (export condition `module`) and for Bun. It has the
 // CommonJS dependencies built in, because their `require` calls fail in a bundle of ES modules, and because
@@ -117,6 +117,7 @@ const split = {
   chunkNames: "parts/[name]-[hash]",
 } satisfies BuildOptions;
 
+const COMMAND_MAIN = "src/cli/main.ts";
 const THREAD_MAIN = "src/redis/scripts/worker-main.ts";
 const HOST_MAIN = "src/hosting/host-main.ts";
 const LUA_BINARY = "wasmoon-lua5.1/dist/liblua5.1.wasm";
@@ -177,25 +178,44 @@ async function buildForNode(page: Page): Promise<void> {
     pageInPlace(page),
   ];
   const inMemory = { outdir: OUT, outExtension: { ".js": ".cjs" }, write: false } as const;
-  const [library, programs] = await Promise.all([
-    build({ ...split, ...inMemory, entryPoints: ENTRIES, plugins }),
-    // One file each: the local cache's process may outlive the installation that started it.
+  const [library, thread] = await Promise.all([
+    build({ ...split, ...inMemory, entryPoints: [...ENTRIES, COMMAND_MAIN, HOST_MAIN], plugins }),
     build({
-      ...{ ...shared, ...inMemory, format: "esm", plugins: [luaFile, ...plugins] },
-      entryPoints: { "parts/lua-thread": THREAD_MAIN, "parts/local-cache": HOST_MAIN },
+      ...{ ...shared, ...inMemory, format: "esm", plugins: [luaFile] },
+      entryPoints: { "parts/lua-thread": THREAD_MAIN },
     }),
-    build({ ...split, entryPoints: ["src/cli/main.ts"], outdir: OUT, plugins }),
   ]);
   refuseLiveBindings(library.metafile);
-  for (const { path, text } of [...library.outputFiles, ...programs.outputFiles]) {
+  for (const { path, text } of [...library.outputFiles, ...thread.outputFiles]) {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, toCommonJs(text));
   }
   copyFileSync(fileURLToPath(import.meta.resolve(LUA_BINARY)), join(OUT, "parts", "lua.wasm"));
+  writeFileSync(join(OUT, "parts", "local-cache.cjs"), hostLoader(library.metafile));
+  writeFileSync(join(OUT, "cli", "main.js"), COMMAND_LOADER, { mode: 0o755 });
   for (const [path, { entryPoint = "", exports }] of Object.entries(library.metafile.outputs)) {
     if (!ENTRIES.includes(entryPoint)) continue;
     writeFileSync(join(ROOT, path.replace(/cjs$/, "js")), reexport(`./${basename(path)}`, exports));
   }
+}
+
+const COMMAND_LOADER = `#!/usr/bin/env node
+import { createRequire } from "node:module";
+await createRequire(import.meta.url)("./main.cjs").finished;
+`;
+
+/**
+ * The program of the background process. It loads every part that it may need at once, because it may outlive
+ * the installation that started it. Node.js then finds a part in its cache, without looking for the file.
+ */
+function hostLoader({ outputs }: Metafile): string {
+  const main = Object.keys(outputs).find((path) => outputs[path]!.entryPoint === HOST_MAIN)!;
+  const parts = new Set([main]);
+  for (const part of parts)
+    for (const { path, external } of outputs[part]!.imports) if (!external) parts.add(path);
+  parts.delete(main);
+  const paths = [...[...parts].map((path) => `./${basename(path)}`), `../hosting/${basename(main)}`];
+  return paths.map((path) => `require("${path}");\n`).join("");
 }
 
 /**
@@ -204,6 +224,7 @@ async function buildForNode(page: Page): Promise<void> {
  */
 function toCommonJs(text: string): string {
   const converted = text
+    .replace(/^#!.*\n/, "")
     .replaceAll(/^import ("[^"]+");$/gm, "require($1);")
     .replaceAll(/^import (?:\* as )?([\w$]+) from ("[^"]+");$/gm, "const $1 = require($2);")
     .replaceAll(
@@ -216,7 +237,8 @@ function toCommonJs(text: string): string {
 Object.defineProperty(module.exports, "__esModule", { value: true });`,
     )
     .replaceAll(/\bimport\(("\.[^"]+\.cjs")\)/g, "Promise.resolve().then(() => require($1))")
-    .replaceAll(/\bcreateRequire\d*\(import\.meta\.url\)/g, "require");
+    .replaceAll(/\bcreateRequire\d*\(import\.meta\.url\)/g, "require")
+    .replaceAll(/\bfileURLToPath\d*\(import\.meta\.url\)/g, "__filename");
   const strict = `"use strict";\n${converted}`;
   // Throws a SyntaxError if any module syntax is left.
   compileFunction(strict, ["exports", "require", "module"]);

@@ -19,4 +19,7 @@ process.stderr.on("error", () => {});
 
 whenNpxEnds(() => process.kill(process.pid, "SIGTERM"));
 
-process.exitCode = await runProgram(process.argv.slice(2));
+/** Awaited by the built `main.js`: this file becomes CommonJS, which has no top-level await. */
+export const finished: Promise<void> = runProgram(process.argv.slice(2)).then((code) => {
+  process.exitCode = code;
+});

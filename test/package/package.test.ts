@@ -2,11 +2,12 @@
 // @module-tag posix
 
 import { execFile } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { Application, newAddresses } from "../support/application.ts";
 import { closedAddress } from "../support/closed-address.ts";
 import { ROOT } from "../support/ensure-built.ts";
 import { pack } from "./pack.ts";
@@ -136,6 +137,36 @@ describe("The installed package", () => {
     const path = await bundle(`${text} console.log(connect);`, "cjs", "--minify");
 
     expect(readFileSync(path).length).toBeLessThan(CLIENT_BYTES_MAX);
+  });
+
+  test("holds the core's source once for Node.js and once for bundlers", () => {
+    const hasCore = (path: string) =>
+      readFileSync(join(folder, "node_modules", "ringhold", path), "utf8").includes(
+        "// src/core/node-core.ts\n",
+      );
+
+    expect(
+      packed
+        .filter(hasCore)
+        .map((path) => path.split("/")[1])
+        .sort(),
+    ).toEqual(["self-contained", "src"]);
+  });
+
+  test("serves the dashboard from the background node after the installation was deleted", {
+    tags: "linux",
+  }, async (context) => {
+    const app = new Application(context);
+    const modules = join(app.folder, "node_modules");
+    rmSync(modules, { recursive: true });
+    cpSync(join(folder, "node_modules"), modules, { recursive: true });
+    const [address] = await newAddresses(1);
+    await app.repl({ RINGHOLD_JOIN: address!, RINGHOLD_LISTEN: address! });
+
+    rmSync(modules, { recursive: true });
+
+    expect(app.hosts()).toHaveLength(1);
+    expect((await fetch(`http://${address}/`)).status).toBe(200);
   });
 
   test("is a command", async () => {
