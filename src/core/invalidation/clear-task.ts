@@ -22,6 +22,7 @@ import { isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
 import { ASK_AGAIN_MS, LAST_REPLICA_WAIT_MS } from "../quorum/read-round.ts";
 import { FIRST_REPLICA_MS } from "../quorum/write-round.ts";
+import type { Ring } from "../ring/ring.ts";
 import type { Now } from "../state-machine.ts";
 
 /**
@@ -42,11 +43,13 @@ export class ClearTask implements Task {
   #earlierVersion = 0;
   /** For each member, a flag for every slot that it has acknowledged while in sync. */
   readonly #acknowledged = new Map<MemberId, Uint8Array>();
-  #byMember = new Map<MemberId, Slot[]>();
+  #byMember = new Map<MemberId, readonly Slot[]>();
   readonly #waiting = new Set<MemberId>();
   /** The peers that have acknowledged the clear, whether or not they are in sync. */
   readonly #cleared = new Set<MemberId>();
   readonly #clearedSlots = new Uint8Array(SLOT_COUNT);
+  /** A resend keeps the ID. Otherwise replicas that are slower than the resends would never be heard. */
+  #messageId = 0;
   #sentMs = 0;
   /** Whether a client's retry has superseded this attempt, which then skips hinted handoff. */
   #isFenced = false;
@@ -78,25 +81,21 @@ export class ClearTask implements Task {
       this.#end();
       return;
     }
-    const { view } = this.#context;
+    this.#byMember = slotsByReplica(this.#context.view.ring, this.#request.slots);
+    this.#beginPhase(now);
+  }
+
+  #beginPhase(now: Now): void {
     this.#acknowledged.clear();
-    this.#byMember = new Map();
     this.#waiting.clear();
     this.#cleared.clear();
     this.#clearedSlots.fill(0);
-    for (const slot of this.#request.slots) {
-      for (const member of view.ring?.preferenceList(slot) ?? []) {
-        const slots = this.#byMember.get(member);
-        if (slots === undefined) this.#byMember.set(member, [slot]);
-        else slots.push(slot);
-      }
-    }
+    this.#messageId = this.#context.register(this);
     this.#send(now);
   }
 
   #send(now: Now): void {
     const { view, outbox } = this.#context;
-    const id = this.#context.register(this);
     this.#sentMs = now.monoMs;
     if (view.ring !== undefined) {
       for (const [member, slots] of this.#byMember) {
@@ -104,7 +103,7 @@ export class ClearTask implements Task {
           this.#clearOwn(slots, now);
         } else if (view.isUsable(member)) {
           this.#waiting.add(member);
-          outbox.peer(member, this.#messageTo(member, slots, id, now));
+          outbox.peer(member, this.#messageTo(member, slots, this.#messageId, now));
         }
         if (this.#isOver) return;
       }
@@ -125,15 +124,10 @@ export class ClearTask implements Task {
   /** Runs the current phase on this node: reads the slots' newest version, or clears the slots. */
   #clearOwn(slots: readonly Slot[], now: Now): void {
     const { view, replica } = this.#context;
-    const own = this.#version === 0 ? slots : slots.filter((slot) => this.#mayClearOwn(slot));
+    const isDue = this.#version === 0 || view.ring?.copies === 1;
+    const own = isDue ? slots : slots.filter((slot) => this.#clearedSlots[slot] === 1);
     if (own.length > 0)
       this.#recordReply(view.self, own, replica.clear(this.#messageTo(view.self, own, 0, now), now), now);
-  }
-
-  #mayClearOwn(slot: Slot): boolean {
-    const { ring, self } = this.#context.view;
-    const isOnly = ring?.preferenceList(slot).length === 1;
-    return ring?.isReplica(slot, self) === true && (isOnly || this.#clearedSlots[slot] === 1);
   }
 
   clearReplied(from: MemberId, reply: ClearReplicaReply, now: Now): void {
@@ -158,9 +152,11 @@ export class ClearTask implements Task {
       this.#context.clock.observe(reply.newest, now.wallMs);
     } else if (from !== this.#context.view.self) {
       this.#cleared.add(from);
-      const newlyCleared = slots.filter((slot) => this.#clearedSlots[slot] === 0);
-      for (const slot of newlyCleared) this.#clearedSlots[slot] = 1;
-      this.#clearOwn(newlyCleared, now);
+      const pending = this.#byMember
+        .get(this.#context.view.self)
+        ?.filter((slot) => this.#clearedSlots[slot] === 0);
+      for (const slot of slots) this.#clearedSlots[slot] = 1;
+      this.#clearOwn(pending ?? [], now);
     }
   }
 
@@ -182,7 +178,7 @@ export class ClearTask implements Task {
           this.#earlierVersion > 0
             ? this.#earlierVersion
             : this.#context.clock.next(now.wallMs, this.#newest);
-        this.ringChanged(now);
+        this.#beginPhase(now);
         return;
       }
       if (this.#waitsForFirst(now)) {
@@ -218,10 +214,11 @@ export class ClearTask implements Task {
     const { ring } = this.#context.view;
     if (ring === undefined) return false;
     const acknowledged = [...this.#acknowledged.values()];
+    const majority = majorityOf(ring.copies);
     return this.#request.slots.every((slot) => {
       let count = 0;
       for (const flags of acknowledged) count += flags[slot]!;
-      return count >= majorityOf(ring.preferenceList(slot).length);
+      return count >= majority;
     });
   }
 
@@ -271,4 +268,20 @@ export class ClearTask implements Task {
       for (const slot of slots) hints.addClear(member, slot, clear);
     }
   }
+}
+
+function slotsByReplica(ring: Ring | undefined, slots: readonly Slot[]): Map<MemberId, readonly Slot[]> {
+  if (ring === undefined || slots[0] === undefined) return new Map();
+  // In a small cluster, every member stores every slot.
+  if (ring.copies === ring.members.length)
+    return new Map(ring.preferenceList(slots[0]).map((member) => [member, slots]));
+  const byMember = new Map<MemberId, Slot[]>();
+  for (const slot of slots) {
+    for (const member of ring.preferenceList(slot)) {
+      const theirs = byMember.get(member);
+      if (theirs === undefined) byMember.set(member, [slot]);
+      else theirs.push(slot);
+    }
+  }
+  return byMember;
 }

@@ -20,7 +20,7 @@
 // Backpressure: replay uses a window of unanswered messages, so a returning node is fed no faster than it
 // answers. The window is small while client requests are queueing here.
 
-import { compareIds, type MemberId, type RingId, type Slot } from "../../base/ids.ts";
+import { compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import { EXACT } from "../messages/capabilities.ts";
@@ -210,6 +210,7 @@ export class HintedHandoff {
    */
   keepClears(from: MemberId, slots: readonly Slot[], version: number): void {
     const { ring, self } = this.#parts.view;
+    if (ring?.slotsReplicatedBy(from) === SLOT_COUNT) return;
     for (const slot of slots) {
       const list = ring?.preferenceList(slot) ?? [];
       if (list.includes(from) || !list.includes(self)) continue;

@@ -24,6 +24,25 @@ describe("ClearTask", () => {
     for (const member of trio.nodes.keys()) expect(trio.entryIn(member, "k")).toBeUndefined();
   });
 
+  test("succeeds when every reply arrives after the request was resent", () => {
+    const trio = new Trio(hashes);
+    const peer = "b" as MemberId;
+    trio.isLost = () => true;
+    const id = trio.clear("k");
+
+    for (const isQuery of [true, false]) {
+      trio.run(400);
+      const first = trio.sent.find(
+        ({ message }) => message.kind === "clearReplica" && (message.version === 0) === isQuery,
+      );
+      const reply = trio.node(peer).replica.clear(first!.message as ClearReplica, trio.now);
+      trio.coordinator.clearReplied(peer, reply, trio.now);
+    }
+    trio.run(400);
+
+    expect(trio.reply(id)).toMatchObject({ kind: "cleared" });
+  });
+
   test("removes what was acknowledged under a version ahead of this node's clock", () => {
     const trio = new Trio(hashes);
     for (const member of ["b", "c"])
