@@ -14,6 +14,7 @@ import { type Hashes, slotOfKey } from "../base/hash.ts";
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import { SCAN_HEADS_MAX } from "../core/read/key-scan.ts";
 import { allSlots, nodeRouting, type ScanBatch, ScanPlanner } from "../core/read/scan-planner.ts";
+import type { Ring } from "../core/ring/ring.ts";
 import { sleep } from "../io/real-timers.ts";
 import { SCAN_KEYS_MAX, SLOTS_MAX } from "../wire/limits.ts";
 import { ask, failureOf } from "./command-call.ts";
@@ -76,6 +77,8 @@ export class KeyScan {
   readonly #localEntries: () => number;
   readonly #hashes: Hashes;
   readonly #positions = new Map<number, string>();
+  /** All slots by first replica. In a small cache, grouping them costs more than scanning them. */
+  readonly #divisions = new WeakMap<Ring, readonly ScanBatch[]>();
   readonly #scope: () => readonly Slot[];
 
   constructor({ keyspace, hashes, localEntries, scope = () => EVERY_SLOT }: KeyScanPorts) {
@@ -214,7 +217,7 @@ export class KeyScan {
   ): Promise<Position> {
     const from = slots.findIndex((slot) => slot >= position.slot);
     if (from === -1) return { slot: SLOT_COUNT, after: "" };
-    const part = slots.slice(from, from + span);
+    const part = from === 0 && span >= slots.length ? slots : slots.slice(from, from + span);
     const end = slots[from + span] ?? SLOT_COUNT;
     const pages = await this.#askReplicas(planner, part, ({ member, ...batch }, waiter) => {
       const after = batch.slots[0] === position.slot ? position.after : "";
@@ -237,6 +240,14 @@ export class KeyScan {
     return listed.length > limit ? listed[limit - 1]! : next;
   }
 
+  #divide(planner: ScanPlanner, slots: readonly Slot[]): readonly ScanBatch[] {
+    const { ring } = this.#keyspace.view;
+    if (ring === undefined || slots.length < SLOT_COUNT) return planner.divide(slots);
+    const batches = this.#divisions.get(ring) ?? planner.divide(slots);
+    this.#divisions.set(ring, batches);
+    return batches;
+  }
+
   /** Sends the planned requests for the slots in parallel, and replaces those that fail. */
   async #askReplicas(
     planner: ScanPlanner,
@@ -244,7 +255,7 @@ export class KeyScan {
     start: (batch: ScanBatch, waiter: Waiter) => void,
   ): Promise<readonly BatchReply[]> {
     const replies: BatchReply[] = [];
-    const batches = planner.plan(slots);
+    const batches = this.#divide(planner, slots).flatMap((batch) => planner.route(batch));
     for (let round = 0; batches.length > 0; round++) {
       if (round > 1) await sleep(ROUND_PAUSE_MS);
       const asked = batches.splice(0);

@@ -7,7 +7,7 @@
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
-import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
+import { isTooFarAhead, stampOf } from "../cluster/hybrid-clock.ts";
 import { OUTLINE } from "../collections/selection.ts";
 import type { GetReply } from "../messages/replies.ts";
 import type {
@@ -234,15 +234,17 @@ export class Reads {
    * lacks.
    */
   #mayListAlone(now: Now): (slot: Slot) => boolean {
-    const { view, slots } = this.#context;
+    const { view, slots, store, options } = this.#context;
     const { ring, self } = view;
     if (ring === undefined || this.suspects.size > 0 || this.#requestContext.state.isBehind())
       return () => false;
     const silent = ring.members.filter(({ id }) => !view.isResponsive(id));
+    const isOwned = ring.ownership(self);
+    const floorMax = stampOf(now.wallMs + options.clockSkewMsMax);
     return (slot) =>
-      ring.ownerOf(slot) === self &&
+      isOwned(slot) &&
       slots.canServeAlone(slot) &&
-      !this.#isFloorAhead(slot, now) &&
+      store.floor(slot) <= floorMax &&
       (silent.length === 0 || !silent.some(({ id }) => ring.isReplica(slot, id)));
   }
 

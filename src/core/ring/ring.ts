@@ -124,6 +124,12 @@ export class Ring {
     return this.preferenceList(slot)[0]!;
   }
 
+  /** Returns a test of whether `id` owns a slot. Over many slots it is faster than {@link ownerOf}. */
+  ownership(id: MemberId): (slot: Slot) => boolean {
+    const index = this.#indexes.get(id);
+    return (slot) => this.#table[slot * this.copies] === index;
+  }
+
   has(id: MemberId): boolean {
     return this.#indexes.has(id);
   }
