@@ -48,7 +48,8 @@ export interface CrowdResult {
   readonly idleCpuMicros: number;
 }
 
-const SIZE: CrowdSize = { idle: 5_000, active: 200, settleMs: 5_000, serveMs: 5_000 };
+/** A connection counts as idle after 15 s without calls. */
+const SIZE: CrowdSize = { idle: 5_000, active: 200, settleMs: 16_000, serveMs: 5_000 };
 
 /** The role of a child process of this benchmark. */
 type Part =

@@ -8,6 +8,7 @@
 // reopened when lost, and monitored by heartbeats. A larger cluster gets only that many persistent
 // connections, and its idle ("resting") connections send heartbeats less often. Any other connection opens
 // when a call needs it, and closes after a minute without calls. While it opens, that call uses another node.
+// In a small cluster, a connection rests only after {@link IDLE_AFTER_MS} without calls.
 //
 // Invariants:
 // 1. A link is in `up`, sorted by address, exactly while its phase is `up`.
@@ -42,6 +43,9 @@ const SEEDS_MAX = 64;
  * which would make the node reject writes as expired. The value is half the shortest request timeout.
  */
 const FIRST_ANSWER_MS_MAX = 60;
+/** In a small cluster, a connection without calls for this long sends heartbeats only at the interval below. */
+const IDLE_AFTER_MS = 15_000;
+const IDLE_PING_MS = 2_000;
 
 /** An address that is not connected, with the reason. */
 export interface UnreachableAddress extends LinkFailure {
@@ -306,7 +310,7 @@ export class ConnectionPool {
     if (link.nextMs <= now.monoMs && this.#mayRest(link, now.monoMs)) {
       const isIdle = now.monoMs - link.usedMs >= this.#timing.linkIdleMsMax;
       link.isResting = true;
-      link.nextMs = this.#nextCheckMs(now.monoMs);
+      link.nextMs = this.#nextCheckMs(link, now.monoMs);
       if (isIdle && !link.isPersistent) this.#hangUp(link, "unused", out);
       return;
     }
@@ -320,19 +324,21 @@ export class ConnectionPool {
     if (now.monoMs >= link.lastHeardMs + this.#timing.silenceMsMax) {
       this.#giveUp(link, `no answer to heartbeats for ${this.#timing.silenceMsMax} ms`, now, out);
     } else if (link.nextMs <= now.monoMs) {
-      link.nextMs = this.#nextCheckMs(now.monoMs);
+      link.nextMs = this.#nextCheckMs(link, now.monoMs);
       this.#ping(link, now, out);
     }
   }
 
-  #isLarge(): boolean {
-    return this.#members.size > this.#timing.standingLinksMax;
+  /** How long the link may go without a heartbeat while it has nothing in flight; 0 if it may not rest. */
+  #restMs({ usedMs, dialledMs }: NodeLink, nowMs: number): number {
+    if (this.#members.size > this.#timing.standingLinksMax) return this.#timing.restMsMax;
+    return nowMs - Math.max(usedMs, dialledMs) >= IDLE_AFTER_MS ? IDLE_PING_MS : 0;
   }
 
-  /** When a link's next heartbeat check is due. In a large cluster, all links share one timer tick. */
-  #nextCheckMs(nowMs: number): number {
+  /** When a link's next heartbeat check is due. Links that may rest share one timer tick. */
+  #nextCheckMs(link: NodeLink, nowMs: number): number {
     const { pingIntervalMs } = this.#timing;
-    if (!this.#isLarge()) return nowMs + pingIntervalMs;
+    if (this.#restMs(link, nowMs) === 0) return nowMs + pingIntervalMs;
     return (Math.floor(nowMs / pingIntervalMs) + 1) * pingIntervalMs;
   }
 
@@ -341,10 +347,9 @@ export class ConnectionPool {
    * right to load a missing key, because a node takes that right back from a silent client.
    */
   #mayRest(link: NodeLink, nowMs: number): boolean {
-    const { linkIdleMsMax, restMsMax } = this.#timing;
-    if (!this.#isLarge() || !isFree(link) || !link.isResponsive) return false;
-    if (nowMs - link.leaseGrantedMs < linkIdleMsMax) return false;
-    return link.lastHeardMs > link.pingedMs && nowMs < link.pingedMs + restMsMax;
+    if (!isFree(link) || !link.isResponsive) return false;
+    if (nowMs - link.leaseGrantedMs < this.#timing.linkIdleMsMax) return false;
+    return link.lastHeardMs > link.pingedMs && nowMs < link.pingedMs + this.#restMs(link, nowMs);
   }
 
   /** Closes the connection of an idle link without counting it as a failure. */

@@ -22,6 +22,35 @@ function readAll(harness: Harness, keys = KEYS): number {
   return direct;
 }
 
+describe("ConnectionPool in a small cluster", () => {
+  test("sends a heartbeat every two seconds when idle, and four a second again after a call", () => {
+    const harness = Harness.connected({ nodes: 1, replicas: 1 });
+    harness.advance(16_000);
+    const start = pingsOf(harness);
+
+    harness.advance(10_000);
+    const idle = pingsOf(harness);
+    harness.get("key");
+    harness.advance(10_000);
+
+    expect([idle - start, pingsOf(harness) - idle]).toEqual([5, 40]);
+  });
+
+  test("fails a call over within 200 ms when its node fell silent while the client was idle", () => {
+    const harness = Harness.connected();
+    harness.advance(20_000);
+    const [first] = harness.replicasOf("key");
+    first!.mode = "silent";
+
+    const call = harness.get("key");
+    harness.advance(200);
+    expect(harness.result(call)).toMatchObject({ kind: "got" });
+    harness.advance(650);
+
+    expect(harness.core.isConnected(first!.address)).toBe(false);
+  });
+});
+
 describe("ConnectionPool in a cluster of three hundred nodes", () => {
   test("connects to some, and to others when calls would like to go there", () => {
     const harness = crowd();
