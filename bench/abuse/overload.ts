@@ -10,10 +10,14 @@
 // Nodes and callers run on separate halves of the cores, so that the callers' CPU use does not lower the
 // goodput. With `--shared`, they compete for all cores.
 //
+// `--peer` measures ioredis on one Valkey server instead, with the same timeout. That client queues without
+// a bound, so keep the run short.
+//
 // Run with `npm run bench:overload -- --seconds 60`.
 
 import { parseArgs } from "node:util";
-import { startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
+import { startRedisServers, startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
+import { residentBytesOf } from "../../src/io/os-process.ts";
 import { httpGet } from "../../src/local/node-http.ts";
 import { keepTo } from "../lib/cores.ts";
 import { type Callers, type Phase, type PhaseReport, startCallers } from "./overload/callers.ts";
@@ -26,6 +30,7 @@ const { values } = parseArgs({
     callers: { type: "string", default: "2" },
     sets: { type: "string", default: "0.5" },
     shared: { type: "boolean", default: false },
+    peer: { type: "boolean", default: false },
     json: { type: "boolean", default: false },
   },
 });
@@ -64,26 +69,26 @@ function failures(reports: readonly PhaseReport[]): Record<string, number> {
   return all;
 }
 
-/** Reads a metric from every node, and returns its maximum and its sum. */
-async function metric(addresses: readonly string[], pattern: RegExp): Promise<{ max: number; sum: number }> {
-  let max = 0;
+/** Reads a metric from every node, and returns its sum. */
+async function metric(addresses: readonly string[], pattern: RegExp): Promise<number> {
   let total = 0;
   for (const address of addresses) {
     const { body } = await httpGet(address, "/metrics", { timeoutMs: 5_000 });
     for (const line of body.split("\n")) {
       if (!pattern.test(line)) continue;
-      const value = Number(line.slice(line.lastIndexOf(" ") + 1));
-      max = Math.max(max, value);
-      total += value;
+      total += Number(line.slice(line.lastIndexOf(" ") + 1));
     }
   }
-  return { max, sum: total };
+  return total;
+}
+
+function residentMbMax(pids: readonly number[]): number {
+  return Math.round(Math.max(...pids.map((pid) => residentBytesOf(pid))) / 1_048_576);
 }
 
 const DEATHS = /^ringhold_member_liveness_changes_total\{liveness="dead"\}/;
 const SUSPICIONS = /^ringhold_member_liveness_changes_total\{liveness="suspect"\}/;
 const REFUSALS = /^ringhold_requests_total\{.*outcome="ERR_OVERLOADED"\}/;
-const RESIDENT = /^process_resident_memory_bytes/;
 
 /**
  * Returns the milliseconds after which the p99 latency of every 250 ms interval stays within `boundMs`, or
@@ -104,11 +109,15 @@ async function main(): Promise<void> {
   const sets = Number(values.sets);
   const seconds = Number(values.seconds);
   const areApart = !values.shared && keepTo("first");
-  const servers = await startRingholdNodes(Number(values.nodes), ["--memory", "256mb"]);
+  const servers = values.peer
+    ? await startRedisServers(1)
+    : await startRingholdNodes(Number(values.nodes), ["--memory", "256mb"]);
+  const url = `${values.peer ? "redis" : "ringhold"}://${servers.addresses.join()}`;
+  const nodes = values.peer ? [] : servers.addresses;
   const callers: Callers[] = [];
   try {
     for (let index = 0; index < Number(values.callers); index++)
-      callers.push(await startCallers(servers.addresses, areApart));
+      callers.push(await startCallers(url, areApart));
     await together(callers, { ms: 2_000, callers: 128, sets });
     // More concurrent callers improve batching up to a point, and then only queue. So try several levels, and
     // take the highest throughput as the capacity.
@@ -120,16 +129,16 @@ async function main(): Promise<void> {
     const loaded = await together(callers, { ms: CAPACITY_MS, rate: 2 * capacity, sets });
     capacity = Math.max(capacity, (sum(loaded, ({ succeeded }) => succeeded) * 1_000) / CAPACITY_MS);
     const quiet = await together(callers, { ms: QUIET_MS, rate: capacity / 10, sets });
-    const before = [await metric(servers.addresses, DEATHS), await metric(servers.addresses, SUSPICIONS)];
+    const before = [await metric(nodes, DEATHS), await metric(nodes, SUSPICIONS)];
     const over = await together(callers, {
       ms: seconds * 1_000,
       rate: capacity * Number(values.times),
       sets,
     });
+    const callersResidentMbMax = residentMbMax(callers.map(({ pid }) => pid));
     const after = await together(callers, { ms: AFTER_MS, rate: capacity / 10, sets });
-    const later = [await metric(servers.addresses, DEATHS), await metric(servers.addresses, SUSPICIONS)];
-    const refusedByNodes = await metric(servers.addresses, REFUSALS);
-    const resident = await metric(servers.addresses, RESIDENT);
+    const later = [await metric(nodes, DEATHS), await metric(nodes, SUSPICIONS)];
+    const refusedByNodes = await metric(nodes, REFUSALS);
     const quietP99Ms = most(quiet, ({ p99Ms }) => p99Ms);
     const refused = sum(over, ({ refused: count }) => count);
     const lastEndMs = Math.max(seconds * 1_000, ...over.map(({ quarters }) => quarters.length * 250));
@@ -142,16 +151,17 @@ async function main(): Promise<void> {
       goodputP50Ms: most(over, ({ p50Ms }) => p50Ms),
       goodputP99Ms: most(over, ({ p99Ms }) => p99Ms),
       refused,
-      refusedByNodes: refusedByNodes.sum,
+      refusedByNodes: refusedByNodes,
       refusalP99Ms: most(over, ({ refusalP99Ms }) => refusalP99Ms),
       refusalMaxMs: most(over, ({ refusalMaxMs }) => refusalMaxMs),
       refusedLateShare: sum(over, ({ refusedLate }) => refusedLate) / Math.max(1, refused),
       otherFailures: failures(over),
       failuresAfter: { ...failures(after), refused: sum(after, ({ refused: count }) => count) },
-      deaths: later[0]!.sum - before[0]!.sum,
-      suspicions: later[1]!.sum - before[1]!.sum,
+      deaths: later[0]! - before[0]!,
+      suspicions: later[1]! - before[1]!,
       normalAfterMs: normalAfterMs(after, quietP99Ms * NORMAL_FACTOR + NORMAL_MS),
-      residentMbMax: Math.round(resident.max / 1_048_576),
+      residentMbMax: residentMbMax(servers.pids),
+      callersResidentMbMax,
     };
     process.stdout.write(`${JSON.stringify(result, undefined, values.json ? 0 : 2)}\n`);
   } finally {

@@ -2,7 +2,7 @@
 //
 // Values are objects, and one to eight calls are in flight. Ringhold runs three nodes, with three copies of
 // each key. Baseline: the better of ioredis and node-redis, with JSON, on one Valkey server. Ideal: bare
-// Node.js sockets to three servers.
+// Node.js sockets to three servers. The paced rows make 200 calls a second, so no batch forms.
 //
 // Every measurement has a new client process and new servers, so that its first seconds show the cost before
 // V8 has optimized the code. The clients take turns, and each figure is the median of the rounds.
@@ -28,7 +28,7 @@ import { ROWS, type Row } from "./app/workloads.ts";
 const HELP = `Usage: npm run bench -- app [options]
 
   --only A,B     rows: ${ROWS.map(({ name }) => name).join(", ")}
-  --rounds N     turns of every contender (default 3); a round of all rows takes about three minutes
+  --rounds N     turns of every contender (default 3); a round of all rows takes about five minutes
   --warmup S     seconds of the same calls before the warm measurement (default 6)
   --seconds S    duration of the warm measurement (default 1)
 

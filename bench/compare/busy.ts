@@ -1,7 +1,8 @@
 // How much does a busy event loop slow an application's cache calls, and what does the background node cost?
 //
-// Three instances render pages half of the time. Baseline and ideal: a separate cluster. It is compared with
-// RINGHOLD_JOIN, with the node in a background process and in the application's. All get the same requests.
+// Three instances render pages half of the time. Baseline and ideal: ioredis on one Valkey server. It is
+// compared with a separate cluster, and with RINGHOLD_JOIN: the node in a background process, with and
+// without the near cache, and in the application's process. All get the same requests.
 //
 // Run with `npm run bench -- busy [SECONDS]`. Needs Linux.
 
@@ -9,7 +10,8 @@ import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
+import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/find-redis-server.ts";
+import { startRedisServers, startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
 import { findFreePorts } from "../../src/local/free-port.ts";
 import { readSystemFile } from "../../src/server/resources/memory-limits.ts";
@@ -19,6 +21,8 @@ import type { Requests } from "./busy/instance.ts";
 const SECONDS = Number(process.argv[2] ?? 30);
 const STARTS = 5;
 const CLUSTER = `busy-${process.pid}`;
+
+type Latency = Record<"requests" | "failed" | "p50" | "p90", number>;
 
 async function reply<T>(child: ChildProcess): Promise<T> {
   const [message] = await Promise.race([once(child, "message"), once(child, "disconnect")]);
@@ -59,9 +63,7 @@ async function joining(count: number, isInProcess: boolean): Promise<NodeJS.Proc
   return addresses.map((address) => ({ ...common, RINGHOLD_LISTEN: address }));
 }
 
-async function latency(
-  children: readonly ChildProcess[],
-): Promise<Record<"requests" | "failed" | "p50" | "p90", number>> {
+async function latency(children: readonly ChildProcess[]): Promise<Latency> {
   for (const [index, child] of children.entries()) child.send({ seed: index + 1, seconds: SECONDS });
   const results = await Promise.all(children.map(reply<Requests>));
   const times = results.flatMap(({ timesMs }) => timesMs).sort((one, other) => one - other);
@@ -84,18 +86,39 @@ async function startCost(
   };
 }
 
+const rows: Record<string, object> = {};
+let baseline: Latency | undefined;
+
+/** Measures one setup. The first one is the baseline of the ratios. */
+async function row(environments: readonly NodeJS.ProcessEnv[]): Promise<object> {
+  const result = await withInstances(environments, latency);
+  baseline ??= result;
+  return {
+    ...result,
+    "p50 ratio": Number((result.p50 / baseline.p50).toFixed(2)),
+    "p90 ratio": Number((result.p90 / baseline.p90).toFixed(2)),
+  };
+}
+
+const redis = findRedis();
+if (redis === undefined) console.log(`The baseline is the separate cluster: ${NO_REDIS}`);
+else {
+  const server = await startRedisServers(1);
+  const env = { BUSY_REDIS: server.addresses[0] };
+  rows[redis.title] = await row([env, env, env]).finally(() => server.stop());
+}
 const cluster = await startRingholdNodes(3, []);
 const clients = cluster.addresses.map((address) => ({ RINGHOLD_URL: address }));
-const baseline = await withInstances(clients, latency).finally(() => cluster.stop());
-const rows: Record<string, object> = { "separate cluster": baseline };
+rows["separate cluster"] = await row(clients).finally(() => cluster.stop());
+rows["background node, near"] = await row(
+  (await joining(3, false)).map((env) => ({ ...env, BUSY_NEAR: "1" })),
+);
 for (const isInProcess of [false, true]) {
-  const result = await withInstances(await joining(3, isInProcess), latency);
+  const result = await row(await joining(3, isInProcess));
   const starts = [];
   while (starts.length < STARTS) starts.push(await withInstances(await joining(1, isInProcess), startCost));
   rows[isInProcess ? "inProcess" : "background node"] = {
     ...result,
-    "p50 ratio": Number((result.p50 / baseline.p50).toFixed(2)),
-    "p90 ratio": Number((result.p90 / baseline.p90).toFixed(2)),
     "start, ms": Math.round(median(starts.map(({ startMs }) => startMs))),
     "RSS, MB": Math.round(median(starts.map(({ bytes }) => bytes)) / 1e6),
   };

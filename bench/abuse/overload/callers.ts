@@ -6,10 +6,11 @@
 // does not count as a slow rejection.
 
 import { fork } from "node:child_process";
+import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Histogram } from "../../../src/base/histogram.ts";
-import { type Cache, CacheError, connect } from "../../../src/index.ts";
+import { CacheError, connect } from "../../../src/index.ts";
 import { keepTo } from "../../lib/cores.ts";
 
 /**
@@ -42,6 +43,12 @@ export interface PhaseReport {
   readonly quarters: readonly { readonly succeeded: number; readonly p99Ms: number }[];
 }
 
+interface Cache {
+  get(key: string): Promise<unknown>;
+  set(key: string, value: string): Promise<unknown>;
+}
+
+const TIMEOUT_MS = 1_000;
 const KEYS = 20_000;
 const VALUE = "abcdefghij".repeat(10);
 const LATE_MS = 50;
@@ -50,14 +57,15 @@ const BURST = 64;
 
 /** A handle on a child process that generates load. */
 export interface Callers {
+  readonly pid: number;
   run(phase: Phase): Promise<PhaseReport>;
   stop(): void;
 }
 
 /** Starts a load-generating process. With `areApart`, it runs on the cores that the nodes do not use. */
-export async function startCallers(addresses: readonly string[], areApart: boolean): Promise<Callers> {
+export async function startCallers(url: string, areApart: boolean): Promise<Callers> {
   const file = fileURLToPath(import.meta.url);
-  const child = fork(file, [JSON.stringify(addresses), areApart ? "apart" : "shared"], {
+  const child = fork(file, [url, areApart ? "apart" : "shared"], {
     execArgv: file.endsWith(".ts") ? ["--import", "tsx"] : [],
   });
   const next = () =>
@@ -67,6 +75,7 @@ export async function startCallers(addresses: readonly string[], areApart: boole
     });
   await next();
   return {
+    pid: child.pid!, // the process has started
     run: async (phase) => {
       const report = next();
       child.send(phase);
@@ -187,11 +196,14 @@ class Run {
   }
 }
 
-async function serve(addresses: readonly string[]): Promise<void> {
-  const cache = await connect(`ringhold://${addresses.join(",")}`, {
-    timeout: 1_000,
-    connectTimeout: 10_000,
-  });
+async function open(url: string): Promise<Cache> {
+  if (!url.startsWith("redis:")) return connect(url, { timeout: TIMEOUT_MS, connectTimeout: 10_000 });
+  const { Redis } = createRequire(import.meta.url)("ioredis6");
+  return new Redis(url, { commandTimeout: TIMEOUT_MS, enableAutoPipelining: true });
+}
+
+async function serve(url: string): Promise<void> {
+  const cache = await open(url);
   process.on("message", (phase: Phase) => {
     void new Run(cache, phase).run().then((report) => process.send?.(report));
   });
@@ -201,5 +213,5 @@ async function serve(addresses: readonly string[]): Promise<void> {
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   if (process.argv[3] === "apart") keepTo("second");
-  await serve(JSON.parse(process.argv[2]!) as string[]);
+  await serve(process.argv[2]!);
 }

@@ -1,4 +1,4 @@
-// The application process of the `app` benchmark. It runs one workload with one client in a closed loop, and
+// The application process of the `app` benchmark. It runs one workload with one client, and
 // prints what a call cost at the start (cold) and after the warm-up (warm). Its argument is a `Task` as JSON.
 
 import { deepStrictEqual } from "node:assert";
@@ -33,7 +33,7 @@ export interface Result {
 }
 
 const task = JSON.parse(process.argv[2]!) as Task;
-const { operation, value, callers } = task.workload;
+const { operation, value, callers, rate } = task.workload;
 const calls = await openClient(task.client, task.addresses, task.workload);
 const keys = Array.from({ length: operation === "increment" ? 5_000 : 200 }, (_, index) => `key:${index}`);
 const isRead = operation === "get" && task.client !== "sockets";
@@ -42,7 +42,10 @@ let failed = 0;
 
 async function callForever(): Promise<never> {
   const call = calls[operation];
-  for (;;) {
+  const startMs = performance.now();
+  for (let made = 0; ; made++) {
+    const waitMs = rate === undefined ? 0 : startMs + (1_000 * made * callers) / rate - performance.now();
+    if (waitMs > 0) await sleep(waitMs);
     try {
       const answer = await call(keys[Math.floor(Math.random() * keys.length)]!);
       if (isRead && (answer === undefined || answer === null)) failed++;

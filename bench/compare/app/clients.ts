@@ -25,6 +25,7 @@ export async function openClient(
   workload: Workload,
 ): Promise<Calls> {
   const value = VALUES[workload.value];
+  const text = (): string => (typeof value === "string" ? value : JSON.stringify(value));
   const url = `redis://${addresses[0]}`;
   switch (name) {
     case "ringhold":
@@ -33,12 +34,12 @@ export async function openClient(
     case "ioredis": {
       const { Redis }: { Redis: new (url: string, options: object) => RedisClient } = require("ioredis6");
       const client = new Redis(url, { enableAutoPipelining: workload.callers > 1 });
-      return redisCalls(client, (key) => client.set(key, JSON.stringify(value), "EX", TTL_SECONDS));
+      return redisCalls(client, (key) => client.set(key, text(), "EX", TTL_SECONDS));
     }
     case "node-redis": {
       const redis: { createClient(options: object): { connect(): Promise<RedisClient> } } = require("redis6");
       const client = await redis.createClient({ url }).connect();
-      return redisCalls(client, (key) => client.set(key, JSON.stringify(value), { EX: TTL_SECONDS }));
+      return redisCalls(client, (key) => client.set(key, text(), { EX: TTL_SECONDS }));
     }
     case "sockets":
       return connectSockets(addresses);

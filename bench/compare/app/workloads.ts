@@ -6,6 +6,8 @@ export interface Workload {
   readonly operation: Operation;
   readonly value: keyof typeof VALUES;
   readonly callers: number;
+  /** Calls a second, started on a schedule. @default each caller makes its calls back to back */
+  readonly rate?: number;
 }
 
 export interface Row {
@@ -35,6 +37,7 @@ export const VALUES = {
     user: product(1),
   },
   rows: Array.from({ length: 300 }, (_, id) => product(id)),
+  page: '<div class="row"><a href="/p/1">Größe</a></div>'.repeat(2_100),
 } as const;
 
 function workload(operation: Operation, value: Workload["value"], callers = 8): Workload {
@@ -58,4 +61,10 @@ export const ROWS: readonly Row[] = [
     useRecords: true,
   },
   { name: "set-rows", title: "set, 300 rows, 8 callers", workload: workload("set", "rows") },
+  { name: "set-page", title: "set, 103 kB of text, 8 callers", workload: workload("set", "page") },
+  ...(["get", "set", "increment"] as const).map((operation) => ({
+    name: `${operation}-paced`,
+    title: `${operation}, 200 calls a second`,
+    workload: { ...workload(operation, "session", 1), rate: 200 },
+  })),
 ];

@@ -9,12 +9,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../../../src/base/prng.ts";
 import type * as Ringhold from "../../../src/index.ts";
 import { packageFolder } from "../../../src/local/package-folder.ts";
+import { waitFor } from "../../../src/local/wait.ts";
 
 const RENDER_MS = 20;
 const SLOW_MS = 400;
 const SLOW_SHARE = 0.01;
 const BUSY_SHARE = 0.5;
 const WARM_UP_MS = 6_000;
+const TTL_MS = 600_000;
 const VALUES = 50;
 const SESSION = { user: { id: 1, name: "x".repeat(200) }, cart: [1, 2, 3] };
 
@@ -23,18 +25,39 @@ export interface Requests {
   failed: number;
 }
 
+interface RequestCache {
+  get(key: string): Promise<unknown>;
+  set(key: string, value: unknown, ttlMs: number): Promise<unknown>;
+  increment(key: string, by: number, ttlMs: number): Promise<unknown>;
+}
+
+const require = createRequire(import.meta.url);
+
+function openRedis(address: string): RequestCache {
+  const { Redis } = require("ioredis6");
+  const redis = new Redis(`redis://${address}`);
+  return {
+    get: async (key) => JSON.parse(await redis.get(key)),
+    set: (key, value, ttlMs) => redis.set(key, JSON.stringify(value), "PX", ttlMs),
+    increment: (key) => redis.incr(key),
+  };
+}
+
 // Use the built package, as applications do: its background process starts from a bundle.
-const { createCache } = createRequire(import.meta.url)(
-  join(packageFolder(), "dist/src/index.cjs"),
-) as typeof Ringhold;
+const { createCache } = require(join(packageFolder(), "dist/src/index.cjs")) as typeof Ringhold;
+const { BUSY_REDIS, BUSY_NEAR } = process.env;
 const createdMs = performance.now();
-const cache = await createCache();
+const cache: RequestCache =
+  BUSY_REDIS === undefined ? await createCache({ near: BUSY_NEAR !== undefined }) : openRedis(BUSY_REDIS);
 process.on("disconnect", () => process.exit()).send?.(performance.now() - createdMs);
 
 const [{ seed, seconds }] = (await once(process, "message")) as [{ seed: number; seconds: number }];
-await cache.setMany(
-  Array.from({ length: VALUES }, (_, index) => [`value:${index}`, SESSION] as const),
-  { timeout: 20_000 },
+await waitFor(
+  async () => {
+    const sets = Array.from({ length: VALUES }, (_, index) => cache.set(`value:${index}`, SESSION, TTL_MS));
+    return (await Promise.allSettled(sets)).every(({ status }) => status === "fulfilled");
+  },
+  { what: "the values to be stored", timeoutMs: 20_000 },
 );
 const prng = new Prng(seed);
 const exponential = (mean: number): number => -mean * Math.log(1 - prng.float());
@@ -46,11 +69,11 @@ async function serve(dueMs: number): Promise<void> {
   const user = Math.floor(prng.float() * 500);
   const renderMs = exponential(RENDER_MS) + (prng.float() < SLOW_SHARE ? SLOW_MS : 0);
   try {
-    await cache.increment(`limit:${user}`, 1, "1m");
+    await cache.increment(`limit:${user}`, 1, 60_000);
     await cache.get(`session:${user}`);
     for (let index = 0; index < 3; index++) await cache.get(`value:${(user + index) % VALUES}`);
     Atomics.wait(cell, 0, 0, renderMs);
-    await cache.set(`session:${user}`, SESSION, "10m");
+    await cache.set(`session:${user}`, SESSION, TTL_MS);
   } catch {
     if (dueMs >= countsFromMs) result.failed++;
   }
