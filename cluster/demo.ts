@@ -7,6 +7,7 @@ import { formatCount, renderLabelledValues } from "../src/base/text-table.ts";
 import { LoadGenerator, type LoadResult, type Verdict } from "../src/benchmarks/traffic/load-generator.ts";
 import { type MovedKeys, movedByJoin } from "../src/benchmarks/traffic/moved-keys.ts";
 import { formatMs, loadReportRows, movedKeysRow } from "../src/benchmarks/traffic/report.ts";
+import type { Cache } from "../src/index.ts";
 import { isPortFree } from "../src/local/free-port.ts";
 import type { LocalCluster } from "../src/local/local-cluster.ts";
 import { waitFor } from "../src/local/wait.ts";
@@ -15,7 +16,12 @@ import { type LocalSession, withLocalSession } from "./local-session.ts";
 
 const NODES = 5;
 const KEYS = 50_000;
-const RATE = 2_000;
+const RATE_MAX = 2_000;
+/** The machine's speed is measured with few callers: many would form batches that the load does not have. */
+const PROBE_CALLERS = 4;
+const PROBE_MS = 2_000;
+/** The share of the measured rate that the load uses. The rest is for the new node's start and for copying. */
+const RATE_SHARE = 0.25;
 const VICTIM = "node-3";
 const FIRST_PORT = 7400;
 /**
@@ -23,8 +29,8 @@ const FIRST_PORT = 7400;
  * show the node's data being replicated again.
  */
 const DEAD_GRACE = "6s";
-/** The timeout is long, so that a busy machine fails no call. The report shows the actual latencies. */
-const CALL_TIMEOUT_MS = 5_000;
+/** The client's default timeout. */
+const CALL_TIMEOUT_MS = 1_000;
 /** How long the load runs on the healthy cluster before a node is killed. */
 const CALM_MS = 2_000;
 
@@ -76,14 +82,19 @@ async function runDemo(): Promise<boolean> {
 
 async function runStory({ cluster, cache, readyMs }: LocalSession): Promise<DemoResult> {
   say(`${NODES} nodes up in ${(readyMs / 1000).toFixed(1)} s: ${cluster.url()}`);
-  const load = new LoadGenerator(loadTarget(cache), { keys: KEYS, rate: RATE });
+  const measured = await measureRate(cache);
+  const rate = Math.min(RATE_MAX, 10 * Math.max(1, Math.round((RATE_SHARE * measured) / 10)));
+  say(`${PROBE_CALLERS} callers make ${formatCount(measured)} calls a second on this machine`);
+  const load = new LoadGenerator(loadTarget(cache), { keys: KEYS, rate });
   const fillMs = await timed(() => load.fill());
   say(
     `${formatCount(KEYS)} keys of 100 bytes written, three copies each, in ${(fillMs / 1000).toFixed(1)} s`,
   );
 
   load.start();
-  say(`load: ${formatCount(RATE)} calls a second (70 % get, 25 % set, 5 % increment and delete)`);
+  say(
+    `load: ${formatCount(rate)} calls a second (70 % get, 25 % set, 5 % increment and delete), default timeout`,
+  );
   try {
     const seen = await hurtAndMend(cluster, load);
     const result = await load.stop();
@@ -92,6 +103,23 @@ async function runStory({ cluster, cache, readyMs }: LocalSession): Promise<Demo
   } finally {
     await load.stop();
   }
+}
+
+/** Returns how many calls a second succeed when a few callers set and get back to back. */
+async function measureRate(cache: Cache): Promise<number> {
+  const endMs = performance.now() + PROBE_MS;
+  let succeeded = 0;
+  const call = async (caller: number): Promise<void> => {
+    for (let index = 0; performance.now() < endMs; index++) {
+      const key = `probe:${caller}:${index >> 2}`;
+      const [{ status }] = await Promise.allSettled([
+        index % 4 === 0 ? cache.set(key, index, "1s") : cache.get(key),
+      ]);
+      if (status === "fulfilled") succeeded++;
+    }
+  };
+  await Promise.all(Array.from({ length: PROBE_CALLERS }, (_, caller) => call(caller)));
+  return Math.round((1_000 * succeeded) / PROBE_MS);
 }
 
 async function hurtAndMend(cluster: LocalCluster, load: LoadGenerator): Promise<Seen> {
