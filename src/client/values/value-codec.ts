@@ -33,6 +33,11 @@ const reader = new FastMsgpackDecoder();
 /** Encoded values up to this length are allocated from Node's Buffer pool, which serves only small sizes. */
 const SHORT = 1_024;
 
+/** Longer texts are encoded here and then copied, which is faster than measuring their size first. */
+const scratch = Buffer.allocUnsafeSlow(1024 * 1024);
+/** The most bytes that UTF-8 needs for one UTF-16 code unit. */
+const UNIT_BYTES_MAX = 3;
+
 const DECIMAL = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/;
 
 /**
@@ -82,7 +87,9 @@ function encode(value: unknown, bytesMax: number, useRecords: boolean): EncodedV
 // Short values use the Buffer pool: allocating a separate array takes several times as long.
 
 function bytesOf(text: string): Uint8Array {
-  return text.length > SHORT ? encoder.encode(text) : plain(Buffer.from(text));
+  if (text.length <= SHORT) return plain(Buffer.from(text));
+  if (UNIT_BYTES_MAX * text.length > scratch.length) return encoder.encode(text);
+  return copyOf(scratch.subarray(0, scratch.write(text)));
 }
 
 function copyOf(bytes: Uint8Array): Uint8Array {

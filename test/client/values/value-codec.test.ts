@@ -26,6 +26,18 @@ class Point {
 }
 
 describe("encodeValue and decodeValue", () => {
+  test.each([1_025, 349_525, 349_526])(
+    "keep a text of %i characters when another is encoded next",
+    (length) => {
+      const text = "€".repeat(length);
+
+      const { format, bytes } = encodeValue(text, LIMIT);
+      encodeValue("x".repeat(length), LIMIT);
+
+      expect(decodeValue(format, bytes) === text).toBe(true);
+    },
+  );
+
   test.each([
     ["a text", "grüße 🎉", 1],
     ["an empty text", "", 1],
