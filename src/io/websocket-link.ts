@@ -2,10 +2,11 @@
 // buffered data with backpressure.
 //
 // When a frame is sent:
-// - Client requests: at the end of the event loop turn, so that concurrent calls share a frame. While the
-//   previous frame is unanswered, a small batch waits up to 1 ms for the reply (like Nagle's algorithm).
-//   Without that wait, each small frame of replies would trigger another small frame of requests. A full
-//   batch is sent at once, to keep the node busy.
+// - Client requests: at the end of the event loop turn, so that concurrent calls share a frame. While several
+//   requests are unanswered, a small batch waits up to 1 ms for a reply (like Nagle's algorithm). Without
+//   that wait, each small frame of replies would trigger another small frame of requests. The wait doubles
+//   while the node stays silent, so a node that is short of CPU time gets fewer, larger frames. A full batch
+//   is sent at once, to keep the node busy.
 // - Replies to a client: as soon as all requests in the client's frame have been handled.
 // - Between nodes: at the end of the turn, since much of a turn's work goes to the same few links.
 //
@@ -64,9 +65,10 @@ const REPLY_PEAK_DECAY = 0.95;
 const BATCH_MESSAGES = 64;
 /** With this many requests queued, a client sends them at once, even before the event loop turn ends. */
 const FULL_FRAME_MESSAGES = 128;
-/** The longest that a client delays a small batch of requests while its previous frame is unanswered. */
-const BATCH_DELAY_MS = 1;
-/** A client delays requests to batch them only if its last, unanswered frame had over this many messages. */
+/** How long a client delays a small batch of requests at first, and at most, while the node is silent. */
+const BATCH_DELAY_MS_MIN = 1;
+const BATCH_DELAY_MS_MAX = 16;
+/** A client delays requests to batch them only if it has sent more than this many since the last reply. */
 const FEW_MESSAGES = 4;
 /** A connection checks its send buffer limit after this many queued messages, and after each large one. */
 const CHECK_MESSAGES = 64;
@@ -124,8 +126,9 @@ export class WebSocketLink implements Link, Writer {
   #isReceiving = false;
   /** The socket's `bytesRead` at the end of the last complete frame. */
   #bytesReadBefore: number;
-  /** The number of messages in the last frame sent, or 0 once the peer has sent any frame back. */
+  /** The number of messages sent since the peer's last frame. */
   #unanswered = 0;
+  #batchDelayMs = BATCH_DELAY_MS_MIN;
   #batchTimer: NodeJS.Timeout | undefined;
   #portion = 1;
   /** The size of the largest recent reply to a read, used to predict reply sizes. Decays with each read. */
@@ -194,12 +197,12 @@ export class WebSocketLink implements Link, Writer {
 
   /**
    * Schedules sending for the end of this event loop turn. If a client still awaits replies to several
-   * requests, it delays a small batch by up to 1 ms instead.
+   * requests, it delays a small batch instead.
    */
   #scheduleFlush(): void {
     const isBusy = this.#isClient && this.#unanswered > FEW_MESSAGES;
     if (isBusy && this.#queue.length < BATCH_MESSAGES && this.#queuedBytes < CHECK_BYTES) {
-      this.#batchTimer ??= setTimeout(this.#onBatchDelay, BATCH_DELAY_MS);
+      this.#batchTimer ??= setTimeout(this.#onBatchDelay, this.#batchDelayMs);
     } else {
       this.#isFlushDue = true;
       setImmediate(this.#onTurnEnd);
@@ -210,6 +213,7 @@ export class WebSocketLink implements Link, Writer {
 
   readonly #onBatchDelay = (): void => {
     this.#batchTimer = undefined;
+    this.#batchDelayMs = Math.min(BATCH_DELAY_MS_MAX, 2 * this.#batchDelayMs);
     this.#flush();
   };
 
@@ -250,7 +254,7 @@ export class WebSocketLink implements Link, Writer {
     this.#queue = [];
     this.#queuedBytes = 0;
     this.#queuedItems = 0;
-    this.#unanswered = queue.length;
+    this.#unanswered += queue.length;
     if (fits) this.#sendFrame(queue);
     else this.#sendInParts(queue, bytesMax);
     this.#noteUnread();
@@ -323,6 +327,7 @@ export class WebSocketLink implements Link, Writer {
     // Reading `bytesRead` is slow, so do it only where it is needed: on a node's connections to clients.
     if (this.#parts.sharing !== undefined) this.#bytesReadBefore = this.#parts.socket.bytesRead;
     this.#unanswered = 0;
+    this.#batchDelayMs = BATCH_DELAY_MS_MIN;
     this.#isReceiving = true;
     this.#take(data, isBinary);
     this.#isReceiving = false;

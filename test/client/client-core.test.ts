@@ -838,6 +838,21 @@ describe("ClientCore under load", () => {
     expect(calls.filter((callId) => harness.result(callId) instanceof Error)).toEqual([]);
   });
 
+  test("ClientCore fails no call of 1,000 a second when the node takes 100 ms for every answer", () => {
+    const harness = Harness.connected({ nodes: 1, replicas: 1 });
+    harness.get("while the node is fast");
+    harness.advance(10);
+    harness.nodes[0]!.answer = () => 100;
+
+    const calls = Array.from({ length: 4_000 }, (_, index) => {
+      harness.advance(1);
+      return harness.get(`key ${index}`, 1_000);
+    });
+    harness.advance(1_000);
+
+    expect(calls.filter((call) => harness.result(call) instanceof Error)).toHaveLength(0);
+  });
+
   test("ClientCore refuses calls beyond pendingMax", () => {
     const harness = Harness.connected({ timing: { pendingMax: 10 } });
     const calls = Array.from({ length: 11 }, (_, index) => harness.set(`key ${index}`));
@@ -862,6 +877,17 @@ describe("ClientCore under load", () => {
       const [first, second] = harness.requestsOf("k");
       expect(second!.atMs - first!.atMs).toBeGreaterThanOrEqual(20);
       expect(second!.request).toMatchObject({ attempt: 2 });
+    });
+
+    test("repeats the call on another replica when there is one", () => {
+      const harness = Harness.connected();
+      const [first] = harness.replicasOf("k");
+      first!.answer = ({ id }) => refusal(id);
+
+      const calls = [harness.get("k"), harness.set("k")];
+      harness.advance(80);
+
+      expect(calls.map((call) => harness.result(call))).toMatchObject([{ kind: "got" }, { kind: "written" }]);
     });
 
     test("tells the caller at once when there is no time left, with the pause and that nothing was done", () => {
@@ -928,7 +954,7 @@ describe("ClientCore under load", () => {
       expect(made).toBeGreaterThan(4_000);
     });
 
-    test("refuses new calls at once when 512 wait here and the first has for 25 ms", () => {
+    test("refuses a new call at once when 512 wait here, only if it would wait for half of its time", () => {
       const harness = Harness.connected({ nodes: 1, replicas: 1 });
       const [node] = harness.nodes;
       let isRefusing = true;
@@ -940,15 +966,14 @@ describe("ClientCore under load", () => {
       isRefusing = false;
 
       const burst = Array.from({ length: 600 }, (_, index) => harness.get(`key ${index}`, 5_000));
-      harness.advance(24);
-      const early = harness.get("early", 5_000);
-      harness.advance(2);
-      const late = harness.get("late", 5_000);
+      harness.advance(300);
+      const patient = harness.get("patient", 5_000);
+      const hurried = harness.get("hurried", 500);
 
       expect(burst.map((call) => harness.result(call))).toEqual(burst.map(() => undefined));
-      expect(harness.result(early)).toBeUndefined();
-      expect(harness.error(late)).toMatchObject({ code: "ERR_OVERLOADED" });
-      expect(harness.settled.get(late)?.atMs).toBe(harness.nowMs);
+      expect(harness.result(patient)).toBeUndefined();
+      expect(harness.error(hurried)).toMatchObject({ code: "ERR_OVERLOADED" });
+      expect(harness.settled.get(hurried)?.atMs).toBe(harness.nowMs);
     });
 
     test("says beforehand what it would refuse, and refuses no call of a bulk call", () => {
@@ -965,8 +990,8 @@ describe("ClientCore under load", () => {
       const burst = Array.from({ length: 40_000 }, (_, index) => harness.get(`key ${index}`, 5_000));
       expect(refusal()).toBeUndefined();
       expect(burst.some((call) => harness.result(call) !== undefined)).toBe(false);
-      // Advance until the node has answered a heartbeat.
-      harness.advance(300);
+      // Advance until the queue has stood for over half of a call's time.
+      harness.advance(510);
 
       expect(refusal()).toMatchObject({ code: "ERR_OVERLOADED", details: { retryAfterMs: 100 } });
       const bulk = 1_000_000;

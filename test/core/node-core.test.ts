@@ -3,7 +3,7 @@ import type { Hashes } from "../../src/base/hash.ts";
 import { slotOfKey } from "../../src/base/hash.ts";
 import type { MemberId, Slot } from "../../src/base/ids.ts";
 import type { Change } from "../../src/core/messages/values.ts";
-import { COLD_STANDING_MS } from "../../src/core/node/admission-control.ts";
+import { STANDING_MS, TARGET_MS } from "../../src/core/node/admission-control.ts";
 import type { NodeCoreInput } from "../../src/core/options.ts";
 import { Ring, ringParameters } from "../../src/core/ring/ring.ts";
 import { withMetadata } from "../../src/core/shared/entry-metadata.ts";
@@ -76,12 +76,12 @@ describe("NodeCore", () => {
     const told = () =>
       cluster.events.flatMap(({ event }) => (event.type === "overload" ? [event.isOverloaded] : []));
 
-    for (let waited = 0; waited < COLD_STANDING_MS; waited += 10, cluster.run(10)) {
-      expect(frame(40, 1, 2)).toEqual(["got", "got", "pong"]);
+    for (let waited = 0; waited < STANDING_MS; waited += 10, cluster.run(10)) {
+      expect(frame(TARGET_MS, 1, 2)).toEqual(["got", "got", "pong"]);
     }
     expect(told()).toEqual([]);
-    expect(frame(40, 1, 2)).toEqual(["pong", "overloaded"]);
-    expect(cluster.replies[1]).toEqual({ kind: "overloaded", ids: [1, 2], retryAfterMs: 80 });
+    expect(frame(TARGET_MS, 1, 2)).toEqual(["pong", "overloaded"]);
+    expect(cluster.replies[1]).toEqual({ kind: "overloaded", ids: [1, 2], retryAfterMs: 200 });
     const release = { kind: "release", id: 3, key: "k", version: 1, restMs: 0 } as const;
     cluster.replies.length = 0;
     const change: Change = {
@@ -94,20 +94,25 @@ describe("NodeCore", () => {
     };
     const operation = { opClient: 1, opSeq: 1, attempt: 1, begunAt: 0, notAfter: 0, isDecidedHere: false };
     const keep = { kind: "write", id: 5, key: "k", change, write: "quorum", ...operation } as const;
-    cluster.input("n1", { kind: "clientBatch", client: 1, requests: [read(4), release, keep], waitedMs: 40 });
+    cluster.input("n1", {
+      kind: "clientBatch",
+      client: 1,
+      requests: [read(4), release, keep],
+      waitedMs: TARGET_MS,
+    });
     expect(cluster.replies.map(({ kind }) => kind)).toEqual(["cleared", "overloaded", "written"]);
     expect(frame(3, 3)).toEqual(["got", "pong"]);
     cluster.run(1_200);
 
     expect(told()).toEqual([true, false]);
-    expect(frame(40, 4)).toEqual(["got", "pong"]);
+    expect(frame(TARGET_MS, 4)).toEqual(["got", "pong"]);
   });
 
   test("answers frames that the pauses of its CPU quota have delayed", () => {
     const cluster = started(["n1"], { replicas: 1 });
     const request = { kind: "get", id: 1, key: "k", read: "one", want: "value", notAfter: 0 } as const;
 
-    for (let ms = 0; ms <= 2 * COLD_STANDING_MS; ms += 100, cluster.run(100)) {
+    for (let ms = 0; ms <= 2 * STANDING_MS; ms += 100, cluster.run(100)) {
       cluster.input("n1", { kind: "throttled" });
       cluster.input("n1", { kind: "client", client: 1, request, waitedMs: 75 });
     }

@@ -2,6 +2,7 @@ import dns from "node:dns";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { connect, createServer as createTcpServer, type LookupFunction, Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { Worker } from "node:worker_threads";
@@ -544,6 +545,23 @@ describe("a link", () => {
     expect(far.messages.map((message) => "id" in message && message.id)).toEqual(
       Array.from({ length: 300 }, (_, id) => id),
     );
+  });
+
+  test("of a client sends a frame at most every 16 ms when the node stays silent", async () => {
+    const acceptor = await startAcceptor();
+    const near = await dial(acceptor.address);
+    const sent = vi.spyOn(Socket.prototype, "write");
+    onTestFinished(() => sent.mockRestore());
+
+    const startMs = performance.now();
+    for (let id = 0; id < 100; id++) {
+      near.link!.send(get(id));
+      await sleep(1);
+    }
+
+    // Five frames go out at once, and four after shorter delays. A timer may fire a millisecond early.
+    expect(sent.mock.calls.length).toBeLessThanOrEqual(10 + (performance.now() - startMs) / 15);
+    await vi.waitFor(() => expect(acceptor.ends[0]!.messages).toHaveLength(100));
   });
 
   test("splits a turn that is too large for one frame, in order", async () => {

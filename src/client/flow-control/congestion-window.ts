@@ -7,16 +7,21 @@
 // baseline (as in TCP Vegas, delay comes before loss). Queueing delay is proportional to the window, so the
 // delay tells how far to shrink it. The window shrinks at most once per round trip: attempts sent before the
 // last decrease say nothing about the new size.
+//
+// Delay alone never limits the window to less than {@link BATCHING_SIZE}. A node that is short of CPU time is
+// slow however few calls it gets, and smaller batches would only make each call cost more.
 
 /** The initial window, in calls: large enough that a few hundred concurrent callers never have to queue. */
 const START = 1_024;
 /**
  * The initial value of the slow-start limit, a second cap on calls in flight that grows by one with each
- * prompt reply. Slow start protects a node that has just started and cannot yet answer hundreds of calls in
+ * reply. Slow start protects a node that has just started and cannot yet answer hundreds of calls in
  * time. The congestion window itself does not start this small: after a decrease it would regrow too slowly.
  */
 const SLOW_START_SIZE = 32;
-/** The smallest congestion window, in calls: still enough for efficient batching. */
+/** Only rejections shrink the window below this size, which carries 1,000 calls/s at a latency of 250 ms. */
+const BATCHING_SIZE = 256;
+/** The smallest congestion window, in calls. */
 const SIZE_MIN = 16;
 /** The largest window: half of the requests that a node allows in flight on one connection. */
 export const WINDOW_MAX = 8_192;
@@ -36,8 +41,6 @@ const BASE_LIFE_MS = 30_000;
 const BASE_MS_MAX = 200;
 /** The number of replies over which latency is averaged. */
 const ANSWERS_REMEMBERED = 64;
-/** The link counts as overloaded for this long after a congestion signal. */
-const OVERLOAD_MS = 500;
 
 /** The congestion window of one link. Times are monotonic milliseconds. */
 export class CongestionWindow {
@@ -47,7 +50,6 @@ export class CongestionWindow {
   #threshold = WINDOW_MAX;
   #grownMs = Number.NEGATIVE_INFINITY;
   #cutMs = Number.NEGATIVE_INFINITY;
-  #congestedMs = Number.NEGATIVE_INFINITY;
   #baseMs = Number.POSITIVE_INFINITY;
   #olderBaseMs = Number.POSITIVE_INFINITY;
   #baseSinceMs = Number.NEGATIVE_INFINITY;
@@ -67,14 +69,10 @@ export class CongestionWindow {
     return Math.min(this.#baseMs, this.#olderBaseMs, BASE_MS_MAX);
   }
 
-  /** Whether there was a recent congestion signal. */
-  isOverloaded(nowMs: number): boolean {
-    return nowMs - this.#congestedMs < OVERLOAD_MS;
-  }
-
   /** Estimates the milliseconds needed to answer this many calls at the current rate. */
   drainMs(calls: number, nowMs: number): number {
-    const windows = calls / this.#room();
+    // Slow start reaches the batching size within three round trips, whatever the latency.
+    const windows = calls / Math.max(this.#room(), Math.min(this.#size, BATCHING_SIZE));
     const isDoubling = this.#room() < this.#threshold && nowMs - this.#grownMs < this.baseMs + GROWTH_MS;
     return this.#answerMs * (isDoubling ? Math.log2(1 + windows) : windows);
   }
@@ -93,19 +91,21 @@ export class CongestionWindow {
     const excessMs = ms - this.baseMs;
     const nodeDelayMs = excessMs - ownMs;
     // Lag in this process is not congestion: it never shrinks the window, but it does stop the growth.
-    if (nodeDelayMs > DELAY_MS) {
-      this.#cut(sentMs, Math.max(AFTER_DELAY_MIN, Math.min(AFTER_DELAY_MAX, DELAY_MS / nodeDelayMs)), nowMs);
-    } else if (excessMs < GROWTH_MS) this.#grow(inFlight, nowMs);
+    if (excessMs < GROWTH_MS || this.#room() < BATCHING_SIZE) this.#grow(inFlight, nowMs);
+    else if (nodeDelayMs > DELAY_MS) {
+      const factor = Math.max(AFTER_DELAY_MIN, Math.min(AFTER_DELAY_MAX, DELAY_MS / nodeDelayMs));
+      this.#cut(sentMs, Math.max(BATCHING_SIZE, this.#size * factor), nowMs);
+    }
   }
 
   /** Shrinks the window after the node rejected a call as overloaded. */
   refused(sentMs: number, nowMs: number): void {
-    this.#cut(sentMs, AFTER_REFUSAL, nowMs);
+    this.#cut(sentMs, Math.max(SIZE_MIN, this.#size * AFTER_REFUSAL), nowMs);
   }
 
   /** Shrinks the window after an attempt timed out. */
   timedOut(sentMs: number, nowMs: number): void {
-    this.#cut(sentMs, AFTER_REFUSAL, nowMs);
+    this.#cut(sentMs, Math.max(BATCHING_SIZE, this.#size * AFTER_REFUSAL), nowMs);
   }
 
   #grow(inFlight: number, nowMs: number): void {
@@ -118,11 +118,10 @@ export class CongestionWindow {
     this.#size = Math.min(WINDOW_MAX, this.#size + increase);
   }
 
-  #cut(sentMs: number, factor: number, nowMs: number): void {
-    this.#congestedMs = nowMs;
+  #cut(sentMs: number, size: number, nowMs: number): void {
     if (sentMs <= this.#cutMs) return;
     this.#cutMs = nowMs;
-    this.#size = Math.max(SIZE_MIN, this.#size * factor);
+    this.#size = Math.min(this.#size, size);
     this.#threshold = this.#size;
   }
 }

@@ -8,8 +8,8 @@ import type { CallRequest } from "../state-machine-types.ts";
 
 /**
  * Load shedding starts when this many calls are queued in the client. A new call is then rejected if the
- * queue of its node is slow. A queue is slow if its oldest call has waited {@link QUEUE_MS_MAX}, and either
- * the connection is congested or draining would take over a quarter of the new call's remaining time.
+ * queue of its node is slow. A queue is slow if its oldest call has waited {@link QUEUE_MS_MAX}, and the new
+ * call would spend over half of its remaining time there. The other half is for the reply and one failover.
  */
 const QUEUED_MAX = 512;
 const QUEUE_MS_MAX = 25;
@@ -43,8 +43,9 @@ export class LoadShedding {
     // Reject nothing if no reply has arrived since the oldest call was queued. The queue may only be long
     // because the application has just started many calls at once.
     if (oldest === undefined || oldest.queuedAfter === this.frames) return false;
-    if (nowMs - oldest.queuedSinceMs < QUEUE_MS_MAX) return false;
-    return window.isOverloaded(nowMs) || window.drainMs(queue.size, nowMs) > (deadlineMs - nowMs) / 4;
+    const waitedMs = nowMs - oldest.queuedSinceMs;
+    if (waitedMs < QUEUE_MS_MAX) return false;
+    return Math.max(waitedMs, window.drainMs(queue.size, nowMs)) > (deadlineMs - nowMs) / 2;
   }
 
   /** Returns ERR_OVERLOADED if the link's queue is too slow for the call's deadline, else `undefined`. */

@@ -248,6 +248,10 @@ export class RetryPolicy {
 
   #nextRound(call: Call, now: Now, out: ClientEffect[]): void {
     call.beginRound();
+    // After an overload rejection, prefer another node. Bulk calls stay: no retry budget limits them.
+    const mayLeave = call.isPaid && !call.neverShed && this.#links.up.length > 1;
+    const overloaded = mayLeave ? this.#links.get(call.refusedBy) : undefined;
+    if (overloaded !== undefined) call.tried(overloaded);
     // A new round costs retry budget only if the last round sent a request and a node is available now.
     const hasCost =
       call.attemptCount > call.attemptsBefore && this.#parts.router.pick(call, now.monoMs) !== undefined;

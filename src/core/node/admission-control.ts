@@ -9,11 +9,9 @@
 // the target is rejected until none has been above it for {@link CALM_MS}. Clients retry after a pause
 // (`retryAfterMs`), with fewer calls in flight.
 //
-// A new process runs cold code, and its first thousands of calls take tens of times longer. It tolerates a
-// longer burst, since a call that is rejected and retried would finish later than one that waits.
-//
-// A CPU quota pauses a process for most of each 100 ms, which delays frames even if the node keeps up. A
-// rejected call would come back, and use the quota twice. So a throttled node has a higher target.
+// Shedding is the last resort. Most of a call's cost is per frame, so a queue makes calls cheaper, and a
+// rejected call comes back and costs twice. Cold code and the pauses of a CPU quota also delay frames on a
+// node that keeps up. So background work yields first, at a tenth of the delay.
 //
 // Only clients are rejected. Peer requests belong to calls that were already admitted, and hinted handoff and
 // slot transfers back off by themselves while this node is busy.
@@ -21,41 +19,27 @@
 // Source: Nichols and Jacobson, "Controlling queue delay", 2012; Maurer, "Fail at scale", 2015.
 
 /**
- * The acceptable queueing delay of a client's request (the target of the CoDel algorithm). At 10 ms, a minor
- * garbage collection would trigger load shedding. At 40 ms, callers would wait over 50 ms to be rejected.
+ * The acceptable queueing delay of a client's request (the target of the CoDel algorithm). A coordinated write
+ * waits in three queues, and still meets the default timeout. At twice this delay, heartbeats would time out.
  */
-export const TARGET_MS = 20;
-/**
- * The acceptable queueing delay while a CPU quota is throttling the process. It is higher than
- * {@link TARGET_MS} because a request can wait through two throttling pauses even without overload.
- */
-export const THROTTLED_TARGET_MS = 200;
+export const TARGET_MS = 200;
+/** Background work slows down at this queueing delay. At 10 ms, a minor garbage collection would cause it. */
+export const YIELD_MS = 20;
 /** Load shedding starts only when queueing delay stays above target this long. Short bursts pass. */
-export const STANDING_MS = 100;
-/** Replaces {@link STANDING_MS} during JIT warm-up, which lasts for the first {@link COLD_CALLS} calls. */
-export const COLD_STANDING_MS = 500;
-export const COLD_CALLS = 10_000;
+export const STANDING_MS = 500;
 /** Load shedding ends once queueing delay has stayed low for this long. A shorter time would flap. */
 export const CALM_MS = 1_000;
 /** Background work slows down for this long after a client request was queued for too long. */
 const BUSY_MS = 250;
-/** Bounds of the retry delay that rejected clients are given. */
-const RETRY_MS_MIN = 20;
-const RETRY_MS_MAX = 250;
+/** The retry delay that rejected clients are given: long enough for a queue at the target to drain. */
+const RETRY_AFTER_MS = TARGET_MS;
 
 /** Admits or rejects client frames by their queueing delay. Times are monotonic milliseconds. */
 export class Admission {
-  /** How many more calls must be admitted before the JIT warm-up counts as over. */
-  #cold: number;
   #standingSinceMs = Number.POSITIVE_INFINITY;
   #lastAboveMs = Number.NEGATIVE_INFINITY;
-  #throttledMs = Number.NEGATIVE_INFINITY;
+  #busyMs = Number.NEGATIVE_INFINITY;
   #isRefusing = false;
-
-  /** @param coldCalls The number of calls that count as JIT warm-up. */
-  constructor(coldCalls = COLD_CALLS) {
-    this.#cold = coldCalls;
-  }
 
   /** Whether client requests are being shed. */
   get isRefusing(): boolean {
@@ -64,22 +48,21 @@ export class Admission {
 
   /** Whether background work should slow down, after recent queueing delay or CPU throttling. */
   isBusy(nowMs: number): boolean {
-    return this.#isRefusing || nowMs - Math.max(this.#lastAboveMs, this.#throttledMs) < BUSY_MS;
+    return this.#isRefusing || nowMs - this.#busyMs < BUSY_MS;
   }
 
-  /** Decides on a batch of `calls` requests. Returns 0 to admit it, or else the retry delay in ms. */
-  consider(waitedMs: number, nowMs: number, calls = 1): number {
-    if (waitedMs < (nowMs - this.#throttledMs < CALM_MS ? THROTTLED_TARGET_MS : TARGET_MS)) {
+  /** Decides on a frame of requests. Returns 0 to admit it, or else the retry delay in ms. */
+  consider(waitedMs: number, nowMs: number): number {
+    if (waitedMs >= YIELD_MS) this.#busyMs = nowMs;
+    if (waitedMs < TARGET_MS) {
       this.#standingSinceMs = Number.POSITIVE_INFINITY;
       this.review(nowMs);
     } else {
       this.#lastAboveMs = nowMs;
       this.#standingSinceMs = Math.min(this.#standingSinceMs, nowMs);
-      const standingMs = this.#cold > 0 ? COLD_STANDING_MS : STANDING_MS;
-      if (nowMs - this.#standingSinceMs >= standingMs) this.#isRefusing = true;
-      if (this.#isRefusing) return retryAfterMs(waitedMs);
+      if (nowMs - this.#standingSinceMs >= STANDING_MS) this.#isRefusing = true;
+      if (this.#isRefusing) return RETRY_AFTER_MS;
     }
-    this.#cold -= calls;
     return 0;
   }
 
@@ -95,11 +78,6 @@ export class Admission {
 
   /** Notes that the CPU quota has paused this process. */
   throttled(nowMs: number): void {
-    this.#throttledMs = nowMs;
+    this.#busyMs = nowMs;
   }
-}
-
-/** The retry delay for a rejected client: twice the queueing delay, so that the queue can drain. */
-function retryAfterMs(waitedMs: number): number {
-  return Math.round(Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, 2 * waitedMs)));
 }

@@ -222,7 +222,7 @@ export class ClientDispatcher {
     realNow: Now,
   ): boolean {
     if (waitedMs === undefined) return false;
-    const retryAfterMs = this.#admission.consider(waitedMs, now.monoMs, requests.length);
+    const retryAfterMs = this.#admission.consider(waitedMs, now.monoMs);
     this.#noteOverload(waitedMs);
     if (retryAfterMs === 0) return false;
     const ids: number[] = [];

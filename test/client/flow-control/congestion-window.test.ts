@@ -35,13 +35,22 @@ describe("Window", () => {
     expect([new CongestionWindow().size, quiet().size]).toEqual([32, 1_024]);
   });
 
-  test("does not grow while answers are late", () => {
+  test("grows only to 256 while answers are late", () => {
     const window = new CongestionWindow();
     window.answered(0, 1, 2);
 
     rounds(window, 5, 60, 2);
 
-    expect(window.size).toBe(33);
+    expect(window.size).toBe(256);
+  });
+
+  test("keeps room for 256 calls when answers are late or time out", () => {
+    const window = quiet();
+
+    const nowMs = rounds(window, 20, 400);
+    window.timedOut(nowMs + 1, nowMs + 2);
+
+    expect(window.size).toBe(256);
   });
 
   test("counts on its doubling for a queue, while answers come and none is a sign of too much", () => {
@@ -112,13 +121,12 @@ describe("Window", () => {
     expect(window.size).toBe(16);
   });
 
-  test("tells how long a queue takes, and for half a second that the node refused", () => {
+  test("tells how long a queue takes", () => {
     const window = quiet();
     rounds(window, 1, 10);
 
     window.refused(20, 21);
 
     expect(window.drainMs(window.size, 21)).toBeGreaterThan(8);
-    expect([window.isOverloaded(520), window.isOverloaded(521)]).toEqual([true, false]);
   });
 });

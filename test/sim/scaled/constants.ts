@@ -28,7 +28,7 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   "src/core/purge/stale-value-check.ts": { QUERIES_IN_FLIGHT_MAX: 2 },
 
   // Small client limits, so that calls often have to queue.
-  "src/client/flow-control/congestion-window.ts": { START: 2, SIZE_MIN: 1 },
+  "src/client/flow-control/congestion-window.ts": { START: 2, BATCHING_SIZE: 1, SIZE_MIN: 1 },
   "src/client/requests/read-batch.ts": { GROUP_READS_MAX: 3 },
   "src/client/requests/fast-path-writes.ts": {
     CONFIRM_SETS_MAX: 8,
