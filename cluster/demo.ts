@@ -60,7 +60,7 @@ async function runDemo(): Promise<boolean> {
   };
   const result = await withLocalSession(options, runStory);
   const isServed = result.load.failed === 0;
-  const isSafe = result.verdict.lost === 0 && result.verdict.phantoms === 0;
+  const isSafe = result.verdict.lost === 0 && result.verdict.phantoms === 0 && result.load.staleReads === 0;
   const isGood = isSafe && (isServed || values["safety-only"]);
   const facts = [
     ...loadReportRows(result.load, result.verdict),
@@ -69,7 +69,7 @@ async function runDemo(): Promise<boolean> {
     movedKeysRow(result.moved),
   ] as const;
   process.stdout.write(`\n${renderLabelledValues(facts).join("\n")}\n\n`);
-  for (const line of [...result.load.failures, ...result.verdict.examples])
+  for (const line of [...result.load.failures, ...result.load.staleExamples, ...result.verdict.examples])
     process.stdout.write(`  ${line}\n`);
   const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
   process.stdout.write(
