@@ -20,7 +20,7 @@ const RATE_MAX = 2_000;
 /** The machine's speed is measured with few callers: many would form batches that the load does not have. */
 const PROBE_CALLERS = 4;
 const PROBE_MS = 2_000;
-/** The share of the measured rate that the load uses. The rest is for the new node's start and for copying. */
+/** The share of the measured rate that the load uses. The rest is for the new node and for copying. */
 const RATE_SHARE = 0.25;
 const VICTIM = "node-3";
 const FIRST_PORT = 7400;

@@ -43,7 +43,7 @@ const SEEDS_MAX = 64;
  * which would make the node reject writes as expired. The value is half the shortest request timeout.
  */
 const FIRST_ANSWER_MS_MAX = 60;
-/** In a small cluster, a connection without calls for this long sends heartbeats only at the interval below. */
+/** In a small cluster, a connection without calls for this long sends heartbeats at the interval below. */
 const IDLE_AFTER_MS = 15_000;
 const IDLE_PING_MS = 2_000;
 

@@ -19,7 +19,7 @@
 // Source: Nichols and Jacobson, "Controlling queue delay", 2012; Maurer, "Fail at scale", 2015.
 
 /**
- * The acceptable queueing delay of a client's request (the target of the CoDel algorithm). A coordinated write
+ * The acceptable queueing delay of a client's request (CoDel's target). A coordinated write
  * waits in three queues, and still meets the default timeout. At twice this delay, heartbeats would time out.
  */
 export const TARGET_MS = 200;
