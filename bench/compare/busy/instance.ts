@@ -4,11 +4,9 @@
 
 import { once } from "node:events";
 import { createRequire } from "node:module";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../../../src/base/prng.ts";
 import type * as Ringhold from "../../../src/index.ts";
-import { packageFolder } from "../../../src/local/package-folder.ts";
 import { waitFor } from "../../../src/local/wait.ts";
 
 const RENDER_MS = 20;
@@ -44,7 +42,7 @@ function openRedis(address: string): RequestCache {
 }
 
 // Use the built package, as applications do: its background process starts from a bundle.
-const { createCache } = require(join(packageFolder(), "dist/src/index.cjs")) as typeof Ringhold;
+const { createCache } = require("ringhold") as typeof Ringhold;
 const { BUSY_REDIS, BUSY_NEAR } = process.env;
 const createdMs = performance.now();
 const cache: RequestCache =
