@@ -2,12 +2,14 @@
 // - `npm test`: all files but *.long.test.ts.
 // - `npm run test:long`: the projects named long-*, without the tests tagged `soak`. CI runs these too.
 // - `npm run test:soak`: the projects named long-* and soak-*, with those tests.
+// `npm run test:availability` uses the default timeout, so nothing may run beside it.
 
 import { readdirSync, readFileSync } from "node:fs";
 import { defineConfig } from "vitest/config";
 import { bundlePlugin } from "./test/support/bundle-plugin.ts";
 
 const long = ["test/**/*.long.test.ts"];
+const availability = ["test/integration/availability.long.test.ts"];
 
 // Whole clusters in one process, on virtual time. They run a scaled-down build, as
 // test/sim/scaled/constants.ts explains. Those of the core run with the real constants as well, in the soak
@@ -53,6 +55,8 @@ export default defineConfig({
     // Against tests that hang. The longest takes half a minute, and three times that on a busy machine.
     testTimeout: 180_000,
     hookTimeout: 180_000,
+    // Counts what runs in the test's own process from the sources: not child processes, nor the simulator.
+    coverage: { include: ["src/**/*.ts"], reporter: ["text-summary", "html"], reportOnFailure: true },
     tags: [
       { name: "soak", description: "Too long for CI: only `npm run test:soak` runs it." },
       {
@@ -149,7 +153,7 @@ export default defineConfig({
           name: "long-processes",
           globalSetup,
           include: long,
-          exclude: ["test/adapters/**", "test/{core,sim,upgrade}/**"],
+          exclude: ["test/adapters/**", "test/{core,sim,upgrade}/**", ...availability],
           testTimeout: 600_000,
           maxWorkers: 1,
           sequence: { groupOrder: 3 },
@@ -164,6 +168,16 @@ export default defineConfig({
           testTimeout: 600_000,
           maxWorkers: 1,
           sequence: { groupOrder: 3 },
+        },
+      },
+      {
+        extends: true,
+        test: {
+          name: "long-availability",
+          globalSetup,
+          include: availability,
+          maxWorkers: 1,
+          sequence: { groupOrder: 4 },
         },
       },
     ],

@@ -1,9 +1,12 @@
-// Mutants of retry deduplication. `controls.ts` lists them.
+// Mutants of failover and retry deduplication. `controls.ts` lists them.
 
 import type { Change } from "../../src/core/messages/values.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
+import { disableFailover } from "../support/no-failover.ts";
 import type { Control } from "./controls.ts";
 import type { NodeFactory } from "./node-process.ts";
+import { createCoreClient } from "./subjects.ts";
+import type { ClientFactory } from "./world.ts";
 import { WrappedNode } from "./wrapped-node.ts";
 
 /** Returns a factory of broken nodes that treat every write of this type as if it had just begun. */
@@ -18,7 +21,29 @@ function ignoringAge(type: Change["type"]): NodeFactory {
   return (...made) => new Mutant(...made);
 }
 
+const withoutFailover: ClientFactory = (spec) => {
+  const client = createCoreClient(spec);
+  return {
+    deadline: () => client.deadline(),
+    step(input, now) {
+      const restore = disableFailover();
+      try {
+        return client.step(input, now);
+      } finally {
+        restore();
+      }
+    },
+  };
+};
+
 export const RETRY_MUTANTS: readonly Control[] = [
+  ...["kill", "pause", "deploy", "scale-down"].map((fault) => ({
+    name: `no-failover-${fault}`,
+    title: "a client asks only the first replica of a key",
+    overrides: { createClient: withoutFailover },
+    scenario: `serving-${fault}`,
+    catches: ["availability"],
+  })),
   {
     name: "ageless-increments",
     title: "a retried increment is applied although replicas may have dropped its record",

@@ -1,6 +1,7 @@
 // Every scenario by name, for the tests and the command line.
 
 import type { Scenario } from "../run-seed.ts";
+import { AVAILABILITY_SCENARIOS } from "./availability.ts";
 import { loss, stalls } from "./bad-links.ts";
 import { calm } from "./calm.ts";
 import { clockOffset, clockOfPair } from "./clocks.ts";
@@ -29,6 +30,7 @@ import { watch } from "./watch.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
+  ...AVAILABILITY_SCENARIOS,
   eviction,
   deaths,
   formation,

@@ -1,0 +1,76 @@
+// No call fails through an everyday fault, at a light load, with default options and the default timeout.
+// `test/integration/availability.long.test.ts` checks the same on real processes.
+
+import type { Prng } from "../../../src/base/prng.ts";
+import { describeRecorded } from "../history.ts";
+import { finish } from "../judge.ts";
+import { prngFor } from "../randomness.ts";
+import type { Scenario } from "../run-seed.ts";
+import { Violation } from "../violation.ts";
+import type { World } from "../world.ts";
+
+/** The defaults of the options `timeout` and `stopTimeout`. */
+const TIMEOUT_MS = 1_000;
+const STOP_TIMEOUT_MS = 20_000;
+
+/** Injects a fault. `ids` are the nodes in random order. */
+type Fault = (world: World, ids: readonly string[], chance: Prng) => void;
+
+export const AVAILABILITY_SCENARIOS: readonly Scenario[] = [
+  serving("kill", "A node is killed, at times without closing its connections", (world, [id], chance) => {
+    world.crash(id!, chance.chance(0.5));
+    world.run(2_000 + chance.below(5_000));
+    world.restart(id!);
+  }),
+  serving("pause", "A node is paused for seconds", (world, [id], chance) => {
+    const pauseMs = 2_000 + chance.below(5_000);
+    world.pause(id!, pauseMs);
+    world.run(pauseMs);
+  }),
+  serving("deploy", "Each node in turn is stopped and started again", (world, ids, chance) => {
+    for (const id of ids) {
+      shutDown(world, id);
+      world.run(chance.below(3_000));
+      world.restart(id);
+      world.awaitSettled(`${id} to be back`, 30_000);
+    }
+  }),
+  serving("scale-down", "Nodes are stopped for good, until two are left", (world, ids, chance) => {
+    for (const id of ids.slice(2)) {
+      shutDown(world, id);
+      world.run(chance.below(3_000));
+    }
+  }),
+];
+
+function serving(name: string, title: string, fault: Fault): Scenario {
+  return {
+    name: `serving-${name}`,
+    title: `${title}: no call fails within the default timeout.`,
+    run(make, seed) {
+      const chance = prngFor(seed, "scenario");
+      const world = make();
+      world.bootCluster(3 + chance.below(3));
+      world.startClient("c1");
+      world.startClient("c2");
+      const weights = { get: 10, set: 5, delete: 1, increment: 2, ifAbsent: 1 };
+      world.startWorkload({ keys: 40, pauseMs: 60, read: "one", timeoutMs: TIMEOUT_MS, weights });
+      world.run(1_000 + chance.below(500));
+
+      fault(world, chance.shuffled([...world.nodes.keys()]), chance);
+      world.awaitSettled("the cluster to recover", 120_000);
+      world.run(1_000);
+
+      world.drainWorkloads();
+      const failed = world.history.operations.find(({ type }) => type !== "ok");
+      if (failed !== undefined) throw new Violation("availability", describeRecorded(failed));
+      finish(world, { isReadOneCurrent: true });
+    },
+  };
+}
+
+/** Stops a node as SIGTERM does, and waits until it has exited. */
+function shutDown(world: World, id: string): void {
+  world.node(id).shutDown(STOP_TIMEOUT_MS);
+  world.await(`${id} to exit`, () => !world.node(id).isRunning, 2 * STOP_TIMEOUT_MS);
+}
