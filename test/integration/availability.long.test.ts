@@ -1,6 +1,6 @@
 // No call fails through an everyday fault of real processes, at a light load, with default options and the
-// default timeout. Run it alone (`npm run test:availability`): other tests could take the processors for longer
-// than that timeout.
+// default timeout. Run it alone (`npm run test:availability`): other tests could take the processors for
+// longer than that timeout.
 // @module-tag posix
 
 import { setTimeout as sleep } from "node:timers/promises";
