@@ -13,7 +13,7 @@
 // Goals: at most twice the baseline p99, no data lost, and at most 64 MB more resident memory. Latencies are
 // medians over the rounds. The first two seconds of an attack are reported separately.
 //
-// Run with `npm run bench:attack`, or `npm run bench:attack -- --only half-open --rounds 3`.
+// Run with `npm run bench -- attack`, or `npm run bench -- attack --only half-open --rounds 3`.
 
 import { type ChildProcess, execFileSync, fork } from "node:child_process";
 import { randomBytes } from "node:crypto";

@@ -6,7 +6,7 @@
 // call takes longer than a stall.
 // `keys` inserts keys that are likely to collide. Goal: at most 1.5 times as slow as random keys.
 //
-// Run with `npm run bench:limits [-- memory|stalls|keys]`.
+// Run with `npm run bench -- limits [-- memory|stalls|keys]`.
 
 import { type ChildProcess, fork } from "node:child_process";
 import { mkdirSync, rmdirSync, writeFileSync } from "node:fs";

@@ -7,7 +7,7 @@
 // and all data is fully replicated again after it resumes.
 //
 // Calls run at a fixed rate, and are timed from their scheduled start (open loop).
-// Run with `npm run bench:pressure [-- heap|peer]`.
+// Run with `npm run bench -- pressure [-- heap|peer]`.
 
 import { fork } from "node:child_process";
 import { once } from "node:events";

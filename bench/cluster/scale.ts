@@ -1,6 +1,5 @@
 // What does a cluster of hundreds of nodes cost, and how fast do membership changes spread?
 //
-//   ring   how evenly data is spread, and how much of it a join moves (../micro/scale-ring.ts)
 //   rest   CPU time and packets of one idle node, whose peers are lightweight fakes
 //   news   in the simulator: how soon all nodes learn of a join, leave or crash, and any false alarms
 //
@@ -17,7 +16,7 @@ import { measureRest } from "./scale/rest.ts";
 const HELP = `npm run bench -- scale [options]
 
   --members A,B     sizes of the cluster (default 5,20,50,100,300)
-  --print A,B       only these tables: ring, rest, news
+  --print A,B       only these tables: rest, news
   --seconds S       for which each node at rest is watched, after twice as long (default 8)
   --seeds N         seeds of the simulator at each size (default 1)
   --news N          joins, leaves and deaths in each of them (default 10)
@@ -26,7 +25,7 @@ const HELP = `npm run bench -- scale [options]
 const { values } = parseArgs({
   options: {
     members: { type: "string", default: "5,20,50,100,300" },
-    print: { type: "string", default: "ring,rest,news" },
+    print: { type: "string", default: "rest,news" },
     seconds: { type: "string", default: "8" },
     seeds: { type: "string", default: "1" },
     news: { type: "string", default: "10" },
@@ -34,11 +33,6 @@ const { values } = parseArgs({
   },
 });
 
-function printRing(): void {
-  execFileSync(process.execPath, ["--import", "tsx", "bench/micro/scale-ring.ts", values.members], {
-    stdio: "inherit",
-  });
-}
 
 async function printRest(sizes: readonly number[], seconds: number): Promise<void> {
   console.log("a node at rest   % of a core   packets a second   MiB");
@@ -66,7 +60,6 @@ if (values.help) {
 } else {
   const sizes = values.members.split(",").map((size) => parsePositiveInteger("members", size));
   const tables = values.print.split(",");
-  if (tables.includes("ring")) printRing();
   if (tables.includes("rest")) await printRest(sizes, parsePositiveInteger("seconds", values.seconds));
   if (tables.includes("news")) printNews();
 }

@@ -7,7 +7,7 @@
 // Ideal: no pinned key or lock is lost, none of the 1,000 hottest keys misses, and the hit ratio does not
 // drop. Baseline: a Redis Cluster with `allkeys-lru`, one replica per master, and the same total memory.
 //
-// Run with `npm run bench:full-cache -- [--only ringhold|redis] [--rate CALLS] [--seconds S]`.
+// Run with `npm run bench -- full-cache [--only ringhold|redis] [--rate CALLS] [--seconds S]`.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";

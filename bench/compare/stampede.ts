@@ -12,7 +12,7 @@
 //
 // The bentocache row needs a Redis server, and the packages that `npm run test:adapters` installs.
 //
-// Run with `npm run bench:stampede -- --help`.
+// Run with `npm run bench -- stampede --help`.
 
 import { type ChildProcess, fork } from "node:child_process";
 import { existsSync, mkdtempSync, writeFileSync } from "node:fs";
@@ -29,7 +29,7 @@ import type { CallerResult, CallerTask, Way } from "./stampede/caller.ts";
 
 const PARTS = ["crowd", "renewal", "outage", "tags", "zipf"] as const;
 
-const HELP = `Usage: npm run bench:stampede -- [options]
+const HELP = `Usage: npm run bench -- stampede [options]
 
   --only A,B     ${PARTS.join(", ")} (default all)
   --tagged N     values with the tag that is invalidated (default 1000000)

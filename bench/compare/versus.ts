@@ -7,7 +7,7 @@
 // Every measurement runs in a new client process. The systems take turns for `--rounds` rounds, and the
 // medians are compared. A row is skipped if its server or client package is not installed.
 //
-// Run with `npm run bench:versus -- --help`.
+// Run with `npm run bench -- versus --help`.
 
 import { writeFileSync } from "node:fs";
 import { cpus } from "node:os";
@@ -131,7 +131,7 @@ const OPTIONS = {
   help: { type: "boolean", default: false },
 } as const;
 
-const HELP = `Usage: npm run bench:versus -- [options]
+const HELP = `Usage: npm run bench -- versus [options]
 
   --only A,B        comparisons: ${COMPARISONS.map(({ name }) => name).join(", ")}
   --clients A,B     contenders whose name contains one of these
