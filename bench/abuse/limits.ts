@@ -12,6 +12,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { mkdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { type NodeProcess, startNodeProcess } from "../../cluster/node-process.ts";
 import { slotOfKey } from "../../src/base/hash.ts";
 import { Histogram } from "../../src/base/histogram.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
@@ -19,7 +20,6 @@ import { connect, startNode } from "../../src/index.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
 import { httpGet } from "../../src/local/node-http.ts";
-import { type NodeProcess, startNodeProcess } from "../../src/local/node-process.ts";
 
 const MIB = 2 ** 20;
 const BUDGET_MB = 256;

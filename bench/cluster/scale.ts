@@ -33,7 +33,6 @@ const { values } = parseArgs({
   },
 });
 
-
 async function printRest(sizes: readonly number[], seconds: number): Promise<void> {
   console.log("a node at rest   % of a core   packets a second   MiB");
   for (const members of sizes) {

@@ -19,13 +19,13 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { startNodeProcess } from "../../cluster/node-process.ts";
 import { Histogram } from "../../src/base/histogram.ts";
 import { versionOf } from "../../src/benchmarks/peers/start-servers.ts";
 import { connect } from "../../src/index.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
 import { sendCommand } from "../../src/local/admin-command.ts";
 import { findFreePorts } from "../../src/local/free-port.ts";
-import { startNodeProcess } from "../../src/local/node-process.ts";
 import { callAtRate } from "../lib/call-at-rate.ts";
 
 const ENTRIES = Number(process.argv[2] ?? 1_000_000);

@@ -22,6 +22,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { LRUCache } from "lru-cache";
+import { startNodeProcess } from "../../cluster/node-process.ts";
 import { slotOfKey } from "../../src/base/hash.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
@@ -30,7 +31,6 @@ import { connect } from "../../src/index.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
 import { httpGet } from "../../src/local/node-http.ts";
-import { startNodeProcess } from "../../src/local/node-process.ts";
 import { GcWatch } from "../lib/slow-steps.ts";
 
 const { values: args } = parseArgs({

@@ -4,11 +4,11 @@
 // if any part failed.
 
 import { parseArgs } from "node:util";
+import { startNodeProcess } from "../../cluster/node-process.ts";
 import { connect } from "../../src/index.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
 import { httpGet } from "../../src/local/node-http.ts";
-import { startNodeProcess } from "../../src/local/node-process.ts";
 import { fuzz as fuzzRedis } from "../integration/redis-fuzz.ts";
 import { fuzzArguments } from "./arguments.ts";
 import { fuzzClientCore, fuzzPeerCore } from "./core.ts";

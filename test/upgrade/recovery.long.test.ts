@@ -3,8 +3,8 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { startNodeProcess } from "../../cluster/node-process.ts";
 import * as present from "../../src/index.ts";
-import { startNodeProcess } from "../../src/local/node-process.ts";
 import { releasedPackage } from "./released.ts";
 
 const SLOW_MACHINE = { timeout: 120_000, interval: 200 };
