@@ -426,6 +426,8 @@ export class Cluster implements ClusterView {
           });
     this.#plannedRing = this.#plan === undefined ? undefined : this.#ringOf(this.#plan.members);
     const isMember = this.#plannedRing?.has(this.self) === true;
+    // A new node whose turn comes in a later change goes on with the copy that it has begun.
+    if (!isMember && this.#plan !== undefined && this.own.ringState === "joining") return;
     this.#listener.ringPlanned(isMember ? this.#plannedRing : undefined, now);
   }
 

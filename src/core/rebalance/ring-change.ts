@@ -8,6 +8,8 @@
 //   the replication factor. So a new cluster reaches full replication at once.
 // - New members on probation (`probation.ts`) join only where the ring needs them. If nothing else is to be
 //   done, their join is planned and pre-copied, but not enacted.
+// - If every member holds every slot, only a minority is replaced at a time, so that each slot keeps a
+// quorum.
 // - No member joins or changes its weight or zone while a dead member may return: a slot with one dead and
 //   one new replica has no majority.
 //
@@ -38,7 +40,7 @@
 // not a ring change: the node comes back as `warming` at once.
 
 import { compareIds, type MemberId, type RingId } from "../../base/ids.ts";
-import { sourcesNeeded } from "../cluster/cluster-view.ts";
+import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
 import {
   isInRing,
   type MemberRecord,
@@ -121,9 +123,11 @@ export function planOf(
     vacancies: leaving.length - proven.length,
     replicas,
   });
-  const joining = [...proven, ...probationers.slice(0, admitted)].slice(
+  const ready = [...proven, ...probationers.slice(0, admitted)];
+  const swaps = hasProbation ? swapsPerChange({ staying, leaving, ready }, replicas) : 0;
+  const joining = ready.slice(
     0,
-    staying.length < replicas ? room : Math.min(room, staying.length),
+    swaps || (staying.length < replicas ? room : Math.min(room, staying.length)),
   );
   const moving = isWhole ? staying.flatMap(moveOf) : [];
   if (leaving.length + joining.length + moving.length === 0)
@@ -133,7 +137,8 @@ export function planOf(
     return place === undefined ? record : placed(record, place);
   });
   // Keep enough leaving members (lowest IDs first) for the ring to have a safe size and a live member.
-  const sizeMin = isGradual ? smallestSafeSize(staying, leaving.length, replicas) : 0;
+  const safeSize = isGradual ? smallestSafeSize(staying, leaving.length, replicas) : 0;
+  const sizeMin = swaps > 0 ? replicas : safeSize;
   const isAnyLive = members.some(({ liveness }) => liveness !== "dead");
   const kept = aliveById(leaving).slice(0, Math.max(isAnyLive ? 0 : 1, sizeMin - members.length));
   members.push(...kept);
@@ -187,6 +192,22 @@ export function hasMajority(view: Pick<RingChangeView, "records" | "isReachable"
 /** The arbiter, which applies ring changes: the live ring member with the lowest ID. */
 export function arbiterOf(records: readonly MemberRecord[]): MemberId | undefined {
   return aliveById(records.filter(({ ringState }) => isInRing(ringState)))[0]?.id;
+}
+
+/**
+ * How many members to replace in this change, if replacing all that leave would cost every slot its quorum;
+ * otherwise 0. A larger ring changes in one step, because each intermediate ring would move more data.
+ */
+function swapsPerChange(
+  { staying, leaving, ready }: Record<"staying" | "leaving" | "ready", readonly MemberRecord[]>,
+  replicas: number,
+): number {
+  const minority = replicas - majorityOf(replicas);
+  const isReplacement =
+    ready.length >= leaving.length && leaving.every(({ liveness }) => liveness === "alive");
+  return isReplacement && leaving.length > minority && staying.length + leaving.length === replicas
+    ? minority
+    : 0;
 }
 
 /**

@@ -203,7 +203,7 @@ export class PullQueue {
     const delayMs = tookMs - this.#quickestMs;
     // A client that needs a slot has to wait for the pull in flight. So if a pull of urgent slots was slow,
     // make the next pull smaller.
-    const isSlow = !this.#isLight && tookMs > URGENT_PULL_MS_MAX && this.#isUrgent(slots[0]!);
+    const isSlow = tookMs > URGENT_PULL_MS_MAX && this.#isUrgent(slots[0]!);
     this.#slotsMax = isSlow
       ? Math.max(SLOTS_START, this.#slotsMax >> 1)
       : Math.min(SLOTS_MAX, this.#slotsMax << 1);

@@ -290,7 +290,10 @@ test.each([
   { staying: "abc", leaving: "", joining: "xyz", planned: "xyz", isHeld: true },
   { staying: "ab", leaving: "", joining: "xy", planned: "abx", isHeld: false },
   { staying: "ab", leaving: "c", joining: "xyz", planned: "abx", isHeld: false },
-  { staying: "", leaving: "abc", joining: "xyz", planned: "xyz", isHeld: false },
+  { staying: "", leaving: "abc", joining: "xyz", planned: "xab", isHeld: false },
+  { staying: "x", leaving: "ab", joining: "yz", planned: "xya", isHeld: false },
+  { staying: "", leaving: "abc", joining: "xy", planned: "xy", isHeld: false },
+  { staying: "", leaving: "abcd", joining: "wxyz", planned: "wxyz", isHeld: false },
 ])("planOf plans $planned (held: $isHeld) when $joining are on probation and $leaving leave", (row) => {
   const records = [
     ...[...row.staying].map((id) => member(id)),

@@ -123,18 +123,21 @@ describe("a slot that a request is waiting for", () => {
     expect(source.next()).toHaveLength(expected);
   });
 
-  test("is part of a full pull if replies carry no data, however slow they are", () => {
+  test.each([
+    { tookMs: 10, size: 256 },
+    { tookMs: 100, size: 64 },
+  ])("is part of a pull of $size slots if replies carry no data and take $tookMs ms", ({ tookMs, size }) => {
     const source = sourceWith([...Array(2_000).keys()], () => true);
     for (let id = 0; id < 4; id++) {
       const slots = source.next();
-      source.answered({ id, slots, sentMs: 0 }, { slotsDone: slots.length, rests: false, bytes: 0 }, 100);
+      source.answered({ id, slots, sentMs: 0 }, { slotsDone: slots.length, rests: false, bytes: 0 }, tookMs);
       source.taken(slots.length);
     }
 
     source.promote(1_900 as Slot);
     const slots = source.next();
 
-    expect(slots).toHaveLength(256);
+    expect(slots).toHaveLength(size);
     expect(slots).toContain(1_900);
   });
 
