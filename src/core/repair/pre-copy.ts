@@ -58,16 +58,18 @@ export class PreCopy {
   /** Starts the pre-copy for `ring`; `undefined` cancels the current one. Returns whether a new one began. */
   begin(ring: Ring | undefined, now: Now): boolean {
     if (ring?.id === this.#ring?.id) return false;
+    const prepared = this.#preparedRingId === "" ? undefined : this.#ring;
     this.#ring = ring;
     this.copy = undefined;
     this.#preparedRingId = "";
     if (ring === undefined) return false;
     this.#latestRingId = ring.id;
     const { slots, view } = this.#parts;
-    // Skip slots that this node already holds, or is already copying under the current ring.
+    // Skip slots that this node holds, is copying under the current ring, or has copied for the last plan.
     const wanted = ring
       .replicaSlots(view.self)
-      .filter((slot) => !slots.isInSync(slot) && !slots.isWarming(slot));
+      .filter((slot) => !slots.isInSync(slot) && !slots.isWarming(slot))
+      .filter((slot) => prepared?.isReplica(slot, view.self) !== true);
     this.#slots = wanted.length;
     this.#sinceMs = now.monoMs;
     this.copy = new Copy(this.#parts, {

@@ -456,6 +456,18 @@ describe("Fill", () => {
     expect(sent(outbox.take())).toEqual([]);
   });
 
+  test("preCopy pulls nothing for a new plan whose slots it has copied for the last one", () => {
+    const { fill, slots, outbox, run, now } = makeFill();
+    slots.reset();
+    fill.preCopy(ringOf(["a", "b"]), now());
+    run();
+    const next = ringOf(["a", "c"]);
+
+    fill.preCopy(next, now());
+
+    expect([fill.preparedRingId, sent(outbox.take())]).toEqual([next.id, []]);
+  });
+
   test("leaves slots that are filling under the present ring out of a rehearsal", () => {
     const { fill, slots, ring, outbox, now } = makeFill();
     slots.reset();
