@@ -229,6 +229,8 @@ export class FakeCluster {
         const count = [...this.#store.keys()].filter((key) => wanted.has(slotOfKey(key))).length;
         return { kind: "counted", id, count };
       }
+      case "follow":
+        return { kind: "followed", id, term: 0, next: 0, status: "lost", ageMs: 0, changed: [] };
       case "command":
       case "place":
         return { kind: "commanded", id };
