@@ -11,6 +11,7 @@ import type { Change, ReadMode, TransactionItem } from "../core/messages/values.
 import { changeBytes } from "../core/replica/compute-write-effect.ts";
 import { recordKeyOf } from "../core/replica/write-intents.ts";
 import { monotonicMs } from "../io/clock.ts";
+import { queueMicrotask } from "../io/real-timers.ts";
 import { TRANSACTION_KEYS_MAX } from "../wire/limits.ts";
 import { ask, askAll, failureOf } from "./command-call.ts";
 import type { Answer, Keyspace, Waiter } from "./keyspace.ts";
@@ -31,6 +32,8 @@ const RECORDS_BYTES = 3 * 150;
 const RECORD_MS = 120_000;
 /** The share of memory that batches may add in records per `RECORD_MS`. Beyond it, writes run singly. */
 const RECORDS_SHARE_MAX = 0.05;
+/** After this many random keys that other nodes own, a batch is committed by another node. */
+const RECORD_TRIES_MAX = 32;
 
 const TOO_LARGE = localFailure("ERR_TOO_LARGE", "The old values are too large for a batch");
 
@@ -54,12 +57,22 @@ export class BatchPolicy {
   writers = 0;
   readonly #batchesMax: number;
   readonly #canCommit: () => boolean;
+  readonly #isOwned: (key: string) => boolean;
   #left = 0;
   #renewalMs = Number.NEGATIVE_INFINITY;
 
-  constructor(memoryBytes: number, canCommit: () => boolean) {
+  constructor(memoryBytes: number, canCommit: () => boolean, isOwned: (key: string) => boolean) {
+    this.#isOwned = isOwned;
     this.#batchesMax = Math.floor((memoryBytes * RECORDS_SHARE_MAX) / RECORDS_BYTES);
     this.#canCommit = canCommit;
+  }
+
+  /** Returns a new transaction's key. If this node owns it, the commit saves a round trip. */
+  recordKey(): string {
+    for (let tries = 1; ; tries++) {
+      const key = recordKeyOf(randomUUID());
+      if (tries === RECORD_TRIES_MAX || this.#isOwned(key)) return key;
+    }
   }
 
   /** Counts one more batch, if it is allowed. */
@@ -100,7 +113,8 @@ export class OrderedWrites implements Keyspace {
     if (this.#isBusy) return;
     this.#isBusy = true;
     this.#policy.writers++;
-    this.#next();
+    // The rest of the pipeline is parsed first, so that this write can join its batch.
+    queueMicrotask(() => this.#next());
   }
 
   #next(): void {
@@ -133,7 +147,7 @@ export class OrderedWrites implements Keyspace {
       this.#next();
       return;
     }
-    const record = recordKeyOf(randomUUID());
+    const record = this.#policy.recordKey();
     const answer = await ask((waiter) => this.#keyspace.write(record, { type: "commit", items }, waiter));
     if (answer.kind === "failed" && answer.applied === "maybe") {
       for (const _ of items) this.#settleFirst(answer);

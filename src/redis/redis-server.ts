@@ -193,6 +193,7 @@ export class RedisServerHandle {
       batches: new BatchPolicy(
         options.memoryBytes,
         () => write === "quorum" && this.#others().length > 0 && view.allSupport(TRANSACTIONS),
+        (key) => view.ring?.ownerOf(slotOfKey(key)) === view.self,
       ),
       services: this.#services(),
       limits: {

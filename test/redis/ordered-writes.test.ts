@@ -27,10 +27,17 @@ async function run(
       expect(inFlight.push([waiter, each.type === "commit" ? onCommit : written(true)])).toBe(1);
     },
   };
-  const writes = new OrderedWrites(keyspace, new BatchPolicy(2 ** 20, () => true), (key) =>
-    key === "R" ? undefined : key === "L" ? LARGE.length : 0,
+  const writes = new OrderedWrites(
+    keyspace,
+    new BatchPolicy(
+      2 ** 20,
+      () => true,
+      () => true,
+    ),
+    (key) => (key === "R" ? undefined : key === "L" ? LARGE.length : 0),
   );
   for (const key of keys) writes.write(key, change, { settle: (answer) => answers.push(answer) });
+  await nextTurn();
   for (let next = inFlight.pop(); next !== undefined; next = inFlight.pop()) {
     next[0].settle(next[1]);
     await nextTurn();
@@ -39,11 +46,11 @@ async function run(
 }
 
 test("OrderedWrites commits waiting writes together, up to a repeated key", async () => {
-  expect((await run("abcdefghibc", SET, written(true))).sent).toEqual(["a", "bcdefghi", "b", "c"]);
+  expect((await run("abcdefghibc", SET, written(true))).sent).toEqual(["abcdefghi", "b", "c"]);
 });
 
 test("OrderedWrites writes one at a time when the commit aborts", async () => {
-  expect((await run("abcdefghi", SET, written(false))).sent).toEqual(["a", "bcdefghi", ..."bcdefghi"]);
+  expect((await run("abcdefghi", SET, written(false))).sent).toEqual(["abcdefghi", ..."abcdefghi"]);
 });
 
 test.each(["L", "R"])("OrderedWrites writes one at a time when key %s holds a large value", async (key) => {
@@ -58,13 +65,17 @@ test("OrderedWrites answers each batched delete with whether its key existed", a
 test("OrderedWrites sends nothing more when the outcome of a commit is unknown", async () => {
   const unknown: Answer = { ...localFailure("ERR_TIMEOUT", ""), applied: "maybe" };
   expect(await run("abcdefghib", SET, unknown)).toEqual({
-    sent: ["a", "bcdefghi"],
-    answers: [written(true), ...Array(8).fill(unknown), NOT_RUN],
+    sent: ["abcdefghi"],
+    answers: [...Array(9).fill(unknown), NOT_RUN],
   });
 });
 
 test("BatchPolicy refuses batches until their records have expired, when they fill their share of memory", () => {
-  const policy = new BatchPolicy(18_000, () => true);
+  const policy = new BatchPolicy(
+    18_000,
+    () => true,
+    () => true,
+  );
   expect([0, 1, 2, 119_999, 120_000].map((ms) => policy.maybeAdmit(ms))).toEqual([
     true,
     true,
@@ -72,4 +83,16 @@ test("BatchPolicy refuses batches until their records have expired, when they fi
     false,
     true,
   ]);
+});
+
+test("BatchPolicy.recordKey returns a key that this node owns, or any key if it owns none", () => {
+  const offered: string[] = [];
+  const policy = new BatchPolicy(
+    18_000,
+    () => true,
+    (key) => offered.push(key) === 3,
+  );
+
+  expect(policy.recordKey()).toBe(offered[2]);
+  expect(offered).not.toContain(policy.recordKey());
 });
