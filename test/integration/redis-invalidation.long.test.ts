@@ -3,7 +3,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { connect, type EmbeddedNode } from "../../src/index.ts";
 import { encode, type RawRedis } from "../support/raw-redis.ts";
-import { closeDialled, dial, PATIENT_NODE, startThree, stopNodes } from "../support/redis-nodes.ts";
+import { closeDialled, dial, startThree, stopNodes } from "../support/redis-nodes.ts";
 import { send } from "../support/redis-words.ts";
 
 type Words = readonly string[];
@@ -60,7 +60,7 @@ async function storeGroup(redis: RawRedis, length: number): Promise<readonly [st
   expect(await send(redis, ["sadd", group, ...keys])).toBe(`:${length}\r\n`);
   await nodes[0]!.cache().setMany(
     keys.map((key) => [key, "old"] as const),
-    { ttl: "1h", timeout: 20_000 },
+    { ttl: "1h" },
   );
   return [group, keys];
 }
@@ -81,7 +81,7 @@ async function expectFlush(name: string, size: number): Promise<void> {
 
 describe("With free memory", () => {
   beforeAll(async () => {
-    nodes = await startThree(PATIENT_NODE);
+    nodes = await startThree();
   });
   afterAll(stopNodes);
 
@@ -136,13 +136,13 @@ describe("With full memory", () => {
   async function writeMegabyte(): Promise<void> {
     const entries = Array.from({ length: 500 }, (_, index) => [`f${groups}:${index}`, VALUE] as const);
     groups++;
-    await nodes[0]!.cache().setMany(entries, { ttl: "1h", timeout: 20_000 });
+    await nodes[0]!.cache().setMany(entries, { ttl: "1h" });
   }
 
   /** Overfills the cache while a group is in use, and flushes the group. Returns how many entries stay. */
   async function staleAfterFlush(eviction: "all" | "volatile", size: number): Promise<string> {
     const megabytes = size > 1_000 ? 48 : 4;
-    nodes = await startThree({ ...PATIENT_NODE, eviction, memory: `${megabytes}mb` });
+    nodes = await startThree({ eviction, memory: `${megabytes}mb` });
     const redis = await dial(nodes[0]!);
     const [group, keys] = await storeGroup(redis, size);
     for (let written = 0; written < 2 * megabytes; written++) {
@@ -168,8 +168,8 @@ describe("With full memory", () => {
   });
 
   test("Writes without a TTL fail with OOM, and no such key is lost, with eviction volatile", async () => {
-    nodes = await startThree({ ...PATIENT_NODE, eviction: "volatile", memory: "4mb" });
-    const [redis, cache] = [await dial(nodes[0]!), await connect(nodes[0]!.url, { timeout: 20_000 })];
+    nodes = await startThree({ eviction: "volatile", memory: "4mb" });
+    const [redis, cache] = [await dial(nodes[0]!), await connect(nodes[0]!.url)];
     onTestFinished(() => cache.close());
     const keys = Array.from({ length: 1_300 }, (_, index) => `k${index}`);
 
