@@ -2,12 +2,14 @@
 //
 // Three nodes. `calls` runs one call at a time through the Redis port and the SDK, alternating between 128
 // and 32,768 members, and counts the bytes written and the CPU time of the nodes and this process. `large`
-// measures a MULTI of many HSETs, and the nodes' peak memory during a SUNION. Needs Linux.
+// fills the cache, and measures CPU time and peak memory of a long MULTI, SUNION, subscribers that stop
+// reading, and a script that deletes a group. Needs Linux.
 //
 // Run with `npm run bench -- collection-costs [calls|large] [CALLS] [FOLDER_OF_ANOTHER_RELEASE]`.
 
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import type { Socket } from "node:net";
 import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";
 import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
@@ -17,11 +19,17 @@ import { LocalCluster } from "../../src/local/local-cluster.ts";
 const [part = "calls", callsText = "2000", release] = process.argv.slice(2);
 const SIZES = [128, 32_768];
 const ROUNDS = 4;
+const DELETE_GROUP = `local n = 0
+for _, key in ipairs(redis.call('smembers', KEYS[1])) do n = n + redis.call('del', key) end
+redis.call('del', KEYS[1])
+return n`;
 
 interface Client {
   call(...words: (string | number)[]): Promise<unknown>;
   multi(commands: string[][]): { exec(): Promise<unknown> };
   disconnect(): void;
+  duplicate(): Client;
+  readonly stream: Socket;
 }
 
 const { Redis } = createRequire(import.meta.url)("ioredis6") as { Redis: new (url: string) => Client };
@@ -43,7 +51,7 @@ async function fill(
 }
 
 async function measureCalls(clients: readonly Client[], pids: readonly number[], url: string): Promise<void> {
-  const cache = await connect(url, { timeout: 10_000 });
+  const cache = await connect(url);
   const written = (): number => pids.reduce((sum, pid) => sum + procNumber(pid, "io", "wchar"), 0);
   for (const size of SIZES) {
     await fill(clients[0]!, ["hset", `h${size}`], size, (index) => [memberOf(index), "12345678"]);
@@ -88,27 +96,56 @@ async function measureCalls(clients: readonly Client[], pids: readonly number[],
 
 async function measureLarge(redis: Client, pids: readonly number[]): Promise<void> {
   const report = async (name: string, run: () => Promise<unknown>): Promise<void> => {
-    const mebibytes = (field: string): number[] => pids.map((pid) => procNumber(pid, "status", field) >> 10);
+    // Without mapped files, which the kernel drops at a memory limit.
+    const mebibytes = (field: string): number[] =>
+      pids.map((pid) => (procNumber(pid, "status", field) - procNumber(pid, "status", "RssFile")) >> 10);
     // Resets the peak.
     for (const pid of pids) writeFileSync(`/proc/${pid}/clear_refs`, "5");
     const [before, micros] = [mebibytes("VmRSS"), cpuMicrosOf(pids)];
-    const outcome = await run().then((reply) => `${(reply as unknown[]).length} items`, String);
+    const outcome = await run().then(
+      (reply) => `reply ${Array.isArray(reply) ? reply.length : reply}`,
+      String,
+    );
     const cpuMs = (cpuMicrosOf(pids) - micros) / 1_000;
     console.log(`${name}: ${cpuMs} ms CPU, MiB ${before} before, ${mebibytes("VmHWM")} at most; ${outcome}`);
   };
-  for (const [run, count] of [1_000, 1_000, 10_000, 1_000, 10_000].entries()) {
+  const filler = "x".repeat(100_000);
+  for (const index of range(2_700)) await redis.call("setex", `filler${index}`, 3_600, filler);
+  const keys = range(40).map((index) => `set${index}`);
+  for (const key of keys) await fill(redis, ["sadd", key], 8_192, (index) => [`${key}:${index}`.padEnd(250)]);
+  for (const count of [40, 9, 8])
+    await report(`SUNION of ${count} sets of 2 MB`, () => redis.call("sunion", ...keys.slice(0, count)));
+  const ten = range(10).map(() => redis.duplicate());
+  await report("Ten such SUNIONs at once", () =>
+    Promise.all(ten.map((client) => client.call("sunion", ...keys.slice(0, 8)).then(() => 0))),
+  );
+  for (const client of ten) client.disconnect();
+  for (const count of [20, 200])
+    await report(`${count} stalled subscribers`, async () => {
+      const stalled = range(count).map(() => redis.duplicate());
+      await Promise.all(stalled.map((client) => client.call("subscribe", "news")));
+      for (const client of stalled) client.stream.pause();
+      for (const _ of range(500)) await redis.call("publish", "news", filler);
+      for (const client of stalled) client.stream.destroy();
+      for (const client of stalled) client.disconnect();
+      return redis.call("ping");
+    });
+  for (const [run, count] of [1_000, 1_000, 10_000, 100_000].entries()) {
     const commands = range(count).map((index) => ["hset", `multi${run}`, memberOf(index), "value"]);
     await report(`MULTI of ${count} HSETs`, () => redis.multi(commands).exec());
   }
-  const keys = range(80).map((index) => `set${index}`);
-  for (const key of keys) await fill(redis, ["sadd", key], 8_192, (index) => [`${key}:${index}`.padEnd(250)]);
-  for (const count of [80, 9, 8])
-    await report(`SUNION of ${count} sets of 2 MB`, () => redis.call("sunion", ...keys.slice(0, count)));
+  for (const count of [1_000, 100_000]) {
+    await fill(redis, ["mset"], count, (index) => [memberOf(index), "old"]);
+    await fill(redis, ["sadd", "group"], count, (index) => [memberOf(index)]);
+    await report(`Delete of ${count} keys`, () => redis.call("eval", DELETE_GROUP, 1, "group"));
+    await report("KEYS of what is left", () => redis.call("keys", "mmm*"));
+  }
 }
 
 console.log(`${cpus()[0]?.model}, ${cpus().length} cores, Node ${process.version}`);
+const eviction = part === "large" && release === undefined ? ["--eviction", "volatile"] : [];
 const cluster = await LocalCluster.start({
-  ...{ nodes: 3, basePort: 0, redisBasePort: 0, nodeArguments: ["--memory", "256mb"] },
+  ...{ nodes: 3, basePort: 0, redisBasePort: 0, nodeArguments: ["--memory", "256mb", ...eviction] },
   stateDirectory: mkdtempSync(join(tmpdir(), "ringhold-bench-")),
   ...(release === undefined ? {} : { command: join(release, "dist", "src", "cli", "main.js") }),
 });

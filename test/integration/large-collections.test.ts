@@ -5,6 +5,7 @@ import { lineOf, parseLine } from "../../src/cli/import-export/jsonl-format.ts";
 import { Collection } from "../../src/core/collections/collection.ts";
 import { RecordTable } from "../../src/core/store/record-table.ts";
 import { type Cache, connect, type EmbeddedNode } from "../../src/index.ts";
+import { KeyView } from "../../src/redis/atomic/transaction-view.ts";
 import type { RawRedis } from "../support/raw-redis.ts";
 import { closeDialled, dial, PATIENT_NODE, startThree, stopNodes } from "../support/redis-nodes.ts";
 import { send } from "../support/redis-words.ts";
@@ -111,6 +112,20 @@ test("SUNION past the limit is refused before it reads a member, also in MULTI",
 
   // Hinted handoff may still be reading a few of the sets.
   expect(copied.mock.calls.length).toBeLessThan(keys.length);
+});
+
+test("SUNION of large sets starts only after another has ended", async () => {
+  const keys = ["u1", "u2", "u3"];
+  for (const key of keys) await cache.setOf(key).add("x".repeat(400_000));
+  const clients = [await dial(nodes[0]!), await dial(nodes[0]!)];
+  const reads = vi.spyOn(KeyView.prototype, "get");
+  const ends = vi.spyOn(KeyView.prototype, "done");
+
+  const replies = await Promise.all(clients.map((redis) => redis.ask("sunion u1 u2 u3")));
+
+  for (const reply of replies) expect(reply.slice(0, 12)).toBe("*1\r\n$400000\r");
+  const second = reads.mock.contexts.findIndex((view) => view !== reads.mock.contexts[0]);
+  expect(reads.mock.invocationCallOrder[second]).toBeGreaterThan(ends.mock.invocationCallOrder[0]!);
 });
 
 test("fields expire one by one, an export keeps their expiry, and the key goes with the last", async () => {

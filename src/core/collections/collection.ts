@@ -77,8 +77,11 @@ export class Collection {
     this.#expiring = new RankList(new Uint32Array(expiring));
   }
 
-  static empty(kind: CollectionKind): Collection {
-    return new Collection(kind, new RecordReader(NO_PAYLOAD), new Uint32Array(0));
+  /** @param capacityBytes Room for records. Growing to that size would allocate five times as much. */
+  static empty(kind: CollectionKind, capacityBytes = 0): Collection {
+    const collection = new Collection(kind, new RecordReader(NO_PAYLOAD), new Uint32Array(0));
+    if (capacityBytes > 0) collection.#reader = new RecordReader(new Uint8Array(capacityBytes));
+    return collection;
   }
 
   /**

@@ -4,7 +4,7 @@
 import type { Failure } from "../../core/messages/replies.ts";
 import { isLongKey } from "../../io/long-redis-keys.ts";
 import { runAtomically } from "../atomic/group-commit.ts";
-import { ask, type Call } from "../command-call.ts";
+import { ask, askAll, type Call, failureOf } from "../command-call.ts";
 import type { Context, Handler } from "../command-context.ts";
 import { runOne } from "../commands/transactions.ts";
 import { isWrite, keyIndexes } from "../protocol/command-table.ts";
@@ -16,6 +16,10 @@ import { checkSourceSizes } from "./source-size-limit.ts";
 
 /** A longer command runs as a transaction, so that applying it does not use up the time of a Paxos round. */
 const NATIVE_ARGUMENTS_MAX = 32_768;
+/** Commands that read more bytes of collections run one at a time, so their memory does not add up. */
+const CONCURRENT_BYTES_MAX = 1024 * 1024;
+/** The name under which they queue. No stored key is empty. */
+const LARGE_READS = "";
 
 export const COLLECTION_HANDLERS: Readonly<Record<string, Handler>> = Object.fromEntries(
   Object.entries(COLLECTION_COMMANDS).map(([name, command]) => [name, handlerOf(command)]),
@@ -40,11 +44,39 @@ function handlerOf(command: CollectionCommand | ReadCommand): Handler {
   const run: Handler = (call, context) =>
     call.keyspace.isPrivateView ? onKeyspace(call, context) : write(call, context);
   const checkAndRun = async (call: Call, context: Context): Promise<Reply> => {
-    await checkSourceSizes(call, context.services);
-    return runOne(call, run, call.keyspace, context);
+    const bytes = await checkSourceSizes(call, context.services);
+    // A transaction must not wait here: it may hold a key that the running command waits for.
+    const isLarge = bytes > CONCURRENT_BYTES_MAX && !call.keyspace.isPrivateView;
+    if (!isLarge) return runOne(call, run, call.keyspace, context);
+    const { edits } = context.services;
+    await new Promise<void>((resolve) => edits.enter(LARGE_READS, resolve));
+    return runAsTransaction(readingInSteps(onKeyspace, bytes), call, context).finally(() =>
+      edits.leave(LARGE_READS),
+    );
   };
   return (call, context) =>
     (call.spec.lastKey < 0 || call.spec.keyCountAt > 0 ? checkAndRun : run)(call, context);
+}
+
+/**
+ * Loads a command's keys, of `bytes` in all, into its transaction a few at a time before `handler` runs.
+ * Reading all at once would delay the replies beyond the replicas' timeout, and resends would pile up.
+ */
+function readingInSteps(handler: Handler, bytes: number): Handler {
+  return async (call, context) => {
+    const keys = keyIndexes(call.spec, call.request).map((index) => call.key(index));
+    const step = Math.ceil((keys.length * CONCURRENT_BYTES_MAX) / bytes);
+    while (keys.length > 0) {
+      const answers = await askAll(
+        keys.splice(0, step),
+        (key, waiter) => call.keyspace.get(key, "exists", waiter),
+        (answer) => answer,
+      );
+      const failure = failureOf(answers);
+      if (failure !== undefined) return errorOf(failure, false);
+    }
+    return runOne(call, handler, call.keyspace, context);
+  };
 }
 
 /**

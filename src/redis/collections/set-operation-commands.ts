@@ -69,7 +69,8 @@ function filter({ collection }: Source, scoreOf: (rank: number) => number | unde
 
 function union(sources: readonly Source[], aggregate: Aggregate): Combined {
   const scores: number[] = [];
-  const members = Collection.empty("set");
+  const bytes = sources.reduce((total, { collection }) => total + collection.byteLength, 0);
+  const members = Collection.empty("set", bytes);
   for (const source of sources)
     for (let rank = 0; rank < source.collection.size; rank++) {
       const member = source.collection.member(rank);
@@ -158,7 +159,10 @@ function sortedSetCommand(operation: Operation, output: Output): CollectionComma
 }
 
 function sortedSetOf({ members, scores }: Combined): Collection {
-  const set = Collection.empty("sortedSet");
+  const set = Collection.empty(
+    "sortedSet",
+    members.byteLength + Float64Array.BYTES_PER_ELEMENT * members.size,
+  );
   const order = (a: number, b: number): number =>
     scores[a] === scores[b] ? compareBytes(members.member(a), members.member(b)) : scores[a]! - scores[b]!;
   for (const rank of allRanks(members).sort(order))

@@ -19,22 +19,25 @@ const UNCHECKED_KEYS_MAX = 2;
 
 type Size = Pick<Header, "count" | "byteLength">;
 
-/** @throws {CommandError} if the collections together are past the limit */
-export function checkTotalSize(sizes: readonly Size[], valueBytesMax: number): void {
+/** Returns the total bytes of the collections. @throws {CommandError} if they are past the limit */
+export function checkTotalSize(sizes: readonly Size[], valueBytesMax: number): number {
   const bytesMax = Math.max(OPENED_BYTES_MAX, UNCHECKED_KEYS_MAX * valueBytesMax);
   // Count an empty collection as one member: an intersection still spends time on lookups in it.
   const members = sizes.reduce((sum, { count }) => sum + Math.max(1, count), 0);
   const bytes = sizes.reduce((sum, { byteLength }) => sum + byteLength, 0);
-  if (members <= OPENED_MEMBERS_MAX && bytes <= bytesMax) return;
+  if (members <= OPENED_MEMBERS_MAX && bytes <= bytesMax) return bytes;
   const limit = members > OPENED_MEMBERS_MAX ? `${OPENED_MEMBERS_MAX} members` : `${bytesMax} bytes`;
   throw new CommandError(`ERR one command may read at most ${limit} of collections: use fewer keys`);
 }
 
-/** Reads the stored sizes of the command's source keys. @throws {CommandError} if they are past the limit */
-export async function checkSourceSizes(call: Call, { keyspace, valueBytesMax }: Services): Promise<void> {
+/**
+ * Returns the stored size of the command's source keys; 0 if they are too few to check.
+ * @throws {CommandError} if they are past the limit
+ */
+export async function checkSourceSizes(call: Call, { keyspace, valueBytesMax }: Services): Promise<number> {
   const indexes = keyIndexes(call.spec, call.request).slice(call.spec.name.endsWith("store") ? 1 : 0);
   const keys = [...new Set(indexes.map((index) => call.key(index)))];
-  if (keys.length <= UNCHECKED_KEYS_MAX) return;
+  if (keys.length <= UNCHECKED_KEYS_MAX) return 0;
   const sizes: Size[] = [];
   const noteSize = (answer: Answer): Answer => {
     if (answer.kind !== "got") return answer;
@@ -44,5 +47,5 @@ export async function checkSourceSizes(call: Call, { keyspace, valueBytesMax }: 
   const answers = await askAll(keys, (key, waiter) => keyspace.get(key, OUTLINE, waiter), noteSize);
   const failure = failureOf(answers);
   if (failure !== undefined) throw new CommandError(errorOf(failure, false).text);
-  checkTotalSize(sizes, valueBytesMax);
+  return checkTotalSize(sizes, valueBytesMax);
 }

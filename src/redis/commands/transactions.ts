@@ -142,7 +142,7 @@ export function runOne(
       callDone: ({ reply }) =>
         resolve(reply instanceof Uint8Array ? Uint8Array.prototype.slice.call(reply) : (reply ?? null)),
     };
-    runHandler(handler, new Call(spec, request, keyspace, listener), context);
+    runHandler(handler, new Call(spec, request.clone(), keyspace, listener), context);
   });
 }
 

@@ -214,6 +214,7 @@ export class ReplyWriter {
   }
 
   #aggregate(type: number, items: readonly Reply[], protocol: Protocol, count = items.length): void {
+    if (items.length >= SIZED_ITEMS_MIN) this.#reserve(bytesOf(items));
     this.#line(type, String(count));
     for (const item of items) this.write(item, protocol);
   }
@@ -278,6 +279,9 @@ export class ReplyWriter {
     this.#buffer = grown;
   }
 }
+
+/** Room for a list of this many items is allocated at once. Doubling would take up to four times its size. */
+const SIZED_ITEMS_MIN = 1_024;
 
 const OK_BYTES = Buffer.from("+OK\r\n");
 const NIL_BYTES = Buffer.from("$-1\r\n");

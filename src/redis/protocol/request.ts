@@ -29,13 +29,22 @@ export class Request {
 
   /** Builds a request from a copy of the arguments. */
   static of(args: readonly Uint8Array[]): Request {
-    const bounds: number[] = [];
+    // Sized exactly, because MULTI keeps very many.
+    const bounds = new Array<number>(2 * args.length);
     let length = 0;
-    for (const arg of args) {
-      bounds.push(length, length + arg.length);
+    for (const [index, arg] of args.entries()) {
+      bounds[2 * index] = length;
       length += arg.length;
+      bounds[2 * index + 1] = length;
     }
     return new Request(Buffer.concat(args, length), 0, bounds);
+  }
+
+  /** The same request on the same bytes. The views and strings that it caches are freed with it. */
+  clone(): Request {
+    const clone = new Request(this.#buffer, this.#start, this.#bounds);
+    clone.database = this.database;
+    return clone;
   }
 
   /** Total size of the arguments in bytes. */

@@ -36,7 +36,8 @@ interface Waiting {
   readonly settle: (result: ScriptResult) => void;
 }
 
-const LIMITS = { maxOldGenerationSizeMb: (4 * SCRIPT_BYTES_MAX) / 2 ** 20 };
+/** The default young generation would take up to 48 MiB of the node's memory. */
+const LIMITS = { maxYoungGenerationSizeMb: 6, maxOldGenerationSizeMb: (4 * SCRIPT_BYTES_MAX) / 2 ** 20 };
 
 /** Queues script jobs for the worker thread, and replaces the thread when a script times out. */
 export class ScriptRunner {
