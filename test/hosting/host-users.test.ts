@@ -6,10 +6,11 @@ import type { HostChannel } from "../../src/hosting/host-channel.ts";
 import type { HostMessage } from "../../src/hosting/host-messages.ts";
 import { HostUsers } from "../../src/hosting/host-users.ts";
 
-/** Adds a user, and returns the list of messages that it gets. */
+/** Adds a user, and returns the list of messages that it gets, except the counts of users. */
 function addUser(users: HostUsers, environment?: string): HostMessage[] {
   const sent: HostMessage[] = [];
-  const channel = { socket: { writableLength: 0 }, send: sent.push.bind(sent) } as unknown as HostChannel;
+  const send = (message: HostMessage) => message.kind === "users" || sent.push(message);
+  const channel = { socket: { writableLength: 0 }, send } as unknown as HostChannel;
   users.add({
     channel,
     environment,
