@@ -427,4 +427,9 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 70128,
     cause: "a new replica had copied a write without recording it, and told its retry that it never happened",
   },
+  {
+    scenario: "platform",
+    seed: 12290000,
+    cause: "a node on probation was not told which keys are read, and evicted a hot one",
+  },
 ];

@@ -9,6 +9,7 @@
 //    eviction queue, which leaves time for that report.
 // 3. After a link was down, reports may have been lost, so all flags are cleared.
 // 4. A replica that copies a slot is told the use counts of its entries.
+// 5. A node that pre-copies a slot takes part too, because it may hold the copy for a whole probation.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
@@ -42,9 +43,10 @@ export class AccessReports {
     this.#add("used", slot, hash);
   }
 
-  /** Queues a notice to other replicas that the key is close to eviction. Skips slots not in sync here. */
+  /** Queues a notice to other replicas that the key is close to eviction. Skips slots still being copied. */
   idle(slot: Slot, hash: number): void {
-    if (this.#parts.slots.isInSync(slot)) this.#add("idle", slot, hash);
+    const { slots, view } = this.#parts;
+    if (slots.isInSync(slot) || view.newcomers(slot).includes(view.self)) this.#add("idle", slot, hash);
   }
 
   /** Counts a read for each key that a client has served from its near cache. */
@@ -76,7 +78,10 @@ export class AccessReports {
 
   #add(kind: KeyUse["kind"], slot: Slot, hash: number): void {
     const byPeer = this.#pending[kind];
-    for (const peer of this.#parts.peers.of(slot)) {
+    const { peers, view } = this.#parts;
+    const newcomers = kind === "used" ? view.newcomers(slot) : [];
+    for (const peer of newcomers.length === 0 ? peers.of(slot) : new Set([...peers.of(slot), ...newcomers])) {
+      if (peer === view.self) continue;
       let keys = byPeer.get(peer);
       if (keys === undefined) {
         keys = new PackedKeys();
@@ -88,7 +93,7 @@ export class AccessReports {
 
   #send(kind: KeyUse["kind"], peer: MemberId, keys: PackedKeys): void {
     const { view, outbox } = this.#parts;
-    if (!view.isUsable(peer) || !view.allSupport(PURGES)) return;
+    if (!view.isUsable(peer) || !view.allSupport(PURGES) || !view.can(peer, PURGES)) return;
     for (const piece of keys.take()) outbox.peer(peer, { kind, keys: piece });
   }
 }
