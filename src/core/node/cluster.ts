@@ -187,7 +187,7 @@ export class Cluster implements ClusterView {
     const planned = this.#plannedRing?.preferenceList(slot);
     if (planned === undefined) return NO_MEMBERS;
     const present = this.#ring?.preferenceList(slot) ?? NO_MEMBERS;
-    return planned.filter((member) => !present.includes(member));
+    return planned.filter((member) => !present.includes(member)).concat(this.#plan?.following ?? NO_MEMBERS);
   }
 
   toPeerMono(member: MemberId, monoMs: number): number {

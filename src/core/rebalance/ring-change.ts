@@ -66,6 +66,8 @@ export interface RingPlan {
   readonly changes: readonly RingStateChange[];
   /** Whether the plan is only pre-copied, because all that it does is to add nodes on probation. */
   readonly isHeld?: boolean;
+  /** New nodes that will get every slot in a following change. Writes keep their pre-copies current. */
+  readonly following?: readonly MemberId[];
 }
 
 /** The planning rules that need a capability on every member. */
@@ -148,6 +150,8 @@ export function planOf(
     if (kept.every((each) => each.id !== id))
       changes.push({ id, ringState: liveness === "dead" ? "evicted" : "left" });
   }
+  if (swaps > 0)
+    return { members, changes, following: ready.slice(swaps, leaving.length).map(({ id }) => id) };
   return changes.length === 0 ? undefined : { members, changes };
 }
 
