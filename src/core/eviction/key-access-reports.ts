@@ -23,7 +23,7 @@ import type { Store } from "../store/store.ts";
 
 export interface AccessReportsParts {
   readonly store: Store;
-  readonly view: ClusterView;
+  readonly view: ClusterView & { can(member: MemberId, capability: string): boolean };
   readonly slots: SlotStates;
   readonly peers: SlotPeers;
   readonly outbox: Outbox;
