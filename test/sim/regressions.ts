@@ -432,4 +432,9 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 12290000,
     cause: "a node on probation was not told which keys are read, and evicted a hot one",
   },
+  {
+    scenario: "platform",
+    seed: 12300013,
+    cause: "stopping members had no link to the new nodes yet, and exited as if all nodes were stopping",
+  },
 ];

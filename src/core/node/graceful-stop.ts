@@ -109,6 +109,16 @@ export class GracefulStop {
     else if (action === "hand over") ringLifecycle.leave(now);
   }
 
+  /** Whether a new node could take over, once this node has a link to it. */
+  #isAnyJoining(): boolean {
+    return this.#parts.cluster.membership
+      .records()
+      .some(
+        ({ id, ringState, liveness }) =>
+          ringState === "joining" && liveness === "alive" && !this.#stopping.has(id),
+      );
+  }
+
   #nextAction(others: readonly MemberId[], waitedMs: number, now: Now): "wait" | "exit" | "hand over" {
     const { cluster, hints, slots } = this.#parts;
     if (!isInRing(cluster.own.ringState) || !cluster.allSupport(RECOVERY)) return "exit";
@@ -116,7 +126,8 @@ export class GracefulStop {
     const isOverdue = waitedMs >= SETTLE_MS_MAX;
     const staying = others.filter((id) => !this.#stopping.has(id) && !cluster.isMissing(id));
     // All nodes are stopping. Finish copying slots first, so that this node's snapshot is complete.
-    if (staying.length === 0) return slots.warmingCount === 0 || isOverdue ? "exit" : "wait";
+    if (staying.length === 0)
+      return isOverdue || (slots.warmingCount === 0 && !this.#isAnyJoining()) ? "exit" : "wait";
     if (now.monoMs - this.#majorityMs >= SETTLE_MS_MAX) return "exit";
     const members = others.filter((id) => cluster.isMember(id));
 
