@@ -63,10 +63,10 @@ export class Incident {
   }
 
   /** Heals the network, waits for one cluster, and checks every read of the run. */
-  end({ keepsSessions }: { readonly keepsSessions: boolean }): void {
+  end({ keepsSessions, withinMs }: { readonly keepsSessions: boolean; readonly withinMs?: number }): void {
     const { world, platform } = this;
     world.healAll();
-    platform.awaitService("one cluster after the incident");
+    platform.awaitService("one cluster after the incident", withinMs);
     world.drainWorkloads();
     const misses = readLoadedKeys(world, platform.anyClient, { count: SESSIONS, read: "quorum" });
     const failed = misses.find(({ type }) => type !== "ok");

@@ -92,7 +92,8 @@ const badDeploy = incident(
         it.pass(3_000);
       }
     });
-    it.end({ keepsSessions: true });
+    // Beside two healthy nodes, a bad one can enter the ring twice. Its second eviction waits ten minutes.
+    it.end({ keepsSessions: true, ...(healthy.length === 2 && { withinMs: 700_000 }) });
   },
 );
 
