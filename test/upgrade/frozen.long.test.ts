@@ -24,6 +24,13 @@ const SOURCES: readonly schema.Source[] = [
 ];
 /** The number of message kinds in the released package. */
 const OLD_KINDS = 42;
+/** The names that the released package has for these kinds. Only their numbers travel. */
+const OLD_NAMES: Readonly<Record<string, string>> = {
+  redisAddress: "doorAddress",
+  trackSlots: "watch",
+  trackingSlots: "watching",
+  trackedChanges: "changed",
+};
 
 /** One value of each type that has its own encoding. */
 const VALUES: readonly unknown[] = [
@@ -62,7 +69,8 @@ describe("The released build", () => {
   test("makes and reads the same frames", () => {
     const known = KINDS.filter((kind) => old.kindOf(schema.codeOf(kind)) !== undefined);
     for (const kind of known) {
-      const source = SOURCES.find((source) => old.allowedFrom(source).has(kind))!;
+      const oldKind = (OLD_NAMES[kind] ?? kind) as Message["kind"];
+      const source = SOURCES.find((source) => old.allowedFrom(source).has(oldKind))!;
       const arbitrary: fc.Arbitrary<Message> = MESSAGE_ARBITRARIES[kind];
       const several = fc.array(
         arbitrary.filter((message) => !isNewer(message)),
@@ -71,8 +79,9 @@ describe("The released build", () => {
       fc.assert(
         fc.property(several, (messages) => {
           const frame = codec.encodeFrame(messages);
-          expect(old.encodeFrame(messages)).toEqual(frame);
-          expect(old.decodeFrame(frame, source)).toEqual({ ok: true, messages });
+          const theirs = messages.map((message) => ({ ...message, kind: oldKind }) as Message);
+          expect(old.encodeFrame(theirs)).toEqual(frame);
+          expect(old.decodeFrame(frame, source)).toEqual({ ok: true, messages: theirs });
         }),
         { numRuns: 100 },
       );
