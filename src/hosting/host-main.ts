@@ -1,7 +1,6 @@
 // The program of a host's background process. It prints a line once the election is over.
 
 import { writeSync } from "node:fs";
-import { deprioritizeHelperThreads } from "../io/helper-threads.ts";
 import type { HostPlan } from "./host-messages.ts";
 import { NodeHost } from "./node-host.ts";
 
@@ -9,7 +8,6 @@ import { NodeHost } from "./node-host.ts";
 declare const hostPlan: HostPlan;
 
 async function main(): Promise<void> {
-  deprioritizeHelperThreads();
   const starting = NodeHost.maybeStart(hostPlan);
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT"])
     process.on(signal, async () => (await starting)?.signal());

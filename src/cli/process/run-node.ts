@@ -7,7 +7,6 @@
 
 import type { NodeEvent } from "../../core/events.ts";
 import { readNow } from "../../io/clock.ts";
-import { deprioritizeHelperThreads } from "../../io/helper-threads.ts";
 import { identifyProcess, processState } from "../../io/os-process.ts";
 import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import { openServer, type RunningServer } from "../../server/node.ts";
@@ -28,7 +27,6 @@ const UNREAD_MS_MAX = 1_000;
  * @throws {UsageError} for invalid flags; the node's own error if it cannot start or crashes
  */
 export async function runNode(flags: NodeFlags): Promise<void> {
-  deprioritizeHelperThreads();
   if (hasSmallQuota(cpuQuota(), flags) && !(await prepareForSmallQuota(flags))) return;
   const onEvent = flags.supervised ? reportCluster : undefined;
   const server = await openServer({ ...nodeOptions(flags), onEvent }).catch((error: unknown) => {
