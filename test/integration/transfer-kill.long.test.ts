@@ -2,6 +2,7 @@
 // do not write, so ideally a node's counter of copied entries equals the entries that it gained. A kill may
 // waste only the data in flight and one half-copied hash slot: at most one batch per source node.
 
+import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { withLocalSession } from "../../cluster/local-session.ts";
 import { isInRing } from "../../src/core/messages/members.ts";
@@ -37,7 +38,11 @@ describe("A transfer that is interrupted by SIGKILL", () => {
       const { copied, store } = await cluster.status("node-4");
       report("sender of a join", copied.entriesTotal, store.entries, atKill);
       expect(copied.entriesTotal).toBeGreaterThanOrEqual(store.entries);
-      expect(copied.entriesTotal).toBeLessThanOrEqual(store.entries + 3 * ANSWER_ENTRIES_MAX);
+      // If the restart takes seconds, the new node begins to replace the dead one, and needs every key for
+      // that.
+      const wasReplacing = readFileSync(cluster.logFile("node-4"), "utf8").includes("condemned");
+      const needed = wasReplacing ? KEYS : store.entries;
+      expect(copied.entriesTotal).toBeLessThanOrEqual(needed + 3 * ANSWER_ENTRIES_MAX);
       expect(reader.missed).toEqual([]);
     });
   });
