@@ -22,56 +22,61 @@ beforeAll(async () => {
   for (const release of BEFORE) await releasedPackage(release);
 }, 600_000);
 
-test.each(BEFORE)(
-  "a rolling upgrade from %s fails no call and loses nothing, nor does taking it back half-way",
-  async (release) => {
-    const released = await releasedPackage(release);
-    const cluster = await LocalCluster.start({
-      stateDirectory: mkdtempSync(join(tmpdir(), "ringhold-upgrade-")),
-      ...{ nodes: 4, basePort: 0, redisBasePort: 0, command: commandOf(released) },
-      nodeArguments: ["--redis-cluster", "--memory", "64mb", "--log-level", "info"],
-    });
-    onTestFinished(() => cluster.destroy());
-    const callers = new Callers();
-    onTestFinished(() => callers.kill());
-    await cluster.untilSafe();
-    const cache = await connect(cluster.url(), { timeout: 60_000 });
-    onTestFinished(() => cache.close());
-    await callers.start("old", released, cluster);
-    await callers.start("new", ROOT, cluster);
-    await callers.start("redis", undefined, cluster);
-    const problems: string[] = [];
-    const look = async (step: string, question: "report" | "end" = "report"): Promise<void> => {
-      for (const [name, { calls, wrong, silenceMs }] of await callers.ask(question)) {
-        console.log(`${step}: ${name} made ${calls} calls, waited at most ${Math.round(silenceMs)} ms`);
-        problems.push(...wrong.map((what) => `${step}: ${name}: ${what}`));
-      }
-    };
-    const replace = async (name: string, folder: string): Promise<void> => {
-      await cluster.restart(name, { command: commandOf(folder) });
-      await cluster.untilSafe({ timeoutMs: 180_000 });
-      await look(`${name} is of the ${folder === released ? "released" : "present"} build`);
-    };
-    /** Asks an upgraded node which members still lack each capability. */
-    const waitsFor = async (name: string) => (await cluster.status(name)).lacking;
+// CI runs the oldest and the latest release. `npm run test:upgrade` also runs those between.
+for (const release of BEFORE)
+  test(
+    `a rolling upgrade from ${release} fails no call and loses nothing, nor does taking it back half-way`,
+    { tags: release === BEFORE[0] || release === BEFORE.at(-1) ? [] : ["soak"] },
+    () => upgradeFrom(release),
+  );
 
-    await look("all nodes are of the released build");
-    for (const name of ["node-1", "node-2"]) await replace(name, ROOT);
-    expect(await waitsFor("node-1")).toMatchObject({ merge: ["node-3", "node-4"] });
-    await expectOff(cache, ANY_NODE, release);
-    for (const name of ["node-2", "node-1"]) await replace(name, released);
-    for (const name of ["node-1", "node-2", "node-3", "node-4"]) await replace(name, ROOT);
-    expect(await waitsFor("node-1")).toEqual({});
-    await expectOn(cache);
-    await replace("node-3", released);
-    await expectOff(cache, ANY_NODE, release);
-    expect(await cache.get("tagged")).toBe("value");
-    expect(await cache.hash("hash").getAll({ read: "quorum" })).toEqual({ changes: 1 });
-    await replace("node-3", ROOT);
-    await expectOn(cache);
-    expect(await cache.hash("hash").getAll()).toEqual({ changes: 2 });
-    await look("at the end", "end");
+async function upgradeFrom(release: Release): Promise<void> {
+  const released = await releasedPackage(release);
+  const cluster = await LocalCluster.start({
+    stateDirectory: mkdtempSync(join(tmpdir(), "ringhold-upgrade-")),
+    ...{ nodes: 4, basePort: 0, redisBasePort: 0, command: commandOf(released) },
+    nodeArguments: ["--redis-cluster", "--memory", "64mb", "--log-level", "info"],
+  });
+  onTestFinished(() => cluster.destroy());
+  const callers = new Callers();
+  onTestFinished(() => callers.kill());
+  await cluster.untilSafe();
+  const cache = await connect(cluster.url(), { timeout: 60_000 });
+  onTestFinished(() => cache.close());
+  await callers.start("old", released, cluster);
+  await callers.start("new", ROOT, cluster);
+  await callers.start("redis", undefined, cluster);
+  const problems: string[] = [];
+  const look = async (step: string, question: "report" | "end" = "report"): Promise<void> => {
+    for (const [name, { calls, wrong, silenceMs }] of await callers.ask(question)) {
+      console.log(`${step}: ${name} made ${calls} calls, waited at most ${Math.round(silenceMs)} ms`);
+      problems.push(...wrong.map((what) => `${step}: ${name}: ${what}`));
+    }
+  };
+  const replace = async (name: string, folder: string): Promise<void> => {
+    await cluster.restart(name, { command: commandOf(folder) });
+    await cluster.untilSafe({ timeoutMs: 180_000 });
+    await look(`${name} is of the ${folder === released ? "released" : "present"} build`);
+  };
+  /** Asks an upgraded node which members still lack each capability. */
+  const waitsFor = async (name: string) => (await cluster.status(name)).lacking;
 
-    expect(problems).toEqual([]);
-  },
-);
+  await look("all nodes are of the released build");
+  for (const name of ["node-1", "node-2"]) await replace(name, ROOT);
+  expect(await waitsFor("node-1")).toMatchObject({ merge: ["node-3", "node-4"] });
+  await expectOff(cache, ANY_NODE, release);
+  for (const name of ["node-2", "node-1"]) await replace(name, released);
+  for (const name of ["node-1", "node-2", "node-3", "node-4"]) await replace(name, ROOT);
+  expect(await waitsFor("node-1")).toEqual({});
+  await expectOn(cache);
+  await replace("node-3", released);
+  await expectOff(cache, ANY_NODE, release);
+  expect(await cache.get("tagged")).toBe("value");
+  expect(await cache.hash("hash").getAll({ read: "quorum" })).toEqual({ changes: 1 });
+  await replace("node-3", ROOT);
+  await expectOn(cache);
+  expect(await cache.hash("hash").getAll()).toEqual({ changes: 2 });
+  await look("at the end", "end");
+
+  expect(problems).toEqual([]);
+}
