@@ -16,7 +16,6 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "ageless-commits": 6,
   "early-ack": 2,
   "hasty-copies": 12,
-  "no-clear-ids": 18,
   "no-news": 3,
   "two-decisions": 3,
   "private-uses": 5,
@@ -26,13 +25,16 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "never-merges": 2,
   "trusts-any-snapshot": 3,
   "repeated-edits": 3,
-  "forgotten-counts": 3,
-  "silent-bypass": 5,
   "empty-copies": 3,
   "no-barrier": 12,
   "no-lease": 3,
   "hasty-founder": 5,
-  "silent-expiry": 2,
+  "reversed-events": 2,
+  "no-promise": 6,
+  "silent-bypass": 7,
+  "no-clear-ids": 7,
+  "hasty-replica": 10,
+  "floors-mean-nothing": 26,
 };
 
 let hashes: Hashes;
