@@ -31,7 +31,7 @@ import {
   inNoDatabase,
   isOutageReply,
   NOT_AN_INTEGER,
-  NOT_RUN,
+  notRunAfter,
   selectError,
   unknownCommand,
   wrongArity,
@@ -134,6 +134,7 @@ export class Connection implements Session, CallListener {
   /** Bytes received so far, and how many had been received at the latest outage (invariant 5). */
   #receivedBytes = 0;
   #outageBytes = 0;
+  #outageReply: unknown;
   /** Whether `#writer` holds a push message. */
   #hasPush = false;
   readonly #busyKeys = new Set<string>();
@@ -222,7 +223,10 @@ export class Connection implements Session, CallListener {
   callDone(call: Call): void {
     if (call.startMs !== undefined) {
       this.#ports.services.statistics.ended(call, fastMonotonicMs() - call.startMs, this);
-      if (!this.#ports.isUnordered && isOutageReply(call.reply)) this.#outageBytes = this.#receivedBytes;
+      if (!this.#ports.isUnordered && isOutageReply(call.reply)) {
+        this.#outageBytes = this.#receivedBytes;
+        this.#outageReply = call.reply;
+      }
     }
     if (call === this.#starting) return;
     // The buffer of a value reply is reused after this method returns, so write the value or copy it now.
@@ -411,7 +415,7 @@ export class Connection implements Session, CallListener {
   #start(command: Command, call: Call): void {
     const isAlone = this.#running.length === 0;
     const isBehindOutage = this.#receivedBytes - this.#parser.pendingBytes <= this.#outageBytes;
-    if (isBehindOutage && isWrite(call.spec)) call.done(errorOf(NOT_RUN, true));
+    if (isBehindOutage && isWrite(call.spec)) call.done(errorOf(notRunAfter(this.#outageReply), true));
     if (!call.isDone) {
       call.startMs = fastMonotonicMs();
       // Set the request's database only now: an earlier EXEC may have run a SELECT since it was parsed.

@@ -16,7 +16,7 @@ import { TRANSACTION_KEYS_MAX } from "../wire/limits.ts";
 import { ask, askAll, failureOf } from "./command-call.ts";
 import type { Answer, Keyspace, Waiter } from "./keyspace.ts";
 import type { CommandSpec } from "./protocol/command-table.ts";
-import { isOutage, localFailure, NOT_RUN } from "./protocol/errors.ts";
+import { errorOf, isOutage, localFailure, notRunAfter } from "./protocol/errors.ts";
 import type { Request } from "./protocol/request.ts";
 import { NOT_FOUND } from "./protocol/values.ts";
 
@@ -187,7 +187,8 @@ export class OrderedWrites implements Keyspace {
   #continueAfter(answer: Answer): void {
     if (answer.kind === "failed" && isOutage(answer)) {
       this.#singles = 0;
-      for (const { waiter } of this.#queue.splice(0)) waiter.settle(NOT_RUN);
+      const notRun = notRunAfter(errorOf(answer, true));
+      for (const { waiter } of this.#queue.splice(0)) waiter.settle(notRun);
     }
     this.#next();
   }

@@ -101,5 +101,6 @@ test("A pipeline's commands become visible in order, also while its own node or 
   await cluster.kill(cluster.nodes()[1]!.name);
   const writes = Array.from({ length: 200 }, (_, at) => [at < 100 ? "set" : "sadd", `late:${at}`, "v"]);
   const replies = await send(await dialNode(cluster, 0), ...writes);
-  expect(replies.match(/^-NOREPLICAS An earlier command/gm)).toHaveLength(199);
+  const code = replies.startsWith("-TIMEOUT") ? "TIMEOUT" : "NOREPLICAS";
+  expect(replies.match(new RegExp(`^-${code} An earlier command`, "gm"))).toHaveLength(199);
 });

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { Change } from "../../src/core/messages/values.ts";
 import type { Answer, Keyspace, Waiter } from "../../src/redis/keyspace.ts";
 import { BatchPolicy, OrderedWrites } from "../../src/redis/ordered-writes.ts";
-import { localFailure, NOT_RUN } from "../../src/redis/protocol/errors.ts";
+import { localFailure } from "../../src/redis/protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "../../src/redis/protocol/values.ts";
 
 const SET: Change = { type: "set", value: NO_BYTES, format: 0, ttlMs: 0, condition: "none", ifVersion: 0 };
@@ -66,7 +66,10 @@ test("OrderedWrites sends nothing more when the outcome of a commit is unknown",
   const unknown: Answer = { ...localFailure("ERR_TIMEOUT", ""), applied: "maybe" };
   expect(await run("abcdefghib", SET, unknown)).toEqual({
     sent: ["abcdefghi"],
-    answers: [...Array(9).fill(unknown), NOT_RUN],
+    answers: [
+      ...Array(9).fill(unknown),
+      localFailure("ERR_TIMEOUT", "An earlier command of the pipeline failed: not written"),
+    ],
   });
 });
 

@@ -18,7 +18,7 @@ import { Call, type CallListener } from "../command-call.ts";
 import type { Context, Handler } from "../command-context.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { type CommandSpec, isWrite, keyIndexes } from "../protocol/command-table.ts";
-import { CommandError, errorOf, isOutageReply, NOT_RUN } from "../protocol/errors.ts";
+import { CommandError, errorOf, isOutageReply, notRunAfter } from "../protocol/errors.ts";
 import { bytesOf, ErrorReply, NULL_ARRAY, OK, REPLY_BYTES_MAX, type Reply } from "../protocol/reply.ts";
 import { endTransaction, type Queued } from "../session.ts";
 
@@ -229,10 +229,10 @@ async function runWhere(
   replies = new Replies(),
 ): Promise<Replies> {
   let sinceMs = readNow().monoMs;
-  let isInOutage = false;
+  let outage: Reply | undefined;
   const run = (queued: Queued): Promise<Reply> | Reply =>
-    isInOutage && isWrite(queued.spec)
-      ? errorOf(NOT_RUN, true)
+    outage !== undefined && isWrite(queued.spec)
+      ? errorOf(notRunAfter(outage), true)
       : runOne(queued, handlerOf(queued.spec), keyspace, context);
   for (let index = 0, count = 1; index < queue.length; index += count) {
     count = keyspace.isPrivateView ? 1 : Math.max(1, countDeletes(queue, index));
@@ -243,7 +243,7 @@ async function runWhere(
     }
     const results = await Promise.all(queue.slice(index, index + count).map(run));
     for (const [offset, reply] of results.entries()) replies.set(index + offset, reply);
-    isInOutage ||= results.some(isOutageReply);
+    outage ??= results.find(isOutageReply);
   }
   return replies;
 }

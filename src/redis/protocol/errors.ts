@@ -48,7 +48,13 @@ export function isOutageReply(reply: unknown): boolean {
 }
 
 /** The failure of a write that waited in a pipeline behind a command that ran into an outage. */
-export const NOT_RUN: Failure = localFailure("ERR_NO_QUORUM", "An earlier command of the pipeline failed");
+const NOT_RUN: Failure = localFailure("ERR_NO_QUORUM", "An earlier command of the pipeline failed");
+const NOT_RUN_IN_TIME: Failure = localFailure("ERR_TIMEOUT", `${NOT_RUN.message}: not written`);
+
+/** The failure for writes behind this reply. A client that retries a `TIMEOUT` then retries them too. */
+export function notRunAfter(reply: unknown): Failure {
+  return reply instanceof ErrorReply && reply.text.startsWith("TIMEOUT ") ? NOT_RUN_IN_TIME : NOT_RUN;
+}
 
 /** Converts a failed cache operation into a Redis error reply. */
 export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
