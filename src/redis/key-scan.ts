@@ -12,6 +12,7 @@
 
 import { type Hashes, slotOfKey } from "../base/hash.ts";
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
+import { PATCHES } from "../core/messages/capabilities.ts";
 import { SCAN_HEADS_MAX } from "../core/read/key-scan.ts";
 import { allSlots, nodeRouting, type ScanBatch, ScanPlanner } from "../core/read/scan-planner.ts";
 import type { Ring } from "../core/ring/ring.ts";
@@ -49,7 +50,7 @@ interface BatchReply {
 }
 
 export interface KeyScanPorts {
-  readonly keyspace: Pick<CoreKeyspace, "view" | "scan" | "count" | "clear">;
+  readonly keyspace: Pick<CoreKeyspace, "view" | "scan" | "scanOwned" | "count" | "clear">;
   readonly hashes: Hashes;
   /** The number of values that this node stores. It predicts how many slots fill a page. */
   localEntries(): number;
@@ -93,6 +94,8 @@ export class KeyScan {
    * @throws {CommandError} when too few replicas of some slot answer
    */
   async page(cursor: number, count: number, prefix: string): Promise<Page> {
+    const all = cursor === 0 ? await this.#onlyPage(count, prefix) : undefined;
+    if (all !== undefined) return { keys: all, cursor: 0 };
     let position = await this.#positionOf(cursor);
     const slots = this.#scope();
     const keys: string[] = [];
@@ -111,6 +114,25 @@ export class KeyScan {
       span = Math.min(spanMax, Math.max(SPAN_MIN, keys.length === before ? 16 * span : expected));
     }
     return { keys, cursor: position.slot >= SLOT_COUNT ? 0 : this.#cursorOf(position) };
+  }
+
+  /** Lists a small, healthy cache with one request per member. Returns `undefined` for any other cache. */
+  async #onlyPage(count: number, prefix: string): Promise<readonly string[] | undefined> {
+    const { view } = this.#keyspace;
+    const limit = Math.min(SCAN_KEYS_MAX, count);
+    if (this.#slotsHolding(limit) < SLOT_COUNT || this.#scope().length < SLOT_COUNT) return undefined;
+    if (!view.ring?.members.every(({ id }) => view.isUsable(id)) || !view.allSupport(PATCHES))
+      return undefined;
+    const query = { ringId: view.ring.id, prefix, limit };
+    const replies = await Promise.all(
+      view.ring.members.map(({ id }) => ask((waiter) => this.#keyspace.scanOwned(id, query, waiter))),
+    );
+    const keys: string[] = [];
+    for (const reply of replies) {
+      if (reply.kind !== "scanned" || reply.slotsDone === 0) return undefined;
+      keys.push(...reply.keys);
+    }
+    return keys;
   }
 
   /** Counts the keys of a database, asking one replica per slot. */

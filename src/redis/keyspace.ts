@@ -23,6 +23,7 @@ import type {
   ClientRequest,
   CountDatabaseRequest,
   LocalClearRequest,
+  ScanOwnedRequest,
   ScanRequest,
   Want,
 } from "../core/messages/requests.ts";
@@ -270,6 +271,11 @@ export class CoreKeyspace implements Keyspace {
   /** Lists a member's keys in the given slots. Not retried: the caller tries another replica. */
   scan(to: MemberId, page: Omit<ScanRequest, "kind" | "id">, waiter: Waiter): void {
     this.#start({ kind: "scan", id: 0, ...page }, waiter, to);
+  }
+
+  /** Lists the keys whose first replica is the member. Not retried. */
+  scanOwned(to: MemberId, query: Omit<ScanOwnedRequest, "kind" | "id">, waiter: Waiter): void {
+    this.#start({ kind: "scanOwned", id: 0, ...query }, waiter, to);
   }
 
   /** Counts the keys of a database that a member stores in the given slots. */

@@ -235,6 +235,7 @@ const REQUESTS: Schemas<ClientRequest> = {
     member: memberId,
     request: nested<Extract<Message, { kind: "scan" | "count" }>>(["scan", "count"]),
   }),
+  scanOwned: schema("scanOwned", 121, { id, ringId, prefix: keyPart, limit: integer(1, SCAN_KEYS_MAX) }),
   countDatabase: schema("countDatabase", 125, {
     id,
     slots: slotList,
@@ -363,7 +364,7 @@ const PEER: Schemas<PeerMessage> = {
   }),
   forward: schema("forward", 23, {
     id,
-    request: nested<ForwardedRequest>(["get", "write", "scan", "count", "countDatabase"]),
+    request: nested<ForwardedRequest>(["get", "write", "scan", "scanOwned", "count", "countDatabase"]),
   }),
   forwarded: schema("forwarded", 24, {
     id,

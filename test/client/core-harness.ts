@@ -377,6 +377,8 @@ export function usualAnswer(request: Request): ClientReply {
     case "count":
     case "countDatabase":
       return { kind: "counted", id, count: 1 };
+    case "scanOwned":
+      return { kind: "scanned", id, keys: [], slotsDone: 1, after: "" };
     case "command":
     case "place":
     case "snapshot":

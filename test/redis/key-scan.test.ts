@@ -41,16 +41,33 @@ function scanOf(keys: ReadonlyMap<string, string>, dead: readonly string[] = [])
   const scan: KeyScanPorts["keyspace"]["scan"] = (member, range, waiter) => {
     asked.push(member);
     const found = scanSlots(
-      { kind: "scan", id: 0, ...range },
+      range,
       { store: stores.get(member)!, wallMs: 1 },
       (slot) => !dead.includes(member) && !(range.isAlone && stale.has(slot)),
     );
     waiter.settle(found ? { kind: "scanned", id: 0, ...found } : localFailure("ERR_NO_QUORUM", "Stale"));
   };
-  const view = { ring, self: "c", isUsable: (id: string) => !dead.includes(id), mayBeInSync: () => true };
+  const view = {
+    ring,
+    self: "c",
+    isUsable: (id: string) => !dead.includes(id),
+    mayBeInSync: () => true,
+    allSupport: () => true,
+  };
+  const scanOwned: KeyScanPorts["keyspace"]["scanOwned"] = (member, _, waiter) => {
+    asked.push(member);
+    const owned = [...keys].filter(([key]) => ring.ownerOf(slotOfKey(key)) === member);
+    const isWhole = owned.every(([, lacking]) => lacking !== member);
+    const listed = isWhole ? owned.map(([key]) => key) : [];
+    waiter.settle({ kind: "scanned", id: 0, keys: listed, slotsDone: Number(isWhole), after: "" });
+  };
   return {
     asked,
-    scan: new KeyScan({ keyspace: { view, scan } as never, hashes, localEntries: () => keys.size }),
+    scan: new KeyScan({
+      keyspace: { view, scan, scanOwned } as never,
+      hashes,
+      localEntries: () => keys.size,
+    }),
   };
 }
 
@@ -80,9 +97,15 @@ test("KeyScan.page fails when only one of three replicas is left", async () => {
   await expect(scan.page(0, 10, "")).rejects.toThrow("CLUSTERDOWN");
 });
 
-test("KeyScan.page asks about each slot in full batches when the cache is almost empty", async () => {
+test("KeyScan.page asks each member once when the cache is almost empty", async () => {
   const { scan, asked } = scanOf(new Map([["key", ""]]));
 
   expect(await scan.page(0, 10, "")).toEqual({ keys: ["key"], cursor: 0 });
-  expect(asked).toHaveLength(18);
+  expect(asked).toEqual(IDS);
+});
+
+test("KeyScan.page lists the only key when its first replica has missed it", async () => {
+  const { scan } = scanOf(new Map([["key", ring.ownerOf(slotOfKey("key"))!]]));
+
+  expect(await scan.page(0, 10, "")).toEqual({ keys: ["key"], cursor: 0 });
 });

@@ -174,6 +174,13 @@ const scan = fc.record({
   isAlone: fc.boolean(),
 });
 const countRequest = fc.record({ kind: kind("count"), id, slots: slots(1_024) });
+const scanOwned = fc.record({
+  kind: kind("scanOwned"),
+  id,
+  ringId,
+  prefix: text,
+  limit: fc.integer({ min: 1, max: 1_000 }),
+});
 const countDatabase = fc.record({
   kind: kind("countDatabase"),
   id,
@@ -282,6 +289,7 @@ export const MESSAGE_ARBITRARIES = {
   }),
   count: countRequest,
   proxy: fc.record({ kind: kind("proxy"), id, member: memberId, request: fc.oneof(scan, countRequest) }),
+  scanOwned,
   countDatabase,
   command: fc.record({
     kind: kind("command"),
@@ -377,7 +385,7 @@ export const MESSAGE_ARBITRARIES = {
   forward: fc.record({
     kind: kind("forward"),
     id,
-    request: fc.oneof(get, write, scan, countRequest, countDatabase),
+    request: fc.oneof(get, write, scan, scanOwned, countRequest, countDatabase),
   }),
   forwarded: fc.record({
     kind: kind("forwarded"),
@@ -676,6 +684,7 @@ export const clientRequestArbitrary: fc.Arbitrary<ClientRequest> = fc.oneof(
   all.clear,
   all.count,
   all.proxy,
+  all.scanOwned,
   all.countDatabase,
   all.command,
   all.place,

@@ -409,7 +409,7 @@ test("the numbers of kinds and error codes do not change", () => {
 
   expect(new Set(kinds.map(codeOf)).size).toBe(kinds.length);
   expect(kinds.map((kind) => `${kind} ${codeOf(kind)}`).join(", ")).toBe(
-    "get 1, write 2, scan 3, clear 4, count 5, proxy 48, countDatabase 125, command 6, ping 7, got 8, written 9, " +
+    "get 1, write 2, scan 3, clear 4, count 5, proxy 48, scanOwned 121, countDatabase 125, command 6, ping 7, got 8, written 9, " +
       "scanned 10, cleared 11, counted 12, commanded 13, failed 14, pong 15, topology 16, topologyUpdate 97, " +
       "read 17, readReply 18, replicate 19, replicated 20, clearReplica 21, " +
       "clearReplicaReply 22, forward 23, forwarded 24, pull 25, pullNewer 112, pullLoaded 110, pulled 26, catchUp 27, " +

@@ -198,6 +198,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   },
   count: { id: uint32, slots: slots(1024) },
   proxy: { id: uint32, member: memberId, request: nested("scan", "count") },
+  scanOwned: { id: uint32, ringId, prefix: text, limit: isInteger(1, 1000) },
   countDatabase: { id: uint32, slots: slots(1024), database: isInteger(1, 15) },
   command: { id: uint32, command: among("leave", "evict"), member: shortName },
   snapshot: { id: uint32 },
@@ -274,7 +275,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     newest: count,
     known: count,
   },
-  forward: { id: uint32, request: nested("get", "write", "scan", "count", "countDatabase") },
+  forward: { id: uint32, request: nested("get", "write", "scan", "scanOwned", "count", "countDatabase") },
   forwarded: { id: uint32, reply: nested("got", "written", "failed", "scanned", "counted") },
   pull: {
     id: uint32,

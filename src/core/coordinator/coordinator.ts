@@ -6,7 +6,7 @@
 import type { MemberId } from "../../base/ids.ts";
 import { BulkRemovals } from "../invalidation/bulk-removals.ts";
 import type { AbsenceReply } from "../messages/eviction-notices.ts";
-import type { Forward, Forwarded, ForwardedRequest } from "../messages/forwarding.ts";
+import type { Forward, Forwarded, ForwardedRequest, SlotQuery } from "../messages/forwarding.ts";
 import type {
   ClearReplicaReply,
   Invalidated,
@@ -131,8 +131,9 @@ export class Coordinator {
       });
   }
 
-  #answerSlotQuery(request: Extract<ForwardedRequest, { slots: unknown }>, replyTo: ReplyTo, now: Now): void {
+  #answerSlotQuery(request: SlotQuery, replyTo: ReplyTo, now: Now): void {
     if (request.kind === "scan") this.reads.scan(request, replyTo, now);
+    else if (request.kind === "scanOwned") this.reads.scanOwned(request, replyTo, now);
     else this.reads.count(request, replyTo);
   }
 

@@ -71,7 +71,7 @@ export const COLLECTIONS = "collections";
 
 /**
  * The node reads parts of collections and replicates their changes as patches. It also supports lists,
- * expiring hash fields, and collections of more than 65,536 members.
+ * expiring hash fields, collections of more than 65,536 members, and the request `scanOwned`.
  */
 export const PATCHES = "patches";
 

@@ -6,6 +6,7 @@ import type {
   CountDatabaseRequest,
   CountRequest,
   GetRequest,
+  ScanOwnedRequest,
   ScanRequest,
   WriteRequest,
 } from "./requests.ts";
@@ -17,8 +18,11 @@ export interface Forward {
   readonly request: ForwardedRequest;
 }
 
+/** A request that one replica answers from its own copy of some slots. */
+export type SlotQuery = ScanRequest | ScanOwnedRequest | CountRequest | CountDatabaseRequest;
+
 /** The requests that can be forwarded: single-key requests, and slot queries that need a replica. */
-export type ForwardedRequest = GetRequest | WriteRequest | ScanRequest | CountRequest | CountDatabaseRequest;
+export type ForwardedRequest = GetRequest | WriteRequest | SlotQuery;
 
 export interface Forwarded {
   readonly kind: "forwarded";

@@ -56,6 +56,15 @@ export interface ScanRequest {
 }
 
 /**
+ * Lists the keys of all slots whose first replica is the node under this ring. In a small cache, naming the
+ * slots would cost more than scanning them. The reply has `slotsDone` 1 if it holds all the keys, and else 0.
+ */
+export interface ScanOwnedRequest extends Pick<ScanRequest, "id" | "prefix" | "limit"> {
+  readonly kind: "scanOwned";
+  readonly ringId: RingId;
+}
+
+/**
  * Deletes the entries of database 0 in the given hash slots, if written before the request arrived. Retries
  * are idempotent. Once other Redis databases share the slots, the node cannot clear whole slots. It then
  * invalidates all of database 0 instead (`bulk-removals.ts`).
@@ -268,6 +277,7 @@ export type ClientRequest =
   | ClearRequest
   | CountRequest
   | CountDatabaseRequest
+  | ScanOwnedRequest
   | ProxyRequest
   | CommandRequest
   | PlaceRequest

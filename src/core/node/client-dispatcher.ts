@@ -139,6 +139,9 @@ export class ClientDispatcher {
       case "scan":
         coordinator.reads.scan(request, replyTo, now);
         return;
+      case "scanOwned":
+        coordinator.reads.scanOwned(request, replyTo, now);
+        return;
       case "count":
       case "countDatabase":
         coordinator.reads.count(request, replyTo);
@@ -209,7 +212,8 @@ export class ClientDispatcher {
   /** Forwards a client's read, write, scan or count to another node. Ignores other request kinds. */
   forward({ client, request }: Extract<Input, { kind: "client" }>, to: MemberId, now: Now): void {
     const { kind } = request;
-    const isSlotQuery = kind === "scan" || kind === "count" || kind === "countDatabase";
+    const isSlotQuery =
+      kind === "scan" || kind === "scanOwned" || kind === "count" || kind === "countDatabase";
     if (kind !== "get" && kind !== "write" && !isSlotQuery) return;
     this.#parts.coordinator.ask(request, { type: "client", client, id: request.id }, to, now);
   }

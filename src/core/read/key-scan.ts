@@ -21,7 +21,7 @@ export const SCAN_HEADS_MAX = 20_000;
  * whether this node's copy of a slot is up to date. Returns `undefined` if the first slot's copy is not.
  */
 export function scanSlots(
-  request: ScanRequest,
+  request: Pick<ScanRequest, "slots" | "after" | "prefix" | "limit">,
   { store, wallMs }: { readonly store: Store; readonly wallMs: number },
   mayAnswer: (slot: Slot) => boolean,
 ): Omit<ScanReply, "kind" | "id"> | undefined {

@@ -14,6 +14,7 @@ import type {
   CountDatabaseRequest,
   CountRequest,
   GetRequest,
+  ScanOwnedRequest,
   ScanRequest,
   Want,
 } from "../messages/requests.ts";
@@ -23,12 +24,14 @@ import { isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
+import type { Ring } from "../ring/ring.ts";
 import { isLoadPlaceholder } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
 import type { PollState } from "../store/change-log.ts";
 import { isKept, isLive, isPrepared } from "../store/entry.ts";
 import { scanSlots } from "./key-scan.ts";
 import { type ReadResult, ReadTask } from "./quorum-read.ts";
+import { allSlots } from "./scan-planner.ts";
 
 /** How long a background read repair waits for the slowest replica. */
 const REPAIR_WAIT_MS = 1_000;
@@ -44,6 +47,7 @@ export class Reads {
   readonly #requestContext: RequestContext;
   readonly #context: TaskContext;
   readonly #repairs = new Set<string>();
+  readonly #ownedSlots = new WeakMap<Ring, readonly Slot[]>();
   readonly suspects = new ReadRepairQueue((key, now, then) => this.#repairSuspect(key, now, then));
 
   constructor(requestContext: RequestContext) {
@@ -226,6 +230,33 @@ export class Reads {
     if (found === undefined)
       this.#fail(replyTo, "ERR_NO_QUORUM", "Cannot list keys: this node's data may be stale");
     else this.#requestContext.replies.send(replyTo, { kind: "scanned", id: replyTo.id, ...found });
+  }
+
+  scanOwned({ ringId, prefix, limit }: ScanOwnedRequest, replyTo: ReplyTo, now: Now): void {
+    const { view, store } = this.#context;
+    const { ring } = view;
+    if (ring?.id === ringId && this.#unavailableReason(now) === undefined) {
+      const slots = this.#ownedSlots.get(ring) ?? allSlots().filter(ring.ownership(view.self));
+      this.#ownedSlots.set(ring, slots);
+      const range = { slots, after: "", prefix, limit };
+      const found = scanSlots(range, { store, wallMs: now.wallMs }, this.#mayListAlone(now));
+      if (found?.slotsDone === slots.length) {
+        this.#requestContext.replies.send(replyTo, {
+          kind: "scanned",
+          id: replyTo.id,
+          ...found,
+          slotsDone: 1,
+        });
+        return;
+      }
+    }
+    this.#requestContext.replies.send(replyTo, {
+      kind: "scanned",
+      id: replyTo.id,
+      keys: [],
+      slotsDone: 0,
+      after: "",
+    });
   }
 
   /**

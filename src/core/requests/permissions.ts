@@ -34,7 +34,7 @@ export const writeKeys: PermissionCheck<WriteRequest> = ({ change, key }, grants
   return objections.find((objection) => objection !== undefined);
 };
 
-export const listKeys: PermissionCheck<ScanRequest> = ({ prefix }, grants) => {
+export const listKeys: PermissionCheck<Pick<ScanRequest, "prefix">> = ({ prefix }, grants) => {
   // Require a prefix that the user may read. Filtering the results is not enough, because the returned
   // cursor contains a key name.
   if (mayUse(grants, "read") && hasGrantedPrefix(grants, prefix)) return undefined;
