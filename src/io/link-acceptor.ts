@@ -20,6 +20,7 @@ import { AcceptorHandshake, type HandshakeStep } from "./link-handshake.ts";
 import { isCertifiedFor, nodeCertificateFault } from "./node-certificate.ts";
 import { OutputBufferLimit } from "./output-buffer-limit.ts";
 import { PartialFrameLimit, POLL_INTERVAL_MS } from "./partial-frame-limit.ts";
+import type { ReadBarrier } from "./read-barrier.ts";
 import { clearInterval, clearTimeout, setInterval, setTimeout } from "./real-timers.ts";
 import { RoundRobinScheduler } from "./round-robin-scheduler.ts";
 import { tlsChannelBinding } from "./tls-channel-binding.ts";
@@ -48,6 +49,8 @@ export interface AcceptorOptions {
    * @default no certificate needed
    */
   readonly nodeAuthorities?: (() => string | Uint8Array) | undefined;
+  /** Orders the input of clients after that of other nodes. @default none */
+  readonly barrier?: ReadBarrier | undefined;
   readonly onLink: (link: Link) => LinkHandlers;
   readonly onRefused?: ((refusal: Refusal) => void) | undefined;
 }
@@ -212,7 +215,8 @@ export class LinkAcceptor {
       const sharing = path === "client" ? { turns: this.#roundRobin, unread: this.#unread } : undefined;
       const limits = this.#limits;
       const register = this.#links;
-      const parts = { webSocket, socket, path, remote, limits, sharing, isDialler: false, register };
+      const barrier = sharing && this.#options.barrier;
+      const parts = { webSocket, socket, path, remote, limits, sharing, barrier, isDialler: false, register };
       new WebSocketLink(parts).start(this.#options.onLink);
     };
     const timer = setTimeout(() => {

@@ -87,6 +87,8 @@ export interface Link {
   readonly isOpen: boolean;
   /** Flushes the queue and closes; destroys the socket after a second if the peer does not respond. */
   close(): void;
+  /** Sends the queued messages now, instead of at the end of the event loop turn. */
+  flush?(): void;
   /** Destroys the connection at once. `reason` is passed to `onClose`. */
   terminate(reason?: string): void;
   /** Keeps the process alive (the default). */

@@ -45,6 +45,8 @@ export class TickScheduler {
   /** Suspends timer ticks for two event loop turns after a stall, so that waiting replies are read first. */
   hold(): void {
     this.#isHolding = true;
+    clearTimeout(this.#timer);
+    this.#armedForMs = Number.POSITIVE_INFINITY;
     const hold = ++this.#holds;
     setImmediate(() => setImmediate(() => this.#release(hold)));
   }
@@ -92,9 +94,11 @@ export class TickScheduler {
     clearTimeout(this.#timer);
   }
 
-  /** Measures event loop lag. Call this whenever the state machine is about to handle an event. */
-  enterTurn(nowMs: number): void {
-    if (this.#turns.enter(nowMs)) setImmediate(this.#onTurnEnd);
+  /** Measures event loop lag. Call this before each input. Returns whether it is the first of its turn. */
+  enterTurn(nowMs: number): boolean {
+    const isFirst = this.#turns.enter(nowMs);
+    if (isFirst) setImmediate(this.#onTurnEnd);
+    return isFirst;
   }
 
   readonly #onTurnEnd = (): void => this.#turns.end(this.#ports.nowMs());

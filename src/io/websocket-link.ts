@@ -31,6 +31,7 @@ import { costOf } from "../wire/schema.ts";
 import type { Link, LinkHandlers, RemoteIdentity } from "./link.ts";
 import type { OutputBufferLimit } from "./output-buffer-limit.ts";
 import type { Writer } from "./partial-frame-limit.ts";
+import type { ReadBarrier } from "./read-barrier.ts";
 import { clearTimeout, setImmediate, setTimeout } from "./real-timers.ts";
 import type { RoundRobinScheduler } from "./round-robin-scheduler.ts";
 import { SHORT_FRAME_BYTES_MAX, shortFrame } from "./small-websocket-frame.ts";
@@ -99,6 +100,8 @@ export interface LinkParts {
   readonly limits: LinkLimits;
   /** The scheduler and send buffer limit shared by a node's links to clients; `undefined` on other links. */
   readonly sharing: { readonly turns: RoundRobinScheduler; readonly unread: OutputBufferLimit } | undefined;
+  /** Set on a node's links to clients. */
+  readonly barrier?: ReadBarrier | undefined;
   /** Whether this side has opened the connection. */
   readonly isDialler: boolean;
   /** An optional set of open connections. This one adds itself when it starts, and leaves when it closes. */
@@ -148,14 +151,18 @@ export class WebSocketLink implements Link, Writer {
 
   /** Starts receiving. Calls `onLink` first, so that no message arrives before the handlers are set. */
   start(onLink: (link: Link) => LinkHandlers): void {
-    const { webSocket, register } = this.#parts;
+    const { webSocket, register, barrier = NO_BARRIER } = this.#parts;
     register?.add(this);
-    webSocket.on("message", (data, isBinary) => this.#receive(data as Uint8Array, isBinary));
+    webSocket.on("message", (data, isBinary) =>
+      barrier.pass(() => this.#receive(data as Uint8Array, isBinary)),
+    );
     webSocket.on("error", (error) => {
       this.#reason ??= describeError(error);
       this.#stopTraffic();
     });
-    webSocket.on("close", (code, reason) => this.#finish(describeClose(code, reason.toString())));
+    webSocket.on("close", (code, reason) =>
+      barrier.pass(() => this.#finish(describeClose(code, reason.toString()))),
+    );
     this.#handlers = onLink(this);
   }
 
@@ -189,7 +196,7 @@ export class WebSocketLink implements Link, Writer {
     if (mustCheck && this.bufferedBytes > this.#parts.limits.outputBytesMax[this.path]) {
       this.terminate("slow reader");
     } else if (this.#isClient && count >= FULL_FRAME_MESSAGES) {
-      this.#flush();
+      this.flush();
     } else if (!this.#isFlushDue && !this.#isReceiving) {
       this.#scheduleFlush();
     }
@@ -209,17 +216,17 @@ export class WebSocketLink implements Link, Writer {
     }
   }
 
-  readonly #onTurnEnd = (): void => this.#flush();
+  readonly #onTurnEnd = (): void => this.flush();
 
   readonly #onBatchDelay = (): void => {
     this.#batchTimer = undefined;
     this.#batchDelayMs = Math.min(BATCH_DELAY_MS_MAX, 2 * this.#batchDelayMs);
-    this.#flush();
+    this.flush();
   };
 
   close(): void {
     if (this.#state !== "open") return;
-    this.#flush();
+    this.flush();
     this.#close(CLOSE_CODES.normal, "closed");
   }
 
@@ -239,7 +246,7 @@ export class WebSocketLink implements Link, Writer {
   }
 
   /** Sends the queued messages, in as many frames as needed. */
-  #flush(): void {
+  flush(): void {
     this.#isFlushDue = false;
     if (this.#state !== "open" || this.#queue.length === 0) return;
     if (this.#batchTimer !== undefined) {
@@ -332,7 +339,7 @@ export class WebSocketLink implements Link, Writer {
     this.#take(data, isBinary);
     this.#isReceiving = false;
     if (this.#queue.length === 0) return;
-    if (this.#parts.sharing !== undefined) this.#flush();
+    if (this.#parts.sharing !== undefined) this.flush();
     // Except on a node's link to a client, send later, so that further outgoing messages can share the frame.
     else if (!this.#isFlushDue) this.#scheduleFlush();
   }
@@ -452,6 +459,7 @@ export class WebSocketLink implements Link, Writer {
   }
 }
 
+const NO_BARRIER: Pick<ReadBarrier, "pass"> = { pass: (handle) => handle() };
 const NO_MESSAGES: readonly Message[] = Object.freeze([]);
 
 /** Length limit for a WebSocket close reason. The protocol allows 123 bytes, and our reasons are ASCII. */

@@ -17,6 +17,7 @@ import type { Socket } from "node:net";
 import { fastMonotonicMs } from "../io/clock.ts";
 import { ignoreError } from "../io/ignore-socket-error.ts";
 import { type Access, OPEN_ACCESS } from "../io/link.ts";
+import type { ReadBarrier } from "../io/read-barrier.ts";
 import { checkAccess } from "./authorization.ts";
 import { Call, type CallListener } from "./command-call.ts";
 import type { Context, Handler, Services } from "./command-context.ts";
@@ -86,6 +87,7 @@ export interface ConnectionPorts {
   readonly services: Services;
   readonly limits: RequestLimits;
   readonly backlog: PushBacklog;
+  readonly barrier: Pick<ReadBarrier, "pass">;
   /** Whether requests on different keys may take effect in any order. */
   readonly isUnordered: boolean;
   readonly batches: BatchPolicy;
@@ -166,14 +168,16 @@ export class Connection implements Session, CallListener {
     this.localAddress = `${socket.localAddress ?? ""}:${socket.localPort ?? 0}`;
     this.sinceMs = ports.services.wallMs();
     this.lastMs = this.sinceMs;
-    socket.on("data", (chunk: Buffer) => this.#receive(chunk));
-    socket.on("end", () => {
+    const { barrier } = ports;
+    const endInput = (): void => {
       this.#isInputOver = true;
       this.wake();
-    });
+    };
+    socket.on("data", (chunk: Buffer) => barrier.pass(() => this.#receive(chunk)));
+    socket.on("end", () => barrier.pass(endInput));
     socket.on("drain", () => this.wake());
     socket.on("error", ignoreError);
-    socket.on("close", () => this.#closed());
+    socket.on("close", () => barrier.pass(() => this.#closed()));
   }
 
   get access(): Access | undefined {

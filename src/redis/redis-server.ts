@@ -102,6 +102,7 @@ export interface RedisServerOptions {
 export interface RedisServerPorts
   extends Pick<CoreKeyspacePorts, "getAlone" | "withoutMetadata" | "hasDatabases"> {
   feed(input: Input): void;
+  readonly barrier: ConnectionPorts["barrier"];
   /** Returns the node's current certificates; `undefined` without TLS. */
   secureContext(): SecureContextOptions | undefined;
   nowMs(): number;
@@ -188,6 +189,7 @@ export class RedisServerHandle {
     this.#connectionPorts = {
       backlog: new PushBacklog(() => this.#counters.slowReadersTotal++),
       isUnordered: options.isUnordered,
+      barrier: ports.barrier,
       localSize: (key) => this.#localSize(storedKeyOf(key)),
       // A transaction always writes to a quorum, and a single node has no round trips to save.
       batches: new BatchPolicy(

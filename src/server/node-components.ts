@@ -31,6 +31,7 @@ import type { MetricsOptions } from "./observability/metric-writer.ts";
 import { metricsPage } from "./observability/metrics.ts";
 import { RequestMetrics } from "./observability/request-metrics.ts";
 import { type ListeningRedisServer, newRedisServer } from "./redis-wiring.ts";
+import { ReadBarrier } from "../io/read-barrier.ts";
 import { BusyLoopMonitor } from "./resources/busy-loop-monitor.ts";
 import { cpuQuota, readCpuStatus } from "./resources/cpu-quota.ts";
 import { ThrottleMonitor } from "./resources/throttle-monitor.ts";
@@ -68,6 +69,7 @@ export class NodeComponents {
   readonly inProcessReads: InProcessReads;
   readonly #core: NodeMachine;
   readonly #driver: Driver;
+  readonly #barrier = new ReadBarrier({ nowMs: monotonicMs, hasPeers: () => this.#peers.openCount > 0 });
   readonly #endpoint: LinkEndpoint;
   readonly #clients: ClientLinks;
   readonly #clientRouter: ClientRouter;
@@ -325,6 +327,7 @@ export class NodeComponents {
       },
       genesisId: () => this.#core.genesisId,
       standing: () => this.#core.standing?.(readNow()),
+      barrier: this.#barrier,
       accept: (link) => (link.path === "client" ? this.#clients.accept(link) : this.#peers.accept(link)),
       onRefused: (code) => this.#dashboard.own.say(`refuses connections (${code})`, "bad"),
     });
@@ -333,7 +336,7 @@ export class NodeComponents {
   #newClientLinks({ options }: ShellSetup): ClientLinks {
     return new ClientLinks({
       nowMs: monotonicMs,
-      waitedMs: (atMs) => this.#driver.waitedMs(atMs),
+      waitedMs: (atMs) => Math.max(this.#driver.waitedMs(atMs), this.#barrier.waitedMs(atMs)),
       refusal: (id) => nodeStopping(options.name, id),
       metrics: this.#requests,
       feed: (input) => this.#clientRouter.feed(input),
@@ -422,6 +425,7 @@ export class NodeComponents {
       core: this.#core,
       driver: this.#driver,
       gate: this.#endpoint.gate,
+      barrier: this.#barrier,
       metrics: this.#requests,
       status: () => this.status(),
       tell: (member, message) => this.#peerRouter.tell(member, message),

@@ -27,7 +27,7 @@ export interface ListeningRedisServer {
 /** The parts of the node that the Redis server uses. */
 export interface RedisWiring
   extends Pick<RedisServerOptions, "gate">,
-    Pick<RedisServerPorts, "status" | "tell" | "hashes" | "metrics" | "logger" | "onDenied"> {
+    Pick<RedisServerPorts, "barrier" | "status" | "tell" | "hashes" | "metrics" | "logger" | "onDenied"> {
   readonly credentials: Credentials;
   readonly core: NodeMachine;
   readonly driver: Driver;

@@ -19,9 +19,8 @@ import type { MemberId } from "../base/ids.ts";
 import type { NodeEvent } from "../core/events.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
 import type { ClientHandle, Effect, Input, Machine, Now } from "../core/state-machine.ts";
-import { clearInterval, setInterval } from "../io/real-timers.ts";
 import { TickScheduler } from "../io/tick-scheduler.ts";
-import { HEARTBEAT_MS, StallDetector } from "./resources/stall-detector.ts";
+import { StallDetector } from "./resources/stall-detector.ts";
 
 /** The state machine's instruction to send a message to member `to`, or to `address` if `to` is "". */
 export type SendEffect = Extract<Effect, { kind: "send" }>;
@@ -44,7 +43,7 @@ export interface DriverPorts {
   onMessage?(channel: string, payload: Uint8Array): void;
   onEvent(event: NodeEvent): void;
   onReleased(): void;
-  /** Called every {@link HEARTBEAT_MS}, with the event loop lag. */
+  /** Called every {@link BEAT_MS_MIN} to {@link BEAT_MS_MAX}, with the latest lag of the event loop. */
   onBeat(lateMs: number): void;
   /** Called when the node's state machine throws, which is a bug. It gets no more inputs after that. */
   onFatal(error: unknown, inputKind: Input["kind"]): void;
@@ -52,37 +51,43 @@ export interface DriverPorts {
 
 /** The most inputs that may queue up while the state machine is busy. More indicates an infinite loop. */
 const PENDING_MAX = 10_000;
+/** Beats share the state machine's timer, which fires at least every 250 ms. */
+const BEAT_MS_MIN = 100;
+const BEAT_MS_MAX = 400;
+/** A tick that is later than this waits until the sockets have been read, like one after a stall. */
+const LATE_TICK_MS = 20;
+/** Only a longer stall prolongs that wait. Otherwise a node that is short of CPU time would get no ticks. */
+const HOLD_AGAIN_MS = 240;
 
 /** Runs the node's state machine in real time, from {@link Driver.start} until {@link Driver.stop}. */
 export class Driver {
   readonly #core: Machine<Input, Effect>;
   readonly #ports: DriverPorts;
-  readonly #watch: StallDetector;
+  readonly #watch = new StallDetector();
   readonly #scheduler: TickScheduler;
   readonly #pending: Input[] = [];
   #isStepping = false;
   #isStopped = false;
-  #heartbeat: NodeJS.Timeout | undefined;
+  #beatMs: number;
 
   constructor(core: Machine<Input, Effect>, ports: DriverPorts) {
     this.#core = core;
     this.#ports = ports;
-    this.#watch = new StallDetector(ports.now().monoMs);
+    this.#beatMs = ports.now().monoMs;
+    this.#watch.enter(this.#beatMs);
     this.#scheduler = new TickScheduler({
       nowMs: () => ports.now().monoMs,
-      deadline: () => core.deadline(),
-      tick: () => this.feed({ kind: "tick" }),
+      deadline: () => this.#deadline(),
+      tick: (lateMs) => this.#onTimer(lateMs > LATE_TICK_MS),
     });
   }
 
   start(): void {
-    this.#heartbeat = setInterval(() => this.#onBeat(), HEARTBEAT_MS);
     this.#scheduler.arm(this.#ports.now().monoMs);
   }
 
   /** Lets the process exit while the state machine runs. Call it after {@link start}. */
   unref(): void {
-    this.#heartbeat?.unref();
     this.#scheduler.keepAlive(false);
   }
 
@@ -90,7 +95,6 @@ export class Driver {
   stop(): void {
     this.#isStopped = true;
     this.#pending.length = 0;
-    clearInterval(this.#heartbeat);
     this.#scheduler.stop();
   }
 
@@ -170,15 +174,28 @@ export class Driver {
     this.#ports.onFatal(error, inputKind);
   }
 
-  #onBeat(): void {
+  #deadline(): number {
+    const deadlineMs = Math.min(this.#core.deadline(), this.#beatMs + BEAT_MS_MAX);
+    this.#watch.expect(deadlineMs);
+    return deadlineMs;
+  }
+
+  #onTimer(isLate: boolean): void {
     const now = this.#ports.now();
-    const { lateMs, stallMs } = this.#watch.beat(now.monoMs);
-    if (stallMs > 0) this.#stalled(stallMs, now);
-    this.#ports.onBeat(lateMs);
+    const { lateMs, stallMs } = this.#watch.fired(now.monoMs);
+    const isBeat = now.monoMs - this.#beatMs >= BEAT_MS_MIN;
+    if (isBeat) this.#beatMs = now.monoMs;
+    // `isLate` is false for the tick that ends a hold.
+    if (stallMs > (isLate ? 0 : HOLD_AGAIN_MS)) this.#stalled(stallMs, now);
+    else if (isLate && lateMs > LATE_TICK_MS) this.#scheduler.hold();
+    else if (this.#core.deadline() <= now.monoMs) this.feed({ kind: "tick" });
+    else this.#scheduler.arm(now.monoMs);
+    if (this.#scheduler.isHolding) this.#watch.expect(now.monoMs);
+    if (isBeat) this.#ports.onBeat(lateMs);
   }
 
   #stalled(ms: number, now: Now): void {
-    this.#scheduler.hold();
+    if (!this.#scheduler.isHolding || ms > HOLD_AGAIN_MS) this.#scheduler.hold();
     this.#run({ kind: "stall", ms }, now);
   }
 }

@@ -761,6 +761,55 @@ describe("NodeCore", () => {
     expect(cluster.get("n3", key)).toBeUndefined();
   });
 
+  test.each([
+    [200, "no peer", 0],
+    [300, "its peers", 2],
+  ])("get after a stall of %i ms asks %s", (ms, _, expected) => {
+    const cluster = started();
+    const { ring, self } = cluster.nodes.get("n2")!.core.view;
+    const key = keyOf((slot) => ring!.ownerOf(slot) === self);
+    cluster.answer(cluster.set("n1", key, "value"));
+    let reads = 0;
+    cluster.isLost = (_from, _to, kind) => {
+      if (kind === "read") reads++;
+      return kind === "catchUp";
+    };
+
+    cluster.input("n2", { kind: "stall", ms });
+
+    expect(cluster.get("n2", key)).toBe("value");
+    expect(reads).toBe(expected);
+  });
+
+  test("scanOwned lists the keys of a first replica, and none under another ring or above the limit", () => {
+    const cluster = started();
+    const { ring, self } = cluster.nodes.get("n2")!.core.view;
+    const keys = Array.from({ length: 40 }, (_, index) => `key${index}`);
+    for (const key of keys) cluster.answer(cluster.set("n1", key, "value"));
+    const scan = (fields: object) =>
+      cluster.answer(
+        cluster.request("n2", { kind: "scanOwned", ringId: ring!.id, prefix: "", limit: 40, ...fields }),
+      );
+    const owned = keys.filter((key) => ring!.ownerOf(slotOfKey(key)) === self).sort();
+
+    expect(scan({})).toMatchObject({ slotsDone: 1, keys: owned.sort((a, b) => slotOfKey(a) - slotOfKey(b)) });
+    expect(scan({ limit: 1 })).toMatchObject({ slotsDone: 0, keys: [] });
+    expect(scan({ ringId: "other" })).toMatchObject({ slotsDone: 0, keys: [] });
+  });
+
+  test("a node is in sync soon after a short stall while another member is dead", () => {
+    const cluster = started();
+    const { core } = cluster.nodes.get("n2")!;
+    const key = keyOf((slot) => core.view.ring!.ownerOf(slot) === core.view.self);
+    cluster.kill("n3");
+    cluster.run(15_000);
+
+    cluster.input("n2", { kind: "stall", ms: 300 });
+    cluster.run(100);
+
+    expect(core.getAlone(key, "one", cluster.now)).toBeUndefined();
+  });
+
   test("a node that stood still answers no read from its old copy alone", () => {
     const cluster = started();
     const keys = Array.from({ length: 40 }, (_, index) => `key${index}`);

@@ -142,12 +142,13 @@ describe("Driver", () => {
 
   test("tells the core of a stall before the request that waited in a socket", () => {
     const { core, driver, jump } = setUp();
+    core.nextDeadlineMs = 50;
     driver.start();
 
     jump(5_000);
     driver.feed(PING);
 
-    expect(core.inputs).toEqual([{ kind: "stall", ms: 5_000 }, PING]);
+    expect(core.inputs).toEqual([{ kind: "stall", ms: 4_950 }, PING]);
     driver.stop();
   });
 
@@ -187,7 +188,7 @@ describe("Driver", () => {
 
     jump(1_000);
     vi.advanceTimersByTime(10);
-    expect(core.inputs).toEqual([{ kind: "stall", ms: 1_010 }]);
+    expect(core.inputs).toEqual([{ kind: "stall", ms: 1_000 }]);
     pollPhase(() => driver.feed(PING));
     vi.advanceTimersByTime(5);
     pollPhase();
@@ -212,6 +213,7 @@ describe("Driver", () => {
 
   test("holds ticks back anew when another stall follows", () => {
     const { core, driver, jump } = setUp();
+    core.nextDeadlineMs = 10;
     driver.start();
 
     jump(1_000);
@@ -224,6 +226,20 @@ describe("Driver", () => {
     pollPhase();
     pollPhase();
     expect(core.kinds).toEqual(["stall", "client", "stall", "tick"]);
+    driver.stop();
+  });
+
+  test("ticks after two turns although each of them stalls briefly", () => {
+    const { core, driver, jump } = setUp();
+    core.nextDeadlineMs = 10;
+    driver.start();
+
+    for (let turn = 0; turn < 2; turn++) {
+      jump(150);
+      pollPhase(() => driver.feed(PING));
+    }
+
+    expect(core.kinds).toEqual(["stall", "client", "stall", "client", "tick"]);
     driver.stop();
   });
 
@@ -291,9 +307,9 @@ describe("Driver", () => {
     ports.onBeat = (lateMs) => lateness.push(Math.round(lateMs));
     driver.start();
 
-    vi.advanceTimersByTime(100);
+    vi.advanceTimersByTime(400);
     jump(70);
-    vi.advanceTimersByTime(100);
+    vi.advanceTimersByTime(400);
 
     expect(lateness).toEqual([0, 70]);
     driver.stop();

@@ -18,7 +18,7 @@ const LATE_GRACE_MS = 20;
 /** A timer that fires later than this is treated as an event-loop stall, even if none was reported. */
 const STALL_MS_MIN = 1_000;
 
-export interface ProbingParts {
+export interface ProbingParts extends Pick<ProbeView, "areAllHeard"> {
   readonly options: MembershipOptions;
   readonly table: MemberTable;
   readonly messenger: GossipSender;
@@ -34,7 +34,7 @@ export class FailureDetector {
 
   constructor(parts: ProbingParts) {
     this.#parts = parts;
-    this.#members = probeView(parts.table, parts.awareness);
+    this.#members = probeView(parts);
   }
 
   /** Runs what is due. The next probe starts last, because timeouts can change its target and interval. */
@@ -150,8 +150,9 @@ export class FailureDetector {
   }
 }
 
-function probeView(table: MemberTable, awareness: LocalHealthScore): ProbeView {
+function probeView({ table, awareness, areAllHeard }: ProbingParts): ProbeView {
   return {
+    areAllHeard,
     isProbeable: (id) => {
       const record = table.get(id)?.record;
       return record !== undefined && !isOut(record.ringState) && record.liveness !== "dead";

@@ -46,7 +46,7 @@ import { EvictionGuard } from "./member-eviction-rules.ts";
 import { type EvictionPace, Evictor } from "./member-evictor.ts";
 import { isRefusing, type Member, MemberTable } from "./member-table.ts";
 import { FullSyncs } from "./member-table-sync.ts";
-import { ProbeScheduler } from "./probe-scheduler.ts";
+import { ProbeScheduler, type ProbeView } from "./probe-scheduler.ts";
 import { isOut } from "./record-merge.ts";
 
 /** How often members that departed long ago are removed from the member table. */
@@ -55,7 +55,7 @@ const SWEEP_MS = 60_000;
 const DEPARTED_NOTICE_SPACING_MS = 1_000;
 
 /** A node's identity and settings at startup. */
-export interface MembershipConfig {
+export interface MembershipConfig extends Pick<ProbeView, "areAllHeard"> {
   readonly self: Pick<MemberRecord, "id" | "address" | "zone" | "weight" | "generation">;
   /** Addresses of nodes to join; this node's own may be among them. */
   readonly seeds: readonly string[];
@@ -152,7 +152,7 @@ export class Membership {
     this.#messenger = messenger;
     this.#view = view;
     this.#prober = prober;
-    this.#probing = new FailureDetector({ ...shared, prober, awareness });
+    this.#probing = new FailureDetector({ ...shared, prober, awareness, areAllHeard: config.areAllHeard });
     this.#awareness = awareness;
     this.#contacts = contacts;
     this.#finder = new DiscoveryRunner({ table, messenger, contacts });

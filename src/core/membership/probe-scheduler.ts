@@ -49,6 +49,8 @@ export type ProbeAction =
 /** The members available for direct and indirect probes. Lists are sorted by id. */
 export interface ProbeView {
   isProbeable(member: MemberId): boolean;
+  /** Whether heartbeats have just shown that every member is alive, so that a probe can be skipped. */
+  readonly areAllHeard?: ((nowMs: number) => boolean) | undefined;
   /** All members to probe: alive or suspect. */
   readonly targets: readonly MemberId[];
   /** Alive members, which may be asked for indirect probes. */
@@ -193,6 +195,7 @@ export class ProbeScheduler {
     const intervalMs = this.#options.probeIntervalMs * (view.score + 1);
     // If the timer fired late, do not catch up on missed probes: wait at least half an interval.
     this.#nextMs = Math.max(this.#nextMs + intervalMs, nowMs + intervalMs / 2);
+    if (view.score === 0 && view.areAllHeard?.(nowMs) === true) return;
     const target = this.#nextTarget(view);
     if (target === undefined) return;
     const indirectMs = nowMs + this.#options.probeTimeoutMs;

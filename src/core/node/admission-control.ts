@@ -25,8 +25,11 @@
 export const TARGET_MS = 200;
 /** Background work slows down at this queueing delay. At 10 ms, a minor garbage collection would cause it. */
 export const YIELD_MS = 20;
-/** Load shedding starts only when queueing delay stays above target this long. Short bursts pass. */
-export const STANDING_MS = 500;
+/**
+ * Load shedding starts only when queueing delay stays above target this long. Short bursts pass, and clients
+ * get several round trips to shrink their congestion windows first.
+ */
+export const STANDING_MS = 1_500;
 /** Load shedding ends once queueing delay has stayed low for this long. A shorter time would flap. */
 export const CALM_MS = 1_000;
 /** Background work slows down for this long after a client request was queued for too long. */

@@ -46,6 +46,7 @@ export interface ClusterParts {
   formerMembers(): readonly FormerMember[];
   /** Whether the cluster has lost its majority, so that no member may be evicted until it has recovered. */
   isAwaitingRecovery(): boolean;
+  isIdle(): boolean;
 }
 
 /** Receives membership and ring changes synchronously, in the order of these methods. */
@@ -390,6 +391,7 @@ export class Cluster implements ClusterView {
         replicas,
         condemns: true,
         isReachable: (member) => heartbeats.answers(member),
+        areAllHeard: (nowMs) => this.#parts.isIdle() && heartbeats.areAllHeard(nowMs),
         ringId: () => this.ringId,
         evictionPace: () => this.#evictionPace(),
       },

@@ -145,6 +145,7 @@ function createCluster({ options, store, hashes, prng, warm, hooks, now, later }
   const parts = {
     ...{ options, hashes, prng, heartbeats, slots },
     formerMembers: () => loaded.formerMembers,
+    isIdle: () => later().idle.isIdle,
     // In a ring of two, eviction does not wait for recovery. A quorum of two replicas needs both, so the
     // survivor has every quorum write, and can evict the other node once that process is known to be gone.
     isAwaitingRecovery: () =>
@@ -279,6 +280,7 @@ function createCoordinator(
     {
       keyChanges,
       ...{ ...shared, replica, acceptor, transactions, hints, quota, options: options.replication, origin },
+      isBusy: (at) => later().clients.isBusy(at),
       originOf,
       nextOperation: operationNames(origin, options.generation),
     },

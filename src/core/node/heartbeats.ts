@@ -34,7 +34,7 @@ const TURNS_MIN = 16;
  */
 const FRESH_MS = 1_500;
 /** If this process was paused for at least this long, it pings all members at once to refresh its view. */
-const LONG_STALL_MS = 1_000;
+export const LONG_STALL_MS = 1_000;
 /** How long a measured clock offset stays valid. Two clocks drift apart by up to 6 ms in this time. */
 const SAMPLE_LIFE_MS = 30_000;
 /** The most that two clocks can drift apart while one offset measurement is in use, plus a margin. */
@@ -104,6 +104,13 @@ export class Heartbeats {
   get isAnyReachable(): boolean {
     for (const { isReachable } of this.#peers.values()) if (isReachable) return true;
     return false;
+  }
+
+  /** Whether every member has been heard since its last heartbeat was due. */
+  areAllHeard(nowMs: number): boolean {
+    for (const { lastHeardMs } of this.#peers.values())
+      if (nowMs - lastHeardMs > 1.1 * HEARTBEAT_MS) return false;
+    return true;
   }
 
   /** Whether the member has recently answered on its data connection. */
@@ -291,6 +298,11 @@ export class Heartbeats {
       silent.add(member);
     }
     return silent;
+  }
+
+  /** Whether peers may give this node up if it stalls for so long. Its last ping may be 1.5 intervals old. */
+  maySeemUnreachable(stallMs: number): boolean {
+    return stallMs + 1.5 * HEARTBEAT_MS >= this.#silenceMsMax;
   }
 
   /** Restarts the peers' timeouts after this process was paused, so that none is marked unreachable. */

@@ -3,8 +3,8 @@
 //
 // A node is idle after a long time in which it received only heartbeats and gossip, no member record changed,
 // and all members were healthy. Anything else ends the idle state in the same step, and the periodic work is
-// then due at its usual interval. Heartbeats and failure detection have their own deadlines, which stay as
-// they are.
+// then due at its usual interval. Heartbeats keep their interval, and while they all arrive, an idle node
+// skips its failure detector's probes.
 
 import type { Input, Now } from "../state-machine.ts";
 import type { Cluster } from "./cluster.ts";

@@ -19,7 +19,6 @@ import type { PeerMessage } from "../messages/message.ts";
 import type { ClearReplica, Pull, PullLoaded, PullNewer, Replicate } from "../messages/replicas.ts";
 import type { PurgeHistory } from "../purge/purge-history.ts";
 import type { PurgeNotices } from "../purge/purge-notices.ts";
-import { FIRST_REPLICA_MS } from "../quorum/write-round.ts";
 import type { CopyScheduler } from "../repair/copy-scheduler.ts";
 import type { HintedHandoff } from "../repair/hinted-handoff.ts";
 import type { CatchUp } from "../repair/missed-write-catch-up.ts";
@@ -33,7 +32,7 @@ import type { ClientDispatcher } from "./client-dispatcher.ts";
 import type { Cluster } from "./cluster.ts";
 import { hasForgedVersion, type Offence, Quarantine } from "./faulty-peer-quarantine.ts";
 import type { GracefulStop } from "./graceful-stop.ts";
-import type { Heartbeats } from "./heartbeats.ts";
+import { type Heartbeats, LONG_STALL_MS } from "./heartbeats.ts";
 import type { ClusterMerge } from "./recovery/cluster-merge.ts";
 import type { IsolationGuard } from "./recovery/isolation-guard.ts";
 import type { SafetyCheck } from "./safe-to-stop-check.ts";
@@ -121,7 +120,11 @@ export class PeerDispatcher {
     const { catchUp, cluster, heartbeats, outbox } = this.#parts;
     cluster.membership.stalled(ms, realNow, outbox.effects);
     heartbeats.stalled(ms, now);
-    if (ms >= FIRST_REPLICA_MS) catchUp.begin(cluster.ringMemberIds(), now);
+    // Peers keep sending writes to a node that they consider reachable, and the driver delivers those before
+    // later reads. A member that was already unreachable is asked when it is back.
+    if (!heartbeats.maySeemUnreachable(ms)) return;
+    const members = cluster.ringMemberIds();
+    catchUp.begin(ms >= LONG_STALL_MS ? members : members.filter((id) => cluster.isUsable(id)), now);
   }
 
   /** Handles a forward clock jump: this node may have been suspended, and so may have missed writes. */

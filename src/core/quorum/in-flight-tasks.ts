@@ -81,6 +81,8 @@ export interface TaskContext {
   nextOperation(): { readonly opClient: number; readonly opSeq: number };
   /** Whether this node may have missed writes. */
   isBehind(): boolean;
+  /** Whether client requests have recently queued on this node. @default never */
+  isBusy?(now: Now): boolean;
   /** Starts a background read repair of the key. If too many are running, anti-entropy repairs it later. */
   repair(key: string, now: Now): void;
   /** Returns a new message ID whose replies go to `task`. Replies to its earlier ID are ignored. */

@@ -49,6 +49,14 @@ export function askAgainMs(rounds: number): number {
   return ASK_AGAIN_MS * 2 ** Math.min(rounds, ASK_AGAIN_DOUBLINGS_MAX);
 }
 
+/** A node that is short of CPU time waits this many times longer for replicas. Resending would add load. */
+const BUSY_TIMEOUT_FACTOR = 3;
+
+/** How long a round that begins now waits for a replica before it asks again or goes on without it. */
+export function replicaTimeoutOf({ options, isBusy }: TaskContext, now: Now): number {
+  return options.replicaTimeoutMs * (isBusy?.(now) === true ? BUSY_TIMEOUT_FACTOR : 1);
+}
+
 export interface ReadRoundRequest {
   readonly key: string;
   readonly slot: Slot;
@@ -117,6 +125,7 @@ export class ReadRound implements Task {
   #previousList: readonly MemberId[] = [];
   #id = 0;
   #settleMs = 0;
+  #timeoutMs = 0;
   #lastReplicaUntilMs = 0;
   #askedMs = Number.NEGATIVE_INFINITY;
   /** How many times the requests were resent. Sets the exponential backoff. */
@@ -136,6 +145,7 @@ export class ReadRound implements Task {
   }
 
   start(now: Now): void {
+    this.#timeoutMs = replicaTimeoutOf(this.#context, now);
     this.#lastReplicaUntilMs = now.monoMs + LAST_REPLICA_WAIT_MS;
     this.#settleMs = now.monoMs + (this.#request.othersWaitMs ?? this.#context.options.replicaTimeoutMs);
     this.ringChanged(now);
@@ -331,10 +341,7 @@ export class ReadRound implements Task {
 
   /** The instant at which unanswered requests time out. */
   #silentAtMs(): number {
-    return (
-      this.#askedMs +
-      this.#context.options.replicaTimeoutMs * 2 ** Math.min(this.#rounds, ASK_AGAIN_DOUBLINGS_MAX)
-    );
+    return this.#askedMs + this.#timeoutMs * 2 ** Math.min(this.#rounds, ASK_AGAIN_DOUBLINGS_MAX);
   }
 
   /** The time until which the read waits for the remaining replicas after a majority has answered. */

@@ -19,7 +19,7 @@ import type { Entry, WriteMode } from "../messages/values.ts";
 import type { Now } from "../state-machine.ts";
 import { isTooLate } from "./deadlines.ts";
 import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
-import { askAgainMs } from "./read-round.ts";
+import { askAgainMs, replicaTimeoutOf } from "./read-round.ts";
 
 /**
  * How long an acknowledgement may wait for the key's first replica, even if a quorum has stored the write.
@@ -68,6 +68,7 @@ export class WriteRound implements Task {
   #id = 0;
   #count = 0;
   #sentMs = 0;
+  #timeoutMs = 0;
   /** How often the current version was resent. */
   #sendRounds = 0;
 
@@ -115,6 +116,7 @@ export class WriteRound implements Task {
     this.#adopt(entry);
     this.#basis = writeBasis;
     this.#count++;
+    this.#timeoutMs = replicaTimeoutOf(this.#context, now);
     this.#sendRounds = 0;
     this.#sentMs = now.monoMs;
     this.#isRefused = false;
@@ -335,7 +337,7 @@ export class WriteRound implements Task {
       this.#owner.outdated(now);
       return;
     }
-    const { replicaTimeoutMs } = this.#context.options;
+    const replicaTimeoutMs = this.#isRefused ? this.#context.options.replicaTimeoutMs : this.#timeoutMs;
     // Resend before the replica timeout only if the outstanding replies cannot complete the quorum.
     const hasStragglers = this.#again.size > 0 || this.#storedWarming.size > 0;
     const needsSoon =
@@ -393,10 +395,10 @@ export class WriteRound implements Task {
   /** Resends the write to replicas that timed out, had a different ring, or were still copying data. */
   #sendAgain(now: Now): void {
     this.#sendRounds++;
-    const { options, view } = this.#context;
+    const { view } = this.#context;
     const members = new Set([...this.#again.values(), ...this.#storedWarming.values()]);
     this.#again.clear();
-    if (now.monoMs - this.#sentMs >= options.replicaTimeoutMs) {
+    if (now.monoMs - this.#sentMs >= this.#timeoutMs) {
       for (const member of this.#list) if (!this.#storedInSync.has(member)) members.add(member);
       this.#sentMs = now.monoMs;
     }

@@ -60,7 +60,7 @@ export class OwnReport {
     this.#journal.say(what, degree, this.nowMs);
   }
 
-  /** Called every 100 ms with the event loop lag. Records a traffic sample when one is due. */
+  /** Called several times a second with the event loop lag. Records a traffic sample when one is due. */
   beat(lateMs: number): void {
     this.#lateMs = Math.max(this.#lateMs, lateMs);
     const atMs = this.nowMs;

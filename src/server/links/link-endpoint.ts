@@ -17,6 +17,7 @@ import { dialLink } from "../../io/link-dial.ts";
 import { reachedItself } from "../../wire/handshake.ts";
 import { type LinkLimits, resolveLinkLimits } from "../../wire/limits.ts";
 import type { NodeLogger } from "../observability/logger.ts";
+import type { ReadBarrier } from "../../io/read-barrier.ts";
 import type { ResolvedNodeOptions } from "../options.ts";
 import type { Credentials } from "../security/credentials.ts";
 import { ConnectionGate } from "./connection-limiter.ts";
@@ -34,6 +35,7 @@ export interface LinkEndpointSetup {
 
 export interface LinkEndpointPorts {
   readonly identity: Omit<LocalIdentity, "genesisId">;
+  readonly barrier: ReadBarrier;
   /** The cluster ID; "" while unknown. */
   genesisId(): string;
   standing(): LocalIdentity["standing"];
@@ -74,6 +76,7 @@ export class LinkEndpoint {
       identity: () => this.#localIdentity(),
       secret: () => this.#credentials.secrets,
       findUser: this.#credentials.findUser,
+      barrier: ports.barrier,
       limits: this.#limits(),
       // A reload may replace the certificates but never removes them, so `tls` stays defined.
       nodeAuthorities: options.tls === undefined ? undefined : () => this.#credentials.tls!.ca,

@@ -57,6 +57,23 @@ describe("An idle node", () => {
     expect(longestSleepMs(cluster, core)).toBeLessThanOrEqual(HOUSEKEEPING_MS);
   });
 
+  test.each([0, 130, 260, 390])(
+    "sends no probes, but suspects a member in 1.8 s that falls silent %i ms later",
+    (phaseMs) => {
+      const { cluster, core } = idleCluster();
+      const kinds = new Set<string>();
+      cluster.isLost = (_from, _to, kind) => !kinds.add(kind);
+      cluster.run(2_000 + phaseMs);
+      expect(kinds).toContain("ping");
+      expect(kinds).not.toContain("probe");
+
+      cluster.isLost = (from, to) => from === "n3" || to === "n3";
+      cluster.run(1_800);
+
+      expect(core.status(cluster.now).members.find(({ id }) => id === "n3")?.liveness).toBe("suspect");
+    },
+  );
+
   test.each([0, 80, 160])("removes an expired entry on time, %i ms into a heartbeat interval", (phaseMs) => {
     const cluster = MiniCluster.settled(hashes, ["n1"]);
     const { store } = cluster.nodes.get("n1")!;

@@ -1,61 +1,55 @@
 import { describe, expect, test } from "vitest";
 import { StallDetector } from "../../../src/server/resources/stall-detector.ts";
 
+function dueAt(ms: number): StallDetector {
+  const watch = new StallDetector();
+  watch.expect(ms);
+  return watch;
+}
+
 describe("StallDetector", () => {
-  test("reports nothing while beats come on time", () => {
-    const watch = new StallDetector(0);
-
-    const beats = [100, 205, 299, 400].map((nowMs) => watch.beat(nowMs).stallMs);
-
-    expect(beats).toEqual([0, 0, 0, 0]);
+  test("fired reports a stall only if the timer is more than 100 ms late", () => {
+    expect(dueAt(100).fired(99)).toEqual({ lateMs: 0, stallMs: 0 });
+    expect(dueAt(100).fired(200)).toEqual({ lateMs: 100, stallMs: 0 });
+    expect(dueAt(100).fired(201)).toEqual({ lateMs: 101, stallMs: 101 });
   });
 
-  test("reports on the beat how late it is, once it is more than 100 ms late", () => {
-    const watch = new StallDetector(0);
-
-    expect(watch.beat(200)).toEqual({ lateMs: 100, stallMs: 0 });
-    expect(watch.beat(401)).toEqual({ lateMs: 101, stallMs: 101 });
-    expect(watch.beat(501)).toEqual({ lateMs: 0, stallMs: 0 });
-  });
-
-  test("reports a stall to whatever enters first after it", () => {
-    const watch = new StallDetector(0);
-    watch.beat(100);
+  test("enter reports a stall once, to the first input after it", () => {
+    const watch = dueAt(100);
 
     expect(watch.enter(5_100)).toBe(5_000);
     expect(watch.enter(5_100)).toBe(0);
+    expect(watch.fired(5_110)).toEqual({ lateMs: 5_010, stallMs: 0 });
   });
 
-  test("does not report on the beat what an entry has reported", () => {
-    const watch = new StallDetector(0);
-    watch.beat(100);
-    watch.enter(5_100);
-
-    expect(watch.beat(5_110)).toEqual({ lateMs: 4_910, stallMs: 0 });
-  });
-
-  test("reports on the beat what came after the stall that an entry has reported", () => {
-    const watch = new StallDetector(0);
-    watch.beat(100);
+  test("fired reports a second stall that follows the one that enter reported", () => {
+    const watch = dueAt(100);
     watch.enter(1_100);
 
-    expect(watch.beat(1_900).stallMs).toBe(700);
+    expect(watch.fired(1_800).stallMs).toBe(700);
   });
 
-  test("sees on the beat a stall that entries hide because each took less than the limit", () => {
-    const watch = new StallDetector(0);
+  test("fired reports a long turn in which no single input was slow", () => {
+    const watch = dueAt(100);
 
-    const entries = [150, 300, 450, 600].map((nowMs) => watch.enter(nowMs));
+    const entries = [150, 240, 330, 420].map((nowMs) => watch.enter(nowMs));
 
     expect(entries).toEqual([0, 0, 0, 0]);
-    expect(watch.beat(610).stallMs).toBe(510);
+    expect(watch.fired(430).stallMs).toBe(330);
   });
 
-  test("takes an idle loop for no stall", () => {
-    const watch = new StallDetector(0);
-    watch.beat(100);
+  test("enter reports nothing after an idle wait for a distant timer", () => {
+    const watch = dueAt(250);
+    watch.enter(0);
 
-    expect(watch.enter(199)).toBe(0);
-    expect(watch.enter(299)).toBe(0);
+    expect(watch.enter(300)).toBe(0);
+  });
+
+  test("fired counts from the last input if the timer was set for the past", () => {
+    const watch = new StallDetector();
+    watch.enter(1_000);
+    watch.expect(0);
+
+    expect(watch.fired(1_001)).toEqual({ lateMs: 1, stallMs: 0 });
   });
 });
