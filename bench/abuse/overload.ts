@@ -35,6 +35,8 @@ const { values } = parseArgs({
   },
 });
 
+/** Until V8 has optimized the nodes' code, the capacity would be measured too low. */
+const WARM_UP_MS = 12_000;
 const CAPACITY_MS = 2_000;
 /** The numbers of concurrent callers per process that are tried to find the cluster's capacity. */
 const OUTSTANDING = [128, 512, 1_024, 2_048];
@@ -118,7 +120,7 @@ async function main(): Promise<void> {
   try {
     for (let index = 0; index < Number(values.callers); index++)
       callers.push(await startCallers(url, areApart));
-    await together(callers, { ms: 2_000, callers: 128, sets });
+    await together(callers, { ms: WARM_UP_MS, callers: 128, sets });
     // More concurrent callers improve batching up to a point, and then only queue. So try several levels, and
     // take the highest throughput as the capacity.
     let capacity = 0;

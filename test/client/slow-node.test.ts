@@ -51,6 +51,29 @@ const increment = (key: string): CallRequest => ({
   change: { type: "increment", by: 1, ttlMs: 0 },
 });
 
+test.each([
+  [0, 1],
+  [10_000, 2],
+])("ClientCore sends a slow get, %i ms after all nodes were slow, %i times", (calmMs, attempts) => {
+  const harness = Harness.connected();
+  const { answer } = harness.node("n1");
+  for (const node of harness.nodes) {
+    node.answer = () => 100;
+    harness.get(keysOwnedBy(harness, node, 1)[0]!);
+  }
+  harness.advance(110);
+  for (const node of harness.nodes) node.answer = answer;
+  warmUp(harness);
+  warmUp(harness);
+  harness.advance(calmMs);
+  harness.replicasOf("key")[0]!.answer = () => 220;
+
+  harness.get("key");
+  harness.advance(300);
+
+  expect(harness.requestsOf("key")).toHaveLength(attempts);
+});
+
 describe("ClientCore with one slow node", () => {
   test("answers 98 of 100 calls at once when the node answers after 800 ms, and none after 150", () => {
     const harness = Harness.connected();

@@ -63,6 +63,7 @@ export class ConnectionPool {
   #persistent: readonly string[] = [];
   #deadlineMs = Number.NEGATIVE_INFINITY;
   #usualLatencyMs = Number.POSITIVE_INFINITY;
+  #commonPeakMs = 0;
   #outageSinceMs = Number.POSITIVE_INFINITY;
 
   constructor(seeds: readonly string[], timing: ClientTiming, prng: Prng, observer: LinkObserver) {
@@ -110,6 +111,11 @@ export class ConnectionPool {
   /** The median of the connected nodes' tail latencies. {@link tick} recomputes it. */
   get usualLatencyMs(): number {
     return this.#usualLatencyMs;
+  }
+
+  /** A latency that every connected node has recently reached. {@link tick} recomputes it. */
+  get commonPeakMs(): number {
+    return this.#commonPeakMs;
   }
 
   /** When the current outage (no link up) began; `Infinity` while a link is up and before the first dial. */
@@ -178,6 +184,8 @@ export class ConnectionPool {
     }
     const latencies = this.#up.map((link) => link.latency.value).sort((a, b) => a - b);
     this.#usualLatencyMs = latencies[latencies.length >> 1] ?? Number.POSITIVE_INFINITY;
+    const peaks = this.#up.map((link) => link.peakLatency.decay(now.monoMs));
+    this.#commonPeakMs = peaks.length === 0 ? 0 : Math.min(...peaks);
     this.reconcile(now, out);
   }
 

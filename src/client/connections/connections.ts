@@ -101,6 +101,10 @@ export class Connections {
     this.#connections.get(address)?.link?.send(message);
   }
 
+  flush(): void {
+    for (const { link } of this.#connections.values()) link?.flush?.();
+  }
+
   /** Closes a connection or aborts its dial. With `isGraceful`, buffered messages are flushed first. */
   drop(address: string, isGraceful: boolean): void {
     const connection = this.#connections.get(address);

@@ -64,6 +64,27 @@ export class SkewedAverage {
   }
 }
 
+/** A node that is short of CPU time is slow in bursts. So a slow reply is remembered for seconds. */
+const PEAK_HALF_LIFE_MS = 2_000;
+
+/** The highest recent latency of a node. It decays with time, however many fast replies follow. */
+export class PeakLatency {
+  #ms = 0;
+  #sinceMs: number | undefined;
+
+  sample(ms: number): void {
+    if (ms > this.#ms) this.#ms = ms;
+  }
+
+  /** Returns the peak, and lowers it by the time since the last call. */
+  decay(nowMs: number): number {
+    const ms = this.#ms;
+    this.#ms *= 0.5 ** ((nowMs - (this.#sinceMs ?? nowMs)) / PEAK_HALF_LIFE_MS);
+    this.#sinceMs = nowMs;
+    return ms;
+  }
+}
+
 /** A node's moving average latency. It is 0 before the first sample, so that unmeasured nodes get tried. */
 export class MeanLatency {
   ms = 0;

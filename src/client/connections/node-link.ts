@@ -10,7 +10,7 @@ import { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
 import { CongestionWindow } from "../flow-control/congestion-window.ts";
 import type { ClientTiming } from "../requests/timeouts-and-limits.ts";
 import type { CallRequest, GetOptions } from "../state-machine-types.ts";
-import { ClockOffset, MeanLatency, SkewedAverage } from "./latency-and-clock-estimators.ts";
+import { ClockOffset, MeanLatency, PeakLatency, SkewedAverage } from "./latency-and-clock-estimators.ts";
 
 /**
  * The phases of a connection: `unused` until a call needs it, `waiting` to be dialled, `dialling`, `greeting`
@@ -31,6 +31,16 @@ export const ATTEMPT_BYTES = 512;
 const ATTEMPT_MS_PER_BYTE = 1 / 32_768;
 export const ATTEMPT_MS_PER_CALL_BEFORE = 1;
 export const ATTEMPT_MS_TOTAL_MAX = 2_000;
+
+/** The longest timeout that earlier slow replies cause. It leaves time for a failover by default. */
+const PATIENT_MS_MAX = 450;
+
+export interface ClusterLatency {
+  /** The median of the connected nodes' tail latencies. */
+  readonly usualLatencyMs: number;
+  /** A latency that every connected node has recently reached. */
+  readonly commonPeakMs?: number;
+}
 
 export class NodeLink {
   readonly address: string;
@@ -73,6 +83,7 @@ export class NodeLink {
   /** Tail latency in ms, roughly p99. Timeouts count as samples, so a node that slows down gets more time. */
   readonly latency: SkewedAverage;
   readonly meanLatency = new MeanLatency();
+  readonly peakLatency = new PeakLatency();
   /** The expected reply size. Starts high, which limits concurrent reads until real sizes are known. */
   readonly answerBytes = new SkewedAverage({ start: 256 * 1024, rise: 0.5, fall: 0.125 });
   /**
@@ -134,6 +145,7 @@ export class NodeLink {
   /** Records a reply's latency. `ownMs` is how much of it may be event-loop lag in this process. */
   answered(sentMs: number, { monoMs }: Now, ownMs: number): void {
     this.took(monoMs - sentMs);
+    this.peakLatency.sample(monoMs - sentMs);
     this.circuitBreaker.answered(sentMs, monoMs);
     this.window.answered(sentMs, this.inFlight, monoMs, ownMs);
   }
@@ -160,14 +172,15 @@ export class NodeLink {
   /**
    * How long to wait for this node's reply before trying another node. The timeout grows with this node's
    * latency, up to a cap, so that calls fail over from a slow node. The cap is based on the median latency of
-   * all nodes, and is raised for a node with a long network round trip.
+   * all nodes, and is raised for a node with a long network round trip. If all nodes have recently been
+   * slow, the timeout stays long, because a retry elsewhere would only add load.
    */
-  attemptMs(bytes: number, { usualLatencyMs }: { readonly usualLatencyMs: number }): number {
+  attemptMs(bytes: number, { usualLatencyMs, commonPeakMs = 0 }: ClusterLatency): number {
     const { attemptMsMin, attemptMsMax } = this.#timing;
     const fairMs = Math.max(4 * usualLatencyMs, attemptMsMin + 2 * this.window.baseMs);
     const usualMs = Math.min(attemptMsMax, Math.max(attemptMsMin, Math.min(4 * this.latency.value, fairMs)));
     const loadMs = bytes * ATTEMPT_MS_PER_BYTE + this.inFlight * ATTEMPT_MS_PER_CALL_BEFORE;
-    return Math.min(ATTEMPT_MS_TOTAL_MAX, usualMs + loadMs);
+    return Math.min(ATTEMPT_MS_TOTAL_MAX, Math.max(usualMs, Math.min(PATIENT_MS_MAX, 4 * commonPeakMs)) + loadMs);
   }
 }
 

@@ -5,6 +5,8 @@
 // 1. A step's effects are executed before the next step, even when an effect causes an input.
 // 2. After a process stall, pending I/O is read before overdue timers are handled, so that unread replies do
 //    not count as timeouts. Node runs expired timers before it polls.
+// 3. Once the application has blocked the event loop, its next call sends all queued requests. It may block
+//    again before the turn ends, and they would time out unsent.
 
 import { assertNever } from "../../base/assert.ts";
 import type { ClientReply } from "../../core/messages/replies.ts";
@@ -22,6 +24,8 @@ import type { PendingCalls } from "./pending-calls.ts";
 const PENDING_MAX = 1_000_000;
 /** A timer this late means that the process was paused. */
 const LATE_MS_MAX = 50;
+/** So long a gap between two inputs of one event loop turn means that the application blocked the loop. */
+const BLOCKED_MS = 5;
 
 export interface StepperPorts {
   readonly connections: Connections;
@@ -37,6 +41,7 @@ export class CoreRunner {
   readonly #ports: StepperPorts;
   readonly #inputs: ClientInput[] = [];
   #isStepping = false;
+  #lastInputMs = 0;
   /** Set when the client starts to shut down, so that connections are flushed before they close. */
   #isLeaving = false;
   #isOver = false;
@@ -68,7 +73,9 @@ export class CoreRunner {
 
   /** Like {@link CoreRunner.feed}, but the caller must ensure that the runner is idle and not closed. */
   run(first: ClientInput, firstNow: Now): void {
-    this.#ports.scheduler.enterTurn(firstNow.monoMs);
+    const isNewTurn = this.#ports.scheduler.enterTurn(firstNow.monoMs);
+    const wasBlocked = !isNewTurn && firstNow.monoMs - this.#lastInputMs > BLOCKED_MS;
+    this.#lastInputMs = firstNow.monoMs;
     this.#isStepping = true;
     this.#ports.calls.beginStep("callId" in first ? first.callId : Number.POSITIVE_INFINITY);
     let now = firstNow;
@@ -83,6 +90,7 @@ export class CoreRunner {
     } finally {
       this.#isStepping = false;
     }
+    if (wasBlocked && "callId" in first) this.#ports.connections.flush();
     this.#ports.firstConnection.check();
     this.#ports.scheduler.arm(now.monoMs);
   }

@@ -8,8 +8,9 @@
 // delay tells how far to shrink it. The window shrinks at most once per round trip: attempts sent before the
 // last decrease say nothing about the new size.
 //
-// Delay alone never limits the window to less than {@link BATCHING_SIZE}. A node that is short of CPU time is
-// slow however few calls it gets, and smaller batches would only make each call cost more.
+// A delay below {@link LONG_DELAY_MS} never limits the window to less than {@link BATCHING_SIZE}. A node that
+// is short of CPU time is slow however few calls it gets, and smaller batches would only make each call cost
+// more.
 
 /** The initial window, in calls: large enough that a few hundred concurrent callers never have to queue. */
 const START = 1_024;
@@ -19,8 +20,13 @@ const START = 1_024;
  * time. The congestion window itself does not start this small: after a decrease it would regrow too slowly.
  */
 const SLOW_START_SIZE = 32;
-/** Only rejections shrink the window below this size, which carries 1,000 calls/s at a latency of 250 ms. */
+/** A window of this size carries 1,000 calls/s at a latency of 250 ms. */
 const BATCHING_SIZE = 256;
+/**
+ * With a longer delay, attempts and heartbeats would time out, so the window may shrink to the size below.
+ */
+const LONG_DELAY_MS = 400;
+const LONG_DELAY_SIZE = 128;
 /** The smallest congestion window, in calls. */
 const SIZE_MIN = 16;
 /** The largest window: half of the requests that a node allows in flight on one connection. */
@@ -90,11 +96,15 @@ export class CongestionWindow {
     }
     const excessMs = ms - this.baseMs;
     const nodeDelayMs = excessMs - ownMs;
+    const sizeMin = nodeDelayMs < LONG_DELAY_MS ? BATCHING_SIZE : LONG_DELAY_SIZE;
     // Lag in this process is not congestion: it never shrinks the window, but it does stop the growth.
-    if (excessMs < GROWTH_MS || this.#room() < BATCHING_SIZE) this.#grow(inFlight, nowMs);
+    if (excessMs < GROWTH_MS || this.#room() < sizeMin) this.#grow(inFlight, nowMs);
     else if (nodeDelayMs > DELAY_MS) {
       const factor = Math.max(AFTER_DELAY_MIN, Math.min(AFTER_DELAY_MAX, DELAY_MS / nodeDelayMs));
-      this.#cut(sentMs, Math.max(BATCHING_SIZE, this.#size * factor), nowMs);
+      const hasShrunk = this.#size > sizeMin;
+      this.#cut(sentMs, Math.max(sizeMin, this.#size * factor), nowMs);
+      // A long delay often passes within a second, so the window regains the batching size in one round trip.
+      if (hasShrunk) this.#threshold = Math.max(BATCHING_SIZE, this.#threshold);
     }
   }
 
@@ -119,9 +129,9 @@ export class CongestionWindow {
   }
 
   #cut(sentMs: number, size: number, nowMs: number): void {
-    if (sentMs <= this.#cutMs) return;
+    if (sentMs <= this.#cutMs || size >= this.#size) return;
     this.#cutMs = nowMs;
-    this.#size = Math.min(this.#size, size);
+    this.#size = size;
     this.#threshold = this.#size;
   }
 }

@@ -9,10 +9,12 @@ import type { CallRequest } from "../state-machine-types.ts";
 /**
  * Load shedding starts when this many calls are queued in the client. A new call is then rejected if the
  * queue of its node is slow. A queue is slow if its oldest call has waited {@link QUEUE_MS_MAX}, and the new
- * call would spend over half of its remaining time there. The other half is for the reply and one failover.
+ * call would leave it too late for a reply and one failover.
  */
 const QUEUED_MAX = 512;
 const QUEUE_MS_MAX = 25;
+/** A reply and one failover get half of a call's time, but no more than this. */
+const RESERVE_MS_MAX = 500;
 /** The retry delay that is suggested to callers when no node gave one. */
 export const RETRY_AFTER_MS = 100;
 
@@ -45,7 +47,9 @@ export class LoadShedding {
     if (oldest === undefined || oldest.queuedAfter === this.frames) return false;
     const waitedMs = nowMs - oldest.queuedSinceMs;
     if (waitedMs < QUEUE_MS_MAX) return false;
-    return Math.max(waitedMs, window.drainMs(queue.size, nowMs)) > (deadlineMs - nowMs) / 2;
+    const leftMs = deadlineMs - nowMs;
+    const allowedMs = leftMs - Math.min(RESERVE_MS_MAX, leftMs / 2);
+    return Math.max(waitedMs, window.drainMs(queue.size, nowMs)) > allowedMs;
   }
 
   /** Returns ERR_OVERLOADED if the link's queue is too slow for the call's deadline, else `undefined`. */

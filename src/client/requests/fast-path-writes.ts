@@ -8,6 +8,9 @@
 // slower than the others. The value must be so small that three copies cost less than the extra hop.
 // `core/write/fast-path-handler.ts` has the checks that replicas make.
 //
+// An `async` set takes this path too if all replicas are about equally near. It then waits for a quorum,
+// which is hardly slower, and costs the nodes half as much as coordinating it.
+//
 // The fast path stays in use under overload, because going through a coordinator would cost the nodes more.
 // For flow control, a fast-path write counts as a write to the key's first replica. It waits in the queue for
 // that replica, and is sent to all replicas when it leaves the queue.
@@ -44,6 +47,8 @@ import type { CallRequest, ClientEffect, ClientInput } from "../state-machine-ty
 /** The most replicas to which a client writes directly. With more, going through one node costs less. */
 const COPIES_MAX = 3;
 const ANSWERED_MS_MAX = 500;
+/** An `async` write does not wait for a replica whose round trip is this much longer than the first one's. */
+const FARTHER_MS_MAX = 1;
 /** A write with a TTL takes the fast path only if the client knows the cluster's clock this precisely. */
 const CLOCK_ERROR_MS_MAX = 20;
 /** How often the client reports finished fast-path writes, so that replicas can stop tracking them. */
@@ -185,7 +190,7 @@ export class DirectSets {
     const { bytesMax } = this.#parts;
     const change = bytesMax > 0 ? plainSetOf(input.request, this.#parts.view.defaultWrite) : undefined;
     if (change === undefined || now.monoMs >= input.deadlineMs) return false;
-    const { key } = input.request as SetRequest;
+    const { key, write = this.#parts.view.defaultWrite } = input.request as SetRequest;
     const size = change.value.length;
     if (size > bytesMax || this.#circuitBreaker.isOpen(now.monoMs) || this.#isContested(key, now.monoMs))
       return false;
@@ -193,6 +198,7 @@ export class DirectSets {
     const wallMs = this.#time.wallMs(now.monoMs);
     const links = this.#linksFor(slotOfKey(key), ATTEMPT_BYTES + size, now.monoMs);
     if (wallMs === undefined || links === undefined) return false;
+    if (write === "async" && !areEquallyNear(links)) return false;
     const { table, links: linkTable } = this.#parts;
     const sentMs = now.monoMs;
     const attemptMs = Math.min(ANSWERED_MS_MAX, links[0]!.attemptMs(size, linkTable));
@@ -471,12 +477,18 @@ export class DirectSets {
 
 const FIRST = 1;
 
-/** Returns the request's change if it suits the fast path: a quorum `set` with no condition or metadata. */
+/** Returns the request's change if it suits the fast path: a `set` with no condition or metadata. */
 function plainSetOf(request: CallRequest, defaultWrite: WriteMode): PlainSet | undefined {
   if (request.kind !== "write" || request.change.type !== "set") return undefined;
   const { change, write = defaultWrite } = request;
-  const isPlain = change.condition === "none" && change.wantsVersion !== true && write === "quorum";
+  const isPlain = change.condition === "none" && change.wantsVersion !== true && write !== "all";
   return isPlain && !hasMetadata(change.format, change.value) ? change : undefined;
+}
+
+/** Whether all replicas have answered a call, and none has a much longer round trip than the first. */
+function areEquallyNear(links: readonly NodeLink[]): boolean {
+  const limitMs = links[0]!.window.baseMs + FARTHER_MS_MAX;
+  return links.every(({ meanLatency, window }) => meanLatency.ms > 0 && window.baseMs <= limitMs);
 }
 
 const REFUSED: FallbackReason = Object.freeze({ kind: "refused" });

@@ -1,5 +1,5 @@
 import { createServer } from "node:http";
-import { type AddressInfo, createServer as createTcpServer } from "node:net";
+import { type AddressInfo, createServer as createTcpServer, Socket } from "node:net";
 import { afterAll, afterEach, describe, expect, test, vi } from "vitest";
 import { CacheError } from "../../../src/base/errors.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";
@@ -64,6 +64,18 @@ function ttlOf(request: ClientRequest): number | undefined {
 }
 
 describe("Cache calls", () => {
+  test("set is written to the socket at once if the application has blocked the event loop turn", async () => {
+    const { cache } = await start();
+    await cache.get("a");
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
+    using write = vi.spyOn(Socket.prototype, "write");
+
+    const stored = cache.set("a", 1);
+
+    expect(write).toHaveBeenCalled();
+    await stored;
+  });
+
   test("Cache stores, reads, describes and removes values", async () => {
     const { cache } = await start();
 

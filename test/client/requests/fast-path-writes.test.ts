@@ -61,6 +61,24 @@ describe("ClientCore with sets of its own", () => {
     expect(writesIn(harness)).toEqual([]);
   });
 
+  test.each([
+    [0, 0],
+    [5, 1],
+  ])("sends an async set, with one replica %i ms farther away, to %i coordinators", (ms, coordinators) => {
+    const harness = connected();
+    if (ms > 0) harness.replicasOf("k")[2]!.answer = () => ms;
+    for (const node of harness.nodes) harness.get(keyWithFirst(harness, node));
+    harness.advance(50);
+    const value = new Uint8Array(1);
+    const change = { type: "set", value, format: 0, ttlMs: 0, condition: "none", ifVersion: 0 } as const;
+
+    const callId = harness.call({ kind: "write", key: "k", change, write: "async" });
+    harness.advance(50);
+
+    expect(harness.result(callId)).toMatchObject({ kind: "written" });
+    expect(writesIn(harness)).toHaveLength(coordinators);
+  });
+
   test("is not done before the key's first replica has it", () => {
     const harness = connected();
     const [first] = harness.replicasOf("k");
