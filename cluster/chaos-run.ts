@@ -59,6 +59,8 @@ export interface ChaosRow {
   readonly mayFail: boolean;
   /** The number of acknowledged writes that were lost, plus values read that were never written. */
   readonly lost: number;
+  /** The number of reads that missed a write which had been acknowledged before they began. */
+  readonly staleReads: number;
   /** The numbers of keys whose history is not linearizable, and on which the checker gave up. */
   readonly notLinearizable: number;
   readonly undecided: number;
@@ -483,6 +485,7 @@ async function oneFault(
     stormFailed: history.failed + history.unknown,
     mayFail: kind.mayFail ?? false,
     lost: verdict.lost + verdict.phantoms,
+    staleReads: result.staleReads,
     notLinearizable: history.violatedKeys.length,
     undecided: history.undecidedKeys.length,
     saidDead,
@@ -494,6 +497,7 @@ async function oneFault(
     ownDelayMs: result.ownDelayMaxMs,
     findings: [
       ...verdict.examples,
+      ...result.staleExamples,
       ...history.violatedKeys,
       ...(kind.mayFail ? [] : [...result.failures, ...history.failures]),
     ].slice(0, 5),
@@ -517,9 +521,9 @@ function p99Of(ends: readonly CallEnd[]): number {
   return times[Math.floor(times.length * 0.99)] ?? 0;
 }
 
-/** Whether the safety guarantees held for a fault: no data lost, linearizable calls, and full recovery. */
-export function isRowSafe({ lost, notLinearizable, safeMs }: ChaosRow): boolean {
-  return lost === 0 && notLinearizable === 0 && safeMs !== undefined;
+/** Whether a fault was safe: no data lost, no stale read, linearizable calls, and full recovery. */
+export function isRowSafe({ lost, staleReads, notLinearizable, safeMs }: ChaosRow): boolean {
+  return lost === 0 && staleReads === 0 && notLinearizable === 0 && safeMs !== undefined;
 }
 
 /**
@@ -537,7 +541,7 @@ function progressLine(row: ChaosRow): string {
   const normal = `normal after ${Math.round(row.normalMs)} ms (queues worked off after ${Math.round(row.workedOffMs)} ms)`;
   const storm = `${row.stormFailed} of ${row.stormCalls} of the storm`;
   const safe = safeMs === undefined ? "NOT safe after a minute" : `safe after ${Math.round(safeMs)} ms`;
-  return `${fault} (${nodes.join(", ")}): ${calls} calls, ${failed} failed, ${storm}, ${lost} lost, ${notLinearizable} keys not linearizable, longest silence ${Math.round(silenceMs)} ms, p99 ${Math.round(row.p99Ms)} ms, ${normal}, ${safe}, own delay ${Math.round(ownDelayMs)} ms${row.saidDead === undefined ? "" : `, ${row.saidDead} said dead`}`;
+  return `${fault} (${nodes.join(", ")}): ${calls} calls, ${failed} failed, ${storm}, ${lost} lost, ${row.staleReads} stale reads, ${notLinearizable} keys not linearizable, longest silence ${Math.round(silenceMs)} ms, p99 ${Math.round(row.p99Ms)} ms, ${normal}, ${safe}, own delay ${Math.round(ownDelayMs)} ms${row.saidDead === undefined ? "" : `, ${row.saidDead} said dead`}`;
 }
 
 function canDo({ needs }: Kind, hasHosts: boolean, hasClock: boolean): boolean {

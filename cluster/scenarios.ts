@@ -243,7 +243,11 @@ async function runRounds(
         rounds,
         verdict,
         failures,
-        checks: [...loadChecks(results, silenceMsMax), ...lossChecks(verdict, write), ...deadChecks(rounds)],
+        checks: [
+          ...loadChecks(results, silenceMsMax, write),
+          ...lossChecks(verdict, write),
+          ...deadChecks(rounds),
+        ],
       };
     },
   );
@@ -259,7 +263,11 @@ function nameOfRound(cluster: LocalCluster, round: number): string {
  *
  * @param silenceMsMax The longest allowed stall; `undefined` to report stalls without a limit
  */
-export function loadChecks(results: readonly LoadResult[], silenceMsMax: number | undefined): Check[] {
+export function loadChecks(
+  results: readonly LoadResult[],
+  silenceMsMax: number | undefined,
+  write?: Fault["write"],
+): Check[] {
   const sum = (field: "failed" | "skipped" | "staleReads"): number =>
     results.reduce((total, result) => total + result[field], 0);
   return [
@@ -270,7 +278,8 @@ export function loadChecks(results: readonly LoadResult[], silenceMsMax: number 
       Math.max(...results.map((result) => result.silenceMaxMs)),
       silenceMsMax,
     ),
-    check("stale reads", sum("staleReads"), undefined),
+    // A crash may lose an acknowledged `async` write, and reads then return the previous value.
+    check("stale reads", sum("staleReads"), write === "async" ? undefined : 0),
   ];
 }
 

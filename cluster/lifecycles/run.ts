@@ -133,9 +133,9 @@ async function judge(
       ),
       check("keys lost", lost.length, lostMax),
       check("old values in the end", wrong.length, 0),
-      // Not safety checks: a default read asks one replica, which may lag behind on a slow machine.
+      // Not a safety check: a cache may miss, but must not return an old value.
       performanceCheck("keys missed under load", missedKeys.size, lostMax),
-      performanceCheck("old values read under load", staleReads.length, 0),
+      check("old values read under load", staleReads.length, 0),
       check("failed starts and crashes", platform.faults.length, 0),
       performanceCheck("slowest start, ms", platform.startMsMax, undefined),
       last,
