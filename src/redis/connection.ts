@@ -18,6 +18,7 @@ import { fastMonotonicMs } from "../io/clock.ts";
 import { ignoreError } from "../io/ignore-socket-error.ts";
 import { type Access, OPEN_ACCESS } from "../io/link.ts";
 import type { ReadBarrier } from "../io/read-barrier.ts";
+import { clearTimeout, nextTurn, setTimeout } from "../io/real-timers.ts";
 import { checkAccess } from "./authorization.ts";
 import { Call, type CallListener } from "./command-call.ts";
 import type { Context, Handler, Services } from "./command-context.ts";
@@ -65,6 +66,8 @@ const QUEUE_MAX = 131_072;
 const QUEUE_BYTES_MAX = 32 * 1024 * 1024;
 /** Grace period for a closing connection. The socket is then destroyed, even if the client still sends. */
 const ENDING_MS_MAX = 2_000;
+/** How long a client may take to read a large reply that holds up other clients. */
+const DRAIN_MS_MAX = 10_000;
 /** Limits for an unauthenticated connection, the same as in Redis: 10 arguments of 16 KiB. */
 const UNAUTHENTICATED_LIMITS: RequestLimits = {
   argumentsMax: 10,
@@ -212,6 +215,20 @@ export class Connection implements Session, CallListener {
     const last = this.#running.at(-1);
     if (last === undefined) action();
     else last.onWritten(action);
+  }
+
+  async drained(): Promise<void> {
+    await nextTurn();
+    this.resume();
+    this.flush();
+    if (this.#isClosed || this.#socket.writableLength <= OUTPUT_BYTES_HIGH) return;
+    const timer = setTimeout(() => {
+      this.#ports.services.counters.slowReadersTotal++;
+      this.destroy();
+    }, DRAIN_MS_MAX);
+    // The callback also runs when the socket is destroyed.
+    await new Promise((resolve) => this.#socket.write("", resolve));
+    clearTimeout(timer);
   }
 
   close(): void {

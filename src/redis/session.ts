@@ -66,6 +66,8 @@ export interface Session {
   tracking: Tracking | undefined;
   /** Runs `action` after the replies to all in-flight requests are written; immediately if there are none. */
   afterRunning(action: () => void): void;
+  /** Resolves once the finished replies have been sent, or the client has been disconnected as too slow. */
+  drained(): Promise<void>;
   /** Sends an out-of-band message. */
   push(reply: Reply): void;
   /** Closes the connection after sending the replies to its in-flight requests. */

@@ -43,7 +43,7 @@ export interface DriverPorts {
   onMessage?(channel: string, payload: Uint8Array): void;
   onEvent(event: NodeEvent): void;
   onReleased(): void;
-  /** Called every {@link BEAT_MS_MIN} to {@link BEAT_MS_MAX}, with the latest lag of the event loop. */
+  /** Called every {@link BEAT_MS_MIN} to {@link BEAT_MS_MAX}, with the highest lag of the timer meanwhile. */
   onBeat(lateMs: number): void;
   /** Called when the node's state machine throws, which is a bug. It gets no more inputs after that. */
   onFatal(error: unknown, inputKind: Input["kind"]): void;
@@ -69,6 +69,7 @@ export class Driver {
   #isStepping = false;
   #isStopped = false;
   #beatMs: number;
+  #lateMs = 0;
 
   constructor(core: Machine<Input, Effect>, ports: DriverPorts) {
     this.#core = core;
@@ -191,7 +192,10 @@ export class Driver {
     else if (this.#core.deadline() <= now.monoMs) this.feed({ kind: "tick" });
     else this.#scheduler.arm(now.monoMs);
     if (this.#scheduler.isHolding) this.#watch.expect(now.monoMs);
-    if (isBeat) this.#ports.onBeat(lateMs);
+    this.#lateMs = Math.max(this.#lateMs, lateMs);
+    if (!isBeat) return;
+    this.#ports.onBeat(this.#lateMs);
+    this.#lateMs = 0;
   }
 
   #stalled(ms: number, now: Now): void {

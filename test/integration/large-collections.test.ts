@@ -1,11 +1,15 @@
 // Large collections and expiring fields on three nodes: what an operation moves and decodes, and the limits.
 
+import { once } from "node:events";
+import { createConnection } from "node:net";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { lineOf, parseLine } from "../../src/cli/import-export/jsonl-format.ts";
 import { Collection } from "../../src/core/collections/collection.ts";
 import { RecordTable } from "../../src/core/store/record-table.ts";
 import { type Cache, connect, type EmbeddedNode } from "../../src/index.ts";
 import { KeyView } from "../../src/redis/atomic/transaction-view.ts";
+import { EditQueue } from "../../src/redis/commands/read-modify-write.ts";
+import { Connection } from "../../src/redis/connection.ts";
 import type { RawRedis } from "../support/raw-redis.ts";
 import { closeDialled, dial, PATIENT_NODE, startThree, stopNodes } from "../support/redis-nodes.ts";
 import { send } from "../support/redis-words.ts";
@@ -126,6 +130,26 @@ test("SUNION of large sets starts only after another has ended", async () => {
   for (const reply of replies) expect(reply.slice(0, 12)).toBe("*1\r\n$400000\r");
   const second = reads.mock.contexts.findIndex((view) => view !== reads.mock.contexts[0]);
   expect(reads.mock.invocationCallOrder[second]).toBeGreaterThan(ends.mock.invocationCallOrder[0]!);
+});
+
+test("a large SUNION waits until another client has read its own large union", async () => {
+  const keys = names(14).map((name) => `unread:${name}`);
+  for (const key of keys) await cache.setOf(key).add(key.padEnd(1_000_000));
+  const { hostname, port } = new URL(`redis://${nodes[0]!.redisAddress}`);
+  const slow = createConnection(Number(port), hostname);
+  const drained = vi.spyOn(Connection.prototype, "drained");
+  const entered = vi.spyOn(EditQueue.prototype, "enter");
+  slow.write(`sunion ${keys.join(" ")}\r\n`);
+  await once(slow, "readable");
+  entered.mockClear();
+
+  const reply = (await dial(nodes[0]!)).ask(`sunion ${keys[0]} ${keys[1]}`);
+  await vi.waitFor(() => expect(entered).toHaveBeenCalled());
+  expect(drained).toHaveBeenCalledOnce();
+  expect(drained).not.toHaveResolved();
+  slow.destroy();
+
+  expect((await reply).slice(0, 4)).toBe("*2\r\n");
 });
 
 test("fields expire one by one, an export keeps their expiry, and the key goes with the last", async () => {

@@ -65,3 +65,13 @@ test("PUBSUB CHANNELS is refused when its reply is over 64 MiB", async () => {
     /^ERR the reply is over/,
   );
 });
+
+test("ReplyWriter.take lets go of the buffer of a large reply", () => {
+  const writer = new ReplyWriter();
+  writer.write(new Array(2_000).fill(new Uint8Array(250)), 2);
+  const large = writer.take();
+
+  writer.write(1, 2);
+
+  expect(writer.take().buffer === large.buffer).toBe(false);
+});

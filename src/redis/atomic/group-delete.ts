@@ -29,6 +29,9 @@ const TOMBSTONE = {
   ifVersion: 0,
 } as const;
 
+/** Stands for every successful delete, so that a large group keeps no object for each. */
+const WRITTEN = { kind: "written", id: 0, outcome: true } as const;
+
 const INDEX_CHANGED = localFailure(
   "ERR_OVERLOADED",
   "The script deleted its keys, but others that it had read kept changing: run it again",
@@ -100,6 +103,7 @@ export class GroupDelete {
       await askAll(
         keys,
         retryOnTimeout((key, waiter) => this.#keyspace.write(key, TOMBSTONE, waiter)),
+        (answer) => (answer.kind === "written" ? WRITTEN : answer),
       ),
     );
   }

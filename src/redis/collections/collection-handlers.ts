@@ -50,9 +50,10 @@ function handlerOf(command: CollectionCommand | ReadCommand): Handler {
     if (!isLarge) return runOne(call, run, call.keyspace, context);
     const { edits } = context.services;
     await new Promise<void>((resolve) => edits.enter(LARGE_READS, resolve));
-    return runAsTransaction(readingInSteps(onKeyspace, bytes), call, context).finally(() =>
-      edits.leave(LARGE_READS),
-    );
+    return runAsTransaction(readingInSteps(onKeyspace, bytes), call, context).finally(() => {
+      // Until the client has read it, the reply takes as much memory as the sources.
+      void context.session.drained().then(() => edits.leave(LARGE_READS));
+    });
   };
   return (call, context) =>
     (call.spec.lastKey < 0 || call.spec.keyCountAt > 0 ? checkAndRun : run)(call, context);

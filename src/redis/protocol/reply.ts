@@ -181,7 +181,8 @@ export class ReplyWriter {
   take(): Buffer {
     const taken = this.#buffer.subarray(0, this.#length);
     // Reuse the rest of the buffer for the next replies, if more than 1 KiB is left.
-    this.#buffer = this.#buffer.length - this.#length > 1024 ? this.#buffer.subarray(this.#length) : EMPTY;
+    const isReusable = this.#buffer.length - this.#length > 1024 && taken.buffer.byteLength <= KEPT_BYTES_MAX;
+    this.#buffer = isReusable ? this.#buffer.subarray(this.#length) : EMPTY;
     this.#length = 0;
     return taken;
   }
@@ -279,6 +280,9 @@ export class ReplyWriter {
     this.#buffer = grown;
   }
 }
+
+/** A larger buffer is not reused, because its rest would keep all of it alive while the client is idle. */
+const KEPT_BYTES_MAX = 64 * 1024;
 
 /** Room for a list of this many items is allocated at once. Doubling would take up to four times its size. */
 const SIZED_ITEMS_MIN = 1_024;
