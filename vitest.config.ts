@@ -1,7 +1,6 @@
 // The test suite has three tiers, which test/README.md describes:
 // - `npm test`: all files but *.long.test.ts.
-// - `npm run test:long`: the projects named long-*, without the tests tagged `soak`. CI runs these too,
-//   except long-availability.
+// - `npm run test:long`: the projects named long-*, without the tests tagged `soak`. CI runs these too.
 // - `npm run test:soak`: the projects named long-* and soak-*, with those tests.
 // `npm run test:availability` uses the default timeout, so nothing may run beside it.
 

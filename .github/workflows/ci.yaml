@@ -18,7 +18,7 @@ jobs:
     container:
       image: node:20-bookworm
       options: --init --privileged
-    timeout-minutes: 45
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
         with:

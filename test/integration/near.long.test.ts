@@ -1,7 +1,7 @@
 // Tests the near cache's staleness bound on real processes. No value may be older than allowed, measured by
 // the test's own clock, whatever happens to the nodes.
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { callAtRate } from "../../bench/lib/call-at-rate.ts";
 import { withLocalSession } from "../../cluster/local-session.ts";
 import { Prng } from "../../src/base/prng.ts";
@@ -18,7 +18,7 @@ class Written {
   readonly #sinceMs = Array.from({ length: KEYS }, () => [0]);
   readonly #open = new Set<number>();
   readonly failures: string[] = [];
-  acknowledged = 0;
+  unanswered = 0;
 
   /** Writes the key's next number, unless a write to that key is in flight. */
   async write(cache: Cache, key: number): Promise<void> {
@@ -30,7 +30,6 @@ class Written {
     try {
       await cache.set(`near:${key}`, number);
       since[number] = performance.now();
-      this.acknowledged++;
     } catch (error) {
       this.#failed(error);
     } finally {
@@ -53,9 +52,9 @@ class Written {
     }
   }
 
-  /** Records unexpected errors. A CacheError is allowed, because a failed call returns no stale value. */
   #failed(error: unknown): void {
-    if (!(error instanceof CacheError)) this.failures.push(String(error));
+    if (error instanceof CacheError) this.unanswered++;
+    else this.failures.push(String(error));
   }
 
   /**
@@ -91,7 +90,7 @@ test("ten clients read nothing older than allowed while a node is paused and ano
       { atMs: 5_000, make: () => cluster.resume("node-2") },
       { atMs: 6_000, make: () => cluster.kill("node-4") },
     ];
-    const [, , broken] = await Promise.all([
+    const [reads, , broken] = await Promise.all([
       callAtRate({
         ms: RUN_MS,
         rate: READS_A_SECOND,
@@ -115,7 +114,26 @@ test("ten clients read nothing older than allowed while a node is paused and ano
     expect(broken.failed).toEqual({});
     expect(written.failures.slice(0, 10)).toEqual([]);
     // Make sure that the test proved something: a stale read needs both writes and near cache hits.
-    expect(written.acknowledged).toBeGreaterThan(0);
-    expect(hits).toBeGreaterThan(0);
+    expect(written.unanswered / reads.times.count).toBeLessThan(0.05);
+    expect(hits / reads.times.count).toBeGreaterThan(0.1);
+  });
+});
+
+test("get returns the new value after the event loop was blocked for longer than staleFor", async () => {
+  await withLocalSession({ nodes: 3 }, async ({ cluster, cache }) => {
+    await using reader = await connect(cluster.url(), { near: { staleFor: STALE_MS } });
+    await cache.set("key", 0);
+
+    for (let round = 1; round <= 4; round++) {
+      const { hits } = reader.stats().near;
+      await vi.waitFor(async () => {
+        await reader.get("key");
+        expect(reader.stats().near.hits).toBeGreaterThan(hits + 5);
+      });
+      await cache.set("key", round);
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, STALE_MS + 1);
+
+      expect(await reader.get("key")).toBe(round);
+    }
   });
 });

@@ -3,11 +3,10 @@
 // a report after each upgrade step. At the end, the client verifies that no acknowledged write was lost.
 
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { Redis } from "ioredis6";
 import { LoadGenerator, type LoadTarget } from "../../src/benchmarks/traffic/load-generator.ts";
-import type { Cache, CacheError, connect } from "../../src/index.ts";
+import type { Cache, connect } from "../../src/index.ts";
 import { keepPromises } from "./promises.ts";
 
 /** The configuration that the parent process passes on the command line, as JSON. */
@@ -29,8 +28,8 @@ export interface CallerReport {
   readonly silenceMs: number;
 }
 
-/** A long timeout, because nodes and clients share a busy machine. The actual waits are reported. */
-const CALL_TIMEOUT_MS = 60_000;
+/** Above the default, because earlier releases pause for over a second when CPU time is short. */
+const CALL_TIMEOUT_MS = 5_000;
 /** A light load, so that the nodes keep up even on a busy machine. */
 const LOAD = { rate: 30, callers: 8, keys: 200, valueBytes: 200 };
 
@@ -76,35 +75,7 @@ async function connectWith(folder: string): Promise<Cache> {
   const entry = pathToFileURL(join(folder, "dist", "src", "index.js")).href;
   // The released package implements only part of this type. This file calls only that part.
   const library = (await import(entry)) as { readonly connect: typeof connect };
-  return patient(
-    await library.connect(orders.url, { timeout: CALL_TIMEOUT_MS, connectTimeout: CALL_TIMEOUT_MS }),
-  );
-}
-
-/**
- * Wraps the cache to retry calls that were rejected under load, as the manual advises. Such rejections come
- * from a busy machine, not from the upgrade.
- */
-function patient(cache: Cache): Cache {
-  const repeat = async (call: () => unknown): Promise<unknown> => {
-    for (;;) {
-      try {
-        return await call();
-      } catch (error) {
-        const { code, applied, details } = error as CacheError;
-        if (code !== "ERR_OVERLOADED" || applied === "maybe") throw error;
-        await sleep(Number(details.retryAfterMs ?? 100));
-      }
-    }
-  };
-  return new Proxy(cache, {
-    get(target, name) {
-      const method: unknown = Reflect.get(target, name, target);
-      if (typeof method !== "function") return method;
-      if (name === "keys") return method.bind(target);
-      return (...values: unknown[]) => repeat(() => method.apply(target, values));
-    },
-  });
+  return library.connect(orders.url, { timeout: CALL_TIMEOUT_MS, connectTimeout: 60_000 });
 }
 
 /** Prefixes all keys with this client's name, so that each client has its own keys. */
