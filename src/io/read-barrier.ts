@@ -14,17 +14,27 @@ import { setImmediate } from "./real-timers.ts";
 /** The rest of the coordinator's wait is left for the write to travel. */
 const LAG_MS_MAX = 0.8 * FIRST_REPLICA_MS;
 
+/** More input than this does not wait, because its connections apply backpressure only when it is handled. */
+const BYTES_MAX = 8 * 1024 * 1024;
+
 export interface ReadBarrierPorts {
   nowMs(): number;
   /** Whether other nodes are connected. Without them, no write can be overtaken. */
   hasPeers(): boolean;
 }
 
+interface WaitingInput {
+  readonly handle: () => void;
+  readonly bytes: number;
+  readonly sinceMs: number;
+}
+
 /** Runs the handlers of client input in order, each once the peers' earlier messages have been read. */
 export class ReadBarrier {
   readonly #ports: ReadBarrierPorts;
-  /** Bounded by what the event loop reads in four turns. */
-  readonly #waiting: { readonly handle: () => void; readonly sinceMs: number }[] = [];
+  readonly #waiting: WaitingInput[] = [];
+  #bytes = 0;
+  #isPolling = false;
   readonly #lag = new EventLoopLag();
   /** Everything that had arrived by this time has been read. */
   #polledMs = Number.NEGATIVE_INFINITY;
@@ -34,10 +44,16 @@ export class ReadBarrier {
   }
 
   /** Calls `handle` for input that was just read: at once, or after the next poll. */
-  pass(handle: () => void): void {
+  pass(handle: () => void, bytes = 0): void {
     const sinceMs = this.#ports.nowMs();
-    if (this.#waiting.length === 0 && (this.#isCovered(sinceMs) || !this.#ports.hasPeers())) handle();
-    else if (this.#waiting.push({ handle, sinceMs }) === 1) this.#poll(sinceMs);
+    if (this.#waiting.length === 0 && (this.#isCovered(sinceMs) || !this.#ports.hasPeers())) {
+      handle();
+      return;
+    }
+    this.#waiting.push({ handle, bytes, sinceMs });
+    this.#bytes += bytes;
+    if (!this.#isPolling) this.#poll(sinceMs);
+    if (this.#bytes > BYTES_MAX) this.#handle(this.#waiting);
   }
 
   /** Estimates the queueing delay of the input now being handled; 0 if it did not wait here. */
@@ -50,6 +66,7 @@ export class ReadBarrier {
   }
 
   #poll(nowMs: number): void {
+    this.#isPolling = true;
     this.#lag.enter(nowMs);
     // The event loop polls all sockets between two rounds of `setImmediate` callbacks.
     setImmediate(() => {
@@ -60,11 +77,18 @@ export class ReadBarrier {
 
   #release(polledMs: number): void {
     this.#polledMs = polledMs;
-    const ready = this.#waiting.filter(({ sinceMs }) => this.#isCovered(sinceMs));
-    for (const { handle } of ready) handle();
-    this.#waiting.splice(0, ready.length);
+    this.#handle(this.#waiting.filter(({ sinceMs }) => this.#isCovered(sinceMs)));
+    this.#isPolling = false;
     const nowMs = this.#ports.nowMs();
     this.#lag.end(nowMs);
     if (this.#waiting.length > 0) this.#poll(nowMs);
+  }
+
+  #handle(oldest: readonly WaitingInput[]): void {
+    for (const { handle, bytes } of oldest) {
+      this.#bytes -= bytes;
+      handle();
+    }
+    this.#waiting.splice(0, oldest.length);
   }
 }

@@ -153,8 +153,8 @@ export class WebSocketLink implements Link, Writer {
   start(onLink: (link: Link) => LinkHandlers): void {
     const { webSocket, register, barrier = NO_BARRIER } = this.#parts;
     register?.add(this);
-    webSocket.on("message", (data, isBinary) =>
-      barrier.pass(() => this.#receive(data as Uint8Array, isBinary)),
+    webSocket.on("message", (data: Buffer, isBinary) =>
+      barrier.pass(() => this.#receive(data, isBinary), data.length),
     );
     webSocket.on("error", (error) => {
       this.#reason ??= describeError(error);

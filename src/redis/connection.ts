@@ -176,7 +176,7 @@ export class Connection implements Session, CallListener {
       this.#isInputOver = true;
       this.wake();
     };
-    socket.on("data", (chunk: Buffer) => barrier.pass(() => this.#receive(chunk)));
+    socket.on("data", (chunk: Buffer) => barrier.pass(() => this.#receive(chunk), chunk.length));
     socket.on("end", () => barrier.pass(endInput));
     socket.on("drain", () => this.wake());
     socket.on("error", ignoreError);

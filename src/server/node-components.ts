@@ -8,6 +8,7 @@ import type { NodeCore } from "../core/node-core.ts";
 import type { NodeStatus } from "../core/status.ts";
 import type { Store } from "../core/store/store.ts";
 import { monotonicMs, readNow } from "../io/clock.ts";
+import { ReadBarrier } from "../io/read-barrier.ts";
 import { sleep } from "../io/real-timers.ts";
 import { REDIS_CLIENT_HANDLE } from "../redis/internal-client-id.ts";
 import type { RedisServerHandle } from "../redis/redis-server.ts";
@@ -31,7 +32,6 @@ import type { MetricsOptions } from "./observability/metric-writer.ts";
 import { metricsPage } from "./observability/metrics.ts";
 import { RequestMetrics } from "./observability/request-metrics.ts";
 import { type ListeningRedisServer, newRedisServer } from "./redis-wiring.ts";
-import { ReadBarrier } from "../io/read-barrier.ts";
 import { BusyLoopMonitor } from "./resources/busy-loop-monitor.ts";
 import { cpuQuota, readCpuStatus } from "./resources/cpu-quota.ts";
 import { ThrottleMonitor } from "./resources/throttle-monitor.ts";
@@ -397,9 +397,9 @@ export class NodeComponents {
         listener.onChange();
       },
       onReleased: () => listener.onReleased(),
-      onBeat: (lateMs) => {
-        this.#loopLateMsMax = Math.max(this.#loopLateMsMax, lateMs);
-        this.#dashboard.own.beat(lateMs);
+      onBeat: (lateMs, lateMsMax) => {
+        this.#loopLateMsMax = Math.max(this.#loopLateMsMax, lateMsMax);
+        this.#dashboard.own.beat(lateMsMax);
         if (this.#peers.openCount > 0) this.#busyLoop?.sample({ lateMs, nowMs: monotonicMs() });
         this.#checkThrottling();
         listener.onChange();

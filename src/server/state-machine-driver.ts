@@ -43,8 +43,8 @@ export interface DriverPorts {
   onMessage?(channel: string, payload: Uint8Array): void;
   onEvent(event: NodeEvent): void;
   onReleased(): void;
-  /** Called every {@link BEAT_MS_MIN} to {@link BEAT_MS_MAX}, with the highest lag of the timer meanwhile. */
-  onBeat(lateMs: number): void;
+  /** Called several times a second, with the event loop lag now and the highest since the last call. */
+  onBeat(lateMs: number, lateMsMax: number): void;
   /** Called when the node's state machine throws, which is a bug. It gets no more inputs after that. */
   onFatal(error: unknown, inputKind: Input["kind"]): void;
 }
@@ -69,7 +69,7 @@ export class Driver {
   #isStepping = false;
   #isStopped = false;
   #beatMs: number;
-  #lateMs = 0;
+  #lateMsMax = 0;
 
   constructor(core: Machine<Input, Effect>, ports: DriverPorts) {
     this.#core = core;
@@ -192,10 +192,10 @@ export class Driver {
     else if (this.#core.deadline() <= now.monoMs) this.feed({ kind: "tick" });
     else this.#scheduler.arm(now.monoMs);
     if (this.#scheduler.isHolding) this.#watch.expect(now.monoMs);
-    this.#lateMs = Math.max(this.#lateMs, lateMs);
+    this.#lateMsMax = Math.max(this.#lateMsMax, lateMs);
     if (!isBeat) return;
-    this.#ports.onBeat(this.#lateMs);
-    this.#lateMs = 0;
+    this.#ports.onBeat(lateMs, this.#lateMsMax);
+    this.#lateMsMax = 0;
   }
 
   #stalled(ms: number, now: Now): void {

@@ -125,6 +125,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "requests in flight per connection": ["redis RUNNING_MAX"],
   "keys in flight across all clients of a node": ["redis IN_FLIGHT_HIGH", "redis IN_FLIGHT_MAX"],
   "requested values not yet delivered, per connection": ["redis BYTES_MAX", "redis COUNT_FIRST"],
+  "time to read a union or intersection of over 1 MiB": ["redis DRAIN_MS_MAX"],
   "unread replies of one client": [
     "redis OUTPUT_BYTES_HIGH",
     "redis CONNECTION_BYTES_MAX",

@@ -143,13 +143,13 @@ test("a large SUNION waits until another client has read its own large union", a
   await once(slow, "readable");
   entered.mockClear();
 
-  const reply = (await dial(nodes[0]!)).ask(`sunion ${keys[0]} ${keys[1]}`);
+  const reply = (await dial(nodes[0]!)).ask(`sunion ${keys.slice(0, 3).join(" ")}`);
   await vi.waitFor(() => expect(entered).toHaveBeenCalled());
   expect(drained).toHaveBeenCalledOnce();
   expect(drained).not.toHaveResolved();
   slow.destroy();
 
-  expect((await reply).slice(0, 4)).toBe("*2\r\n");
+  expect((await reply).slice(0, 4)).toBe("*3\r\n");
 });
 
 test("fields expire one by one, an export keeps their expiry, and the key goes with the last", async () => {

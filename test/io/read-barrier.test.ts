@@ -39,6 +39,15 @@ test("ReadBarrier.pass waits for another poll if the process was paused during t
   expect(handled).toEqual(["before", "after"]);
 });
 
+test("ReadBarrier.pass handles all input at once, in order, when over 8 MiB would wait", () => {
+  const { barrier, handled, pass } = setUp();
+
+  pass("small");
+  barrier.pass(() => handled.push("large"), 9 * 1024 * 1024);
+
+  expect(handled).toEqual(["small", "large"]);
+});
+
 test("ReadBarrier.pass does not wait on a node without peers", () => {
   const { handled, pass } = setUp(false);
 
