@@ -22,7 +22,7 @@ export function replaceFile(file: string, text: string): void {
     if (existsSync(file)) copyPermissions(file, temporary);
     renameSync(temporary, file);
   } catch (error) {
-    rmSync(temporary, { force: true });
+    if (existsSync(temporary)) rmSync(temporary);
     throw new UsageError(
       `${file} cannot be written (${(error as NodeJS.ErrnoException).code ?? "unknown reason"})`,
     );
