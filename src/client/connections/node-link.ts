@@ -180,7 +180,8 @@ export class NodeLink {
     const fairMs = Math.max(4 * usualLatencyMs, attemptMsMin + 2 * this.window.baseMs);
     const usualMs = Math.min(attemptMsMax, Math.max(attemptMsMin, Math.min(4 * this.latency.value, fairMs)));
     const loadMs = bytes * ATTEMPT_MS_PER_BYTE + this.inFlight * ATTEMPT_MS_PER_CALL_BEFORE;
-    return Math.min(ATTEMPT_MS_TOTAL_MAX, Math.max(usualMs, Math.min(PATIENT_MS_MAX, 4 * commonPeakMs)) + loadMs);
+    const patientMs = Math.min(PATIENT_MS_MAX, 4 * commonPeakMs);
+    return Math.min(ATTEMPT_MS_TOTAL_MAX, Math.max(usualMs, patientMs) + loadMs);
   }
 }
 

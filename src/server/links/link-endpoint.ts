@@ -14,10 +14,10 @@ import {
 } from "../../io/link.ts";
 import { LinkAcceptor, type Refusal } from "../../io/link-acceptor.ts";
 import { dialLink } from "../../io/link-dial.ts";
+import type { ReadBarrier } from "../../io/read-barrier.ts";
 import { reachedItself } from "../../wire/handshake.ts";
 import { type LinkLimits, resolveLinkLimits } from "../../wire/limits.ts";
 import type { NodeLogger } from "../observability/logger.ts";
-import type { ReadBarrier } from "../../io/read-barrier.ts";
 import type { ResolvedNodeOptions } from "../options.ts";
 import type { Credentials } from "../security/credentials.ts";
 import { ConnectionGate } from "./connection-limiter.ts";
