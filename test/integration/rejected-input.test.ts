@@ -2,14 +2,14 @@
 
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { type Cache, connect, type EmbeddedNode, type Transaction } from "../../src/index.ts";
-import { closeDialled, dial, PATIENT_NODE, start, stopNodes } from "../support/redis-nodes.ts";
+import { closeDialled, dial, start, stopNodes } from "../support/redis-nodes.ts";
 
 let node: EmbeddedNode;
 let cache: Cache;
 
 beforeAll(async () => {
-  node = await start(PATIENT_NODE);
-  cache = await connect(node.url, { timeout: 20_000 });
+  node = await start();
+  cache = await connect(node.url);
   const redis = await dial(node);
   for (const line of [
     "hset h top 9223372036854775807 text x",
