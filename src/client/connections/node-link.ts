@@ -39,7 +39,7 @@ export interface ClusterLatency {
   /** The median of the connected nodes' tail latencies. */
   readonly usualLatencyMs: number;
   /** A latency that every connected node has recently reached. */
-  readonly commonPeakMs?: number;
+  readonly commonPeakMs: number;
 }
 
 export class NodeLink {
@@ -175,7 +175,7 @@ export class NodeLink {
    * all nodes, and is raised for a node with a long network round trip. If all nodes have recently been
    * slow, the timeout stays long, because a retry elsewhere would only add load.
    */
-  attemptMs(bytes: number, { usualLatencyMs, commonPeakMs = 0 }: ClusterLatency): number {
+  attemptMs(bytes: number, { usualLatencyMs, commonPeakMs }: ClusterLatency): number {
     const { attemptMsMin, attemptMsMax } = this.#timing;
     const fairMs = Math.max(4 * usualLatencyMs, attemptMsMin + 2 * this.window.baseMs);
     const usualMs = Math.min(attemptMsMax, Math.max(attemptMsMin, Math.min(4 * this.latency.value, fairMs)));

@@ -9,7 +9,7 @@
 // `core/write/fast-path-handler.ts` has the checks that replicas make.
 //
 // An `async` set takes this path too if all replicas are about equally near. It then waits for a quorum,
-// which is hardly slower, and costs the nodes half as much as coordinating it.
+// which is hardly slower, and costs the nodes less than coordinating it.
 //
 // The fast path stays in use under overload, because going through a coordinator would cost the nodes more.
 // For flow control, a fast-path write counts as a write to the key's first replica. It waits in the queue for

@@ -232,31 +232,22 @@ export class Reads {
     else this.#requestContext.replies.send(replyTo, { kind: "scanned", id: replyTo.id, ...found });
   }
 
-  scanOwned({ ringId, prefix, limit }: ScanOwnedRequest, replyTo: ReplyTo, now: Now): void {
+  scanOwned(request: ScanOwnedRequest, replyTo: ReplyTo, now: Now): void {
+    const keys = this.#ownedKeys(request, now);
+    const found = { keys: keys ?? [], slotsDone: keys === undefined ? 0 : 1, after: "" };
+    this.#requestContext.replies.send(replyTo, { kind: "scanned", id: replyTo.id, ...found });
+  }
+
+  /** The keys whose first replica is this node; `undefined` unless it can list them all in one reply. */
+  #ownedKeys({ ringId, prefix, limit }: ScanOwnedRequest, now: Now): readonly string[] | undefined {
     const { view, store } = this.#context;
     const { ring } = view;
-    if (ring?.id === ringId && this.#unavailableReason(now) === undefined) {
-      const slots = this.#ownedSlots.get(ring) ?? allSlots().filter(ring.ownership(view.self));
-      this.#ownedSlots.set(ring, slots);
-      const range = { slots, after: "", prefix, limit };
-      const found = scanSlots(range, { store, wallMs: now.wallMs }, this.#mayListAlone(now));
-      if (found?.slotsDone === slots.length) {
-        this.#requestContext.replies.send(replyTo, {
-          kind: "scanned",
-          id: replyTo.id,
-          ...found,
-          slotsDone: 1,
-        });
-        return;
-      }
-    }
-    this.#requestContext.replies.send(replyTo, {
-      kind: "scanned",
-      id: replyTo.id,
-      keys: [],
-      slotsDone: 0,
-      after: "",
-    });
+    if (ring?.id !== ringId || this.#unavailableReason(now) !== undefined) return undefined;
+    const slots = this.#ownedSlots.get(ring) ?? allSlots().filter(ring.ownership(view.self));
+    this.#ownedSlots.set(ring, slots);
+    const range = { slots, after: "", prefix, limit };
+    const found = scanSlots(range, { store, wallMs: now.wallMs }, this.#mayListAlone(now));
+    return found?.slotsDone === slots.length ? found.keys : undefined;
   }
 
   /**
