@@ -9,7 +9,7 @@ import { defineConfig } from "vitest/config";
 import { bundlePlugin } from "./test/support/bundle-plugin.ts";
 
 const long = ["test/**/*.long.test.ts"];
-const availability = ["test/integration/availability.long.test.ts"];
+const availability = ["test/integration/{availability,manual}.long.test.ts"];
 
 // Whole clusters in one process, on virtual time. They run a scaled-down build, as
 // test/sim/scaled/constants.ts explains. Those of the core run with the real constants as well, in the soak

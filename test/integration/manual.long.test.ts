@@ -10,7 +10,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { LocalCluster } from "../../src/local/local-cluster.ts";
 import { COMMAND, ROOT } from "../support/ensure-built.ts";
 import { allPages, examplesOf, type Page } from "../support/pages.ts";
@@ -165,9 +165,7 @@ describe("The manual's programs", () => {
       const [compiler, runner] = ["tsc", "tsx"].map((name) => join(ROOT, "node_modules", ".bin", name));
       expect(programs.length).toBeGreaterThan(4);
       expect((await run(compiler!, "-p", ".", "--noEmit")).failure).toBe("");
-      // Retry, because the examples' one-second call timeout is sometimes too short on a busy machine.
-      const runs = async () => expect((await run(runner!, "all.mts")).failure).toBe("");
-      await vi.waitFor(runs, { timeout: PATIENCE_MS / 2 });
+      expect((await run(runner!, "all.mts")).failure).toBe("");
     },
     PATIENCE_MS,
   );
