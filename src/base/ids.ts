@@ -16,6 +16,11 @@ export type RingId = string & { readonly [ringIdBrand]: true };
 /** The number of hash slots, as in Redis Cluster, so that Redis clients compute the same slot for a key. */
 export const SLOT_COUNT = 16_384;
 
+/** Returns all slots in ascending order. */
+export function allSlots(): Slot[] {
+  return Array.from({ length: SLOT_COUNT }, (_, slot) => slot as Slot);
+}
+
 const MEMBER_ID = /^[A-Za-z0-9._-]{1,64}$/;
 
 export function isMemberId(text: string): text is MemberId {

@@ -11,10 +11,10 @@
 // loop.
 
 import { type Hashes, slotOfKey } from "../base/hash.ts";
-import { SLOT_COUNT, type Slot } from "../base/ids.ts";
+import { allSlots, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import { PATCHES } from "../core/messages/capabilities.ts";
 import { SCAN_HEADS_MAX } from "../core/read/key-scan.ts";
-import { allSlots, nodeRouting, type ScanBatch, ScanPlanner } from "../core/read/scan-planner.ts";
+import { nodeRouting, type ScanBatch, ScanPlanner } from "../core/read/scan-planner.ts";
 import type { Ring } from "../core/ring/ring.ts";
 import { sleep } from "../io/real-timers.ts";
 import { SCAN_KEYS_MAX, SLOTS_MAX } from "../wire/limits.ts";

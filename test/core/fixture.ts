@@ -86,6 +86,8 @@ export function makeFixture(
     hasPaxos,
     /** Whether all members keep a log of the keys that they have evicted. */
     hasPurgeLogs: false,
+    /** Whether the unreachable members may still run. */
+    mayBeBypassed: false,
     /** The members that have not announced support for a required feature. */
     lacking: [] as readonly MemberId[],
     newcomers: [] as readonly MemberId[],
@@ -99,6 +101,8 @@ export function makeFixture(
     isUsable: (member) => usable.has(member),
     isResponsive: (member) => usable.has(member),
     mayBeInSync: () => true,
+    mayBeBypassed: () => change.mayBeBypassed,
+    can: () => true,
     get previousRing() {
       return change.previousRing;
     },

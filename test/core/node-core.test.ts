@@ -5,6 +5,7 @@ import type { MemberId, Slot } from "../../src/base/ids.ts";
 import type { Change } from "../../src/core/messages/values.ts";
 import { STANDING_MS, TARGET_MS } from "../../src/core/node/admission-control.ts";
 import type { NodeCoreInput } from "../../src/core/options.ts";
+import { NOT_ALONE } from "../../src/core/read/reads.ts";
 import { Ring, ringParameters } from "../../src/core/ring/ring.ts";
 import { withMetadata } from "../../src/core/shared/entry-metadata.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
@@ -808,6 +809,18 @@ describe("NodeCore", () => {
     cluster.run(100);
 
     expect(core.getAlone(key, "one", cluster.now)).toBeUndefined();
+  });
+
+  test("getAlone declines after a stall of a second, even if peers allow many missed heartbeats", () => {
+    const cluster = started(NAMES, { replication: { missedHeartbeatsMax: 10 } });
+    const { core } = cluster.nodes.get("n2")!;
+    const key = keyOf((slot) => core.view.ring!.ownerOf(slot) === core.view.self);
+    cluster.run(1_000);
+    expect(core.getAlone(key, "one", cluster.now)).toBeUndefined();
+
+    core.step({ kind: "stall", ms: 1_000 }, cluster.now);
+
+    expect(core.getAlone(key, "one", cluster.now)).toBe(NOT_ALONE);
   });
 
   test("a node that stood still answers no read from its old copy alone", () => {

@@ -42,6 +42,8 @@ export class ScriptedCore implements NodeMachine {
     isUsable: () => true,
     isResponsive: () => true,
     mayBeInSync: () => true,
+    mayBeBypassed: () => false,
+    can: () => true,
     isSettled: true,
     newcomers: () => [],
     isMember: () => true,

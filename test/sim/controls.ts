@@ -5,6 +5,7 @@ import { ClientCore } from "../../src/client/client-core.ts";
 import { EXACT } from "../../src/core/messages/capabilities.ts";
 import type { FollowReply } from "../../src/core/messages/replies.ts";
 import type { ClearRequest, ClientRequest, WriteRequest } from "../../src/core/messages/requests.ts";
+import { NodeCore } from "../../src/core/node-core.ts";
 import type { NodeCoreOptions } from "../../src/core/options.ts";
 import { settledEntry } from "../../src/core/replica/write-intents.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
@@ -408,7 +409,21 @@ const RING_CATCHES = [
   "convergence",
 ];
 
+/** A broken first replica that answers reads alone while its links to running replicas are down. */
+const createLoneReader: NodeFactory = (options, ports, now) => {
+  const core = new NodeCore(options, ports, now);
+  core.view.mayBeBypassed = () => false;
+  return core;
+};
+
 export const CONTROLS: readonly Control[] = [
+  {
+    name: "lone-reader",
+    title: "a node answers reads alone while its links to the other replicas are down",
+    overrides: { createNode: createLoneReader },
+    scenario: "reconnect-reset",
+    catches: ["no acknowledged write lost"],
+  },
   {
     name: "early-ack",
     title: "a write is acknowledged before it is replicated",

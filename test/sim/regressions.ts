@@ -437,4 +437,9 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 12300013,
     cause: "stopping members had no link to the new nodes yet, and exited as if all nodes were stopping",
   },
+  {
+    scenario: "reconnect-reset",
+    seed: 26,
+    cause: "a deduplicated retry was acknowledged without a hint for the unreachable first replica",
+  },
 ];

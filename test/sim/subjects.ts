@@ -3,6 +3,7 @@
 import { assert } from "../../src/base/assert.ts";
 import { CacheError } from "../../src/base/errors.ts";
 import type { Hashes } from "../../src/base/hash.ts";
+import { allSlots } from "../../src/base/ids.ts";
 import { addressOf, clientRouting } from "../../src/client/bulk/scan-routing.ts";
 import { ClientCore } from "../../src/client/client-core.ts";
 import { answerIn, lockRequest } from "../../src/client/locks/lock-requests.ts";
@@ -13,7 +14,7 @@ import { collectionKindOf } from "../../src/core/collections/collection-format.t
 import { type TransactionItem, VALUE_FORMAT } from "../../src/core/messages/values.ts";
 import { NodeCore } from "../../src/core/node-core.ts";
 import { ScanCursor } from "../../src/core/read/scan-cursor.ts";
-import { allSlots, ScanPlanner } from "../../src/core/read/scan-planner.ts";
+import { ScanPlanner } from "../../src/core/read/scan-planner.ts";
 import { asPinned, bareValue, withMetadata } from "../../src/core/shared/entry-metadata.ts";
 import type { Now } from "../../src/core/state-machine.ts";
 import { decodeFrame, encodeFrame } from "../../src/wire/codec.ts";

@@ -1,8 +1,8 @@
 // The bulk operations of the cache, and the errors that summarise their partial failures.
 
 import { CacheError } from "../../base/errors.ts";
+import { allSlots } from "../../base/ids.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
-import { allSlots } from "../../core/read/scan-planner.ts";
 import { amended } from "../driver/call-errors.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { CallReply, CallRequest, GetOptions } from "../state-machine-types.ts";

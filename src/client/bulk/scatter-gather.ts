@@ -2,10 +2,10 @@
 // slots per node. If a node fails, its slots are retried on their other replicas until the deadline.
 
 import { CacheError } from "../../base/errors.ts";
-import type { MemberId, Slot } from "../../base/ids.ts";
+import { allSlots, type MemberId, type Slot } from "../../base/ids.ts";
 import { PROXY } from "../../core/messages/capabilities.ts";
 import { ScanCursor, type ScanStep } from "../../core/read/scan-cursor.ts";
-import { allSlots, type ScanBatch, ScanPlanner } from "../../core/read/scan-planner.ts";
+import { type ScanBatch, ScanPlanner } from "../../core/read/scan-planner.ts";
 import { sleep } from "../../io/real-timers.ts";
 import { SCAN_KEYS_MAX } from "../../wire/limits.ts";
 import type { CallLimits, ClientDriver } from "../driver.ts";

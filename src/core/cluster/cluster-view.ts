@@ -17,6 +17,11 @@ export interface ClusterView {
   readonly isSettled: boolean;
   /** Whether the member is not dead and its data link answers. Always true for this node itself. */
   isUsable(member: MemberId): boolean;
+  /**
+   * Whether another replica of the slot is unreachable but may still run. It can then acknowledge writes that
+   * this node misses, together with a third replica.
+   */
+  mayBeBypassed(slot: Slot): boolean;
   /** Whether the member has replied very recently. If not, this call schedules a heartbeat to it. */
   isResponsive(member: MemberId): boolean;
   /** Whether the member is in the ring and has finished its initial data copy, so it may be in sync. */
@@ -38,6 +43,8 @@ export interface ClusterView {
   isCondemned(member: MemberId): boolean;
   /** Whether the member has left the ring. Its process may still run, with an outdated view of the ring. */
   hasLeft(member: MemberId): boolean;
+  /** Whether the member has the capability, or its capabilities are still unknown. */
+  can(member: MemberId, capability: string): boolean;
   /**
    * Ring members that lack the capability or have not announced their capabilities yet. Features that need it
    * wait until these members are upgraded.

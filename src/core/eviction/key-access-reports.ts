@@ -23,7 +23,7 @@ import type { Store } from "../store/store.ts";
 
 export interface AccessReportsParts {
   readonly store: Store;
-  readonly view: ClusterView & { can(member: MemberId, capability: string): boolean };
+  readonly view: ClusterView;
   readonly slots: SlotStates;
   readonly peers: SlotPeers;
   readonly outbox: Outbox;

@@ -10,7 +10,7 @@
 import type { Hashes } from "../../base/hash.ts";
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
-import { type ClusterView, sourcesNeeded } from "../cluster/cluster-view.ts";
+import { type ClusterView, majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
 import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
 import type { EvictionPace } from "../membership/member-evictor.ts";
 import { Membership } from "../membership/membership.ts";
@@ -161,6 +161,17 @@ export class Cluster implements ClusterView {
     return this.#membership.get(member)?.liveness !== "dead" && this.#parts.heartbeats.isReachable(member);
   }
 
+  mayBeBypassed(slot: Slot): boolean {
+    const replicas = this.ring?.preferenceList(slot) ?? [];
+    if (replicas.length <= majorityOf(replicas.length)) return false;
+    for (const member of replicas) {
+      if (member === this.self || this.#parts.heartbeats.isReachable(member)) continue;
+      if (this.#membership.get(member)?.liveness !== "dead" && !this.#membership.isRefusing(member))
+        return true;
+    }
+    return false;
+  }
+
   isResponsive(member: MemberId): boolean {
     return member === this.self || this.#parts.heartbeats.answers(member);
   }
@@ -216,7 +227,6 @@ export class Cluster implements ClusterView {
     return canAll;
   }
 
-  /** Whether the member has the capability, or its capabilities are still unknown. */
   can(member: MemberId, capability: string): boolean {
     const known = this.#capabilities.get(member);
     return known === undefined || known === "all" || known.includes(capability);

@@ -120,11 +120,16 @@ export class PeerDispatcher {
     const { catchUp, cluster, heartbeats, outbox } = this.#parts;
     cluster.membership.stalled(ms, realNow, outbox.effects);
     heartbeats.stalled(ms, now);
-    // Peers keep sending writes to a node that they consider reachable, and the driver delivers those before
-    // later reads. A member that was already unreachable is asked when it is back.
-    if (!heartbeats.maySeemUnreachable(ms)) return;
+    // After a long stall, the writes that waited in the sockets may be refused as late. A member that was
+    // already unreachable is otherwise asked when it is back. A shorter stall needs no catch-up: peers kept
+    // sending, and the driver delivers their writes before later reads.
     const members = cluster.ringMemberIds();
-    catchUp.begin(ms >= LONG_STALL_MS ? members : members.filter((id) => cluster.isUsable(id)), now);
+    if (ms >= LONG_STALL_MS) catchUp.begin(members, now);
+    else if (heartbeats.maySeemUnreachable(ms))
+      catchUp.begin(
+        members.filter((id) => cluster.isUsable(id)),
+        now,
+      );
   }
 
   /** Handles a forward clock jump: this node may have been suspended, and so may have missed writes. */
@@ -299,9 +304,7 @@ export class PeerDispatcher {
         fill.pulled(from, message, now, this.#parts.stop.isAnyHandingOver);
         return;
       case "catchUp":
-        this.#parts.invalidationSync.sendUnconfirmed(from);
-        outbox.peer(from, { kind: "catchUpReply", id: message.id, ...hints.drain(from) });
-        hints.replay(now);
+        this.#catchUp(from, message.id, now);
         return;
       case "catchUpReply":
         catchUp.replied(from, message, now);
@@ -328,6 +331,16 @@ export class PeerDispatcher {
         // The server layer handles these messages before they reach the core.
         return;
     }
+  }
+
+  #catchUp(from: MemberId, id: number, now: Now): void {
+    const { cluster, hints, invalidationSync, outbox } = this.#parts;
+    invalidationSync.sendUnconfirmed(from);
+    const { isDrained, slots } = hints.drain(from);
+    // A member that this node still takes for dead would miss the next write too.
+    const isSkipped = cluster.isMember(from) && !cluster.isUsable(from);
+    outbox.peer(from, { kind: "catchUpReply", id, isDrained: isDrained && !isSkipped, slots });
+    hints.replay(now);
   }
 
   #replicate(from: MemberId, message: Replicate, now: Now): void {

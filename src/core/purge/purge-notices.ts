@@ -22,7 +22,7 @@ const RESEND_MS = 500;
 export interface PurgeNoticesParts {
   readonly log: PurgeLog;
   readonly store: Store;
-  readonly view: ClusterView & { can(member: MemberId, capability: string): boolean };
+  readonly view: ClusterView;
   readonly slots: SlotStates;
   readonly outbox: Outbox;
   readonly nextId: () => number;

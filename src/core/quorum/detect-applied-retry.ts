@@ -27,6 +27,11 @@ import type { WriteBacks } from "./write-backs.ts";
  */
 export type RetryOutcome = readonly number[] | undefined | "cannotTell";
 
+/** Whether the retried write is known to have taken effect. */
+export function wasApplied(outcome: RetryOutcome): boolean {
+  return outcome !== undefined && outcome !== "cannotTell";
+}
+
 export type OperationId = Pick<Entry, "opClient" | "opSeq">;
 
 export interface RetryContext {

@@ -2,7 +2,7 @@
 // majority promises a version (the ballot) and reports its entries. The newest reported entry may be an
 // acknowledged write or an unfinished proposal. The two look the same, so the proposer always adopts that
 // entry. The proposer writes the entry back under the ballot if no majority holds it yet. It does the same if
-// the key's first replica, which serves reads alone, lacks the entry.
+// the key's first replica, which serves reads alone, may lack the entry.
 //
 // Steps: request promises (if outbid, back off and retry with a higher version), look up the retried
 // operations, write back if necessary, and return the result.
@@ -31,6 +31,7 @@ import {
   type OperationId,
   type RetryOutcome,
   retryOutcomeOf,
+  wasApplied,
 } from "./detect-applied-retry.ts";
 import { PurgeAwareRead } from "./eviction-aware-read.ts";
 import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
@@ -112,6 +113,7 @@ export type PrepareResult =
   | { readonly status: "noQuorum" };
 
 export type PrepareSuccess = Extract<PrepareResult, { status: "ok" }>;
+type Found = Pick<PrepareSuccess, "entry" | "operations" | "retryOutcomes">;
 
 /**
  * Finds a key's current entry and reserves a ballot for a write that depends on it. Calls `done` exactly
@@ -236,9 +238,6 @@ export class PrepareRound implements Task, WriteRoundOwner {
     const isHeld = holders.length >= majorityOf(replicas);
     const isUnchecked = !view.allSupport(PURGES);
     const isForgotten = isUnchecked && newest !== undefined && !isHeld && mayBeForgotten(newest, answers);
-    const isFirstLacking = answers.some(
-      (answer) => answer.member === list[0] && answer.reply.counts && !holders.includes(answer),
-    );
     const operations = operationsIn(newest, answers);
     const { asked, unasked = [], writeBacks } = this.#plan;
     this.#isRetriedElsewhere ||= isAnyStoredElsewhere(unasked, answers);
@@ -257,16 +256,38 @@ export class PrepareRound implements Task, WriteRoundOwner {
       this.#agreed({ entry: undefined, operations: [], retryOutcomes }, now);
     else if (open !== undefined && isReplaced(newest, answers, replicas))
       this.#storeAgain(newest, [{ ...open, number: 0 }], [[], ...retryOutcomes.slice(1)], now);
-    else if (isHeld && !isFirstLacking && !needsNewVersion && this.#dead.size === 0)
-      this.#agreed({ entry: newest, operations, retryOutcomes }, now);
+    else if (isHeld && !needsNewVersion && this.#dead.size === 0)
+      this.#agreeWithFirst({ entry: newest, operations, retryOutcomes }, answers, now);
     else this.#storeAgain(newest, operations, retryOutcomes, now);
+  }
+
+  /**
+   * Reports an entry that a majority holds, once the first replica cannot answer reads without it. A retry
+   * that was already applied is acknowledged next, and no replication round follows that would reach that
+   * replica.
+   */
+  #agreeWithFirst(found: Found & { readonly entry: Entry }, answers: readonly Answer[], now: Now): void {
+    const { view, hints } = this.#context;
+    const { key, slot } = this.#plan;
+    const first = view.ring!.ownerOf(slot); // a majority of the ring's replicas has answered
+    const holders = holdersOf(found.entry, answers).map(({ member }) => member);
+    const reply = answers.find(({ member }) => member === first)?.reply;
+    const mayLack =
+      reply === undefined ? found.retryOutcomes.some(wasApplied) : reply.counts && !holders.includes(first);
+    if (mayLack && (view.isUsable(first) || !holders.includes(view.self))) {
+      this.#storeAgain(found.entry, found.operations, found.retryOutcomes, now);
+      return;
+    }
+    // An unreachable replica fetches its hints before it answers alone.
+    if (mayLack) hints.add(first, { key, slot, version: found.entry.version }, now);
+    this.#agreed(found, now);
   }
 
   #mayBeOutline(entry: Entry | undefined): boolean {
     return this.#wantsOutline && entry !== undefined && headerOf(entry) !== undefined;
   }
 
-  #agreed(found: Pick<PrepareSuccess, "entry" | "operations" | "retryOutcomes">, now: Now): void {
+  #agreed(found: Found, now: Now): void {
     this.#succeed({ ...found, version: this.#version, untilMs: this.#untilMs }, now);
   }
 

@@ -8,9 +8,9 @@
 // How long the round waits:
 // - `quorum`: for a majority of in-sync replicas. With `wantsAll`, for the other replicas as well, up to the
 //   replica timeout.
-// - `degraded`, for reads of mode `one` with replicas missing: the same, but one in-sync answer is enough
-//   once the replica timeout has passed. It is enough sooner if no request is in flight and no replica has
-//   reported a different ring.
+// - `degraded`, for reads of mode `one` with replicas missing: the same, but one in-sync answer is enough if
+//   the others are dead or copying. Replicas on a different ring get the replica timeout, and silent ones
+//   {@link SILENT_REPLICAS_WAIT_MS}.
 //
 // If one replica holds an entry and another holds none, a `degraded` read waits briefly for the rest. The
 // empty replica may have evicted a newer version, and no read repair follows to correct the answer.
@@ -43,6 +43,12 @@ const ASK_AGAIN_DOUBLINGS_MAX = 3;
  * shorter than a client's timeout for one attempt.
  */
 export const LAST_REPLICA_WAIT_MS = 20;
+
+/**
+ * How long a `degraded` read waits for silent replicas that may still run, before one answer is enough.
+ * Meanwhile their links may return, and the client tries other nodes.
+ */
+const SILENT_REPLICAS_WAIT_MS = 500;
 
 /** Exponential backoff: the pause before asking replicas again, after `rounds` earlier repeats. */
 export function askAgainMs(rounds: number): number {
@@ -126,7 +132,7 @@ export class ReadRound implements Task {
   #id = 0;
   #settleMs = 0;
   #timeoutMs = 0;
-  #lastReplicaUntilMs = 0;
+  #startedMs = 0;
   #askedMs = Number.NEGATIVE_INFINITY;
   /** How many times the requests were resent. Sets the exponential backoff. */
   #rounds = 0;
@@ -146,7 +152,7 @@ export class ReadRound implements Task {
 
   start(now: Now): void {
     this.#timeoutMs = replicaTimeoutOf(this.#context, now);
-    this.#lastReplicaUntilMs = now.monoMs + LAST_REPLICA_WAIT_MS;
+    this.#startedMs = now.monoMs;
     this.#settleMs = now.monoMs + (this.#request.othersWaitMs ?? this.#context.options.replicaTimeoutMs);
     this.ringChanged(now);
   }
@@ -327,7 +333,9 @@ export class ReadRound implements Task {
     const isSettling = now.monoMs < untilMs && counted >= majorityOf(this.#list.length);
     const silentMs = isSettling ? Math.min(untilMs, this.#silentAtMs()) : this.#silentAtMs();
     const nextMs = mayReachQuorum ? silentMs : now.monoMs + askAgainMs(this.#rounds);
-    this.#context.wake(this, Math.min(Math.max(nextMs, now.monoMs + 1), this.#request.deadlineMs));
+    const mayEndAlone = this.#request.mode === "degraded" && now.monoMs < this.#aloneAtMs();
+    const latestMs = mayEndAlone ? this.#aloneAtMs() : this.#request.deadlineMs;
+    this.#context.wake(this, Math.min(Math.max(nextMs, now.monoMs + 1), latestMs));
   }
 
   /** The highest version for which a replica refused the Paxos prepare request; 0 if none refused. */
@@ -349,14 +357,23 @@ export class ReadRound implements Task {
     if (this.#request.wantsAll === true) return this.#settleMs;
     const isAnyWithout = answers.some(({ reply }) => reply.entry === undefined);
     const isDivided = this.#request.mode === "degraded" && isAnyWithout && newestOf(answers) !== undefined;
-    return isDivided ? this.#lastReplicaUntilMs : Number.NEGATIVE_INFINITY;
+    return isDivided ? this.#startedMs + LAST_REPLICA_WAIT_MS : Number.NEGATIVE_INFINITY;
   }
 
   #isEnough(counted: number, answered: number, untilMs: number, now: Now): boolean {
     const isHeard = this.#waiting.size === 0;
     if (counted >= majorityOf(this.#list.length)) return isHeard || now.monoMs >= untilMs;
-    const isSettled = (isHeard && !this.#isChangingRing()) || now.monoMs >= this.#settleMs;
-    return this.#request.mode === "degraded" && isSettled && answered > 0 && !this.#isOnlyOwnAndOutdated();
+    if (this.#request.mode !== "degraded" || answered === 0 || this.#isOnlyOwnAndOutdated()) return false;
+    if (!isHeard || this.#context.view.mayBeBypassed(this.#request.slot))
+      return now.monoMs >= this.#aloneAtMs();
+    return !this.#isChangingRing() || now.monoMs >= this.#settleMs;
+  }
+
+  /** When a `degraded` read stops waiting for silent replicas. Half of the call's time is left to answer. */
+  #aloneAtMs(): number {
+    return (
+      this.#startedMs + Math.min(SILENT_REPLICAS_WAIT_MS, (this.#request.deadlineMs - this.#startedMs) / 2)
+    );
   }
 
   /**

@@ -84,6 +84,8 @@ export class WriteRound implements Task {
   #isOwnDue = false;
   /** Whether a replica has rejected the current round because it holds a newer version. */
   #isRefused = false;
+  /** Whether the key's first replica was unreachable when it was last due to get the write. */
+  #isFirstSkipped = false;
   #isAcknowledged = false;
   #isOver = false;
 
@@ -121,6 +123,7 @@ export class WriteRound implements Task {
     this.#sentMs = now.monoMs;
     this.#isRefused = false;
     this.#isOwnDue = false;
+    this.#isFirstSkipped = false;
     this.#id = this.#context.register(this);
     clock.observe(entry.version, now.wallMs);
     if (this.#plan.write === "async") this.#context.purges.wroteAsync(this.#plan.slot, entry.version);
@@ -315,6 +318,7 @@ export class WriteRound implements Task {
   /** Reports success once a quorum has stored the write. Ends the round when all replicas have replied. */
   #progress(now: Now): void {
     if (!this.#isAcknowledged && this.#isEnough()) {
+      if (this.#isFirstSkipped) this.#sendToReturnedFirst(now);
       if (this.#waitsForFirst(now)) {
         this.#context.wake(this, this.#sentMs + FIRST_REPLICA_MS);
         return;
@@ -348,6 +352,15 @@ export class WriteRound implements Task {
       ? now.monoMs + askAgainMs(this.#sendRounds)
       : Math.max(now.monoMs + 1, this.#sentMs + replicaTimeoutMs);
     this.#context.wake(this, this.#isAcknowledged ? nextMs : Math.min(nextMs, this.#plan.deadlineMs));
+  }
+
+  /** A first replica that is back may have caught up before this node stored the write, and so lack it. */
+  #sendToReturnedFirst(now: Now): void {
+    const first = this.#list[0]!; // it was skipped, so it exists
+    if (!this.#context.view.isUsable(first) || this.hasStored(first)) return;
+    this.#isFirstSkipped = false;
+    this.#sentMs = now.monoMs;
+    this.#send(first, now);
   }
 
   /**
@@ -478,6 +491,7 @@ export class WriteRound implements Task {
   #hint(member: MemberId, now: Now): void {
     const { view, hints } = this.#context;
     if (member === view.self || this.#entry === undefined) return;
+    if (member === this.#list[0]) this.#isFirstSkipped = true;
     const { slot } = this.#plan;
     if (this.#list.includes(view.self))
       hints.add(member, { key: this.#entry.key, slot, version: this.#entry.version }, now);

@@ -1,9 +1,9 @@
 // Entry point for clients' reads, scans and counts, and for background read repair.
 //
 // A read of mode `one` is answered from the local copy only if this node is first in the key's preference
-// list, is in sync for the slot, is not catching up on missed writes, and the slot does not need
-// anti-entropy. A read of mode `any` is answered locally by any in-sync replica that is not catching up. All
-// other reads ask the replicas (`quorum-read.ts`).
+// list, is in sync for the slot, is not catching up on missed writes, reaches the other replicas that may be
+// running, and the slot does not need anti-entropy. A read of mode `any` is answered locally by any in-sync
+// replica that is not catching up. All other reads ask the replicas (`quorum-read.ts`).
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
@@ -24,14 +24,12 @@ import { isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
-import type { Ring } from "../ring/ring.ts";
 import { isLoadPlaceholder } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
 import type { PollState } from "../store/change-log.ts";
 import { isKept, isLive, isPrepared } from "../store/entry.ts";
 import { scanSlots } from "./key-scan.ts";
 import { type ReadResult, ReadTask } from "./quorum-read.ts";
-import { allSlots } from "./scan-planner.ts";
 
 /** How long a background read repair waits for the slowest replica. */
 const REPAIR_WAIT_MS = 1_000;
@@ -47,7 +45,6 @@ export class Reads {
   readonly #requestContext: RequestContext;
   readonly #context: TaskContext;
   readonly #repairs = new Set<string>();
-  readonly #ownedSlots = new WeakMap<Ring, readonly Slot[]>();
   readonly suspects = new ReadRepairQueue((key, now, then) => this.#repairSuspect(key, now, then));
 
   constructor(requestContext: RequestContext) {
@@ -204,6 +201,7 @@ export class Reads {
     return (
       ring?.ownerOf(slot) === view.self &&
       slots.canServeAlone(slot) &&
+      !view.mayBeBypassed(slot) &&
       !this.#requestContext.state.isBehind() &&
       (read !== "quorum" || ring.preferenceList(slot).length === 1)
     );
@@ -243,8 +241,7 @@ export class Reads {
     const { view, store } = this.#context;
     const { ring } = view;
     if (ring?.id !== ringId || this.#unavailableReason(now) !== undefined) return undefined;
-    const slots = this.#ownedSlots.get(ring) ?? allSlots().filter(ring.ownership(view.self));
-    this.#ownedSlots.set(ring, slots);
+    const slots = ring.ownedSlots(view.self);
     const range = { slots, after: "", prefix, limit };
     const found = scanSlots(range, { store, wallMs: now.wallMs }, this.#mayListAlone(now));
     return found?.slotsDone === slots.length ? found.keys : undefined;

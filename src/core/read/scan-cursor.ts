@@ -1,8 +1,9 @@
 // A key scan over all hash slots, one request at a time, that returns each key once. It does no I/O: the
 // caller sends the requests and handles timeouts.
 
+import { allSlots } from "../../base/ids.ts";
 import type { ScanReply } from "../messages/replies.ts";
-import { allSlots, type ScanBatch, type ScanPlanner } from "./scan-planner.ts";
+import type { ScanBatch, ScanPlanner } from "./scan-planner.ts";
 
 /** The most keys remembered to drop duplicates between replicas. Beyond it, a scan may repeat a key. */
 const SEEN_MAX = 1_000_000;

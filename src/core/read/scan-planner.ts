@@ -8,7 +8,7 @@
 // Counts cannot be merged in that way, so a slot is always counted on one replica.
 
 import { batchesOf } from "../../base/batch-by-destination.ts";
-import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { type MemberId, type Slot } from "../../base/ids.ts";
 import { type ClusterView, sourcesNeeded } from "../cluster/cluster-view.ts";
 
 /** The most slots that fit in one request. */
@@ -101,10 +101,6 @@ export class ScanPlanner {
   #costOf(member: MemberId): number {
     return COSTS[this.#routing.stateOf(member)] + FAILURE_COST * (this.#failures.get(member) ?? 0);
   }
-}
-
-export function allSlots(): Slot[] {
-  return Array.from({ length: SLOT_COUNT }, (_, slot) => slot as Slot);
 }
 
 /** The routing of a scan that a node runs. */

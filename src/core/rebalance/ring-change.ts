@@ -9,7 +9,7 @@
 // - New members on probation (`probation.ts`) join only where the ring needs them. If nothing else is to be
 //   done, their join is planned and pre-copied, but not enacted.
 // - If every member holds every slot, only a minority is replaced at a time, so that each slot keeps a
-// quorum.
+//   quorum.
 // - No member joins or changes its weight or zone while a dead member may return: a slot with one dead and
 //   one new replica has no majority.
 //

@@ -1,7 +1,7 @@
 // Compares two rings for rebalancing: which slots a member must fetch or may drop, and how much data moves
 // compared with the theoretical minimum.
 
-import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { allSlots, type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { Ring } from "./ring.ts";
 
 /** The slots that one member gains and loses in a ring change, both ascending. */
@@ -47,8 +47,4 @@ export function idealMovedCopiesShare(from: Ring, to: Ring): number {
 
 function copiesOf(ring: Ring): number {
   return Math.min(ring.replicas, ring.members.length);
-}
-
-function* allSlots(): Generator<Slot> {
-  for (let slot = 0; slot < SLOT_COUNT; slot++) yield slot as Slot;
 }

@@ -14,7 +14,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { type Hashes, mix32 } from "../../base/hash.ts";
-import { compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { allSlots, compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { interned } from "../../base/string-interning.ts";
 import { computeZoneRule, type ZoneRule } from "../shared/zone-placement-rule.ts";
 import { internLists } from "./intern-preference-lists.ts";
@@ -69,6 +69,7 @@ export class Ring {
   /** The preference list of each slot. Equal lists share one array. */
   readonly #lists: readonly (readonly MemberId[])[];
   readonly #ownedCounts: Uint32Array;
+  readonly #ownedSlots = new Map<MemberId, readonly Slot[]>();
   readonly #replicaCounts: Uint32Array;
 
   /**
@@ -122,6 +123,16 @@ export class Ring {
   /** The slot's first replica. */
   ownerOf(slot: Slot): MemberId {
     return this.preferenceList(slot)[0]!;
+  }
+
+  /** The slots that `id` owns, in ascending order. */
+  ownedSlots(id: MemberId): readonly Slot[] {
+    let slots = this.#ownedSlots.get(id);
+    if (slots === undefined) {
+      slots = allSlots().filter(this.ownership(id));
+      this.#ownedSlots.set(id, slots);
+    }
+    return slots;
   }
 
   /** Returns a test of whether `id` owns a slot. Over many slots it is faster than {@link ownerOf}. */

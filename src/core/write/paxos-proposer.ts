@@ -40,7 +40,7 @@ import type { Decide } from "../messages/replicas.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { Entry, WriteMode } from "../messages/values.ts";
 import { isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
-import type { RetryOutcome } from "../quorum/detect-applied-retry.ts";
+import { type RetryOutcome, wasApplied } from "../quorum/detect-applied-retry.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import {
   baseOf,
@@ -329,7 +329,7 @@ export class Proposer implements WriteRoundOwner {
       this.#failAll("ERR_NO_QUORUM", REASONS.noMajority, now);
       return;
     }
-    if (promised.retryOutcomes.some((outcome) => outcome !== undefined && outcome !== "cannotTell")) {
+    if (promised.retryOutcomes.some(wasApplied)) {
       const { key, slot } = this.#plan;
       const version = promised.entry?.version ?? Number.POSITIVE_INFINITY;
       this.#context.keyChanges.acknowledged(slot, { key, version });

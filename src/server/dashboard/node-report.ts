@@ -1,7 +1,6 @@
 // Builds this node's dashboard report: current status, plus traffic samples and events since a given time.
 // The only background cost is one sample every few seconds; the rest is computed on request.
 
-import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { NodeEvent } from "../../core/events.ts";
 import type { NodeStatus, TrafficStatus } from "../../core/status.ts";
@@ -92,7 +91,7 @@ export class OwnReport {
       samples: this.#samples.since(sinceMs),
       journal: this.#journal.since(sinceMs),
       busiest: this.#ports.metrics.hotKeys.top(),
-      ...this.#censusAt(untilMs, status.id),
+      ...this.#censusAt(untilMs),
     };
   }
 
@@ -102,13 +101,11 @@ export class OwnReport {
       this.#safe = { isSafe, isUnavailable, sinceMs: atMs };
   }
 
-  #censusAt(atMs: number, self: string): KeyStats {
+  #censusAt(atMs: number): KeyStats {
     if (this.#census !== undefined && atMs - this.#census.atMs < CENSUS_MS) return this.#census.of;
     const [ring, store] = [this.#ports.view.ring, this.#ports.store()];
     if (ring === undefined || store === undefined) return { prefixes: [], largest: [] };
-    const owned: Slot[] = [];
-    for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++) if (ring.ownerOf(slot) === self) owned.push(slot);
-    const of = sampleKeyStats(owned, store, Math.random);
+    const of = sampleKeyStats(ring.ownedSlots(this.#ports.view.self), store, Math.random);
     this.#census = { atMs, of };
     return of;
   }

@@ -124,15 +124,16 @@ describe("Coordinator.get", () => {
     expect(textOf(trio.reply(id))).toBe("new");
   });
 
-  test("answers from any replica that counts when the others stay silent, and waits for one that does", () => {
+  test("returns the one in-sync copy after the other replicas have been silent for 500 ms", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("b");
     trio.put("a", entry({ key, value: bytes("v"), format: 1 }));
     trio.lost.add("b").add("c");
 
     const id = trio.get(key, "one");
+    trio.run(490);
     expect(trio.reply(id)).toBeUndefined();
-    trio.run(200);
+    trio.run(10);
 
     expect(textOf(trio.reply(id))).toBe("v");
   });

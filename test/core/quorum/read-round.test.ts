@@ -131,6 +131,46 @@ describe("ReadRound", () => {
     expect(textOf(trio.reply(later))).toBe("old");
   });
 
+  test("a default read asks the third replica while the second is unreachable but may still run", () => {
+    const trio = new Trio(hashes);
+    const key = trio.keyOf("a");
+    trio.put("a", valued(key, "old", 1));
+    trio.put("c", valued(key, "new", 2));
+    trio.lose("b");
+    trio.a.change.mayBeBypassed = true;
+
+    expect(textOf(trio.reply(trio.get(key, "one")))).toBe("new");
+  });
+
+  test("a default read returns the only reachable copy after 500 ms if the other replicas may still run", () => {
+    const trio = new Trio(hashes);
+    const key = trio.keyOf("a");
+    trio.put("a", valued(key, "only", 1));
+    for (const member of ["b", "c"]) trio.lose(member);
+    trio.a.change.mayBeBypassed = true;
+
+    const id = trio.get(key, "one");
+    trio.run(490);
+    expect(trio.reply(id)).toBeUndefined();
+
+    trio.run(20);
+    expect(textOf(trio.reply(id))).toBe("only");
+  });
+
+  test("a quorum read asks a silent replica again three times later when the node is busy", () => {
+    const trio = new Trio(hashes);
+    const { replicaTimeoutMs } = trio.a.options;
+    trio.a.busy.isBusy = true;
+    trio.held.add("b").add("c");
+
+    trio.get(trio.keyOf("a"));
+    trio.run(3 * replicaTimeoutMs - 10);
+    expect(reads(trio, "b")).toBe(1);
+
+    trio.run(20);
+    expect(reads(trio, "b")).toBe(2);
+  });
+
   test("does not count warming replicas, and takes what they hold", () => {
     const trio = new Trio(hashes);
     const { slots, ring } = trio.node("b");

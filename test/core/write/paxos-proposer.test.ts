@@ -46,6 +46,51 @@ function promised(trio: Trio, member: string, key: string, n: number): void {
   trio.node(member).promises.make(slotOfKey(key), key, { version: version(n), origin: 99 }, trio.now.monoMs);
 }
 
+describe("a write that the first replica has missed", () => {
+  function retried(silenceFirst: (trio: Trio) => void) {
+    const trio = exactTrio();
+    const key = trio.keyOf("b");
+    const operation = { opClient: 7, opSeq: 1 };
+    const written = entry({ key, value: bytes("v"), format: 1, opAttempt: 1, ...operation });
+    for (const node of [trio.a, trio.node("c")])
+      node.replica.replicate(node.replicate({ entry: written }), "c" as MemberId, trio.now);
+    silenceFirst(trio);
+    const id = trio.write(key, setTo("v"), { ...operation, attempt: 2, isDecidedHere: true, begunAt: 990 });
+    trio.run(80);
+    expect(outcomeOf(trio.reply(id))).toBe(true);
+    return { trio, key };
+  }
+
+  test("gets a hint when its retry is deduplicated while that replica is unreachable", () => {
+    const { trio, key } = retried((each) => each.lose("b"));
+
+    expect(trio.a.hints.has(key)).toBe(true);
+    expect(rounds(trio)).toEqual(["promise"]);
+  });
+
+  test("is sent to it when its retry is deduplicated while that replica is slow", () => {
+    const { trio, key } = retried((each) => each.held.add("b"));
+
+    trio.release("b");
+
+    expect(textIn(trio.entryIn("b", key))).toBe("v");
+  });
+
+  test("is sent to it if it returns before the write is acknowledged", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("b", "a");
+    trio.lose("b");
+    trio.held.add("c");
+    const id = trio.write(key, increment);
+
+    trio.a.usable.add("b");
+    trio.release("c");
+
+    expect(outcomeOf(trio.reply(id))).toBe(1);
+    expect(textIn(trio.entryIn("b", key))).toBe("1");
+  });
+});
+
 describe("a change that depends on what is there", () => {
   test("takes one round trip in a healthy cluster, whichever node wrote the current value", () => {
     const trio = exactTrio();

@@ -20,6 +20,7 @@ import { overlap } from "./overlap.ts";
 import { evictedPair, longCut, oneWay, partition } from "./partitions.ts";
 import { pause } from "./pauses.ts";
 import { lostMajority, platform, splitBrain } from "./platform.ts";
+import { RECONNECT_SCENARIOS } from "./reconnects.ts";
 import { RECOVERY_SCENARIOS } from "./recovery.ts";
 import { replacement, surge } from "./replacement.ts";
 import { ringChanges } from "./ring-changes.ts";
@@ -31,6 +32,7 @@ import { watch } from "./watch.ts";
 export const SCENARIOS: readonly Scenario[] = [
   calm,
   ...AVAILABILITY_SCENARIOS,
+  ...RECONNECT_SCENARIOS,
   eviction,
   deaths,
   formation,
