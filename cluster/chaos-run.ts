@@ -409,13 +409,21 @@ async function injectFaults(
   const { seed = 1, minutes = 2, rate = 1_000, keys = 5_000, onProgress = () => {} } = options;
   const prng = new Prng(seed).fork("tour");
   const ends: CallEnd[] = [];
-  const load = new LoadGenerator(loadTarget(cache), {
-    keys,
-    rate,
-    seed,
-    callers: 20,
-    onCall: (end) => ends.push(end),
-  });
+  let faulty: readonly string[] = [];
+  // A default read of a key without a quorum returns whatever copy is left (docs/guarantees.md#stale-reads).
+  const losesQuorum = (key: string): boolean =>
+    faulty.length > 1 && cache.locate(key).replicas.filter((id) => faulty.includes(id)).length > 1;
+  const get = (key: string): Promise<unknown> => cache.get(key, losesQuorum(key) ? { read: "quorum" } : {});
+  const load = new LoadGenerator(
+    { ...loadTarget(cache), get },
+    {
+      keys,
+      rate,
+      seed,
+      callers: 20,
+      onCall: (end) => ends.push(end),
+    },
+  );
   await load.fill();
   const untilMs = performance.now() + minutes * 60_000;
   const rows: ChaosRow[] = [];
@@ -436,6 +444,7 @@ async function injectFaults(
     const [leastMs, mostMs] = kind.lasts;
     const lastsMs = leastMs + prng.below(mostMs - leastMs);
     ends.length = 0;
+    faulty = nodes.map(nameOf);
     const storm = new RegisterStorm(strict, { seed: seed * 10_000 + round });
     rows.push(await oneFault({ cluster, ...parts }, { kind, nodes, lastsMs }, { load, storm, ends }));
     onProgress(`${rows.length}. ${progressLine(rows.at(-1)!)}`);

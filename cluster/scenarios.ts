@@ -1,6 +1,6 @@
 // Chaos scenarios that kill, pause and restart real node processes under load. Each starts its own cluster on
-// free ports, and returns a list of checks: a measured value, its limit, and whether it passed. The limits
-// are those of docs/guarantees.md. Tests run fewer and shorter rounds, and assert only the safety checks.
+// free ports, and returns a list of checks: a measured value, its limit, and whether it passed. The safety
+// checks are those of docs/guarantees.md. Tests run fewer and shorter rounds, and assert only those.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { CacheError } from "../src/base/errors.ts";

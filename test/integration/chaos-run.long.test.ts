@@ -4,8 +4,10 @@ import { HostNetwork } from "../../cluster/namespaces.ts";
 
 const SHORT = { rate: 300, keys: 1_000, seed: 5 };
 
-function broken(rows: readonly ChaosRow[]): unknown {
-  return rows.filter((row) => !isRowSafe(row));
+function expectSafe(rows: readonly ChaosRow[]): void {
+  const broken = rows.filter((row) => !isRowSafe(row));
+  // A summary of failures shows only the message, not the diff.
+  expect(broken, JSON.stringify(broken)).toEqual([]);
 }
 
 describe("a chaos run", () => {
@@ -16,14 +18,14 @@ describe("a chaos run", () => {
     const { rows, missing } = await runChaos({ only, isOnePass: true, onProgress: console.log });
 
     expect(rows).toHaveLength(only.filter((name) => !missing.includes(name)).length);
-    expect(broken(rows)).toEqual([]);
+    expectSafe(rows);
   });
 
   test("loses nothing under any fault", { tags: "soak", timeout: 1_200_000 }, async () => {
     const { rows } = await runChaos({ isOnePass: true, onProgress: console.log });
 
     expect(rows.length).toBeGreaterThan(0);
-    expect(broken(rows)).toEqual([]);
+    expectSafe(rows);
   });
 
   test("loses nothing when plain processes are killed and paused", { tags: "soak" }, async () => {
@@ -36,7 +38,7 @@ describe("a chaos run", () => {
 
     expect(obstacle).toBe("plain processes were asked for");
     expect(rows.length).toBeGreaterThan(0);
-    expect(broken(rows)).toEqual([]);
+    expectSafe(rows);
   });
 
   test.skipIf(HostNetwork.obstacle() !== undefined)(
@@ -47,7 +49,7 @@ describe("a chaos run", () => {
 
       expect(obstacle).toBeUndefined();
       expect(rows.map(({ fault }) => fault)).toContain("cut off, both ways");
-      expect(broken(rows)).toEqual([]);
+      expectSafe(rows);
     },
   );
 });
