@@ -354,7 +354,7 @@ export interface AddressFailure {
   readonly reason: string;
 }
 
-/** Formats the failures as `address: reason` pairs for an error message. */
+/** Formats the failures as `address: reason` pairs for an error message, each once. */
 export function describeFailures(failures: readonly AddressFailure[]): string {
-  return failures.map(({ address, reason }) => `${address}: ${reason}`).join("; ");
+  return [...new Set(failures.map(({ address, reason }) => `${address}: ${reason}`))].join("; ");
 }
