@@ -8,9 +8,6 @@ import { swarm } from "./scenarios/swarm.ts";
 const SEED = 2;
 /** The scenarios that neither scenarios.test.ts nor a regression seed runs. */
 const OTHERWISE_UNTESTED = [
-  "late-retries",
-  "large-collections",
-  "long-cut",
   "surge",
   "gray",
   "evicted-pair",
@@ -35,6 +32,11 @@ beforeAll(async () => {
 describe("a simulated cluster", () => {
   test.each(OTHERWISE_UNTESTED)(`holds in "%s" with seed ${SEED}`, (name) => {
     expectHolds(runOnce(SEED, scenarioNamed(name), options));
+  });
+
+  // With full stores, its ten simulated minutes take as long as all the others together.
+  test('holds in "long-cut" with seed 1', () => {
+    expectHolds(runOnce(1, scenarioNamed("long-cut"), options));
   });
 
   test("repeats a swarm of faults byte for byte", () => {
