@@ -5,4 +5,7 @@
 
 import * as separate from "msgpackr/index-no-eval";
 
-export const { addExtension, Packr, Unpackr } = separate;
+// Inferred types cannot be emitted inside `node_modules`, where Bun builds a Git dependency.
+export const addExtension: typeof separate.addExtension = separate.addExtension;
+export const Packr: typeof separate.Packr = separate.Packr;
+export const Unpackr: typeof separate.Unpackr = separate.Unpackr;
