@@ -16,8 +16,8 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "ageless-commits": 6,
   "early-ack": 2,
   "hasty-copies": 12,
-  "no-news": 2,
-  "two-decisions": 18,
+  "no-news": 4,
+  "two-decisions": 3,
   "private-uses": 5,
   "sure-teller": 27,
   "unasked-safez": 4,
@@ -33,7 +33,8 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "no-promise": 6,
   "silent-bypass": 7,
   "no-clear-ids": 7,
-  "hasty-replica": 5,
+  "hasty-replica": 29,
+  "lone-reader": 2,
   "floors-mean-nothing": 26,
 };
 
