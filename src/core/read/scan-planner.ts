@@ -8,7 +8,7 @@
 // Counts cannot be merged in that way, so a slot is always counted on one replica.
 
 import { batchesOf } from "../../base/batch-by-destination.ts";
-import { type MemberId, type Slot } from "../../base/ids.ts";
+import type { MemberId, Slot } from "../../base/ids.ts";
 import { type ClusterView, sourcesNeeded } from "../cluster/cluster-view.ts";
 
 /** The most slots that fit in one request. */
