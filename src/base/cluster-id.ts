@@ -1,5 +1,6 @@
 // Cluster IDs (`genesisId`). A new cluster gets 16 random hex digits. The first eight are called its family,
 // and stay the same when the cluster restarts from snapshots. A node keeps only snapshots of its own family.
+// After such a restart, the ninth character is `r`.
 //
 // When a cluster loses the majority of its nodes, the remaining nodes can create a replacement cluster. The
 // replacement's ID has the form RANDOM_ROOT_PARENT_TIME:
@@ -14,15 +15,21 @@
 const FAMILY_LENGTH = 8;
 const RANDOM_LENGTH = 16;
 const SEPARATOR = "_";
+const RESTART_MARK = "r";
 
 export function familyOf(id: string): string {
   return id.slice(0, FAMILY_LENGTH);
 }
 
-/** Returns the new ID for a cluster that restarts from snapshots: the old ID with new hex digits 9 to 16. */
+/** Returns the new ID for a cluster that restarts from snapshots: the old ID with new characters 9 to 16. */
 export function restartedId(former: string, random: string): string {
   const [, ...ancestry] = former.split(SEPARATOR);
-  return [familyOf(former) + random.slice(FAMILY_LENGTH), ...ancestry].join(SEPARATOR);
+  return [familyOf(former) + RESTART_MARK + random.slice(FAMILY_LENGTH + 1), ...ancestry].join(SEPARATOR);
+}
+
+/** Whether the cluster restarted from snapshots. False if a release before 0.4.0 founded it. */
+export function isRestarted(id: string): boolean {
+  return id[FAMILY_LENGTH] === RESTART_MARK;
 }
 
 /**

@@ -251,6 +251,7 @@ export class NodeCore implements Machine<Input, Effect> {
   #isInSync(): boolean {
     const slots = this.#parts.slots;
     if (slots.warmingCount > 0 || slots.repairCount > 0 || this.#parts.catchUp.isBehind) return false;
+    if (!this.#parts.snapshotHandoff.isDone) return false;
     return this.#parts.coordinator.reads.suspects.size === 0 && this.#parts.hints.count === 0;
   }
 
@@ -413,6 +414,8 @@ export class NodeCore implements Machine<Input, Effect> {
     parts.notices.tick(now);
     parts.quota.maybeReport(now);
     parts.safety.tick(now);
+    parts.restoreWindow.review(now);
+    parts.snapshotHandoff.review(now);
     parts.hints.replay(now);
     parts.catchUp.tick(now);
     parts.clockWatch.review();
@@ -458,7 +461,8 @@ export class NodeCore implements Machine<Input, Effect> {
     const isChange = previous !== undefined;
     const added = parts.slots.adopt(ring, self, isFounder && !isChange, isChange);
     parts.slots.adoptedMs = now.monoMs;
-    const isKept = (slot: Slot) => parts.loaded.isRestoring || parts.fill.keepsFor(ring, slot);
+    const isKept = (slot: Slot) =>
+      parts.loaded.isRestoring || parts.snapshotHandoff.isPending(slot) || parts.fill.keepsFor(ring, slot);
     for (const slot of added) if (!isKept(slot)) this.#store.drop(slot);
     parts.loaded.placed(added, parts.slots);
     parts.outbox.event({
@@ -476,6 +480,7 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#changes?.restart();
     parts.feeds.ringChanged();
     parts.notices.ringChanged();
+    parts.snapshotHandoff.ringChanged();
     parts.foreignSlots.restart();
     parts.fill.restart(previous, now);
     parts.coordinator.ringChanged(now);

@@ -1,8 +1,11 @@
 // Mutants of graceful shutdown and of recovery from a lost majority. `controls.ts` lists them.
 
 import type { Slot } from "../../src/base/ids.ts";
+import type { Entry } from "../../src/core/messages/values.ts";
 import { isForgettingVersion } from "../../src/core/replica/clear-after-majority-loss.ts";
+import { FOUND_NOTHING } from "../../src/core/replica/compute-write-effect.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
+import type { MergeOptions, MergeResult } from "../../src/core/store/store.ts";
 import type { Control } from "./controls.ts";
 import { ObservedStore } from "./observed-store.ts";
 import { createCoreNode } from "./subjects.ts";
@@ -21,6 +24,18 @@ class UnmarkedStore extends ObservedStore {
   override clear(slot: Slot, version: number): number {
     return super.clear(slot, isForgettingVersion(version) ? version + 1 : version);
   }
+}
+
+/** A broken store that acknowledges the tombstone of a missing key without keeping it. */
+class TombstoneSkippingStore extends ObservedStore {
+  override merge(slot: Slot, entry: Entry, wallMs: number, options?: MergeOptions): MergeResult {
+    const isSkipped = entry.value === undefined && entry.format === FOUND_NOTHING;
+    return isSkipped ? { status: "stored" } : super.merge(slot, entry, wallMs, options);
+  }
+}
+
+class FloorlessStore extends ObservedStore {
+  override raiseFloor(): void {}
 }
 
 /** A broken node that confirms a request to discard its data when two clusters merge, but keeps the data. */
@@ -109,6 +124,20 @@ export const RECOVERY_MUTANTS: readonly Control[] = [
     },
     scenario: "stale-disk",
     catches: ["no old value is read", "a lock has one holder"],
+  },
+  {
+    name: "no-restore-tombstone",
+    title: "after a full restart, a write that finds no key leaves no tombstone",
+    overrides: { Store: TombstoneSkippingStore },
+    scenario: "warm-late",
+    catches: ["no old value is read"],
+  },
+  {
+    name: "endless-restore",
+    title: "a snapshot still adds entries after the restore window has closed",
+    overrides: { Store: FloorlessStore },
+    scenario: "warm-too-late",
+    catches: ["no old value is read"],
   },
   {
     name: "never-isolated",

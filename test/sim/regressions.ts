@@ -442,4 +442,15 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 26,
     cause: "a deduplicated retry was acknowledged without a hint for the unreachable first replica",
   },
+  {
+    scenario: "warm-resize",
+    seed: 10,
+    cause: "the founder evicted its former members early, and served without the other nodes' snapshots",
+  },
+  {
+    scenario: "warm-late",
+    seed: 112,
+    cause:
+      "a node returned just after its eviction, and did not ask the member that had held its slots since",
+  },
 ];

@@ -15,6 +15,8 @@ export interface ClusterView {
    * acknowledged under the previous ring.
    */
   readonly isSettled: boolean;
+  /** Whether a late snapshot may still add keys (`node/recovery/restore-window.ts`). @default false */
+  readonly isRestoreWindowOpen?: boolean;
   /** Whether the member is not dead and its data link answers. Always true for this node itself. */
   isUsable(member: MemberId): boolean;
   /**

@@ -45,7 +45,7 @@ import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
 import type { RequestForwarding } from "../quorum/request-forwarding.ts";
 import { mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
-import { changeBytes, needsCurrent } from "../replica/compute-write-effect.ts";
+import { changeBytes, decide, needsCurrent } from "../replica/compute-write-effect.ts";
 import { hasMetadata } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
 import { isPrepared, isRecordKey } from "../store/entry.ts";
@@ -333,8 +333,21 @@ export class WriteRouter {
   #usesPaxos(running: OwnWrite): boolean {
     const { change, key, write } = running.request;
     if (!this.#context.view.allSupport(EXACT)) return false;
-    if (write === "async") return needsCurrent(change) && this.#isHeldPrepared(running);
+    if (write === "async")
+      return needsCurrent(change) && (this.#isHeldPrepared(running) || this.#needsTombstone(running));
     return needsCurrent(change) || this.#queues.has(key) || mayBeDone(this.#context, running);
+  }
+
+  /**
+   * Whether an `async` write would skip a missing key that a late snapshot may add. Except for a delete, only
+   * Paxos can store a tombstone and still tell a retry that nothing was written.
+   */
+  #needsTombstone({ slot, request }: OwnWrite): boolean {
+    const { view, store } = this.#context;
+    const { key, change } = request;
+    if (view.isRestoreWindowOpen !== true || change.type === "delete") return false;
+    const isSkipped = store.head(slot, key) === undefined && decide(change, undefined, 0).type === "keep";
+    return isSkipped && this.#hasQuorum({ ...request, write: "quorum" }, slot);
   }
 
   #isHeldPrepared({ slot, request }: OwnWrite): boolean {

@@ -4,7 +4,7 @@
 // The cluster ID (`genesisId`) keeps clusters of the same name apart. It changes only when the node abandons
 // a cluster that has died, lost its majority or given way to another (`recovery/`).
 
-import { successorId } from "../../base/cluster-id.ts";
+import { isRestarted, successorId } from "../../base/cluster-id.ts";
 import type { Hashes } from "../../base/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
@@ -70,6 +70,7 @@ export class Bootstrap {
   #mayLeaveAtMs = Number.NEGATIVE_INFINITY;
   /** When to evict the snapshot's members that have not returned after a full cluster restart. */
   #restoreUntilMs = Number.POSITIVE_INFINITY;
+  #reviewedMs = 0;
 
   constructor(parts: BootstrapParts, now: Now) {
     const { options, loaded } = parts;
@@ -101,6 +102,11 @@ export class Bootstrap {
     return this.#restoreUntilMs !== Number.POSITIVE_INFINITY || isAwaited;
   }
 
+  /** Whether the founder is still waiting for nodes with snapshots. No node evicts a member meanwhile. */
+  get isAwaitingFormerMembers(): boolean {
+    return isRestarted(this.#id) && this.#reviewedMs < this.#foundedMs + FORMER_MS_MAX;
+  }
+
   /** Whether this node, while it has no cluster, would join the cluster with this ID. */
   wouldJoin(id: string, now: Now): boolean {
     const former = this.#former;
@@ -122,6 +128,7 @@ export class Bootstrap {
    * member records may have changed.
    */
   review(now: Now): void {
+    this.#reviewedMs = now.monoMs;
     if (now.monoMs >= this.#restoreUntilMs) this.#giveUpFormerMembers(now);
     const { cluster, options, outbox } = this.#parts;
     if (this.#fellows.size > 0 && cluster.ring !== undefined) {

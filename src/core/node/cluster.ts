@@ -46,6 +46,9 @@ export interface ClusterParts {
   formerMembers(): readonly FormerMember[];
   /** Whether the cluster has lost its majority, so that no member may be evicted until it has recovered. */
   isAwaitingRecovery(): boolean;
+  /** Whether the cluster has restarted from snapshots, and still keeps its former members' places. */
+  isAwaitingFormerMembers(): boolean;
+  isRestoreWindowOpen(): boolean;
   isIdle(): boolean;
 }
 
@@ -154,6 +157,10 @@ export class Cluster implements ClusterView {
 
   get isSettled(): boolean {
     return this.#isSettled;
+  }
+
+  get isRestoreWindowOpen(): boolean {
+    return this.#parts.isRestoreWindowOpen();
   }
 
   isUsable(member: MemberId): boolean {
@@ -412,6 +419,7 @@ export class Cluster implements ClusterView {
 
   #evictionPace(): EvictionPace {
     if (this.#parts.isAwaitingRecovery()) return "paused";
+    if (this.#parts.isAwaitingFormerMembers() && this.#membership.records().some(isAwaited)) return "paused";
     return this.allSupport(RECOVERY) ? "prompt" : "delayed";
   }
 

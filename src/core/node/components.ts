@@ -22,6 +22,7 @@ import type { CopyScheduler } from "../repair/copy-scheduler.ts";
 import type { HintedHandoff } from "../repair/hinted-handoff.ts";
 import type { CatchUp } from "../repair/missed-write-catch-up.ts";
 import type { CopyCounts } from "../repair/slot-copy-job.ts";
+import type { SnapshotHandoff } from "../repair/snapshot-handoff.ts";
 import type { OperationTable } from "../replica/deduplication-table.ts";
 import type { Acceptor } from "../replica/paxos-acceptor.ts";
 import type { Promises } from "../replica/paxos-promises.ts";
@@ -97,6 +98,7 @@ export interface RepairComponents {
   readonly invalidationSync: InvalidationSync;
   readonly hints: HintedHandoff;
   readonly fill: CopyScheduler;
+  readonly snapshotHandoff: SnapshotHandoff;
   readonly copied: CopyCounts;
   readonly catchUp: CatchUp;
 }

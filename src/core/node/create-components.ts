@@ -30,6 +30,7 @@ import { CopyScheduler } from "../repair/copy-scheduler.ts";
 import { HintedHandoff } from "../repair/hinted-handoff.ts";
 import { CatchUp } from "../repair/missed-write-catch-up.ts";
 import { noCopies } from "../repair/slot-copy-job.ts";
+import { SnapshotHandoff } from "../repair/snapshot-handoff.ts";
 import { OperationTable } from "../replica/deduplication-table.ts";
 import { Acceptor } from "../replica/paxos-acceptor.ts";
 import { Promises } from "../replica/paxos-promises.ts";
@@ -145,6 +146,8 @@ function createCluster({ options, store, hashes, prng, warm, hooks, now, later }
   const parts = {
     ...{ options, hashes, prng, heartbeats, slots },
     formerMembers: () => loaded.formerMembers,
+    isAwaitingFormerMembers: () => later().bootstrap.isAwaitingFormerMembers,
+    isRestoreWindowOpen: () => later().restoreWindow.isOpen,
     isIdle: () => later().idle.isIdle,
     // In a ring of two, eviction does not wait for recovery. A quorum of two replicas needs both, so the
     // survivor has every quorum write, and can evict the other node once that process is known to be gone.
@@ -255,7 +258,12 @@ function createRepair(base: Base, earlier: ReplicaComponents): RepairComponents 
       for (const slot of flagged) slots.flagForRepair(slot);
     },
   });
-  return { invalidationSync, hints, fill, copied, catchUp };
+  const snapshotHandoff = new SnapshotHandoff({
+    ...shared,
+    hints,
+    isWanted: () => cluster.isRestoreWindowOpen && loaded.predates(later().bootstrap.id),
+  });
+  return { invalidationSync, hints, fill, copied, catchUp, snapshotHandoff };
 }
 
 function createFeeds({ shared, store, options }: Base): FeedComponents {

@@ -5,6 +5,7 @@
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { CopyScheduler } from "../repair/copy-scheduler.ts";
+import type { SnapshotHandoff } from "../repair/snapshot-handoff.ts";
 import type { Store } from "../store/store.ts";
 import type { Cluster } from "./cluster.ts";
 
@@ -14,6 +15,7 @@ const DROPS_PER_ROUND = 256;
 export interface ForeignSlotsParts {
   readonly cluster: Cluster;
   readonly fill: CopyScheduler;
+  readonly snapshotHandoff: SnapshotHandoff;
   readonly slots: SlotStates;
   readonly store: Store;
 }
@@ -34,9 +36,9 @@ export class MovedSlotCleanup {
 
   /** Drops one batch of slots that moved to other members, once no member can need to copy them. */
   dropSome(): void {
-    const { cluster, fill, slots, store } = this.#parts;
+    const { cluster, fill, slots, snapshotHandoff, store } = this.#parts;
     if (this.#cursor >= SLOT_COUNT || cluster.own.ringState === "joining") return;
-    if (cluster.ring === undefined || !cluster.isSettled) return;
+    if (cluster.ring === undefined || !cluster.isSettled || !snapshotHandoff.isDone) return;
     const end = Math.min(SLOT_COUNT, this.#cursor + DROPS_PER_ROUND);
     for (; this.#cursor < end; this.#cursor++) {
       const slot = this.#cursor as Slot;

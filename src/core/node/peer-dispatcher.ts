@@ -23,6 +23,7 @@ import type { CopyScheduler } from "../repair/copy-scheduler.ts";
 import type { HintedHandoff } from "../repair/hinted-handoff.ts";
 import type { CatchUp } from "../repair/missed-write-catch-up.ts";
 import { answerPull } from "../repair/pull-handler.ts";
+import type { SnapshotHandoff } from "../repair/snapshot-handoff.ts";
 import type { Acceptor } from "../replica/paxos-acceptor.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Input, Now } from "../state-machine.ts";
@@ -50,6 +51,7 @@ export interface PeersParts {
   readonly coordinator: Coordinator;
   readonly hints: HintedHandoff;
   readonly fill: CopyScheduler;
+  readonly snapshotHandoff: SnapshotHandoff;
   readonly catchUp: CatchUp;
   readonly clients: ClientDispatcher;
   readonly invalidationSync: InvalidationSync;
@@ -369,6 +371,8 @@ export class PeerDispatcher {
     const done = pull.slots.slice(0, answer.slotsDone);
     const transferred = done.filter((_, index) => answer.entitled[index] && !answer.isSame[index]);
     uses.sendCounts(from, transferred);
+    if (pull.kind === "pullLoaded")
+      this.#parts.snapshotHandoff.merged(done.filter((_, index) => answer.entitled[index]));
     if (pull.kind !== "pull" || pull.isRehearsal || answer.status !== "ok") return;
     const first = pull.after === "" ? 0 : 1;
     const end = answer.slotsDone + (answer.after === "" ? 0 : 1);

@@ -77,14 +77,25 @@ export class SnapshotData {
     return this.#isKept ? restartedId(this.genesisId, id) : id;
   }
 
-  /** Drops snapshot data from an unrelated cluster. Otherwise applies the snapshot's invalidations. */
+  /** Whether the cluster with this ID has restarted since the snapshot was written. */
+  predates(genesisId: string): boolean {
+    return this.genesisId !== "" && this.genesisId !== genesisId;
+  }
+
+  /** Applies the snapshot's invalidations, and drops its entries if the cluster cannot use them. */
   belongTo(genesisId: string): void {
     if (!this.#isKept || this.#warm === undefined) return;
     if (familyOf(genesisId) === familyOf(this.#warm.genesisId)) {
       for (const rules of this.#warm.rules) this.#store.invalidate(rules);
+      // The nodes that went on may not have restarted, and only they know which entries are out of date.
+      if (this.#warm.stop === "outlived" && this.predates(genesisId)) this.#dropEntries();
       return;
     }
     this.discard();
+    this.#dropEntries();
+  }
+
+  #dropEntries(): void {
     for (let slot = 0; slot < SLOT_COUNT; slot++) this.#store.drop(slot as Slot);
   }
 

@@ -226,13 +226,15 @@ export class ReplicaWarmUp {
 
   /** For the slots without enough in-sync sources, merges the data that replicas loaded from snapshots. */
   #mergeLoaded(ring: Ring, now: Now): void {
-    const { loaded } = this.#parts;
+    const { loaded, view } = this.#parts;
     const holders = this.#holders;
     const unsourced = this.#unsourcedSlots;
     const isOtherRing = holders.previous !== undefined;
-    const others = ring.members.map(({ id }) => id).filter((id) => id !== this.#parts.view.self);
-    // If the nodes stopped one by one, the last has taken over all slots, whatever this ring says.
-    const asksAll = isOtherRing || (loaded?.isFullRestart === true && !loaded.isTrusted);
+    const others = ring.members.map(({ id }) => id).filter((id) => id !== view.self);
+    // Any member may have held the slot under a ring that this node never saw: if the nodes stopped one by
+    // one, or if the restarted cluster had evicted this node just before it took its place again.
+    const mayHaveMoved = loaded?.isTrusted !== true || view.isRestoreWindowOpen === true;
+    const asksAll = isOtherRing || (loaded?.isFullRestart === true && mayHaveMoved);
     this.#unsourcedSlots = [];
     this.copy = new Copy(this.#parts, {
       ringId: ring.id,

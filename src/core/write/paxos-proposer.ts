@@ -55,7 +55,7 @@ import { WriteBacks } from "../quorum/write-backs.ts";
 import { type WriteBasis, WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
 import { ReadTask } from "../read/quorum-read.ts";
 import { mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
-import { needsCurrent, outcomeOf } from "../replica/compute-write-effect.ts";
+import { FOUND_NOTHING, needsCurrent, outcomeOf } from "../replica/compute-write-effect.ts";
 import { PROMISE_MS } from "../replica/paxos-promises.ts";
 import { isFromLoader } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
@@ -183,7 +183,8 @@ export class Proposer implements WriteRoundOwner {
     const decided = this.#decide(held, now, stored);
     if (decided === undefined) return;
     if (decided.content === undefined) {
-      if (stored === undefined) this.#confirm(now);
+      if (this.#mayBeRestored(held)) this.#prepare(now);
+      else if (stored === undefined) this.#confirm(now);
       else this.#confirmVersion(held!, decided, now); // the store holds the collection
       return;
     }
@@ -427,8 +428,14 @@ export class Proposer implements WriteRoundOwner {
     )
       this.#failAll("ERR_NO_QUORUM", REASONS.mayBeHeld, now);
     else if (content !== undefined) this.#store(decided, version, "promised", entry, now);
-    else if (this.#mayBeLeft()) this.#seal({ ...promised, entry: whole() }, decided, now);
+    else if (this.#mayBeLeft() || this.#mayBeRestored(entry))
+      this.#seal({ ...promised, entry: whole() }, decided, now);
     else this.#answerAll(this.#outcomesOf(decided), now);
+  }
+
+  /** Whether the key has no entry, and needs a tombstone so that a late snapshot cannot add an old one. */
+  #mayBeRestored(held: Entry | undefined): boolean {
+    return held === undefined && this.#context.view.isRestoreWindowOpen === true;
   }
 
   /** Whether an earlier attempt of a write in this batch may be stored on a replica that has not replied. */
@@ -443,7 +450,7 @@ export class Proposer implements WriteRoundOwner {
   #seal({ entry, operations, version }: PrepareSuccess, decided: AppliedBatch, now: Now): void {
     const { key } = this.#plan;
     const { origin } = this.#context;
-    const sealed = entry ?? { key, expiresAt: 0, format: 0, value: undefined, ...NO_WRITER };
+    const sealed = entry ?? { key, expiresAt: 0, format: FOUND_NOTHING, value: undefined, ...NO_WRITER };
     const writeBasis = { basis: "again", ...baseOf(entry, now), operations } as const;
     this.#send({ ...sealed, version, origin }, this.#outcomesOf(decided), writeBasis, now);
   }

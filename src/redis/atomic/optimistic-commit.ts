@@ -20,6 +20,7 @@ import { ask, askAll } from "../command-call.ts";
 import type { Context, Services } from "../command-context.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { NO_BYTES } from "../protocol/values.ts";
+import { confirmAbsence } from "./confirm-absence.ts";
 import { type GroupDelete, planGroupDelete } from "./group-delete.ts";
 import { KeyView, type PendingWrite } from "./transaction-view.ts";
 
@@ -84,6 +85,12 @@ export async function attempt<T>(
   if ([...watched].some(([key, version]) => (versions.get(key) ?? version) !== version))
     return { kind: "changed" };
   if (view.isTorn) return undefined;
+  if (services.keyspace.view.isRestoreWindowOpen === true) {
+    const missed = [...versions.keys()].filter((key) => versions.get(key) === 0 && !writeSet.has(key));
+    const confirmed = await confirmAbsence(services.keyspace, missed);
+    if (typeof confirmed === "object") return { kind: "failed", failure: confirmed };
+    if (!confirmed) return undefined;
+  }
   if (view.dropped.size > 0 || writeSet.size > TRANSACTION_KEYS_MAX) {
     const plan = planGroupDelete(view);
     const group = watched.size === 0 && canWriteSeveral(services, plan.rest.size) ? groupDelete() : undefined;

@@ -6,9 +6,11 @@
 // Building each command into the node's state machine would save one read, but make the state machine larger.
 // A compare-and-set is also safe to resend, because it carries the final value rather than an operation.
 
+import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Change, Entry } from "../../core/messages/values.ts";
 import { queueMicrotask, setTimeout } from "../../io/real-timers.ts";
+import { confirmAbsence } from "../atomic/confirm-absence.ts";
 import { release, reserve } from "../atomic/key-reservations.ts";
 import type { Call } from "../command-call.ts";
 import type { Answer } from "../keyspace.ts";
@@ -32,7 +34,8 @@ interface Edit {
 type Modify = (stored: StoredEntry | undefined) => Edit;
 
 interface EditContext {
-  readonly services: { readonly edits: EditQueue };
+  /** A script's thread has no `keyspace`. */
+  readonly services: { readonly edits: EditQueue; readonly keyspace?: { readonly view: ClusterView } };
 }
 
 /** Attempts before a read-modify-write gives up. Each retry means that another write of the key succeeded. */
@@ -96,6 +99,8 @@ class EditTask {
   readonly #plan: EditPlan;
   /** Runs this node's edits of a key one at a time. `undefined` inside a transaction, which needs no lock. */
   readonly #queue: EditQueue | undefined;
+  /** Whether a missing key needs a tombstone. A transaction stores those itself, before its commit. */
+  readonly #confirmsAbsence: boolean;
   #rounds = 0;
   /** `[key]` while this edit has reserved its key, which delays other writers; otherwise `[]`. */
   #reserved: readonly string[] = [];
@@ -104,6 +109,8 @@ class EditTask {
     this.#call = call;
     this.#plan = plan;
     this.#queue = call.keyspace.isPrivateView ? undefined : services.edits;
+    this.#confirmsAbsence =
+      !call.keyspace.isPrivateView && services.keyspace?.view.isRestoreWindowOpen === true;
   }
 
   start(): void {
@@ -133,8 +140,15 @@ class EditTask {
     }
     // Copy the stored value if it is the reply, because its buffer may be reused before the write ends.
     const answer = edited.reply === reply.value ? new Uint8Array(reply.value) : edited.reply;
-    if (edited.write === undefined) this.#end(answer);
-    else this.#write(reply, edited.write, answer);
+    if (edited.write !== undefined) this.#write(reply, edited.write, answer);
+    else if (!reply.found && this.#confirmsAbsence) void this.#endIfAbsent(answer);
+    else this.#end(answer);
+  }
+
+  async #endIfAbsent(answer: Reply): Promise<void> {
+    const confirmed = await confirmAbsence(this.#call.keyspace, [this.#plan.key]);
+    if (confirmed === false) this.#retry();
+    else this.#end(confirmed === true ? answer : errorOf(confirmed, true));
   }
 
   #write(reply: GetReply, entry: NewEntry, answer: Reply): void {

@@ -13,6 +13,7 @@ import { formation } from "./formation.ts";
 import { gray } from "./gray.ts";
 import { hotKeys } from "./hot-keys.ts";
 import { lateRetries } from "./late-retries.ts";
+import { LATE_SNAPSHOT_SCENARIOS } from "./late-snapshots.ts";
 import { joinAndLeave, twin } from "./membership.ts";
 import { mixedVersions } from "./mixed-versions.ts";
 import { nearest } from "./nearest.ts";
@@ -55,6 +56,7 @@ export const SCENARIOS: readonly Scenario[] = [
   warmTransfers,
   warmResize,
   warmOneByOne,
+  ...LATE_SNAPSHOT_SCENARIOS,
   asyncCrash,
   pause,
   asleep,

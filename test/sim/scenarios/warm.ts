@@ -83,10 +83,12 @@ export const warmResize: Scenario = {
     const folders = [...chance.shuffled(NODES), "n6"].slice(0, 3 + chance.below(4));
     const renamedShare = chance.pick([0, 0.5, 1])!;
     const ids = folders.map((id) => (chance.chance(renamedShare) ? `new-${id}` : id));
-    const seeds = ids.map((id) => `${id}:7400`);
+    // A new name at an old address shows that the old member's process has ended.
+    const seeds = (chance.chance(0.5) ? folders : ids).map((id) => `${id}:7400`);
+    const probationMs = chance.pick([0, 20_000])!;
     for (const [index, id] of ids.entries()) {
       world.copyDisk(folders[index]!, id);
-      world.startNode(id, { isFounder: false, seeds });
+      world.startNode(id, { isFounder: false, address: seeds[index]!, seeds, probationMs });
       world.run(chance.pick([0, 20, 1_000])!);
     }
     world.await("the nodes to be ready", () => ids.every((id) => world.node(id).status?.isReady), 30_000);

@@ -6,16 +6,18 @@ import { Bootstrap, type BootstrapParts } from "../bootstrap.ts";
 import { ClusterMerge, type ClusterMergeParts } from "./cluster-merge.ts";
 import { IsolationGuard } from "./isolation-guard.ts";
 import { Recovery } from "./majority-loss-recovery.ts";
+import { RestoreWindow, type RestoreWindowParts } from "./restore-window.ts";
 
 export interface RecoveryComponents {
   readonly bootstrap: Bootstrap;
   readonly isolation: IsolationGuard;
   readonly recovery: Recovery;
   readonly merge: ClusterMerge;
+  readonly restoreWindow: RestoreWindow;
 }
 
 export function createRecoveryComponents(
-  given: BootstrapParts & Omit<ClusterMergeParts, keyof RecoveryComponents | "listing">,
+  given: BootstrapParts & Omit<ClusterMergeParts & RestoreWindowParts, keyof RecoveryComponents | "listing">,
   now: Now,
 ): RecoveryComponents {
   const listing = new SeedListing();
@@ -23,5 +25,6 @@ export function createRecoveryComponents(
   const isolation = new IsolationGuard({ ...given, listing });
   const parts = { ...given, listing, bootstrap, isolation };
   const recovery = new Recovery(parts);
-  return { bootstrap, isolation, recovery, merge: new ClusterMerge({ ...parts, recovery }) };
+  const restoreWindow = new RestoreWindow(parts);
+  return { bootstrap, isolation, recovery, restoreWindow, merge: new ClusterMerge({ ...parts, recovery }) };
 }

@@ -298,9 +298,11 @@ export class NoPaxosWrite {
    * Whether a delete that found no value must still write a tombstone. It must if another replica may hold a
    * value: that replica may be unreachable, or its slow clock may not have expired the value yet. An `async`
    * delete asks no other replica. It writes a tombstone if this node has ever evicted from the hash slot,
-   * because the key may have been evicted here but not elsewhere.
+   * because the key may have been evicted here but not elsewhere. After a full restart, the value may also
+   * be in the snapshot of a node that has yet to return.
    */
   #mayBeElsewhere(held: Entry | undefined): boolean {
+    if (this.#context.view.isRestoreWindowOpen === true) return true;
     if (this.#request.write === "async")
       return held !== undefined || this.#context.store.floor(this.#slot) > 0;
     return isNothing(held) || held?.value !== undefined || !this.#isNoValueHeld;
