@@ -1,6 +1,10 @@
 // Warm restarts: nodes write snapshots and restart from them, one at a time and all at once.
 
+import { slotOfKey } from "../../../src/base/hash.ts";
 import type { Prng } from "../../../src/base/prng.ts";
+import { wallMsOf } from "../../../src/core/cluster/hybrid-clock.ts";
+import { isForgettingVersion } from "../../../src/core/replica/clear-after-majority-loss.ts";
+import { EPOCH_MS } from "../clock.ts";
 import { describeRecorded } from "../history.ts";
 import { finish } from "../judge.ts";
 import { loadKeys, readLoadedKeys } from "../load.ts";
@@ -153,7 +157,26 @@ function killAll(world: World, chance: Prng): void {
   const others = NODES.filter((id) => id !== harmed);
   world.forgetSince(Math.min(...others.map((id) => world.node(id).disk.at(-1)?.beganMs ?? 0)));
   harmDisk(world, harmed, chance);
+  const saved = NODES.filter((id) => world.node(id).disk.length > 0);
+  const wasAnyEmptied = world.eventCounts.has("discarding");
+  const crashedMs = EPOCH_MS + world.nowMs;
   startAll(world, chance);
+  world.awaitSettled("everybody to be back", 60_000);
+  if (saved.length < 3 && !wasAnyEmptied) allowUnsavedSlots(world, saved, crashedMs);
+}
+
+/** Nodes may empty a slot if none of its replicas is among the `saved` nodes, which had a snapshot. */
+function allowUnsavedSlots(world: World, saved: readonly string[], crashedMs: number): void {
+  for (const key of world.history.byKey().keys()) {
+    const replicas = world.rings.replicasOf(world.running[0]!.ringId, key);
+    const cleared = replicas.map((id) => world.node(id).store!.clearedVersion(slotOfKey(key)));
+    const isEmptied = cleared.some(
+      (version) => isForgettingVersion(version) && wallMsOf(version) >= crashedMs,
+    );
+    if (isEmptied && replicas.some((id) => saved.includes(id)))
+      throw new Violation("no acknowledged write lost", `the slot of ${key} was emptied despite a snapshot`);
+  }
+  world.eventCounts.delete("discarding");
 }
 
 /** Restarts all nodes in random order. They found the cluster together, or the first one founds it alone. */
