@@ -449,6 +449,11 @@ export const REGRESSIONS: readonly Regression[] = [
   },
   {
     scenario: "warm-late",
+    seed: 21,
+    cause: "evicted nodes took their old places from a queued member table, and a slot was emptied",
+  },
+  {
+    scenario: "warm-late",
     seed: 112,
     cause:
       "a node returned just after its eviction, and did not ask the member that had held its slots since",

@@ -47,7 +47,7 @@ import { type EvictionPace, Evictor } from "./member-evictor.ts";
 import { isRefusing, type Member, MemberTable } from "./member-table.ts";
 import { FullSyncs } from "./member-table-sync.ts";
 import { ProbeScheduler, type ProbeView } from "./probe-scheduler.ts";
-import { isOut } from "./record-merge.ts";
+import { isAwaited, isOut } from "./record-merge.ts";
 
 /** How often members that departed long ago are removed from the member table. */
 const SWEEP_MS = 60_000;
@@ -259,6 +259,10 @@ export class Membership {
       return;
     }
     const sender = { id: from, address: fromAddress };
+    if (!this.hasTable && mayPredateEviction(message, this.self.id)) {
+      this.#messenger.sendSync(sender, true, step);
+      return;
+    }
     const member = this.#table.recall(from);
     if (
       member !== undefined &&
@@ -505,4 +509,14 @@ function hasNewerGeneration(message: GossipMessage, known: MemberRecord): boolea
   if (message.kind === "nack" || message.kind === "departed") return false;
   const records = message.kind === "sync" ? message.records : message.updates.map(({ record }) => record);
   return records.some(({ id, generation }) => id === known.id && generation > known.generation);
+}
+
+/**
+ * Whether the message says that a restarted cluster keeps this node's place, and may have been queued while
+ * the node was down. Taking a place that is no longer kept would change the ring without a handover.
+ */
+function mayPredateEviction(message: GossipMessage, self: MemberId): boolean {
+  const isOwnPlace = (record: MemberRecord): boolean => record.id === self && isAwaited(record);
+  if (message.kind === "sync") return message.wantsReply && message.records.some(isOwnPlace);
+  return "updates" in message && message.updates.some(({ record }) => isOwnPlace(record));
 }
