@@ -443,6 +443,11 @@ export const REGRESSIONS: readonly Regression[] = [
     cause: "a deduplicated retry was acknowledged without a hint for the unreachable first replica",
   },
   {
+    scenario: "warm-transfers",
+    seed: 14,
+    cause: "warm-up waited for a transaction whose record was in a slot that it would merge only afterwards",
+  },
+  {
     scenario: "warm-resize",
     seed: 10,
     cause: "the founder evicted its former members early, and served without the other nodes' snapshots",

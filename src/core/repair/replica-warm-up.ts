@@ -107,9 +107,11 @@ export class ReplicaWarmUp {
     if (this.copy === undefined) return;
     this.copy.advance(now);
     if (this.copy.isDone && this.#isRefreshing) this.#copyAll(view.ring!, now); // a job has a ring
-    // Merge the snapshots when the copy is done, or is stuck after a ring change. In the second case, this
-    // node and its source may each be waiting for the other to get in sync.
-    const isMergeDue = this.copy.isDone || (this.copy.isStuck && this.#holders.previous !== undefined);
+    // Merge the snapshots when the copy is done, or may be deadlocked. After a ring change, this node and its
+    // source may each be waiting for the other to get in sync. After a full restart, a key may be waiting for
+    // a transaction whose record is in a slot that has yet to be merged.
+    const mayDeadlock = this.#holders.previous !== undefined || this.#parts.loaded?.isFullRestart === true;
+    const isMergeDue = this.copy.isDone || (this.copy.isStuck && mayDeadlock);
     if (isMergeDue && this.#unsourcedSlots.length > 0) this.#mergeLoaded(view.ring!, now); // a job has a ring
     if (this.copy.isDone) this.#finish(this.copy, now);
   }
