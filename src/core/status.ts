@@ -290,8 +290,11 @@ function verdict(
     const note = copies < replicas ? ` (${replicas} wanted, add nodes)` : "";
     return `SAFE: every key has ${copies} copies${note}; ${TOLERANCE_TEXTS[input.tolerates]}`;
   }
-  if (copies === 1)
-    return `UNSAFE: every key has 1 copy, ${replicas === 1 ? "because replicas is set to 1" : "add nodes"}`;
+  if (copies === 1) {
+    if (replicas > 1) return "UNSAFE: every key has 1 copy, add nodes";
+    const note = members.length > 1 && !input.isInSync ? "; entries are being moved" : "";
+    return `UNSAFE: every key has 1 copy, because replicas is set to 1${note}`;
+  }
   const reasons = members
     .filter(({ ringState }) => isInRing(ringState))
     .filter(({ liveness, isSettled }) => liveness !== "alive" || !isSettled)

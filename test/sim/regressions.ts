@@ -463,4 +463,9 @@ export const REGRESSIONS: readonly Regression[] = [
     cause:
       "a node returned just after its eviction, and did not ask the member that had held its slots since",
   },
+  {
+    scenario: "warm-late",
+    seed: 30,
+    cause: "a late node dropped its snapshot's entries although their hints had overflowed",
+  },
 ];

@@ -37,7 +37,7 @@ export interface SwarmPlan {
 }
 
 /** Very low limits on hinted handoff, so that the overflow paths run often. */
-const TIGHT: Partial<ReplicationOptions> = {
+export const TIGHT: Partial<ReplicationOptions> = {
   hintsPerTargetMax: 3,
   hintsInFlightMax: 2,
 };

@@ -602,8 +602,8 @@ export class World implements NodeObserver {
 }
 
 function isAtRest(status: NodeStatus, first: NodeStatus, ids: readonly string[]): boolean {
-  // With one copy of each key, the status is never safe.
-  const isSafe = status.isSafe || status.verdict.includes("every key has 1 copy");
+  // With one copy of each key, the status is never safe. The verdict names pending work after a semicolon.
+  const isSafe = status.isSafe || /every key has 1 copy[^;]*$/.test(status.verdict);
   if (status.ringId !== first.ringId || !status.isReady || !isSafe || status.hints.count > 0) return false;
   if (status.change.moving.length > 0) return false;
   const inRing = status.members.filter(({ ringState }) => ringState === "active");

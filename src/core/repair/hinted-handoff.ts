@@ -54,9 +54,13 @@ const BUSY_IN_FLIGHT_MAX = 4;
 const TELL_NEW_WRITES_MS = 1_000;
 const TELL_AGAIN_MS = 10_000;
 
-interface Hint {
+interface MissedWrite {
   readonly key: string;
   readonly slot: Slot;
+  readonly version?: number;
+}
+
+interface Hint extends MissedWrite {
   readonly storedMs: number;
   /** When the hint was last sent; -Infinity when it is not in flight. */
   sentMs: number;
@@ -107,6 +111,7 @@ export class HintedHandoff {
   readonly #targets = new Map<MemberId, Target>();
   readonly #parts: HintsParts;
   #bytes = 0;
+  #expiredCount = 0;
 
   constructor(parts: HintsParts) {
     this.#parts = parts;
@@ -116,6 +121,11 @@ export class HintedHandoff {
     return this.#bytes;
   }
 
+  /** How many hints have ever expired undelivered. */
+  get expiredCount(): number {
+    return this.#expiredCount;
+  }
+
   get count(): number {
     let count = 0;
     for (const target of this.#targets.values()) count += target.hints.size + target.cleared.size;
@@ -123,37 +133,33 @@ export class HintedHandoff {
   }
 
   /** Records that `member` missed a write of the key. If hints overflow, it must pull the whole slot. */
-  add(
-    member: MemberId,
-    hint: { readonly key: string; readonly slot: Slot; readonly version?: number },
-    now: Now,
-  ): void {
+  add(member: MemberId, hint: MissedWrite, now: Now): void {
     const target = this.#target(member);
-    if (target.slotsToSync.has(hint.slot)) {
-      // The replica must copy this whole slot anyway, so store no hint. Updating `overflowMs` makes this node
-      // remind the replica to copy the slot.
-      target.overflowMs = now.monoMs;
-      return;
-    }
+    // A replica that must copy the whole slot needs no hint. Updating `overflowMs` triggers a reminder.
+    if (target.slotsToSync.has(hint.slot)) target.overflowMs = now.monoMs;
+    else if (!this.tryAdd(member, hint, now)) this.#overflow(member, target, hint.slot, "overflow", now);
+  }
+
+  /** Stores the hint and returns true, unless there is no room for it. */
+  tryAdd(member: MemberId, hint: MissedWrite, now: Now): boolean {
+    const target = this.#target(member);
     const version = hint.version ?? this.#parts.store.newest(hint.slot);
     const known = target.hints.get(hint.key);
     if (known !== undefined) {
       known.version = Math.max(known.version, version);
-      return;
+      return true;
     }
     const bytes = bytesOf(hint.key);
     const { hintsPerTargetMax, hintBytesPerTargetMax } = this.#parts.options;
     const isFull = target.hints.size >= hintsPerTargetMax || target.bytes + bytes > hintBytesPerTargetMax;
     const isOver = this.#bytes + bytes > 4 * hintBytesPerTargetMax;
     // Hints share the store's memory budget. `reserve` fails if they would take too large a part of it.
-    if (isFull || isOver || !this.#parts.store.reserve(this.#bytes + bytes)) {
-      this.#overflow(member, target, hint.slot, "overflow", now);
-      return;
-    }
+    if (isFull || isOver || !this.#parts.store.reserve(this.#bytes + bytes)) return false;
     target.hints.set(hint.key, { storedMs: now.monoMs, sentMs: Number.NEGATIVE_INFINITY, ...hint, version });
     target.bytes += bytes;
     this.#bytes += bytes;
     this.#parts.outbox.event({ type: "hintStored", target: member });
+    return true;
   }
 
   /** Makes `member` copy the whole slot. Used when it missed a write that this node cannot replay. */
@@ -408,6 +414,7 @@ export class HintedHandoff {
     for (const hint of target.hints.values()) {
       if (now.monoMs - hint.storedMs <= this.#parts.options.hintWindowMs) return;
       this.#remove(target, hint.key);
+      this.#expiredCount++;
       this.#overflow(member, target, hint.slot, "expired", now);
     }
   }

@@ -4,15 +4,26 @@
 // that comes later may hold the only copy of a key. Anti-entropy spreads that key if the node is one of its
 // replicas again. Otherwise the node sends it by hinted handoff, and keeps the slot until that is done.
 
-import type { Slot } from "../../base/ids.ts";
+import type { MemberId, Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
+import type { Ring } from "../ring/ring.ts";
 import type { Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
 import type { HintedHandoff } from "./hinted-handoff.ts";
 
-/** A batch takes no further slot once it has this many keys, so that its hints do not overflow. */
-const BATCH_KEYS_MAX = 512;
+/** A batch takes no further slot once it needs this many hints, which leaves room for those of writes. */
+const BATCH_HINTS_MAX = 1_536;
+
+/** The slots that are being sent. */
+interface Batch {
+  /** {@link HintedHandoff.expiredCount} when the batch began. */
+  readonly expiredBefore: number;
+  readonly slots: Slot[];
+  /** The deliveries that still need a hint. */
+  readonly unsent: { readonly member: MemberId; readonly key: string; readonly slot: Slot }[];
+  readonly hinted: string[];
+}
 
 export interface SnapshotHandoffParts {
   readonly store: Store;
@@ -27,8 +38,7 @@ export class SnapshotHandoff {
   readonly #parts: SnapshotHandoffParts;
   /** The slots whose loaded entries may exist only on this node. */
   readonly #pending: Set<Slot>;
-  /** The slots that are being sent, with their keys. */
-  readonly #batch = new Map<Slot, readonly string[]>();
+  #batch: Batch = emptyBatch();
 
   constructor(parts: SnapshotHandoffParts) {
     this.#parts = parts;
@@ -50,34 +60,46 @@ export class SnapshotHandoff {
 
   /** Starts the current batch again, because its slots may have other replicas now. */
   ringChanged(): void {
-    this.#batch.clear();
+    this.#batch = emptyBatch();
     for (const slot of this.#pending) this.#parts.slots.flagForRepair(slot);
   }
 
-  /** Sends the next batch once the last is delivered. */
+  /** Sends further entries once the last are delivered. */
   review(now: Now): void {
-    const { view, slots, hints, isWanted } = this.#parts;
+    const { view, hints, isWanted } = this.#parts;
     if (this.isDone || view.ring === undefined) return;
     if (!isWanted()) this.#pending.clear();
+    // A hint also disappears when it expires, which must not count as delivery.
+    if (this.isDone || hints.expiredCount > this.#batch.expiredBefore) this.#batch = emptyBatch();
     if (!view.isSettled || !view.mayBeInSync(view.self)) return;
-    for (const keys of this.#batch.values()) if (keys.some((key) => hints.has(key))) return;
-    this.merged([...this.#batch.keys()]);
-    this.#batch.clear();
-    let keyCount = 0;
-    for (const slot of this.#pending) {
-      if (slots.canServeAlone(slot)) this.#pending.delete(slot);
-      else if (slots.isForeign(slot)) keyCount += this.#send(slot, now);
-      if (keyCount >= BATCH_KEYS_MAX) return;
+    if (this.#batch.hinted.some((key) => hints.has(key))) return;
+    if (this.#batch.unsent.length === 0) {
+      this.merged(this.#batch.slots);
+      this.#batch = this.#nextBatch(view.ring);
+    }
+    const { hinted, unsent } = this.#batch;
+    for (const delivery of unsent.splice(0)) {
+      const { member, key, slot } = delivery;
+      if (hints.tryAdd(member, { key, slot }, now)) hinted.push(key);
+      else unsent.push(delivery);
     }
   }
 
-  /** Adds the slot to the batch, and returns the number of its keys. */
-  #send(slot: Slot, now: Now): number {
-    const { store, view, hints } = this.#parts;
-    const keys = Array.from(store.heads(slot), ({ key }) => key);
-    for (const member of view.ring?.preferenceList(slot) ?? [])
-      for (const key of keys) hints.add(member, { key, slot }, now);
-    this.#batch.set(slot, keys);
-    return keys.length;
+  #nextBatch(ring: Ring): Batch {
+    const { store, slots, hints } = this.#parts;
+    const batch = emptyBatch(hints.expiredCount);
+    for (const slot of this.#pending) {
+      if (slots.canServeAlone(slot)) this.#pending.delete(slot);
+      if (!slots.isForeign(slot)) continue;
+      batch.slots.push(slot);
+      for (const { key } of store.heads(slot))
+        for (const member of ring.preferenceList(slot)) batch.unsent.push({ member, key, slot });
+      if (batch.unsent.length >= BATCH_HINTS_MAX) break;
+    }
+    return batch;
   }
+}
+
+function emptyBatch(expiredBefore = 0): Batch {
+  return { expiredBefore, slots: [], unsent: [], hinted: [] };
 }

@@ -6,6 +6,7 @@ import { describeRecorded } from "../history.ts";
 import { callAll, loadKeys } from "../load.ts";
 import { prngFor } from "../randomness.ts";
 import type { Scenario } from "../run-seed.ts";
+import { TIGHT } from "../swarm-plan.ts";
 import { Violation } from "../violation.ts";
 import type { World } from "../world.ts";
 
@@ -23,7 +24,8 @@ const warmLate: Scenario = {
     "Some nodes restart from snapshots and take writes before the others return: no write is undone, and all other keys are restored.",
   run(make, seed) {
     const chance = prngFor(seed, "scenario");
-    const node = { replicas: chance.pick([1, 2, 3, 3, 3])! };
+    const replication = prngFor(seed, "hint limits").chance(0.3) ? TIGHT : {};
+    const node = { replicas: chance.pick([1, 2, 3, 3, 3])!, replication };
     const world = filled(make({ isFull: false, snapshotEveryMs: 5_000, node }));
     shutDown(world, NODES);
     const late = underAnyNames(world, chance);
@@ -32,8 +34,6 @@ const warmLate: Scenario = {
     const changed = changeKeys(world, chance);
     world.run(chance.pick([0, 0, 500, 20_000])!);
     start(world, late, early, chance);
-    // With one replica the status is never safe, and so does not show that a handoff is still to come.
-    if (node.replicas === 1) world.run(200);
     checkKeys(world, changed, { isComplete: true });
     if (world.eventCounts.has("discarding"))
       throw new Violation("no acknowledged write lost", "a node emptied slots");
