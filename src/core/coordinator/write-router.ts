@@ -234,8 +234,8 @@ export class WriteRouter {
   #hasQuorum(request: WriteRequest, slot: Slot): boolean {
     const { view, slots } = this.#context;
     const list = view.ring?.preferenceList(slot) ?? [];
-    const needed =
-      request.write === "all" ? list.length : request.write === "async" ? 1 : majorityOf(list.length);
+    const needsOne = request.write === "async" && !this.#needsTombstone(request, slot);
+    const needed = request.write === "all" ? list.length : needsOne ? 1 : majorityOf(list.length);
     let able = 0;
     for (const member of list)
       if (member === view.self ? slots.isInSync(slot) : view.isUsable(member)) able++;
@@ -334,7 +334,10 @@ export class WriteRouter {
     const { change, key, write } = running.request;
     if (!this.#context.view.allSupport(EXACT)) return false;
     if (write === "async")
-      return needsCurrent(change) && (this.#isHeldPrepared(running) || this.#needsTombstone(running));
+      return (
+        (needsCurrent(change) && this.#isHeldPrepared(running)) ||
+        this.#needsTombstone(running.request, running.slot)
+      );
     return needsCurrent(change) || this.#queues.has(key) || mayBeDone(this.#context, running);
   }
 
@@ -342,12 +345,10 @@ export class WriteRouter {
    * Whether an `async` write would skip a missing key that a late snapshot may add. Except for a delete, only
    * Paxos can store a tombstone and still tell a retry that nothing was written.
    */
-  #needsTombstone({ slot, request }: OwnWrite): boolean {
+  #needsTombstone({ key, change }: WriteRequest, slot: Slot): boolean {
     const { view, store } = this.#context;
-    const { key, change } = request;
-    if (view.isRestoreWindowOpen !== true || change.type === "delete") return false;
-    const isSkipped = store.head(slot, key) === undefined && decide(change, undefined, 0).type === "keep";
-    return isSkipped && this.#hasQuorum({ ...request, write: "quorum" }, slot);
+    if (view.isRestoreWindowOpen !== true || !needsCurrent(change) || change.type === "delete") return false;
+    return store.head(slot, key) === undefined && decide(change, undefined, 0).type === "keep";
   }
 
   #isHeldPrepared({ slot, request }: OwnWrite): boolean {

@@ -7,6 +7,7 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import { stampOf } from "../../../src/core/cluster/hybrid-clock.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
+import { FOUND_NOTHING } from "../../../src/core/replica/compute-write-effect.ts";
 import { PROMISE_MS } from "../../../src/core/replica/paxos-promises.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
@@ -640,5 +641,28 @@ describe("a hot key", () => {
 
     expect(trio.reply(retry)).toMatchObject({ kind: "failed", elsewhere: true });
     expect(outcomeOf(trio.reply(next))).toBe(1);
+  });
+});
+
+describe("an async set with ifPresent of a missing key, while late snapshots can arrive", () => {
+  function setWithout(lost: readonly string[]) {
+    const trio = exactTrio();
+    Object.assign(trio.a.view, { isRestoreWindowOpen: true });
+    for (const member of lost) trio.lose(member);
+    const key = trio.keyOf("a");
+    const id = trio.write(key, setTo("v", { condition: "present" }), { write: "async" });
+    trio.run(50);
+    return { reply: trio.reply(id), held: trio.entryIn("b", key) };
+  }
+
+  test("returns false, and replicates a tombstone that is marked as no delete", () => {
+    const { reply, held } = setWithout([]);
+
+    expect(outcomeOf(reply)).toBe(false);
+    expect(held).toMatchObject({ value: undefined, format: FOUND_NOTHING });
+  });
+
+  test("fails with ERR_NO_QUORUM if no quorum can store the tombstone", () => {
+    expect(setWithout(["b", "c"]).reply).toMatchObject({ code: "ERR_NO_QUORUM", applied: "no" });
   });
 });
