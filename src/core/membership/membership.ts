@@ -506,9 +506,7 @@ export class Membership {
 
 /** Whether the message shows that its sender has restarted since the `known` record. */
 function hasNewerGeneration(message: GossipMessage, known: MemberRecord): boolean {
-  if (message.kind === "nack" || message.kind === "departed") return false;
-  const records = message.kind === "sync" ? message.records : message.updates.map(({ record }) => record);
-  return records.some(({ id, generation }) => id === known.id && generation > known.generation);
+  return recordsOf(message).some(({ id, generation }) => id === known.id && generation > known.generation);
 }
 
 /**
@@ -516,7 +514,11 @@ function hasNewerGeneration(message: GossipMessage, known: MemberRecord): boolea
  * the node was down. Taking a place that is no longer kept would change the ring without a handover.
  */
 function mayPredateEviction(message: GossipMessage, self: MemberId): boolean {
-  const isOwnPlace = (record: MemberRecord): boolean => record.id === self && isAwaited(record);
-  if (message.kind === "sync") return message.wantsReply && message.records.some(isOwnPlace);
-  return "updates" in message && message.updates.some(({ record }) => isOwnPlace(record));
+  const isReply = message.kind === "sync" && !message.wantsReply;
+  return !isReply && recordsOf(message).some((record) => record.id === self && isAwaited(record));
+}
+
+function recordsOf(message: GossipMessage): readonly MemberRecord[] {
+  if (message.kind === "sync") return message.records;
+  return "updates" in message ? message.updates.map(({ record }) => record) : [];
 }
