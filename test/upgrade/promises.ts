@@ -20,6 +20,8 @@ const STANDING = 100;
 const TTL_MS = 2_000;
 /** The tolerance for expiry times. The nodes' clock offsets are estimated over busy connections. */
 const TTL_SLACK_MS = 300;
+/** A released client's scan can keep asking a restarted node until that node has copied its data. */
+const OLD_SCAN = { timeout: 60_000 };
 
 const VALUES: Readonly<Record<string, unknown>> = {
   text: "Grüße, 世界 👋",
@@ -117,7 +119,8 @@ export function keepPromises(cache: Cache, name: string, other: string) {
   const walks = async (turn: number): Promise<void> => {
     if (turn === 0) await cache.setMany(standing.map((key) => [key, key] as const));
     const found = new Set<string>();
-    for await (const key of cache.keys({ prefix: `${name}/standing/` })) found.add(key);
+    const options = { prefix: `${name}/standing/`, ...(name === "old" ? OLD_SCAN : {}) };
+    for await (const key of cache.keys(options)) found.add(key);
     const missing = standing.filter((key) => !found.has(key));
     must(missing.length === 0, `a walk has missed ${missing.length} keys, such as ${missing[0]}`);
     must(found.size <= STANDING, `a walk has found ${found.size} keys of ${STANDING}`);

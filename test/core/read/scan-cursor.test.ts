@@ -68,6 +68,17 @@ describe("ScanCursor", () => {
     for (const asked of askedOf.values()) expect([...asked].sort()).toEqual(["a", "c"]);
   });
 
+  test("returns to replicas that failed once if the first replica keeps refusing", () => {
+    const failsOnce = new Set(["b", "c"]);
+    let refusals = 0;
+
+    const askedOf = walk(planner(), (member) =>
+      member === "a" ? ++refusals < 100 : failsOnce.delete(member),
+    );
+
+    expect(new Set([...askedOf.values()].flat())).toEqual(new Set(["b", "c"]));
+  });
+
   test("never ends with one replica where two are needed", () => {
     const all = new ScanCursor(planner(["c"]));
     for (let tries = 0; tries < 50 && all.question !== undefined; tries++) {
