@@ -468,4 +468,9 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 30,
     cause: "a late node dropped its snapshot's entries although their hints had overflowed",
   },
+  {
+    scenario: "warm-late",
+    seed: 17000095,
+    cause: "a node that rejoined after its eviction counted as a lost copy, and a slot was emptied",
+  },
 ];

@@ -14,7 +14,7 @@ import { type ClusterView, majorityOf, sourcesNeeded } from "../cluster/cluster-
 import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
 import type { EvictionPace } from "../membership/member-evictor.ts";
 import { Membership } from "../membership/membership.ts";
-import { isAwaited } from "../membership/record-merge.ts";
+import { isAwaited, isOut } from "../membership/record-merge.ts";
 import { IS_WARM, MERGE, RECOVERY } from "../messages/capabilities.ts";
 import { isInRing, type MemberRecord, wantedPlace } from "../messages/members.ts";
 import type { NodeCoreOptions } from "../options.ts";
@@ -470,7 +470,9 @@ export class Cluster implements ClusterView {
       if (before === undefined || record.id === this.self) continue;
       const isGone = record.liveness === "dead" && before.liveness !== "dead";
       const isRestarted = record.generation !== before.generation;
-      if (isRestarted) this.#restartedUntilMs.set(record.id, now.monoMs + CLEAR_SPREAD_MS);
+      // A former member whose slots have all moved on has lost no copy, like a node with a new name.
+      const isNewcomer = this.#isSettled && isOut(before.ringState) && record.ringState === "joining";
+      if (isRestarted && !isNewcomer) this.#restartedUntilMs.set(record.id, now.monoMs + CLEAR_SPREAD_MS);
       if (isGone || isRestarted)
         this.#listener.memberChanged(record.id, { isGone, isRestarted, ringBefore }, now);
     }
