@@ -473,4 +473,9 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 17000095,
     cause: "a node that rejoined after its eviction counted as a lost copy, and a slot was emptied",
   },
+  {
+    scenario: "platform",
+    seed: 18000055,
+    cause: "a node that gave way twice listed its changed slots out of order, which the winner refused",
+  },
 ];

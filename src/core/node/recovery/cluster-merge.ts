@@ -66,7 +66,8 @@ export class ClusterMerge {
     const { bootstrap, failRequests, outbox, store } = this.#parts;
     const own = { genesisId: bootstrap.id, standing: this.standing(now) };
     if (!canMerge(own, node) || !mustYield(own, node)) return;
-    const slots = [...new Set([...(this.#forget?.slots ?? []), ...this.#changedSlots(node, now)])];
+    const changed = new Set([...(this.#forget?.slots ?? []), ...this.#changedSlots(node, now)]);
+    const slots = [...changed].sort((a, b) => a - b);
     const hasDiverged = slots.length > 0;
     outbox.discarding({ reason: "superseded", slots: SLOT_COUNT });
     outbox.event({ type: "clusterSuperseded", genesisId: node.genesisId, hasDiverged });
