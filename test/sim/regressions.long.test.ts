@@ -12,7 +12,8 @@ beforeAll(async () => {
 });
 
 describe("what once went wrong", () => {
-  test.each(REGRESSIONS)("stays right in $scenario with seed $seed: $cause", ({ scenario, seed }) => {
-    expectHolds(runOnce(seed, scenarioNamed(scenario), options));
+  test.each(REGRESSIONS)("stays right in $scenario with seed $seed: $cause", (regression) => {
+    const { scenario, seed, needsCodec } = regression;
+    expectHolds(runOnce(seed, scenarioNamed(scenario), needsCodec ? { hashes: options.hashes } : options));
   });
 });

@@ -5,6 +5,8 @@ export interface Regression {
   readonly scenario: string;
   readonly seed: number;
   readonly cause: string;
+  /** Whether the fault shows only when a frame is encoded. */
+  readonly needsCodec?: boolean;
 }
 
 export const REGRESSIONS: readonly Regression[] = [
@@ -477,5 +479,6 @@ export const REGRESSIONS: readonly Regression[] = [
     scenario: "platform",
     seed: 18000055,
     cause: "a node that gave way twice listed its changed slots out of order, which the winner refused",
+    needsCodec: true,
   },
 ];
