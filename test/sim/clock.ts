@@ -63,6 +63,10 @@ export class HostClock {
     this.#asleep = { sinceMs: worldMs, sleep };
   }
 
+  get isAsleep(): boolean {
+    return this.#asleep !== undefined;
+  }
+
   /** Resumes the machine. Returns how many ms of the suspension the process cannot detect. */
   wakeUp(worldMs: number): number {
     if (this.#asleep === undefined) return 0;

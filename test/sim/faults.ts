@@ -233,11 +233,12 @@ function evictsSoon(world: World): boolean {
   return world.running.some(({ options }) => (options?.membership.deadGraceMs ?? 0) <= FAULT_MS_MAX);
 }
 
-/** Whether all running nodes can reach each other, and consider every ring member alive. */
+/** Whether all running nodes are awake, can reach each other, and consider every ring member alive. */
 function isEverybodyInTouch(world: World): boolean {
   const { running, network } = world;
   return running.every(
-    ({ id, status }) =>
+    ({ id, status, loop }) =>
+      !loop.clock.isAsleep &&
       running.every((other) => network.isConnected(id, other.id)) &&
       (status?.members ?? []).every(
         ({ liveness, ringState }) => liveness === "alive" || !isInRing(ringState),
