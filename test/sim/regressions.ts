@@ -481,4 +481,9 @@ export const REGRESSIONS: readonly Regression[] = [
     cause: "a node that gave way twice listed its changed slots out of order, which the winner refused",
     needsCodec: true,
   },
+  {
+    scenario: "platform",
+    seed: 19000157,
+    cause: "a former replica that saw a ring change in two steps refused to answer, and a write timed out",
+  },
 ];

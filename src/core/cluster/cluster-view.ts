@@ -10,6 +10,8 @@ export interface ClusterView {
   readonly ring: Ring | undefined;
   /** The ring that was in use before the last ring change; `undefined` if this node knew none. */
   readonly previousRing: Ring | undefined;
+  /** The ID of the ring before `previousRing`, unless that ring is the current one again. */
+  readonly olderRingId?: Ring["id"] | undefined;
   /**
    * Whether every member has adopted the current ring and copied its slots. From then on no write is
    * acknowledged under the previous ring.

@@ -45,7 +45,7 @@ export class SlotStates {
   readonly #repairStates = new Uint8Array(SLOT_COUNT);
   /** For an in-sync slot: since when it has been in sync, in monotonic time. */
   readonly #inSyncSinceMs = new Float64Array(SLOT_COUNT).fill(Number.NEGATIVE_INFINITY);
-  /** The former `#inSyncSinceMs` of each slot that this node lost in the last ring change. Else Infinity. */
+  /** The former `#inSyncSinceMs` of each slot that this node has lost and not regained. Else Infinity. */
   readonly #heldSinceMs = new Float64Array(SLOT_COUNT).fill(Number.POSITIVE_INFINITY);
   /** Slots that this node gained in a ring change, as opposed to slots that it refills after a restart. */
   readonly #gained = new Uint8Array(SLOT_COUNT);
@@ -128,7 +128,7 @@ export class SlotStates {
     return this.isWarming(slot) && !this.isGained(slot) && Math.max(1, this.adoptedMs) < sinceMs;
   }
 
-  /** Whether this node was in sync for the slot from `sinceMs` until the last ring change moved it. */
+  /** Whether this node was in sync for the slot from `sinceMs` until a ring change moved it away. */
   wasInSyncUntilLost(slot: Slot, sinceMs: number): boolean {
     return this.#heldSinceMs[slot]! <= sinceMs;
   }
@@ -195,8 +195,8 @@ export class SlotStates {
       const state = this.#states[slot]!;
       const isReplica = ring.isReplica(slot, self);
       const isLost = state === IN_SYNC && !isReplica;
-      this.#heldSinceMs[slot] = isLost ? this.#inSyncSinceMs[slot]! : Number.POSITIVE_INFINITY;
       if (isReplica) {
+        this.#heldSinceMs[slot] = Number.POSITIVE_INFINITY;
         if (state === IN_SYNC || state === WARMING) continue;
         this.#set(slot, isFounding ? IN_SYNC : WARMING);
         this.#gained[slot] = Number(isChange);
@@ -204,6 +204,7 @@ export class SlotStates {
         this.#gainedCount++;
         if (state !== FORMER) added.push(slot);
       } else if (isLost) {
+        this.#heldSinceMs[slot] = this.#inSyncSinceMs[slot]!;
         this.#set(slot, FORMER);
         this.#lostCount++;
       } else if (state === WARMING) {

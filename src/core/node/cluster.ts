@@ -87,6 +87,7 @@ export class Cluster implements ClusterView {
   #membership: Membership;
   #ring: Ring | undefined;
   #previousRing: Ring | undefined;
+  #olderRingId: RingId | undefined;
   /** Whether to stay connected to members that just left. They may know if a retried write was applied. */
   #needsFormers = false;
   /** Members that restarted recently. Each stays here until some time after it has recopied its data. */
@@ -129,6 +130,10 @@ export class Cluster implements ClusterView {
 
   get previousRing(): Ring | undefined {
     return this.#previousRing;
+  }
+
+  get olderRingId(): RingId | undefined {
+    return this.#olderRingId;
   }
 
   get ringId(): RingId | "" {
@@ -380,6 +385,7 @@ export class Cluster implements ClusterView {
     this.#ring = undefined;
     this.#forgetAnswers();
     this.#previousRing = undefined;
+    this.#olderRingId = undefined;
     this.#seen = new Map();
     this.#listener.ringPlanned(undefined, now);
     this.#membership = this.#newMembership(boot, now);
@@ -426,6 +432,7 @@ export class Cluster implements ClusterView {
   #adoptRing(records: readonly MemberRecord[], now: Now): void {
     const ring = this.#ringOf(records.filter(({ ringState }) => isInRing(ringState)));
     if (ring === undefined || ring.id === this.#ring?.id) return;
+    this.#olderRingId = this.#previousRing?.id === ring.id ? undefined : this.#previousRing?.id;
     this.#previousRing = this.#ring;
     this.#needsFormers = true;
 

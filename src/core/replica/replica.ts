@@ -108,7 +108,10 @@ export class Replica {
       clearedVersion: 0,
       known: undefined,
     } as const;
-    const isFormer = request.opClient > 0 && request.ringId === view.previousRing?.id;
+    // Gossip may have brought this node in two steps what was one ring change for the sender.
+    const isFormer =
+      request.opClient > 0 &&
+      (request.ringId === view.previousRing?.id || request.ringId === view.olderRingId);
     if (view.ring === undefined || (request.ringId !== view.ring.id && !isFormer)) return reply;
     if (!isFormer && !view.ring.isReplica(slot, view.self)) return { ...reply, status: "notReplica" };
     if (slots.isWarming(slot)) this.#parts.onDemand?.(slot);
