@@ -27,7 +27,7 @@ import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/reques
 import { isLoadPlaceholder } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
 import type { PollState } from "../store/change-log.ts";
-import { isKept, isLive, isPrepared } from "../store/entry.ts";
+import { compareVersions, isKept, isLive, isPrepared } from "../store/entry.ts";
 import { scanSlots } from "./key-scan.ts";
 import { type ReadResult, ReadTask } from "./quorum-read.ts";
 
@@ -295,8 +295,29 @@ export class Reads {
 
   #repairSuspect(key: string, now: Now, then: (isRepaired: boolean, now: Now) => void): void {
     if (this.#context.slots.isInSync(slotOfKey(key)))
-      this.#readAll(key, now, ({ status }, at) => then(status === "ok", at));
+      this.#readAll(key, now, (read, at) => then(read.status === "ok" && this.#catchUp(read.entry, at), at));
     else then(true, now);
+  }
+
+  /**
+   * Replaces an older local entry with the result of a quorum read, which leaves the result on a majority
+   * that may not include this node. Returns false if the older entry cannot be replaced yet.
+   */
+  #catchUp(entry: Entry | undefined, now: Now): boolean {
+    const { store, view, replica } = this.#context;
+    if (entry === undefined || view.ring === undefined) return true;
+    const held = store.head(slotOfKey(entry.key), entry.key);
+    if (held === undefined || compareVersions(held, entry) >= 0) return true;
+    const repair = {
+      kind: "replicate",
+      id: 0,
+      ringId: view.ring.id,
+      purpose: "repair",
+      notAfter: 0,
+    } as const;
+    return (
+      replica.replicate({ ...repair, entry, over: entry.version - 1 }, view.self, now).status === "stored"
+    );
   }
 
   #readAll(key: string, now: Now, then: (result: ReadResult, now: Now) => void): void {

@@ -3,6 +3,7 @@ import type { Hashes } from "../../../src/base/hash.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
 import type { Replicate } from "../../../src/core/messages/replicas.ts";
+import { PROMISE_MS } from "../../../src/core/replica/paxos-promises.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, type FixtureOptions, SELF, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
@@ -153,6 +154,38 @@ describe("ReadTask", () => {
     trio.run(1_000);
 
     expect(trio.entryIn("c", key)?.value).toEqual(bytes("v"));
+  });
+
+  function suspectDeletedValue() {
+    const trio = new Trio(hashes);
+    const key = trio.keyOf("a", "b");
+    trio.put("a", valued(key, "deleted", 1));
+    for (const member of ["b", "c"]) trio.put(member, tombstone(key, 2));
+    const { suspects } = trio.coordinator.reads;
+    suspects.add(key);
+    return { trio, key, suspects };
+  }
+
+  test("a background repair replaces a stale local value, although a majority has the newest version", () => {
+    const { trio, key, suspects } = suspectDeletedValue();
+
+    trio.run(100);
+
+    expect(trio.entryIn("a", key)).toMatchObject({ value: undefined, version: version(2) });
+    expect(suspects.has(key)).toBe(false);
+  });
+
+  test("a background repair is repeated if a Paxos promise kept the stale local value in place", () => {
+    const { trio, key, suspects } = suspectDeletedValue();
+    trio.a.promises.make(slotOfKey(key), key, { version: version(3), origin: 1 }, 0);
+
+    trio.run(100);
+    expect(suspects.has(key)).toBe(true);
+    trio.a.promises.review(PROMISE_MS);
+    trio.run(1_000);
+
+    expect(trio.entryIn("a", key)?.version).toBe(version(2));
+    expect(suspects.has(key)).toBe(false);
   });
 
   test("finds what a replica has stored since it said that it holds nothing", () => {
