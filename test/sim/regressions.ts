@@ -486,4 +486,9 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 19000157,
     cause: "a former replica that saw a ring change in two steps refused to answer, and a write timed out",
   },
+  {
+    scenario: "platform",
+    seed: 20000015,
+    cause: "new keys skipped the small eviction queue of a joining node, and pushed out a key in use",
+  },
 ];

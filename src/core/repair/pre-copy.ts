@@ -101,7 +101,8 @@ export class PreCopy {
     if (!this.includes(slot)) return;
     const { clock, store } = this.#parts;
     clock.observe(entry.version, now.wallMs);
-    store.merge(slot, entry, now.wallMs, { cold: true });
+    // Not `cold`: new keys would skip the small eviction queue, and push keys in use out of the main one.
+    store.merge(slot, entry, now.wallMs);
   }
 
   advance(now: Now): void {
