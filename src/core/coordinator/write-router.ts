@@ -348,6 +348,7 @@ export class WriteRouter {
   #needsTombstone({ key, change }: WriteRequest, slot: Slot): boolean {
     const { view, store } = this.#context;
     if (view.isRestoreWindowOpen !== true || !needsCurrent(change) || change.type === "delete") return false;
+    if (!view.allSupport(EXACT)) return false;
     return store.head(slot, key) === undefined && decide(change, undefined, 0).type === "keep";
   }
 

@@ -645,8 +645,9 @@ describe("a hot key", () => {
 });
 
 describe("an async set with ifPresent of a missing key, while late snapshots can arrive", () => {
-  function setWithout(lost: readonly string[]) {
+  function setWithout(lost: readonly string[], { hasPaxos = true } = {}) {
     const trio = exactTrio();
+    trio.a.change.hasPaxos = hasPaxos;
     Object.assign(trio.a.view, { isRestoreWindowOpen: true });
     for (const member of lost) trio.lose(member);
     const key = trio.keyOf("a");
@@ -664,5 +665,9 @@ describe("an async set with ifPresent of a missing key, while late snapshots can
 
   test("fails with ERR_NO_QUORUM if no quorum can store the tombstone", () => {
     expect(setWithout(["b", "c"]).reply).toMatchObject({ code: "ERR_NO_QUORUM", applied: "no" });
+  });
+
+  test("returns false without a quorum if a member lacks Paxos, because no tombstone is stored then", () => {
+    expect(outcomeOf(setWithout(["b", "c"], { hasPaxos: false }).reply)).toBe(false);
   });
 });
