@@ -1,6 +1,6 @@
 // Replication's view of the cluster: this node's ID, the ring, and which members are reachable.
 
-import type { MemberId, Slot } from "../../base/ids.ts";
+import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import type { Ring } from "../ring/ring.ts";
 
 /** The cluster as this node currently sees it. Results can change after any input to the node. */
@@ -11,7 +11,7 @@ export interface ClusterView {
   /** The ring that was in use before the last ring change; `undefined` if this node knew none. */
   readonly previousRing: Ring | undefined;
   /** The ID of the ring before `previousRing`, unless that ring is the current one again. */
-  readonly olderRingId?: Ring["id"] | undefined;
+  readonly olderRingId?: RingId | undefined;
   /**
    * Whether every member has adopted the current ring and copied its slots. From then on no write is
    * acknowledged under the previous ring.

@@ -108,7 +108,7 @@ export class Replica {
       clearedVersion: 0,
       known: undefined,
     } as const;
-    // Gossip may have brought this node in two steps what was one ring change for the sender.
+    // One ring change at the sender may have been two here, if gossip delivered it in parts.
     const isFormer =
       request.opClient > 0 &&
       (request.ringId === view.previousRing?.id || request.ringId === view.olderRingId);
