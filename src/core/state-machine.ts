@@ -121,7 +121,10 @@ export interface ClusterStanding {
   readonly ageMs: number;
   /** `serving`: a majority answers this node. `out`: it is known not to. `unsure`: as just after a stall. */
   readonly service: "serving" | "unsure" | "out";
-  /** Whether the cluster is known to hold nothing and to have taken no write. */
+  /**
+   * Whether the cluster is known to hold nothing and to have taken no write. For a node without a cluster:
+   * whether it has never had one.
+   */
   readonly isUnused: boolean;
 }
 

@@ -491,4 +491,9 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 20000015,
     cause: "new keys skipped the small eviction queue of a joining node, and pushed out a key in use",
   },
+  {
+    scenario: "outlived-ring",
+    seed: 5,
+    cause: "nodes on probation outlived the only member, and the new cluster granted a held lock at once",
+  },
 ];

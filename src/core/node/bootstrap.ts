@@ -85,6 +85,11 @@ export class Bootstrap {
     return this.#id;
   }
 
+  /** Whether this node has abandoned a cluster, or has loaded a snapshot of one. */
+  get hasFormerCluster(): boolean {
+    return this.#former !== undefined;
+  }
+
   /** Whole milliseconds since the cluster was founded; 0 without a cluster. */
   ageMs(now: Now): number {
     return this.#id === "" ? 0 : Math.max(0, Math.floor(now.monoMs - this.#foundedMs));
@@ -181,11 +186,7 @@ export class Bootstrap {
     for (const node of results.flatMap(({ met }) => met)) this.#noteFellow(node);
     const verdict = this.#formation.looked(results, now.monoMs, this.#mayIgnoreSilence(results, now));
     if (verdict === "look again") cluster.membership.hurryDiscovery(now);
-    if (verdict === "found")
-      this.#found(
-        results.every(({ isWhole }) => isWhole),
-        now,
-      );
+    if (verdict === "found") this.#found(results, now);
   }
 
   #noteFellow({ id, genesisId }: NodeIdentity): void {
@@ -211,10 +212,13 @@ export class Bootstrap {
     return !mayServe && (seeds.length === 0 || hasSeedMajority(ofSeeds));
   }
 
-  #found(haveAllAnswered: boolean, now: Now): void {
+  #found(results: readonly DiscoveryResult[], now: Now): void {
     const { cluster, loaded, options } = this.#parts;
-    // The silent nodes may have granted locks, so each lock first waits out a lease.
-    if (!haveAllAnswered && !loaded.isKept) this.#forgetAll(now);
+    const haveAllAnswered = results.every(({ isWhole }) => isWhole);
+    const others = results.flatMap(({ met }) => met);
+    const hadCluster = this.hasFormerCluster || others.some(({ standing }) => standing?.isUnused === false);
+    // Silent nodes or an earlier cluster may have granted locks, so each lock first waits out a lease.
+    if ((!haveAllAnswered || hadCluster) && !loaded.isKept) this.#forgetAll(now);
     const id = loaded.successorIdOf(this.#randomId(now));
     const former = haveAllAnswered ? undefined : this.#former;
     this.#founded(former === undefined ? id : successorId(id, former.id, now.wallMs), now);

@@ -190,6 +190,26 @@ const scaledDown = incident(
   },
 );
 
+const outlivedRing = incident(
+  {
+    name: "outlived-ring",
+    title: "The only member crashes while new instances are on probation: a lock still has one holder.",
+  },
+  (it) => {
+    const { platform, chance } = it;
+    platform.start(1);
+    const member = it.begin();
+    platform.awaitReady(platform.start(1 + chance.below(3)));
+    it.logOut(member[0]!);
+    platform.kill(member, chance.chance(0.5));
+    it.pass(chance.pick([100, 4_000, 10_000])!);
+    if (chance.chance(0.6)) platform.restart(member);
+    platform.awaitService("the new instances");
+    it.pass(6_000);
+    it.end({ keepsSessions: false });
+  },
+);
+
 const soleSeed = incident(
   {
     name: "sole-seed",
@@ -262,6 +282,7 @@ export const RECOVERY_SCENARIOS: readonly Scenario[] = [
   staleSide,
   twoMachines,
   scaledDown,
+  outlivedRing,
   soleSeed,
   seedDown,
   eagerMinority,

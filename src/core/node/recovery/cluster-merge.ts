@@ -135,6 +135,7 @@ export class ClusterMerge {
    */
   #isUnused(): boolean {
     const { bootstrap, cluster, slots, store } = this.#parts;
+    if (bootstrap.id === "") return !bootstrap.hasFormerCluster;
     const { ring, self } = cluster;
     if (ring === undefined || ring.members.length > ring.copies || !cluster.mayBeInSync(self)) return false;
     const { entries, tombstones } = store.stats();
