@@ -88,8 +88,14 @@ export class FullLoad extends Callers {
     const isNetworkBad =
       world.network.profile.lossChance > 0 ||
       world.running.some(({ host }) => world.network.isDisturbed(host));
-    if (!isNetworkBad && world.nowMs - sinceMs > RECOVERY_MS)
+    if (!isNetworkBad && world.nowMs - sinceMs > RECOVERY_MS && !this.#copiesFromLargerNodes(node))
       throw new Violation("a key in use is not evicted", `${node.id} evicts ${key}`, world.queue.count);
+  }
+
+  /** Such a copy can replace the node's whole contents between two reads of a hot key (docs/loading.md). */
+  #copiesFromLargerNodes({ status }: NodeProcess): boolean {
+    if (status === undefined || status.change.slotsDone === status.change.slotsTotal) return false;
+    return this.world.statuses.some(({ store }) => store.bytes > 2 * status.store.bytesMax);
   }
 
   #fill(): void {

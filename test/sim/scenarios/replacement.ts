@@ -23,6 +23,15 @@ const LOAD = {
  */
 const REPLACED_MS_MAX = 30_000;
 
+/**
+ * The time limit of a replacement. The scaled-down build copies only five entries per reply, so large stores
+ * on a slow network get two round trips per entry instead.
+ */
+function replacedMsMax(world: World): number {
+  const entries = Math.max(...world.statuses.map(({ store }) => store.entries));
+  return Math.max(REPLACED_MS_MAX, entries * 4 * world.network.profile.delayMs);
+}
+
 export const replacement: Scenario = {
   name: "replacement",
   title:
@@ -43,7 +52,7 @@ export const replacement: Scenario = {
       const next = `next${++count}`;
       world.startNode(next, chance.chance(0.3) ? { address } : {});
       if (chance.chance(0.2)) disturb(world, chance);
-      world.awaitSettled(`${next} to have replaced ${old}`, REPLACED_MS_MAX);
+      world.awaitSettled(`${next} to have replaced ${old}`, replacedMsMax(world));
     }
     finish(world);
     checkLoaded(world);
