@@ -496,4 +496,9 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 5,
     cause: "nodes on probation outlived the only member, and the new cluster granted a held lock at once",
   },
+  {
+    scenario: "serving-scale-down",
+    seed: 22000075,
+    cause: "a new replica could not rule out a retried write, although its missing source had long stopped",
+  },
 ];

@@ -290,6 +290,7 @@ function createCoordinator(
       ...{ ...shared, replica, acceptor, transactions, hints, quota, options: options.replication, origin },
       isBusy: (at) => later().clients.isBusy(at),
       originOf,
+      isSilentSince: (member, sinceMs) => later().heartbeats.isSilentSince(member, sinceMs),
       nextOperation: operationNames(origin, options.generation),
     },
     {

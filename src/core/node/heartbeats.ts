@@ -88,6 +88,8 @@ export class Heartbeats {
   #isPingAllDue = false;
   /** Pongs to pings sent before this time are ignored, because the clock has jumped since. */
   #ignorePongsBeforeMs = Number.NEGATIVE_INFINITY;
+  /** The last time that a member was heard whose own time is not kept, such as a dead one. */
+  #untrackedHeardMs = Number.NEGATIVE_INFINITY;
 
   /** `missedMax`: how many heartbeats a member may miss before it counts as unreachable. */
   constructor(options: { readonly missedMax: number; readonly leaseMs: number }, outbox: Outbox) {
@@ -136,10 +138,20 @@ export class Heartbeats {
     return this.#peers.get(member)?.answeredMs ?? Number.NEGATIVE_INFINITY;
   }
 
+  /** Whether it is certain that no message has arrived on the member's data connection since `sinceMs`. */
+  isSilentSince(member: MemberId, sinceMs: number): boolean {
+    const heardMs = this.#peers.get(member)?.lastHeardMs ?? Number.NEGATIVE_INFINITY;
+    return Math.max(heardMs, this.#untrackedHeardMs) < sinceMs;
+  }
+
   /** Sets the members to ping, and forgets all others. */
   track(members: readonly MemberId[]): void {
     const wanted = new Set(members);
-    for (const id of this.#peers.keys()) if (!wanted.has(id)) this.#peers.delete(id);
+    for (const [id, { lastHeardMs }] of this.#peers) {
+      if (wanted.has(id)) continue;
+      this.#untrackedHeardMs = Math.max(this.#untrackedHeardMs, lastHeardMs);
+      this.#peers.delete(id);
+    }
     for (const id of members) if (!this.#peers.has(id)) this.#peers.set(id, newPeer());
     this.#round = roundOf(this.#peers.size, this.#leaseMs);
     this.#outbox.notesReceivers = this.#peers.size > this.#round.turns;
@@ -148,7 +160,10 @@ export class Heartbeats {
   /** Any message from the member shows that its link works. Returns whether it has just become reachable. */
   heard(member: MemberId, now: Now): boolean {
     const peer = this.#peers.get(member);
-    if (peer === undefined) return false;
+    if (peer === undefined) {
+      this.#untrackedHeardMs = now.monoMs;
+      return false;
+    }
     peer.lastHeardMs = now.monoMs;
     peer.owesSinceMs = Number.POSITIVE_INFINITY;
     if (peer.isReachable) return false;

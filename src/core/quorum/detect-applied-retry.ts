@@ -40,6 +40,8 @@ export interface RetryContext {
   readonly replicas: number;
   /** The key's preference list under the previous ring. */
   readonly previousList: readonly MemberId[];
+  /** The other replicas, current and previous, that may have sent this node data since the write began. */
+  readonly senders: readonly MemberId[];
   /** Whether the write began after the last ring change finished, so only current replicas can hold it. */
   readonly isOfThisRing: boolean;
   readonly writeBacks?: WriteBacks | undefined;
@@ -50,7 +52,7 @@ export function retryOutcomeOf(
   asked: RepeatedOperation,
   index: number,
   result: ReadRoundSuccess,
-  { operations, replicas, previousList, isOfThisRing, writeBacks }: RetryContext,
+  { operations, replicas, previousList, senders, isOfThisRing, writeBacks }: RetryContext,
 ): RetryOutcome {
   const { answers, newest, formers } = index === 0 ? result : aboutOther(result, index - 1);
   const isKnowing = (answer: Answer) => knowsOperation(answer, asked);
@@ -69,8 +71,13 @@ export function retryOutcomeOf(
   if (isDoneBefore || isDoneBy(majorityOf(replicas), inSync)) return remembered;
   // A replica that gained the slot in a ring change keeps no record of the writes that it copied. It may have
   // copied this write from a previous replica that did not answer, and a later write may have built on it.
+  // That is ruled out if this node is the new replica, and all its senders have answered and kept records.
+  const hasRecords = (sender: MemberId): boolean =>
+    before.some(({ member, reply }) => member === sender && !reply.isNewcomer);
   const mayBeCopied =
-    before.length < previousList.length && !isUnchangedSinceMove(newest, formers, writeBacks);
+    before.length < previousList.length &&
+    !senders.every(hasRecords) &&
+    !isUnchangedSinceMove(newest, formers, writeBacks);
   if (remembered.length === 0 && !mayBeCopied && inSync.length >= sourcesNeeded(replicas)) return undefined;
 
   const unknowing = inSync.filter((answer) => !isKnowing(answer) && !answer.reply.isNewcomer).length;

@@ -12,7 +12,7 @@
 // it was applied (`detect-applied-retry.ts`).
 
 import { mix32 } from "../../base/hash.ts";
-import type { Slot } from "../../base/ids.ts";
+import type { MemberId, Slot } from "../../base/ids.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import { headerOf } from "../collections/collection-format.ts";
 import { OUTLINE } from "../collections/selection.ts";
@@ -242,7 +242,8 @@ export class PrepareRound implements Task, WriteRoundOwner {
     const { asked, unasked = [], writeBacks } = this.#plan;
     this.#isRetriedElsewhere ||= isAnyStoredElsewhere(unasked, answers);
     const isOfThisRing = (asked?.begunAt ?? 0) > this.#context.slots.settledMs;
-    const retryContext = { operations, replicas, previousList, isOfThisRing, writeBacks };
+    const senders = asked === undefined ? [] : this.#sendersSince(asked.begunAt, [...list, ...previousList]);
+    const retryContext = { operations, replicas, previousList, senders, isOfThisRing, writeBacks };
     const retryOutcomes = (asked?.operations ?? []).map((each, index) =>
       retryOutcomeOf(each, index, result, retryContext),
     );
@@ -281,6 +282,14 @@ export class PrepareRound implements Task, WriteRoundOwner {
     // An unreachable replica fetches its hints before it answers alone.
     if (mayLack) hints.add(first, { key, slot, version: found.entry.version }, now);
     this.#agreed(found, now);
+  }
+
+  /** The other members that may have sent data since `begunAt`. Up to 1, that time is unknown. */
+  #sendersSince(begunAt: number, members: readonly MemberId[]): readonly MemberId[] {
+    const { view, isSilentSince } = this.#context;
+    return members.filter(
+      (id) => id !== view.self && (begunAt <= 1 || isSilentSince?.(id, begunAt) !== true),
+    );
   }
 
   #mayBeOutline(entry: Entry | undefined): boolean {

@@ -47,6 +47,18 @@ describe("Heartbeats", () => {
     expect(kinds()).toEqual(["ping b", "ping c"]);
   });
 
+  test.each([
+    ["is tracked", [B], [B]],
+    ["is no longer tracked", [B], []],
+    ["was not tracked at the time", [], [B]],
+  ])("isSilentSince is true only after the last message of a member that %s", (_, before, after) => {
+    const { heartbeats } = makeHeartbeats(before);
+    heartbeats.heard(B, at(100));
+    heartbeats.track(after);
+
+    expect([100, 101].map((ms) => heartbeats.isSilentSince(B, ms))).toEqual([false, true]);
+  });
+
   test("has no deadline when there is nobody to ping", () => {
     expect(makeHeartbeats([]).heartbeats.deadline()).toBe(Number.POSITIVE_INFINITY);
   });

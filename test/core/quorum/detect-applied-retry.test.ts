@@ -152,13 +152,26 @@ describe("a write that only b stored, retried after c has taken the place of d",
   const OLD = entry({ version: version(0) });
 
   test.each([
-    ["is undecided without b, because c may have copied it before a later write", WINNER, "cannotTell"],
-    ["was not applied if the key has not changed since", OLD, undefined],
-  ])("%s", (_, newest, expected) => {
+    [
+      "is undecided without b, because c may have copied it before a later write",
+      WINNER,
+      "abd",
+      "cannotTell",
+    ],
+    ["was not applied if the key has not changed since", OLD, "abd", undefined],
+    ["was not applied if c coordinates, and has not heard from b since it began", WINNER, "ad", undefined],
+    [
+      "is undecided if a coordinates, which cannot know whether c has heard from b",
+      WINNER,
+      "cd",
+      "cannotTell",
+    ],
+  ])("%s", (_, newest, heard, expected) => {
+    const senders = [...heard] as MemberId[];
     const answers = [answer("a", newest), answer("c", newest, true)];
     const result = { status: "ok", answers, newest, formers: [answer("d", OLD)], isComplete: false } as const;
     const previousList = ["a", "b", "d"] as MemberId[];
-    const context = { operations: [], replicas: 3, previousList, isOfThisRing: false };
+    const context = { operations: [], replicas: 3, previousList, senders, isOfThisRing: false };
 
     expect(retryOutcomeOf({ ...SET, attempt: 2 }, 0, result, context)).toBe(expected);
   });
