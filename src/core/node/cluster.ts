@@ -305,6 +305,8 @@ export class Cluster implements ClusterView {
     if (this.#ring === undefined || this.mayBeInSync(this.self)) return false;
     if (this.#parts.options.replicas === 1 || membership.wasAwaited || membership.records().some(isAwaited))
       return true;
+    // After a blue-green switch all members are new too, but the old ones still have the data.
+    if (membership.records().some(({ id }) => this.hasLeft(id) && this.isUsable(id))) return false;
     return this.ringMemberIds().every((id) => !this.mayBeInSync(id) || membership.isGone(id));
   }
 

@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
+import type { Cluster } from "../../../src/core/node/cluster.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { MiniCluster } from "../mini-cluster.ts";
 
@@ -25,5 +26,18 @@ describe("Cluster", () => {
     introduce(["swimming", "flying"]);
 
     expect([before, meanwhile, view.lacking("flying")]).toEqual([[], ["b"], []]);
+  });
+
+  test("isFullRestart is false on a new member when all old members have left but still run", () => {
+    const cluster = MiniCluster.settled(hashes, ["a"]);
+    cluster.answer(cluster.set("a", "k", "kept"));
+    const view = cluster.start("b", { probationMs: 60_000 }).view as Cluster;
+    cluster.run(2_000);
+    cluster.isLost = (_from, _to, kind) => kind === "pulled";
+
+    cluster.input("a", { kind: "leave" });
+    cluster.runUntil(() => view.hasLeft("a" as MemberId));
+
+    expect([view.own.ringState, view.isFullRestart]).toEqual(["warming", false]);
   });
 });

@@ -20,7 +20,7 @@ import { nearest } from "./nearest.ts";
 import { overlap } from "./overlap.ts";
 import { evictedPair, longCut, oneWay, partition } from "./partitions.ts";
 import { pause } from "./pauses.ts";
-import { lostMajority, platform, splitBrain } from "./platform.ts";
+import { blueGreen, lostMajority, platform, splitBrain } from "./platform.ts";
 import { RECONNECT_SCENARIOS } from "./reconnects.ts";
 import { RECOVERY_SCENARIOS } from "./recovery.ts";
 import { replacement, surge } from "./replacement.ts";
@@ -69,6 +69,7 @@ export const SCENARIOS: readonly Scenario[] = [
   platform,
   lostMajority,
   splitBrain,
+  blueGreen,
   ...RECOVERY_SCENARIOS,
   nearest,
   watch,

@@ -30,6 +30,8 @@ const LEASE_MS = 20_000;
 interface Focus {
   readonly change: string;
   readonly maySplit: boolean;
+  /** @default 3 */
+  readonly instances?: number;
 }
 
 function scenarioOf(name: string, title: string, focus?: Focus): Scenario {
@@ -62,6 +64,12 @@ export const lostMajority = scenarioOf(
   { change: "kill most", maySplit: false },
 );
 
+export const blueGreen = scenarioOf(
+  "blue-green",
+  "Four instances are replaced in one ring change: no call fails, and no key is lost.",
+  { change: "blue-green", maySplit: false, instances: 4 },
+);
+
 export const splitBrain = scenarioOf(
   "split-brain",
   "Both sides of a partition go on: after they merge, no value that either side overwrote is read.",
@@ -90,7 +98,9 @@ class PlatformRun {
 
   run(): void {
     const world = this.#world;
-    this.#platform.start(this.#focus === undefined ? 1 + this.#chance.below(5) : 3);
+    this.#platform.start(
+      this.#focus === undefined ? 1 + this.#chance.below(5) : (this.#focus.instances ?? 3),
+    );
     this.#platform.awaitService("the first instances");
     if (!this.#maySplit) world.startLockers(LEASE_MS, LEASE_MS);
     for (let count = 0; count < (this.#focus === undefined ? CHANGES : CHANGES / 2); count++) {
