@@ -13,6 +13,8 @@
 // 4. A restarted node learns whether it was in the ring before it announces itself, and then returns as
 //    `warming` (in the ring, copying its slots). As `joining` it would briefly lose its slots. It keeps its
 //    old zone and weight; different ones given at startup become a request (`wanted`).
+// 5. A node that a ring change moves announces the whole change. Its own record alone could overtake the
+//    commit, and the receiver would adopt a ring that no other member has.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { NodeEvent } from "../events.ts";
@@ -82,6 +84,8 @@ export class GossipUpdateHandler {
   /** New members in the current rate-limit window, and the window's start. */
   #newMembers = 0;
   #newMembersSinceMs = Number.NEGATIVE_INFINITY;
+  /** While a message is being merged: the members whose place in the ring it has changed. */
+  #moved: Set<Member> | undefined;
 
   constructor(parts: ViewParts) {
     this.#parts = parts;
@@ -92,10 +96,15 @@ export class GossipUpdateHandler {
   learnUpdates(sender: Correspondent, received: readonly Update[], step: Step): void {
     this.counters.recordsIgnored += Math.max(0, received.length - MEMBERS_MAX);
     const updates = received.slice(0, MEMBERS_MAX);
-    for (const { record, accuser } of updates) {
-      const source = accuser === "" ? sender.id : accuser;
-      this.#learn({ record, accuser: source, from: sender.id, isSync: false }, step);
-    }
+    this.#learnAll(
+      updates.map(({ record, accuser }) => ({
+        record,
+        accuser: accuser || sender.id,
+        from: sender.id,
+        isSync: false,
+      })),
+      step,
+    );
     const records = updates.map(({ record }) => record);
     this.#correct(sender, records, step);
   }
@@ -104,11 +113,23 @@ export class GossipUpdateHandler {
   learnSync(sender: Correspondent, sync: Sync, step: Step): void {
     this.counters.recordsIgnored += Math.max(0, sync.records.length - MEMBERS_MAX);
     const records = sync.records.slice(0, MEMBERS_MAX);
-    for (const record of records) {
-      this.#learn({ record, accuser: sender.id, from: sender.id, isSync: true }, step);
-    }
+    this.#learnAll(
+      records.map((record) => ({ record, accuser: sender.id, from: sender.id, isSync: true })),
+      step,
+    );
     // Send the sender newer versions of its outdated records, unless the reply will carry the whole table.
     if (!sync.wantsReply) this.#correct(sender, records, step);
+  }
+
+  /** Merges the records of one message. Its ring change, if it moves this node, is passed on whole. */
+  #learnAll(received: readonly ReceivedRecord[], step: Step): void {
+    const { table, messenger } = this.#parts;
+    const moved = new Set<Member>();
+    this.#moved = moved;
+    for (const each of received) this.#learn(each, step);
+    this.#moved = undefined;
+    if (moved.size > 0 && moved.has(table.get(table.self.id)!))
+      messenger.tellAll([...moved].map(updateOf), step);
   }
 
   /** Stores received tombstones of departed members, or merges them if the members are in the table. */
@@ -146,7 +167,9 @@ export class GossipUpdateHandler {
     if (growth > 0) guard.noteArrival(growth, nowMs);
     if (before === undefined && table.clusterSize === 2) contacts.changed(nowMs);
     emitChange(before, member, step);
-    if (record.id === table.self.id && !isToldByCaller) messenger.tellAll([updateOf(member)], step);
+    if (before !== undefined && isMoved(before, record)) this.#moved?.add(member);
+    const isToldLater = isToldByCaller || this.#moved?.has(member) === true;
+    if (record.id === table.self.id && !isToldLater) messenger.tellAll([updateOf(member)], step);
     else messenger.spread(updateOf(member));
   }
 
@@ -371,6 +394,13 @@ export function placeAfterRestart(
 /** The member's weight in the ring; 0 if the member is not in the ring. */
 function weightInRing(record: MemberRecord | undefined): number {
   return record !== undefined && isInRing(record.ringState) ? record.weight : 0;
+}
+
+/** Whether the member has entered or left the ring, or has another weight or zone in it. */
+function isMoved(before: MemberRecord, after: MemberRecord): boolean {
+  return (
+    weightInRing(before) !== weightInRing(after) || (isInRing(after.ringState) && before.zone !== after.zone)
+  );
 }
 
 /** Whether `received` predates a restart, departure or eviction that `known` already shows. */

@@ -169,6 +169,21 @@ describe("Membership and its own record", () => {
     expect(messagesOf(effects, "gossip").map(({ to }) => to)).toEqual(["a", "b"]);
   });
 
+  test("Membership announces a whole ring change in one message when the change removes this node", () => {
+    const node = nodeWith("a", "b");
+    node.gossip("c", recordOf("c", { ringState: "joining" }));
+    const change = [
+      recordOf("me", { ringState: "left" }),
+      recordOf("b", { ringState: "left" }),
+      recordOf("c", { ringState: "warming" }),
+    ];
+
+    const effects = node.gossip("a", ...change);
+
+    const updates = change.map(({ id, ringState }) => ({ record: { id, ringState } }));
+    expect(sends(effects).filter(({ to }) => to === "c")).toMatchObject([{ message: { updates } }]);
+  });
+
   test("Membership ignores an accusation that it has refuted already", () => {
     const node = nodeWith("a");
     node.gossip("a", recordOf("me", { liveness: "dead" }));
