@@ -501,4 +501,9 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 22000075,
     cause: "a new replica could not rule out a retried write, although its missing source had long stopped",
   },
+  {
+    scenario: "blue-green",
+    seed: 4,
+    cause: "a node saw the switch in several steps, took it for a full restart, and emptied its slots",
+  },
 ];
