@@ -169,11 +169,18 @@ class PlatformRun {
   }
 
   #kill(count: number, victims = this.#chance.shuffled(this.#platform.instances).slice(0, count)): void {
+    const mustReturn = this.#mode === "never" && this.#losesMajority(victims);
     this.#platform.kill(victims, this.#chance.chance(0.5));
     this.#world.healAll();
     this.#world.run(this.#chance.pick([0, 1_000, 6_000])!);
-    if (this.#chance.chance(0.3)) this.#platform.restart(victims);
+    if (this.#chance.chance(0.3) || mustReturn) this.#platform.restart(victims);
     else this.#platform.start(count);
+  }
+
+  /** Whether the victims are half of the ring or more. Instances on probation are not in the ring. */
+  #losesMajority(victims: readonly string[]): boolean {
+    const ring = this.#world.statuses[0]!.members.filter(({ slotsOwned }) => slotsOwned > 0);
+    return 2 * ring.filter(({ id }) => victims.includes(id)).length >= ring.length;
   }
 
   /** Kills two or more of the instances, after a partition has left the survivors with outdated values. */

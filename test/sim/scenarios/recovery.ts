@@ -5,6 +5,7 @@ import { Incident } from "../incident.ts";
 import type { PlatformOptions } from "../platform.ts";
 import { prngFor } from "../randomness.ts";
 import type { Scenario } from "../run-seed.ts";
+import { Violation } from "../violation.ts";
 import type { WorldOptions } from "../world.ts";
 
 /** A third of the default, because most of a seed would otherwise be spent waiting for an eviction. */
@@ -210,6 +211,31 @@ const outlivedRing = incident(
   },
 );
 
+const awaitedRing = incident(
+  {
+    name: "awaited-ring",
+    title: "With `recover: never`, nodes on probation wait for the only member until it or they restart.",
+    world: { node: { recover: "never" } },
+  },
+  (it) => {
+    const { platform, chance, world } = it;
+    platform.start(1);
+    const doesReturn = chance.chance(0.5);
+    // No process that knows of the locks survives a restart of the waiting nodes.
+    const member = it.begin({ hasLockers: doesReturn });
+    const waiting = platform.start(1 + chance.below(3));
+    platform.awaitReady(waiting);
+    it.logOut(member[0]!);
+    platform.kill(member, chance.chance(0.5));
+    it.pass(60_000);
+    if (world.statuses.some(({ ringId }) => ringId !== ""))
+      throw new Violation("no recovery with `recover: never`", world.describe());
+    if (!doesReturn) platform.stop(waiting);
+    platform.restart(doesReturn ? member : waiting);
+    it.end({ keepsSessions: false });
+  },
+);
+
 const soleSeed = incident(
   {
     name: "sole-seed",
@@ -283,6 +309,7 @@ export const RECOVERY_SCENARIOS: readonly Scenario[] = [
   twoMachines,
   scaledDown,
   outlivedRing,
+  awaitedRing,
   soleSeed,
   seedDown,
   eagerMinority,
