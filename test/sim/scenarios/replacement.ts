@@ -24,12 +24,14 @@ const LOAD = {
 const REPLACED_MS_MAX = 30_000;
 
 /**
- * The time limit of a replacement. The scaled-down build copies only five entries per reply, so large stores
- * on a slow network get two round trips per entry instead.
+ * Waits for a replacement. The scaled-down build copies only five entries per reply, so large stores on a
+ * slow network get two round trips per entry or tombstone instead. Those written during the wait count too.
  */
-function replacedMsMax(world: World): number {
-  const entries = Math.max(...world.statuses.map(({ store }) => store.entries));
-  return Math.max(REPLACED_MS_MAX, entries * 4 * world.network.profile.delayMs);
+function awaitReplaced(world: World, what: string): void {
+  if (world.runUntil(() => world.isSettled, REPLACED_MS_MAX)) return;
+  const entries = Math.max(...world.statuses.map(({ store }) => store.entries + store.tombstones));
+  const extraMs = Math.max(0, entries * 4 * world.network.profile.delayMs - REPLACED_MS_MAX);
+  world.awaitSettled(`${what}, after a first ${REPLACED_MS_MAX} ms`, extraMs);
 }
 
 export const replacement: Scenario = {
@@ -52,7 +54,7 @@ export const replacement: Scenario = {
       const next = `next${++count}`;
       world.startNode(next, chance.chance(0.3) ? { address } : {});
       if (chance.chance(0.2)) disturb(world, chance);
-      world.awaitSettled(`${next} to have replaced ${old}`, replacedMsMax(world));
+      awaitReplaced(world, `${next} to have replaced ${old}`);
     }
     finish(world);
     checkLoaded(world);
