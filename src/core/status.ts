@@ -274,6 +274,14 @@ function outageVerdict(input: StatusInput, missing: readonly MemberStatus[]): st
   return `UNAVAILABLE: writes, locks and quorum reads fail for ${keys}, because nodes are missing (${names}); ${next}${cost}`;
 }
 
+/** Says whether a joining node is about to replace the missing members, or has to wait for them. */
+function joinVerdict({ change, options }: StatusInput, missing: readonly MemberStatus[]): string {
+  const ids = missing.map(({ id }) => id);
+  return change.entering.includes(options.id) && ids.every((id) => change.going.includes(id))
+    ? `WAITING to join: this node is copying its slots in order to replace ${ids.join(", ")}`
+    : `WAITING to join: joins are blocked while these members are dead or suspect and not evicted (${ids.join(", ")})`;
+}
+
 function verdict(
   input: StatusInput,
   facts: { isJoining: boolean; copies: number; isSafe: boolean; members: readonly MemberStatus[] },
@@ -284,8 +292,7 @@ function verdict(
   if (copies === 0) return "WAITING: this node is not in a ring yet";
   const away = members.filter(({ ringState, liveness }) => isInRing(ringState) && liveness !== "alive");
   if (input.slotsUnavailable > 0 && away.length > 0) return outageVerdict(input, away);
-  if (facts.isJoining && away.length > 0)
-    return `WAITING to join: joins are blocked while these members are dead or suspect and not evicted (${away.map(({ id }) => id).join(", ")})`;
+  if (facts.isJoining && away.length > 0) return joinVerdict(input, away);
   if (isSafe) {
     const note = copies < replicas ? ` (${replicas} wanted, add nodes)` : "";
     return `SAFE: every key has ${copies} copies${note}; ${TOLERANCE_TEXTS[input.tolerates]}`;

@@ -209,6 +209,20 @@ describe("NodeCore", () => {
     expect(cluster.nodes.get("n1")!.core.status(cluster.now).isSafe).toBe(true);
   });
 
+  test("status stops calling a join blocked once the node copies slots to replace the dead member", () => {
+    const cluster = started(NAMES.slice(0, 3));
+    const status = () => cluster.nodes.get("n4")!.core.status(cluster.now);
+    cluster.kill("n3");
+    cluster.isLost = (_from, to, kind) => to === "n4" && kind === "pulled";
+    cluster.start("n4");
+
+    cluster.run(4_000);
+    expect(status().verdict).toMatch(/^WAITING to join: joins are blocked .*\(n3\)$/);
+
+    cluster.runUntil(() => status().change.going.length > 0, 20_000);
+    expect(status().verdict).toBe("WAITING to join: this node is copying its slots in order to replace n3");
+  });
+
   test("a node that finds one that leaves dead before it hears that it has left copies nothing twice", () => {
     const cluster = started(NAMES.slice(0, 4));
     for (let index = 0; index < 100; index++) cluster.answer(cluster.set("n1", `key${index}`, "v"));
