@@ -4,6 +4,7 @@
 // Some hot keys are written once and then only read. Invariant: while the cluster is healthy, no replica
 // evicts a key that is in use on another replica.
 
+import { slotOfKey } from "../../src/base/hash.ts";
 import type { ReadMode } from "../../src/core/messages/values.ts";
 import { Callers } from "./callers.ts";
 import type { ClientProcess } from "./client-process.ts";
@@ -55,6 +56,13 @@ export function isPinnedWhenFull(key: string): boolean {
   return key.startsWith("keep-") || !/-[rta]\d*[02468]$/.test(key);
 }
 
+/** Whether a joining node holds the key only for an earlier plan. No replica follows such an eviction. */
+function isAbandonedPreCopy({ view }: NodeProcess, key: string): boolean {
+  if (view?.ring === undefined) return false;
+  const isOutside = !view.ring.has(view.self) && view.previousRing?.has(view.self) !== true;
+  return isOutside && !view.newcomers(slotOfKey(key)).includes(view.self);
+}
+
 export class FullLoad extends Callers {
   /** The share of filler keys that are read once. A read moves a key to the main eviction queue. */
   readonly #readShare: number;
@@ -80,6 +88,7 @@ export class FullLoad extends Callers {
     if (world.isMixed) return;
     const use = this.#inUse.get(key);
     if (use === undefined || world.nowMs - use.lastMs > 2 * HOT_PAUSE_MS_MAX) return;
+    if (isAbandonedPreCopy(node, key)) return;
     const troubles = [...world.nodes.values()].flatMap(({ lastFaultMs, startedAtMs }) => [
       lastFaultMs,
       startedAtMs,

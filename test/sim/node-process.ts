@@ -47,6 +47,7 @@ export interface NodeMachine extends Machine<Input, Effect> {
   readonly lineage?: NodeCore["lineage"];
   /** See {@link NodeCore.safety}. */
   safety?: NodeCore["safety"];
+  readonly view?: NodeCore["view"];
   readonly mayExit?: boolean;
   readonly stopKind?: StopKind | undefined;
   standing?(now: Now): NodeIdentity["standing"];
@@ -160,6 +161,10 @@ export class NodeProcess implements Endpoint {
 
   get address(): string {
     return this.options?.address ?? "";
+  }
+
+  get view(): NodeMachine["view"] {
+    return this.#core?.view;
   }
 
   get status(): NodeStatus | undefined {

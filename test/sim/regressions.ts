@@ -488,7 +488,7 @@ export const REGRESSIONS: readonly Regression[] = [
   },
   {
     scenario: "platform",
-    seed: 20000015,
+    seed: 19000059,
     cause: "new keys skipped the small eviction queue of a joining node, and pushed out a key in use",
   },
   {
