@@ -12,6 +12,7 @@ export const RELEASES = {
   "0.1.0": "fe370cd431327cd1d10f43bd38278c949e2bc90e",
   "0.2.0": "6151ef8f8122a77858f0afb1f5494e5086615856",
   "0.3.0": "72e0b97ed5bbd41eeb8448830f395dc936fa942a",
+  "0.4.0": "42ecb47f72f179b29ce37be188ff9ae041717713",
 } as const;
 
 export type Release = keyof typeof RELEASES;
