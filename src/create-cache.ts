@@ -101,8 +101,8 @@ async function openBackend(settings: Settings): Promise<Backend> {
     return { client: resolveClientOptions(settings.url, client), release: async () => {} };
   const open =
     settings.kind === "local"
-      ? (await import("./hosting/local-backend.ts")).openLocalBackend
-      : (await import("./hosting/embedded-backend.ts")).openEmbeddedBackend;
+      ? (await import("./hosting/backends/local-backend.ts")).openLocalBackend
+      : (await import("./hosting/backends/embedded-backend.ts")).openEmbeddedBackend;
   return open({
     client,
     node: settings.node,

@@ -1,10 +1,10 @@
 // Finds the local cache of the application in the working directory, for the command line. It does not
 // attach, so a command neither starts the cache nor keeps it alive.
 
-import { applicationOf } from "./application-identity.ts";
-import type { HostChannel } from "./host-channel.ts";
-import { authenticateToHost } from "./host-handshake.ts";
-import { MeetingPoint } from "./meeting-point.ts";
+import { applicationOf } from "./channel/application-identity.ts";
+import type { HostChannel } from "./channel/host-channel.ts";
+import { authenticateToHost } from "./channel/host-handshake.ts";
+import { MeetingPoint } from "./channel/meeting-point.ts";
 
 export interface LocalCache {
   readonly address: string;
@@ -23,7 +23,7 @@ export async function findLocalCache(
     channel = await point.connect();
     if (channel === undefined) return undefined;
     // Imported here, because it loads the node's options and logger, which would slow every command.
-    const { keysOf } = await import("./host-keys.ts");
+    const { keysOf } = await import("./channel/host-keys.ts");
     channel.socket.ref().setTimeout(timeoutMs, () => channel?.close());
     if ((await authenticateToHost(channel, keysOf({ topic, node: {} }, point))) !== "accepted")
       return undefined;

@@ -1,8 +1,8 @@
 // The program of a host's background process. It prints a line once the election is over.
 
 import { writeSync } from "node:fs";
-import type { HostPlan } from "./host-messages.ts";
-import { NodeHost } from "./node-host.ts";
+import type { HostPlan } from "./channel/host-messages.ts";
+import { NodeHost } from "./host/node-host.ts";
 
 /** Set by the loader in background-process.ts. */
 declare const hostPlan: HostPlan;

@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { applicationOf } from "../../src/hosting/application-identity.ts";
+import { applicationOf } from "../../src/hosting/channel/application-identity.ts";
 
 let root: string;
 

@@ -5,7 +5,7 @@ import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { connectToHost, maybeClaim } from "../../src/hosting/host-election.ts";
+import { connectToHost, maybeClaim } from "../../src/hosting/channel/host-election.ts";
 
 function newFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), "rh-"));

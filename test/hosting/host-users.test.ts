@@ -1,10 +1,10 @@
 // Tests what a host's users do for its node.
 
 import { expect, test } from "vitest";
-import { waitWhileCopying } from "../../src/hosting/embedded-backend.ts";
-import type { HostChannel } from "../../src/hosting/host-channel.ts";
-import type { HostMessage } from "../../src/hosting/host-messages.ts";
-import { HostUsers } from "../../src/hosting/host-users.ts";
+import { waitWhileCopying } from "../../src/hosting/backends/embedded-backend.ts";
+import type { HostChannel } from "../../src/hosting/channel/host-channel.ts";
+import type { HostMessage } from "../../src/hosting/channel/host-messages.ts";
+import { HostUsers } from "../../src/hosting/host/host-users.ts";
 
 /** Adds a user, and returns the list of messages that it gets, except the counts of users. */
 function addUser(users: HostUsers, environment?: string): HostMessage[] {

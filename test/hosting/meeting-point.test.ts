@@ -6,11 +6,11 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { ApplicationLog } from "../../src/hosting/application-log.ts";
-import { isNodeExecutable } from "../../src/hosting/background-process.ts";
-import { HostAttachment } from "../../src/hosting/host-attachment.ts";
-import { authenticateToHost } from "../../src/hosting/host-handshake.ts";
-import { MeetingPoint } from "../../src/hosting/meeting-point.ts";
+import { authenticateToHost } from "../../src/hosting/channel/host-handshake.ts";
+import { MeetingPoint } from "../../src/hosting/channel/meeting-point.ts";
+import { ApplicationLog } from "../../src/hosting/user/application-log.ts";
+import { isNodeExecutable } from "../../src/hosting/user/background-process.ts";
+import { HostAttachment } from "../../src/hosting/user/host-attachment.ts";
 
 const PLAN = { application: "shop", topic: "shop", node: {}, isTest: true };
 

@@ -1,7 +1,7 @@
 // Tests the warning about a local cache on a platform with several instances.
 
 import { expect, test } from "vitest";
-import { platformWarning } from "../../src/hosting/platform-warning.ts";
+import { platformWarning } from "../../src/hosting/backends/platform-warning.ts";
 
 test.each([
   "KUBERNETES_SERVICE_HOST",

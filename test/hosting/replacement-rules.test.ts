@@ -1,7 +1,7 @@
 // Tests when a host gives way to one with another configuration.
 
 import { expect, test } from "vitest";
-import { chooseReplacement, configurationOf } from "../../src/hosting/replacement-rules.ts";
+import { chooseReplacement, configurationOf } from "../../src/hosting/host/replacement-rules.ts";
 
 const running = configurationOf({ memory: "1gb" });
 const CONFIGURATIONS = {

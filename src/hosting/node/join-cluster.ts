@@ -1,9 +1,9 @@
 // Starts a node that joins the seeds of RINGHOLD_JOIN, in a host or in the application's process.
 
-import { CacheError } from "../base/errors.ts";
-import { sleep } from "../io/real-timers.ts";
-import type { RunningServer } from "../server/node.ts";
-import { type NodeOptions, resolveNodeOptions } from "../server/options.ts";
+import { CacheError } from "../../base/errors.ts";
+import { sleep } from "../../io/real-timers.ts";
+import type { RunningServer } from "../../server/node.ts";
+import { type NodeOptions, resolveNodeOptions } from "../../server/options.ts";
 import { LocalNodeRegistry } from "./local-node-registry.ts";
 import { type Placement, placeNode } from "./port-conflict-fallback.ts";
 

@@ -9,18 +9,24 @@
 // 3. A host without users ends after LINGER_MS. Until then it keeps the entries, even those of a stopped
 //    node.
 
-import { monotonicMs } from "../io/clock.ts";
-import { clearInterval, setInterval } from "../io/real-timers.ts";
-import { deferred } from "../server/async-helpers.ts";
-import type { HostChannel } from "./host-channel.ts";
-import { authenticateToHost, authenticateUser, type HostKeys } from "./host-handshake.ts";
-import { keysOf, newSecret } from "./host-keys.ts";
-import { type Configuration, type Goodbye, type HostPlan, LINGER_MS, reportOf } from "./host-messages.ts";
+import { monotonicMs } from "../../io/clock.ts";
+import { clearInterval, setInterval } from "../../io/real-timers.ts";
+import { deferred } from "../../server/async-helpers.ts";
+import type { HostChannel } from "../channel/host-channel.ts";
+import { authenticateToHost, authenticateUser, type HostKeys } from "../channel/host-handshake.ts";
+import { keysOf, newSecret } from "../channel/host-keys.ts";
+import {
+  type Configuration,
+  type Goodbye,
+  type HostPlan,
+  LINGER_MS,
+  reportOf,
+} from "../channel/host-messages.ts";
+import { MeetingPoint } from "../channel/meeting-point.ts";
+import { namespaceOf } from "../channel/shared-temp-folder.ts";
+import { HostedNode } from "../node/hosted-node.ts";
 import { HostUsers, type User } from "./host-users.ts";
-import { HostedNode } from "./hosted-node.ts";
-import { MeetingPoint } from "./meeting-point.ts";
 import { chooseReplacement, configurationOf, hasConfiguration, unmetSettings } from "./replacement-rules.ts";
-import { namespaceOf } from "./shared-temp-folder.ts";
 import { receiveState } from "./state-transfer.ts";
 
 const CHECK_MS = 500;

@@ -1,8 +1,8 @@
 // The credentials with which processes outside a node authenticate to it and to its host.
 
 import { randomBytes } from "node:crypto";
-import { type NodeOptions, resolveNodeOptions } from "../server/options.ts";
-import { Credentials } from "../server/security/credentials.ts";
+import { type NodeOptions, resolveNodeOptions } from "../../server/options.ts";
+import { Credentials } from "../../server/security/credentials.ts";
 import type { HostKeys } from "./host-handshake.ts";
 import type { HostPlan } from "./host-messages.ts";
 import type { MeetingPoint } from "./meeting-point.ts";

@@ -7,8 +7,8 @@
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { identifyProcess, type ProcessIdentity, processState } from "../io/os-process.ts";
-import { rendezvousFolder } from "./shared-temp-folder.ts";
+import { identifyProcess, type ProcessIdentity, processState } from "../../io/os-process.ts";
+import { rendezvousFolder } from "../channel/shared-temp-folder.ts";
 
 interface Sibling extends ProcessIdentity {
   readonly address: string;

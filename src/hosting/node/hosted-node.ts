@@ -1,25 +1,25 @@
 // The node inside a host: a local cache, or a member of a cluster. It continues where its predecessor
 // stopped.
 
-import { formatAddress, parseAddress } from "../base/address.ts";
-import { formatBytes } from "../base/units.ts";
-import { snapshotNames } from "../disk/data-folder.ts";
-import { until } from "../server/async-helpers.ts";
-import type { RunningServer } from "../server/node.ts";
-import type { NodeHosting } from "../server/node-hosting.ts";
+import { formatAddress, parseAddress } from "../../base/address.ts";
+import { formatBytes } from "../../base/units.ts";
+import { snapshotNames } from "../../disk/data-folder.ts";
+import { until } from "../../server/async-helpers.ts";
+import type { RunningServer } from "../../server/node.ts";
+import type { NodeHosting } from "../../server/node-hosting.ts";
 import {
   MEMORY_BYTES_MAX,
   type NodeOptions,
   type ResolvedNodeOptions,
   resolveNodeOptions,
-} from "../server/options.ts";
-import type { HostChannel } from "./host-channel.ts";
-import type { Greeting, HostPlan, Predecessor } from "./host-messages.ts";
-import type { HostUsers } from "./host-users.ts";
+} from "../../server/options.ts";
+import type { HostChannel } from "../channel/host-channel.ts";
+import type { Greeting, HostPlan, Predecessor } from "../channel/host-messages.ts";
+import type { HostUsers } from "../host/host-users.ts";
+import { type Inheritance, sendState } from "../host/state-transfer.ts";
 import { joinCluster } from "./join-cluster.ts";
 import { LocalNodeRegistry } from "./local-node-registry.ts";
 import { type Placement, placeNode } from "./port-conflict-fallback.ts";
-import { type Inheritance, sendState } from "./state-transfer.ts";
 
 /** The interval between planned restarts of members, if all machines are reloaded at once. */
 const TURN_MS = 4_000;

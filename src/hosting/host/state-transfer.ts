@@ -1,11 +1,11 @@
 // Passes a stopped node's final snapshot from its host to the successor, through memory. To the cluster this
 // is a warm restart, and it works without a data folder or a writable disk.
 
-import { type SnapshotInput, SnapshotReader } from "../disk/snapshot-reader.ts";
-import { type SnapshotOutput, writeSnapshot } from "../disk/snapshot-writer.ts";
-import type { FinalState, NodeHosting } from "../server/node-hosting.ts";
-import type { HostChannel } from "./host-channel.ts";
-import type { HostMessage, Predecessor } from "./host-messages.ts";
+import { type SnapshotInput, SnapshotReader } from "../../disk/snapshot-reader.ts";
+import { type SnapshotOutput, writeSnapshot } from "../../disk/snapshot-writer.ts";
+import type { FinalState, NodeHosting } from "../../server/node-hosting.ts";
+import type { HostChannel } from "../channel/host-channel.ts";
+import type { HostMessage, Predecessor } from "../channel/host-messages.ts";
 
 /** As Base64, a chunk fits into one read from the socket. */
 const CHUNK_BYTES = 45_000;

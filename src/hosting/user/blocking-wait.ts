@@ -2,9 +2,9 @@
 
 import { readSync } from "node:fs";
 import { runInNewContext } from "node:vm";
-import { monotonicMs } from "../io/clock.ts";
-import { type HostChannel, parseLine } from "./host-channel.ts";
-import type { HostMessage } from "./host-messages.ts";
+import { monotonicMs } from "../../io/clock.ts";
+import { type HostChannel, parseLine } from "../channel/host-channel.ts";
+import type { HostMessage } from "../channel/host-messages.ts";
 import { ECHO_MS } from "./stop-on-signals.ts";
 
 const POLL_MS = 5;

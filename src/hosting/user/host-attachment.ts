@@ -4,24 +4,30 @@
 // A cluster member keeps its only user alive, until that closes the cache or gets a signal: a program may run
 // just to add a node. A script beside the application exits as usual.
 
-import { CacheError } from "../base/errors.ts";
-import { monotonicMs } from "../io/clock.ts";
-import { clearInterval, setInterval, setTimeout, sleep } from "../io/real-timers.ts";
-import { deferred } from "../server/async-helpers.ts";
-import { lookUp } from "../server/links/dns.ts";
-import { resolveNodeOptions } from "../server/options.ts";
+import { CacheError } from "../../base/errors.ts";
+import { monotonicMs } from "../../io/clock.ts";
+import { clearInterval, setInterval, setTimeout, sleep } from "../../io/real-timers.ts";
+import { deferred } from "../../server/async-helpers.ts";
+import { lookUp } from "../../server/links/dns.ts";
+import { resolveNodeOptions } from "../../server/options.ts";
+import type { HostChannel } from "../channel/host-channel.ts";
+import { authenticateToHost, type HostKeys } from "../channel/host-handshake.ts";
+import { keysOf } from "../channel/host-keys.ts";
+import {
+  errorOf,
+  type Greeting,
+  type HostMessage,
+  type HostPlan,
+  reportOf,
+} from "../channel/host-messages.ts";
+import { MeetingPoint } from "../channel/meeting-point.ts";
+import { namespaceOf } from "../channel/shared-temp-folder.ts";
+import { configurationOf } from "../host/replacement-rules.ts";
+import { warn } from "../warn.ts";
 import type { ApplicationLog } from "./application-log.ts";
 import { maybeStartBackgroundHost } from "./background-process.ts";
 import { blockUntilClosed } from "./blocking-wait.ts";
 import { beforeEnding, type Departure, stopWhenIdle } from "./exit-hooks.ts";
-import type { HostChannel } from "./host-channel.ts";
-import { authenticateToHost, type HostKeys } from "./host-handshake.ts";
-import { keysOf } from "./host-keys.ts";
-import { errorOf, type Greeting, type HostMessage, type HostPlan, reportOf } from "./host-messages.ts";
-import { MeetingPoint } from "./meeting-point.ts";
-import { configurationOf } from "./replacement-rules.ts";
-import { namespaceOf } from "./shared-temp-folder.ts";
-import { warn } from "./warn.ts";
 
 /** How many connections in a row may end without a greeting: a host may be stopping, or being replaced. */
 const ATTEMPTS_MAX = 8;
@@ -212,7 +218,7 @@ export class HostAttachment implements Departure {
   async #maybeStartHost(plan: HostPlan): Promise<boolean> {
     if (!this.#options.isInProcess && (await maybeStartBackgroundHost(plan))) return true;
     if (plan.places !== undefined || this.#isClosed) return false;
-    const { NodeHost } = await import("./node-host.ts");
+    const { NodeHost } = await import("../host/node-host.ts");
     const host = await NodeHost.maybeStart(plan, { isInProcess: true, point: this.#point });
     if (host !== undefined && plan.node.data !== undefined)
       stopWhenIdle({ ended: host.ended, stop: () => this.leave() });

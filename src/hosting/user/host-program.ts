@@ -5,7 +5,7 @@ import { createRequire } from "node:module";
 
 /** Returns the CommonJS source that the background process reads from its standard input. */
 export function hostProgram(): string | Buffer {
-  const main = JSON.stringify(import.meta.url.replace("host-program", "host-main"));
+  const main = JSON.stringify(import.meta.url.replace("user/host-program", "host-main"));
   const loader = JSON.stringify(createRequire(import.meta.url).resolve("tsx/esm/api"));
   return `require(${loader}).register(); import(${main});`;
 }

@@ -2,30 +2,30 @@
 // runs in a host (node-host.ts), or else in this process.
 
 import { resolve } from "node:path";
-import { CacheError } from "../base/errors.ts";
-import { pemText } from "../io/pem.ts";
-import { until } from "../server/async-helpers.ts";
+import { CacheError } from "../../base/errors.ts";
+import { pemText } from "../../io/pem.ts";
+import { until } from "../../server/async-helpers.ts";
 import {
   type NodeOptions,
   PROBATION_MS_DEFAULT,
   type ResolvedNodeOptions,
   resolveNodeOptions,
-} from "../server/options.ts";
-import { isTlsFiles } from "../server/security/tls.ts";
-import { applicationOf, isTestRun } from "./application-identity.ts";
-import { ApplicationLog } from "./application-log.ts";
+} from "../../server/options.ts";
+import { isTlsFiles } from "../../server/security/tls.ts";
 import {
   type Backend,
   type BackendPlan,
   nodeClientOptions,
   ownClientOptions,
   START_MS_MAX,
-} from "./backend.ts";
-import { HostAttachment, type NoHost } from "./host-attachment.ts";
-import { credentialsOf } from "./host-keys.ts";
+} from "../backend.ts";
+import { applicationOf, isTestRun } from "../channel/application-identity.ts";
+import { credentialsOf } from "../channel/host-keys.ts";
+import { ApplicationLog } from "../user/application-log.ts";
+import { HostAttachment, type NoHost } from "../user/host-attachment.ts";
+import { stopOnSignals } from "../user/stop-on-signals.ts";
+import { warn } from "../warn.ts";
 import { placesOf } from "./listen-address-discovery.ts";
-import { stopOnSignals } from "./stop-on-signals.ts";
-import { warn } from "./warn.ts";
 
 /** How long `createCache` waits for its node to join. Forming a new cluster through DNS takes 5 s. */
 const READY_TIMEOUT_MS_DEFAULT = 10_000;
@@ -156,7 +156,7 @@ function portable({ logger: _logger, logLevel: _level, ...options }: NodeOptions
 }
 
 async function startInProcess({ node, places, client, waitMs, extensionsMax }: MemberPlan): Promise<Backend> {
-  const { joinCluster } = await import("./join-cluster.ts");
+  const { joinCluster } = await import("../node/join-cluster.ts");
   const server = await joinCluster(node, {
     placement: { places, gives: "taken", warn, hosting: { onBusyLoop: warn } },
     formerPeers: [],

@@ -4,9 +4,9 @@
 // forth. After a reload no such user is left, and the longest-attached user starts the successor.
 
 import { createHash } from "node:crypto";
-import { BUILD } from "../server/observability/build-version.ts";
-import type { NodeOptions } from "../server/options.ts";
-import { type Configuration, LINGER_MS } from "./host-messages.ts";
+import { BUILD } from "../../server/observability/build-version.ts";
+import type { NodeOptions } from "../../server/options.ts";
+import { type Configuration, LINGER_MS } from "../channel/host-messages.ts";
 
 /** How long a node with users waits for the process with its configuration, which may be restarting. */
 const RESTART_MS = 2_000;

@@ -1,11 +1,11 @@
 // The processes that use a host, and what they do for its node: they write its log, and resolve its seeds.
 
-import { CacheError } from "../base/errors.ts";
-import { deferred, withTimeout } from "../server/async-helpers.ts";
-import { lookUp } from "../server/links/dns.ts";
-import { LOG_LEVELS, type NodeLogger } from "../server/observability/logger.ts";
-import type { HostChannel } from "./host-channel.ts";
-import { type Attach, type ErrorReport, errorOf, type LogLine } from "./host-messages.ts";
+import { CacheError } from "../../base/errors.ts";
+import { deferred, withTimeout } from "../../server/async-helpers.ts";
+import { lookUp } from "../../server/links/dns.ts";
+import { LOG_LEVELS, type NodeLogger } from "../../server/observability/logger.ts";
+import type { HostChannel } from "../channel/host-channel.ts";
+import { type Attach, type ErrorReport, errorOf, type LogLine } from "../channel/host-messages.ts";
 
 /** Log lines are dropped while this much waits for a user that does not read. */
 const UNREAD_BYTES_MAX = 1024 * 1024;

@@ -2,10 +2,10 @@
 // address, the node listens on the next one. Without its data folder or Redis port, it runs without snapshots
 // or without a Redis server.
 
-import { CacheError } from "../base/errors.ts";
-import { openServer, type RunningServer } from "../server/node.ts";
-import type { NodeHosting } from "../server/node-hosting.ts";
-import type { NodeOptions } from "../server/options.ts";
+import { CacheError } from "../../base/errors.ts";
+import { openServer, type RunningServer } from "../../server/node.ts";
+import type { NodeHosting } from "../../server/node-hosting.ts";
+import type { NodeOptions } from "../../server/options.ts";
 
 export interface Placement {
   /** The addresses to try, in order. */

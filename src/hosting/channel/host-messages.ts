@@ -2,10 +2,10 @@
 // application's processes). Different releases meet during a deploy, so messages and fields may be added but
 // not changed, and unknown messages are ignored.
 
-import { CacheError } from "../base/errors.ts";
-import type { FinalState } from "../server/node-hosting.ts";
-import type { LogLevel, NodeLogger } from "../server/observability/logger.ts";
-import type { NodeOptions } from "../server/options.ts";
+import { CacheError } from "../../base/errors.ts";
+import type { FinalState } from "../../server/node-hosting.ts";
+import type { LogLevel, NodeLogger } from "../../server/observability/logger.ts";
+import type { NodeOptions } from "../../server/options.ts";
 
 /** How long a host outlives its last user, so that the user can restart and find its keys. */
 export const LINGER_MS = 10_000;

@@ -7,7 +7,7 @@
 //   event, so `process.kill` is wrapped once a signal has arrived. A listener could not do this: such
 //   libraries act only if theirs is the last one.
 
-import { setImmediate } from "../io/real-timers.ts";
+import { setImmediate } from "../../io/real-timers.ts";
 import { stopAndExit } from "./stop-on-signals.ts";
 
 const SIGNALS: readonly NodeJS.Signals[] = ["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT"];

@@ -10,10 +10,10 @@ import {
   isIpAddress,
   isLoopbackHost,
   parseAddress,
-} from "../base/address.ts";
-import { localAddresses } from "../io/local-addresses.ts";
-import { lookUp } from "../server/links/dns.ts";
-import { isWildcardHost, type NodeOptions, type ResolvedNodeOptions } from "../server/options.ts";
+} from "../../base/address.ts";
+import { localAddresses } from "../../io/local-addresses.ts";
+import { lookUp } from "../../server/links/dns.ts";
+import { isWildcardHost, type NodeOptions, type ResolvedNodeOptions } from "../../server/options.ts";
 
 /** Returns the listen addresses to try, in order. The last uses port 0, so the OS picks a free port. */
 export async function placesOf(given: NodeOptions, resolved: ResolvedNodeOptions): Promise<NodeOptions[]> {

@@ -2,18 +2,18 @@
 // process, so that its keys survive a restart of the application.
 
 import { resolve } from "node:path";
-import { CacheError } from "../base/errors.ts";
-import { type CacheOptions, resolveClientOptions } from "../client/api/options.ts";
-import { dialLink } from "../io/link-dial.ts";
-import { type NodeOptions, resolveNodeOptions } from "../server/options.ts";
-import { applicationOf, isTestRun } from "./application-identity.ts";
-import { ApplicationLog } from "./application-log.ts";
-import { type Backend, type BackendPlan, ownClientOptions, START_MS_MAX } from "./backend.ts";
-import { stopWhenIdle } from "./exit-hooks.ts";
-import { HostAttachment } from "./host-attachment.ts";
-import { newSecret } from "./host-keys.ts";
+import { CacheError } from "../../base/errors.ts";
+import { type CacheOptions, resolveClientOptions } from "../../client/api/options.ts";
+import { dialLink } from "../../io/link-dial.ts";
+import { type NodeOptions, resolveNodeOptions } from "../../server/options.ts";
+import { type Backend, type BackendPlan, ownClientOptions, START_MS_MAX } from "../backend.ts";
+import { applicationOf, isTestRun } from "../channel/application-identity.ts";
+import { newSecret } from "../channel/host-keys.ts";
+import { ApplicationLog } from "../user/application-log.ts";
+import { stopWhenIdle } from "../user/exit-hooks.ts";
+import { HostAttachment } from "../user/host-attachment.ts";
+import { warn } from "../warn.ts";
 import { warnOnPlatform } from "./platform-warning.ts";
-import { warn } from "./warn.ts";
 
 /** A placeholder seed address, used until the local cache reports its real one. It is never dialled. */
 const NO_ADDRESS = "local-cache";
@@ -79,7 +79,7 @@ function applicableOptions(options: NodeOptions): NodeOptions {
 }
 
 async function openPrivateBackend(client: CacheOptions, node: NodeOptions): Promise<Backend> {
-  const { startServer } = await import("../server/node.ts");
+  const { startServer } = await import("../../server/node.ts");
   const options = { ...node, listen: "127.0.0.1:0", secret: newSecret() };
   const server = await startServer(options, undefined, { isUnref: true });
   if (node.data !== undefined) stopWhenIdle(server);

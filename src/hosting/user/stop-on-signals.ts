@@ -4,8 +4,8 @@
 // `cache.close()` itself.
 
 import { constants } from "node:os";
-import { monotonicMs } from "../io/clock.ts";
-import type { RunningServer } from "../server/node.ts";
+import { monotonicMs } from "../../io/clock.ts";
+import type { RunningServer } from "../../server/node.ts";
 
 const SIGNALS = ["SIGTERM", "SIGINT"] as const;
 /** How long to ignore a repeat of the signal. Under npm, one Ctrl-C arrives twice: npm forwards it too. */

@@ -11,9 +11,9 @@ import { spawn } from "node:child_process";
 import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
-import { ignoreError } from "../io/ignore-socket-error.ts";
-import { HostChannel } from "./host-channel.ts";
-import type { HostPlan } from "./host-messages.ts";
+import { ignoreError } from "../../io/ignore-socket-error.ts";
+import { HostChannel } from "../channel/host-channel.ts";
+import type { HostPlan } from "../channel/host-messages.ts";
 
 /**
  * The launcher's file descriptor 3 is a pipe to this process, and becomes the host's stdin and stdout. The

@@ -5,10 +5,10 @@ import {
   type LogLevel,
   type NodeLogger,
   neverThrowing,
-} from "../server/observability/logger.ts";
-import type { NodeOptions } from "../server/options.ts";
-import type { HostMessage } from "./host-messages.ts";
-import { warn, warnNow } from "./warn.ts";
+} from "../../server/observability/logger.ts";
+import type { NodeOptions } from "../../server/options.ts";
+import type { HostMessage } from "../channel/host-messages.ts";
+import { warn, warnNow } from "../warn.ts";
 
 export class ApplicationLog {
   /** The most verbose level that the application wants; `undefined` if it has no log. */

@@ -1,7 +1,7 @@
 // Warns of a local cache on a platform that runs several instances, where it is rarely what its user expects.
 
-import { isSwitchedOn } from "./settings.ts";
-import { warn } from "./warn.ts";
+import { isSwitchedOn } from "../settings.ts";
+import { warn } from "../warn.ts";
 
 /** The `globalThis` key that is set once this process has warned. */
 const WARNED = Symbol.for("ringhold.platformWarning");
