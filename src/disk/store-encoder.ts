@@ -6,6 +6,7 @@
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Entry } from "../core/messages/values.ts";
+import { SlotWalk, STEP_ENTRIES_MAX } from "../core/store/slot-walk.ts";
 import type { EntrySink, Store } from "../core/store/store.ts";
 import type { FrameBuffer } from "./snapshot-format.ts";
 
@@ -17,8 +18,10 @@ export class StoreEncoder {
   readonly #store: Store;
   readonly #frames: FrameBuffer;
   #slot = 0;
-  /** For a large slot that spans several frames: the keys still to write, in reverse order. */
+  /** For a large slot that spans several frames: the keys to write next, in reverse order. */
   #rest: string[] | undefined;
+  /** Supplies further keys, if the slot has too many to list at once. */
+  #walk: SlotWalk | undefined;
   frameCount = 0;
   entryCount = 0;
   readonly #taker: EntrySink;
@@ -70,6 +73,11 @@ export class StoreEncoder {
   /** Encodes as many of the hash slot's entries as fit in one frame. Returns whether all of them fitted. */
   #writeSlot(slot: Slot): boolean {
     const store = this.#store;
+    if (store.digest(slot).count > STEP_ENTRIES_MAX) {
+      this.#walk = new SlotWalk(store, slot);
+      this.#rest = [];
+      return this.#writeRest(slot, this.#rest);
+    }
     const count = store.pack?.(slot, this.#taker) ?? this.#writeEntries(slot);
     if (count === store.digest(slot).count) return true;
     // Remember the keys that did not fit. `heads` lists all keys in encoding order; the first `count` fitted.
@@ -88,11 +96,12 @@ export class StoreEncoder {
   }
 
   #writeRest(slot: Slot, rest: string[]): boolean {
+    if (rest.length === 0) for (const { key } of this.#walk?.next() ?? []) rest.push(key);
     while (rest.length > 0 && !this.#taker.isFull) {
       const entry = this.#store.peek(slot, rest.pop()!);
       if (entry !== undefined) this.#write(entry);
     }
-    return rest.length === 0;
+    return rest.length === 0 && (this.#walk?.isDone ?? true);
   }
 
   #write(entry: Entry): void {

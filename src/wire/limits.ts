@@ -58,7 +58,7 @@ export const DECIDED_OPERATIONS_MAX = 1_024;
 
 export const TRANSACTION_KEYS_MAX = 100;
 
-/** Maximum entries per reply when a node copies a hash slot from another. Senders currently stop at 128. */
+/** Maximum entries per reply when a node copies a hash slot from another. */
 export const PULL_ENTRIES_MAX = 512;
 
 /** Maximum rejected request IDs in one `overloaded` message. The sender splits a longer list. */

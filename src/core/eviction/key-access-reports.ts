@@ -17,8 +17,10 @@ import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import { PURGES } from "../messages/capabilities.ts";
 import type { KeyUse } from "../messages/eviction-notices.ts";
+import type { Pull, PullReply } from "../messages/replicas.ts";
 import type { SlotPeers } from "../purge/other-slot-holders.ts";
 import { forEachKey, PackedKeys } from "../purge/packed-keys.ts";
+import { positionOf } from "../store/slot-walk.ts";
 import type { Store } from "../store/store.ts";
 
 export interface AccessReportsParts {
@@ -61,10 +63,19 @@ export class AccessReports {
     else forEachKey(keys, (slot, hash) => store.reportNextRead(slot, hash));
   }
 
-  /** Sends the read counts of the slots' entries to a new replica, so that it does not evict hot keys. */
-  sendCounts(member: MemberId, slots: readonly Slot[]): void {
+  /** Sends the read counts of a reply's entries to the new replica, so that it does not evict hot keys. */
+  sendCounts(member: MemberId, pull: Pick<Pull, "slots" | "after">, reply: PullReply): void {
+    const { store } = this.#parts;
     const keys = new PackedKeys();
-    for (const slot of slots) for (const hash of this.#parts.store.usedHashes(slot)) keys.add(slot, hash);
+    for (let index = 0; index <= reply.slotsDone; index++) {
+      const isCut = index === reply.slotsDone;
+      if (isCut ? reply.after === "" : reply.isSame[index] || !reply.entitled[index]) continue;
+      const slot = pull.slots[index]!; // the reply covers it
+      const cursor = index === 0 ? pull.after : "";
+      const after = isCut || cursor !== "" ? positionOf(store, cursor) : undefined;
+      const last = isCut ? positionOf(store, reply.after) : undefined;
+      for (const hash of store.usedHashes(slot, after, last)) keys.add(slot, hash);
+    }
     this.#send("used", member, keys);
   }
 

@@ -368,11 +368,9 @@ export class PeerDispatcher {
     if (pull.kind !== "pull" || !pull.isRehearsal)
       for (const entry of answer.entries) hints.sendOperationList(from, entry, now);
     outbox.peer(from, answer);
-    const done = pull.slots.slice(0, answer.slotsDone);
-    const transferred = done.filter((_, index) => answer.entitled[index] && !answer.isSame[index]);
-    uses.sendCounts(from, transferred);
+    uses.sendCounts(from, pull, answer);
     if (pull.kind === "pullLoaded")
-      this.#parts.snapshotHandoff.merged(done.filter((_, index) => answer.entitled[index]));
+      this.#parts.snapshotHandoff.merged(pull.slots.filter((_, index) => answer.entitled[index]));
     if (pull.kind !== "pull" || pull.isRehearsal || answer.status !== "ok") return;
     const first = pull.after === "" ? 0 : 1;
     const end = answer.slotsDone + (answer.after === "" ? 0 : 1);

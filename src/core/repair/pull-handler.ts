@@ -1,26 +1,21 @@
 // Answers a pull: another node's request to copy hash slots from this node's store. The handler keeps no
-// state. A small slot is sent whole. The keys of a large one are sent in order, and each request names the
-// last key received. So after a lost reply or a restart, only one request has to be repeated.
+// state. It sends a slot's entries in hash order (`store/slot-walk.ts`), and each request names the last key
+// received. The receiver does not depend on the order: releases up to 0.4.0 send in key order.
 
 import type { Slot } from "../../base/ids.ts";
 import type { Pull, PullLoaded, PullNewer, PullReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
-import type { Store } from "../store/store.ts";
+import { positionOf, SlotWalk, STEP_ENTRIES_MAX } from "../store/slot-walk.ts";
+import type { Store, WalkPosition } from "../store/store.ts";
 import type { CopyParts } from "./slot-copy-job.ts";
 
-/** A pull reply ends once it has this many bytes or entries, so that building it does not delay clients. */
+/**
+ * A reply takes no further slot beyond this many bytes, and ends within a slot at twice as many. Clients'
+ * writes wait behind a reply on the connection.
+ */
 const ANSWER_BYTES_MAX = 128 * 1024;
-const ANSWER_ENTRIES_MAX = 128;
-
-/** The limits of a reply. A last slot that is sent whole can double its size. */
-interface Limits {
-  readonly bytesMax: number;
-  readonly entriesMax: number;
-}
-
-const USUAL: Limits = { bytesMax: ANSWER_BYTES_MAX, entriesMax: ANSWER_ENTRIES_MAX };
-/** With more entries, a reply could exceed the 512 that the protocol allows. */
-const HURRIED: Limits = { bytesMax: 4 * ANSWER_BYTES_MAX, entriesMax: 2 * ANSWER_ENTRIES_MAX };
+/** The most entries in a reply while clients are served. Otherwise twice as many: the protocol's limit. */
+const ANSWER_ENTRIES_MAX = 256;
 
 export interface PullParts extends Pick<CopyParts, "store" | "slots" | "view" | "purges"> {
   readonly hasTrustedSnapshot?: boolean;
@@ -37,85 +32,100 @@ export function answerPull(
   const { store, slots, view, purges } = parts;
   const reply = { kind: "pulled", id: pull.id, isBusy } as const;
   const nothing = { entries: [], slotsDone: 0, floors: [], cleared: [], entitled: [], isSame: [], after: "" };
-  const isOfLoaded = pull.kind === "pullLoaded";
+  const offersLoaded = pull.kind === "pullLoaded" && parts.hasTrustedSnapshot === true;
   const since = pull.kind === "pullNewer" ? pull.since : 0;
   if ((pull.kind !== "pull" || !pull.isRehearsal) && view.ring?.id !== pull.ringId)
     return { ...reply, status: "ring", ...nothing };
 
-  const entries: Entry[] = [];
-  const done: { slot: Slot; isEntitled: boolean; isSame: boolean }[] = [];
-  let bytes = 0;
-  let after = "";
-  const limits = parts.isHurried === true ? HURRIED : USUAL;
-  const hasRoom = (): boolean => bytes < limits.bytesMax && entries.length < limits.entriesMax;
-  const add = (entry: Entry): void => {
-    entries.push(entry);
-    bytes += bytesOf(entry);
-  };
-  for (const [index, slot] of pull.slots.entries()) {
-    // Of a trusted snapshot, offer every slot that has data, even one that now belongs to other members.
-    const isLoaded =
-      parts.hasTrustedSnapshot === true && (slots.isWarming(slot) || store.digest(slot).count > 0);
-    if (!slots.isCopySource(slot) && !(isOfLoaded && isLoaded)) {
-      done.push({ slot, isEntitled: false, isSame: slots.isFilling(slot) });
-      continue;
-    }
+  const page = new Page(store, {
+    since,
+    bytesMax: (parts.isHurried === true ? 4 : 1) * ANSWER_BYTES_MAX,
+    entriesMax: (parts.isHurried === true || !isBusy ? 2 : 1) * ANSWER_ENTRIES_MAX,
+  });
+  const [floors, cleared, entitled, isSame]: [number[], number[], boolean[], boolean[]] = [[], [], [], []];
+  for (let index = 0; index < pull.slots.length; index++) {
+    const slot = pull.slots[index]!;
     const cursor = index === 0 ? pull.after : "";
     const asked = pull.digests[index];
     const held = store.digest(slot);
-    if (cursor === "" && asked?.sum === held.sum && asked.count === held.count) {
-      done.push({ slot, isEntitled: true, isSame: true });
-      continue;
-    }
-    if (!hasRoom()) break;
-    const whole = cursor === "" && since === 0 ? entriesWithin(store, slot, limits) : undefined;
-    for (const entry of whole ?? []) add(entry);
-    const rest = whole === undefined ? keysAfter(store, slot, { after: cursor, since }) : [];
-    let taken = 0;
-    // The entry exists: nothing has changed since its key was listed.
-    while (taken < rest.length && hasRoom()) add(store.peek(slot, rest[taken++]!)!);
-    if (taken < rest.length) {
-      after = rest[taken - 1]!;
-      break;
-    }
-    done.push({ slot, isEntitled: true, isSame: false });
+    const isSource = slots.isCopySource(slot);
+    // Of a trusted snapshot, offer every slot that has data, even one that now belongs to other members.
+    const isEntitled = isSource || (offersLoaded && (slots.isWarming(slot) || held.count > 0));
+    const isEqual = cursor === "" && asked?.sum === held.sum && asked.count === held.count;
+    if (isEntitled && !isEqual && !page.add(slot, cursor)) break;
+    // The highest version evicted from the slot. For snapshot data, only evictions before the snapshot count.
+    floors.push(isSource ? store.floor(slot) : purges.inheritedFloor(slot));
+    cleared.push(store.clearedVersion(slot));
+    entitled.push(isEntitled);
+    isSame.push(isEntitled ? isEqual : slots.isFilling(slot));
   }
+  const { entries, after } = page;
   return {
     ...reply,
     status: "ok",
     entries,
-    slotsDone: done.length,
-    // The highest version evicted from each slot. For snapshot data, only evictions before the snapshot
-    // count.
-    floors: done.map(({ slot }) =>
-      slots.isCopySource(slot) ? store.floor(slot) : purges.inheritedFloor(slot),
-    ),
-    cleared: done.map(({ slot }) => store.clearedVersion(slot)),
-    entitled: done.map(({ isEntitled }) => isEntitled),
-    isSame: done.map(({ isSame }) => isSame),
+    slotsDone: floors.length,
+    floors,
+    cleared,
+    entitled,
+    isSame,
     after,
   };
 }
 
-/** All entries of the slot, which need no sorting and no lookups; `undefined` if they exceed the limits. */
-function entriesWithin(store: Store, slot: Slot, { bytesMax, entriesMax }: Limits): Entry[] | undefined {
-  if (store.digest(slot).count > entriesMax) return undefined;
-  const entries: Entry[] = [];
-  let bytes = 0;
-  for (const entry of store.entries(slot)) {
-    if (bytes >= bytesMax) return undefined;
-    entries.push(entry);
-    bytes += bytesOf(entry);
+interface PageLimits {
+  /** Entries up to this version are left out. */
+  readonly since: number;
+  readonly bytesMax: number;
+  readonly entriesMax: number;
+}
+
+/** Collects the entries of one reply. */
+class Page {
+  readonly entries: Entry[] = [];
+  /** The last key visited, if the page ends within a slot. */
+  after = "";
+  readonly #store: Store;
+  readonly #limits: PageLimits;
+  #bytes = 0;
+  #visited = 0;
+
+  constructor(store: Store, limits: PageLimits) {
+    this.#store = store;
+    this.#limits = limits;
   }
-  return entries;
-}
 
-function bytesOf({ key, value }: Entry): number {
-  return key.length + (value?.length ?? 0) + 32;
-}
+  /** Adds the slot's entries that follow the key `cursor`. Returns whether all of them had room. */
+  add(slot: Slot, cursor: string): boolean {
+    const { since, bytesMax, entriesMax } = this.#limits;
+    let left = this.#store.digest(slot).count;
+    // A slot that arrives in parts costs the receiver more, so it is better left to the next reply.
+    const isShort = this.#bytes >= bytesMax || this.entries.length + left > entriesMax;
+    if (this.#visited > 0 && (isShort || this.#visited >= STEP_ENTRIES_MAX)) return false;
+    const after = positionOf(this.#store, cursor);
+    for (const entry of since === 0 ? this.#store.entries(slot, after) : this.#walkNewer(slot, after)) {
+      if (entry.version > since) {
+        this.entries.push(entry);
+        this.#bytes += entry.key.length + (entry.value?.length ?? 0) + 32;
+      }
+      this.#visited++;
+      const isFull = this.#bytes >= bytesMax + ANSWER_BYTES_MAX || this.entries.length >= entriesMax;
+      if (--left > 0 && (isFull || this.#visited >= 2 * STEP_ENTRIES_MAX)) {
+        this.after = entry.key;
+        return false;
+      }
+    }
+    return true;
+  }
 
-function keysAfter(store: Store, slot: Slot, { after, since }: { after: string; since: number }): string[] {
-  const keys: string[] = [];
-  for (const { key, version } of store.heads(slot)) if (key > after && version > since) keys.push(key);
-  return keys.sort();
+  /** Like {@link Store.entries}, but does not read the values that will be left out. */
+  *#walkNewer(slot: Slot, after: WalkPosition): Generator<Entry, void> {
+    for (const walk = new SlotWalk(this.#store, slot, after); !walk.isDone; ) {
+      for (const head of walk.next()) {
+        const isNewer = head.version > this.#limits.since;
+        const entry = isNewer ? this.#store.peek(slot, head.key) : { ...head, value: undefined };
+        if (entry !== undefined) yield entry;
+      }
+    }
+  }
 }

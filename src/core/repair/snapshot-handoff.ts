@@ -9,17 +9,21 @@ import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { Ring } from "../ring/ring.ts";
 import type { Now } from "../state-machine.ts";
+import { SlotWalk } from "../store/slot-walk.ts";
 import type { Store } from "../store/store.ts";
 import type { HintedHandoff } from "./hinted-handoff.ts";
 
-/** A batch takes no further slot once it needs this many hints, which leaves room for those of writes. */
+/** A batch takes no further keys once it needs this many hints, which leaves room for those of writes. */
 const BATCH_HINTS_MAX = 1_536;
 
 /** The slots that are being sent. */
 interface Batch {
   /** {@link HintedHandoff.expiredCount} when the batch began. */
   readonly expiredBefore: number;
+  /** The slots that this batch completes. */
   readonly slots: Slot[];
+  /** The walk over a large slot, which the next batch continues. */
+  readonly unfinished?: SlotWalk;
   /** The deliveries that still need a hint. */
   readonly unsent: { readonly member: MemberId; readonly key: string; readonly slot: Slot }[];
   readonly hinted: string[];
@@ -91,9 +95,11 @@ export class SnapshotHandoff {
     for (const slot of this.#pending) {
       if (slots.canServeAlone(slot)) this.#pending.delete(slot);
       if (!slots.isForeign(slot)) continue;
-      batch.slots.push(slot);
-      for (const { key } of store.heads(slot))
+      const walk = this.#batch.unfinished?.slot === slot ? this.#batch.unfinished : new SlotWalk(store, slot);
+      for (const { key } of walk.next())
         for (const member of ring.preferenceList(slot)) batch.unsent.push({ member, key, slot });
+      if (!walk.isDone) return { ...batch, unfinished: walk };
+      batch.slots.push(slot);
       if (batch.unsent.length >= BATCH_HINTS_MAX) break;
     }
     return batch;

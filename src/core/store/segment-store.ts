@@ -89,6 +89,7 @@ import {
   type StoreListener,
   type StoreStats,
   type StoreWatch,
+  type WalkPosition,
 } from "./store.ts";
 import { StoredCollections } from "./stored-collections.ts";
 
@@ -430,12 +431,15 @@ export class SegmentStore implements Store {
     this.#reportEpoch = (this.#reportEpoch % REPORT_EPOCHS) + 1;
   }
 
-  usedHashes(slot: Slot): readonly number[] {
+  usedHashes(slot: Slot, after?: WalkPosition, last?: WalkPosition): readonly number[] {
     const hashes: number[] = [];
-    for (const ref of this.#recordTable.index.refs(slot)) {
-      const words = this.#log.wordsOf(ref);
-      const at = this.#log.wordOf(ref);
-      for (let uses = usesAt(words, at); uses > 0; uses--) hashes.push(hashAt(words, at));
+    for (const refs of this.#refsByTable(slot, after)) {
+      for (const ref of refs) {
+        const words = this.#log.wordsOf(ref);
+        const at = this.#log.wordOf(ref);
+        if (last !== undefined && this.#isAfter(ref, last)) return hashes;
+        for (let uses = usesAt(words, at); uses > 0; uses--) hashes.push(hashAt(words, at));
+      }
     }
     return hashes;
   }
@@ -521,13 +525,35 @@ export class SegmentStore implements Store {
     return before - ledger.valuesIn(slot);
   }
 
-  *entries(slot: Slot): Generator<Entry, void> {
-    for (const ref of this.#recordTable.index.refs(slot)) {
-      const key = this.#recordTable.keyOf(ref);
-      yield this.#isRecordInvalidated(ref, key)
-        ? this.#recordTable.tombstoneOf(ref)
-        : this.#collections.entryOf(ref, key);
+  *entries(slot: Slot, after?: WalkPosition): Generator<Entry, void> {
+    for (const refs of this.#refsByTable(slot, after)) {
+      for (let index = 0; index < refs.length; index++) {
+        if (index % LOOK_AHEAD === 0) this.#log.prefetch(refs, index, LOOK_AHEAD);
+        const ref = refs[index]!;
+        const key = this.#recordTable.keyOf(ref);
+        yield this.#isRecordInvalidated(ref, key)
+          ? this.#recordTable.tombstoneOf(ref)
+          : this.#collections.entryOf(ref, key);
+      }
     }
+  }
+
+  #refsByTable(slot: Slot, after: WalkPosition | undefined): Iterable<readonly number[]> {
+    return after === undefined ? this.#recordTable.index.refsByTable(slot) : this.#refsAfter(slot, after);
+  }
+
+  *#refsAfter(slot: Slot, after: WalkPosition): Generator<readonly number[], void> {
+    const table = this.#recordTable;
+    const byKey = (ref: number, other: number): number => (table.keyOf(ref) < table.keyOf(other) ? -1 : 1);
+    for (const refs of table.index.sortedRefsByTable(slot, after.hash, byKey)) {
+      const first = after.key === "" ? 0 : refs.findIndex((ref) => this.#isAfter(ref, after));
+      if (first !== -1) yield first === 0 ? refs : refs.slice(first);
+    }
+  }
+
+  #isAfter(ref: number, { hash, key }: WalkPosition): boolean {
+    const own = hashAt(this.#log.wordsOf(ref), this.#log.wordOf(ref)) >>> 0;
+    return own > hash || (own === hash && this.#recordTable.keyOf(ref) > key);
   }
 
   pack(slot: Slot, taker: EntrySink): number {
@@ -545,12 +571,14 @@ export class SegmentStore implements Store {
     return count;
   }
 
-  *heads(slot: Slot): Generator<EntryHead, void> {
-    for (const ref of this.#recordTable.index.refs(slot)) {
-      const key = this.#recordTable.keyOf(ref);
-      yield this.#isRecordInvalidated(ref, key)
-        ? headOf(this.#recordTable.tombstoneOf(ref))
-        : this.#asRead(this.#recordTable.headOf(ref, key), ref);
+  *heads(slot: Slot, after?: WalkPosition): Generator<EntryHead, void> {
+    for (const refs of this.#refsByTable(slot, after)) {
+      for (const ref of refs) {
+        const key = this.#recordTable.keyOf(ref);
+        yield this.#isRecordInvalidated(ref, key)
+          ? headOf(this.#recordTable.tombstoneOf(ref))
+          : this.#asRead(this.#recordTable.headOf(ref, key), ref);
+      }
     }
   }
 

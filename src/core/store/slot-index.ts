@@ -18,6 +18,7 @@ import type { SegmentPool } from "./segment-pool.ts";
 
 const NONE = -1;
 const BUCKET_WORDS = 2;
+const HASHES = 2 ** 32;
 /** Markers used in place of a size class: the slot has no hash table, or it has a directory of several. */
 const NO_TABLE = 255;
 const IN_DIRECTORY = 254;
@@ -79,6 +80,8 @@ export class SlotIndex {
   #words: Int32Array = new Int32Array(0);
   #offset = 0;
   #capacity = 0;
+  /** Scratch space for sorting a table: each bucket's hash and number, packed into one number. */
+  readonly #ranks = new Float64Array(CAPACITY_MAX);
 
   constructor(pool: SegmentPool) {
     this.#pool = pool;
@@ -209,6 +212,47 @@ export class SlotIndex {
     }
   }
 
+  /**
+   * The slot's references from the unsigned hash `from` on, by ascending hash, in one batch per table.
+   * `compare` orders the references of equal hashes. The index must not change during the iteration.
+   */
+  *sortedRefsByTable(
+    slot: number,
+    from: number,
+    compare: (ref: number, other: number) => number,
+  ): Generator<readonly number[], void> {
+    for (let hash = from; hash < HASHES; ) {
+      const table = this.#tableOf(slot, hash);
+      if (table === NONE) return;
+      yield this.#sortedRefs(table, hash, compare);
+      const span = HASHES / (1 << this.#depths[table]!);
+      hash = (Math.floor(hash / span) + 1) * span;
+    }
+  }
+
+  #sortedRefs(table: number, from: number, compare: (ref: number, other: number) => number): number[] {
+    this.#open(table);
+    const words = this.#words;
+    const ranks = this.#ranks;
+    let count = 0;
+    for (let at = 0; at < this.#capacity; at++) {
+      const bucket = this.#offset + at * BUCKET_WORDS;
+      const hash = words[bucket + 1]! >>> 0;
+      if (words[bucket] !== 0 && hash >= from) ranks[count++] = hash * CAPACITY_MAX + at;
+    }
+    if (count > 1) ranks.subarray(0, count).sort();
+    const refs: number[] = [];
+    let first = 0;
+    for (let index = 0; index < count; index++) {
+      refs.push(words[this.#offset + (ranks[index]! & (CAPACITY_MAX - 1)) * BUCKET_WORDS]!);
+      const hash = Math.floor(ranks[index]! / CAPACITY_MAX);
+      if (index + 1 < count && Math.floor(ranks[index + 1]! / CAPACITY_MAX) === hash) continue;
+      if (index > first) refs.push(...refs.splice(first).sort(compare));
+      first = index + 1;
+    }
+    return refs;
+  }
+
   #capacityOf(table: number): number {
     return this.#capacities[this.#classes[table]!]!;
   }
@@ -332,15 +376,18 @@ export class SlotIndex {
     const depth = this.#depths[table]! + 1;
     const [address, cls] = [this.#addresses[table]!, this.#classes[table]!];
     const directory = this.#directoryOf(slot, depth);
-    const halves = [this.#newTable(cls, depth), this.#newTable(cls, depth)] as const;
+    const halves: [number, number] = [NONE, NONE];
     const words = this.#pool.wordsAt(address);
     const start = this.#pool.wordOf(address);
     const end = start + this.#capacities[cls]! * BUCKET_WORDS;
     for (let bucket = start; bucket < end; bucket += BUCKET_WORDS) {
       if (words[bucket] === 0) continue;
-      const bit = (words[bucket + 1]! >>> (32 - depth)) & 1;
-      this.#put(halves[bit as 0 | 1], words[bucket + 1]!, words[bucket]!);
+      const bit = ((words[bucket + 1]! >>> (32 - depth)) & 1) as 0 | 1;
+      if (halves[bit] === NONE) halves[bit] = this.#newTable(cls, depth);
+      this.#put(halves[bit], words[bucket + 1]!, words[bucket]!);
     }
+    // When keys arrive in hash order, one insert splits many times. Empty halves must not take a page each.
+    if (halves.includes(NONE)) halves[halves.indexOf(NONE)] = this.#newTable(0, depth);
     const run = 2 ** (directory.depth - depth);
     const first = (depth === 1 ? 0 : hash >>> (33 - depth)) * 2 * run;
     directory.tables.fill(halves[0], first, first + run);

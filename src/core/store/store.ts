@@ -60,6 +60,13 @@ export interface HashedVersion extends EntryVersion {
   readonly hash: number;
 }
 
+/** A place in a slot's hash order (`slot-walk.ts`). With the key "", it is before all keys of that hash. */
+export interface WalkPosition {
+  /** The key's hash, unsigned. */
+  readonly hash: number;
+  readonly key: string;
+}
+
 export type DroppedTombstone = Omit<Entry, "key" | "value">;
 
 /** The outcome of {@link Store.applyPurge}. */
@@ -243,8 +250,11 @@ export interface Store {
   /** Like {@link Store.reportNextRead}, for all keys. Constant cost. */
   reportNextReads(): void;
 
-  /** The key hashes of the slot's values, each listed as many times as its use count (0 to 3). */
-  usedHashes(slot: Slot): readonly number[];
+  /**
+   * The key hashes of the slot's values, each listed as many times as its use count (0 to 3). `after` and
+   * `last` select a part of the slot; `last` needs `after`.
+   */
+  usedHashes(slot: Slot, after?: WalkPosition, last?: WalkPosition): readonly number[];
 
   /**
    * Applies an eviction that another replica reported: removes exactly that version of the key. A pinned
@@ -270,8 +280,11 @@ export interface Store {
    * number of values removed.
    */
   clear(slot: Slot, version: number): number;
-  /** Iterates over the slot's values and tombstones, unordered. The store must not change meanwhile. */
-  entries(slot: Slot): Iterable<Entry>;
+  /**
+   * Iterates over the slot's values and tombstones: unordered, or those beyond `after` in hash order. The
+   * store must not change meanwhile.
+   */
+  entries(slot: Slot, after?: WalkPosition): Iterable<Entry>;
   /**
    * Fast zero-copy alternative to {@link Store.entries}. Passes entries to `taker` until `taker` is full, in
    * the order of {@link Store.heads}, and returns their number. Includes invalidated entries.
@@ -285,10 +298,10 @@ export interface Store {
    */
   mergePacked?(slot: Slot, entry: PackedEntry, wallMs: number): boolean;
   /**
-   * Lists the slot's entries without their values, as a reader sees them: `expiresAt` is when the value
+   * Like {@link Store.entries}, without the values and as a reader sees them: `expiresAt` is when the value
    * becomes stale, and a negative-cache entry has no `size`.
    */
-  heads(slot: Slot): Iterable<EntryHead>;
+  heads(slot: Slot, after?: WalkPosition): Iterable<EntryHead>;
   /** The number of values in the slot. */
   count(slot: Slot): number;
   /** The number of values in a numbered database: in one hash slot, or in all. Constant cost. */

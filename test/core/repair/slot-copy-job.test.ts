@@ -269,7 +269,7 @@ describe("Copy", () => {
     advance(10);
 
     expect(done).toEqual([[SLOT, 1]]);
-    expect(pulls).toHaveLength(11);
+    expect(pulls).toHaveLength(3);
     expect(store.count(SLOT)).toBe(1_300);
     expect(store.digest(SLOT)).toEqual(source.digest(SLOT));
   });
