@@ -4,6 +4,8 @@ const DURATION = /^(\d+(?:\.\d+)?)\s*(ms|s|m|h|d)$/;
 const DURATION_UNITS_MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 const SIZE = /^(\d+(?:\.\d+)?)\s*(?:([kmg])i?)?b?$/i;
 const SIZE_UNITS = { b: 1, k: 1024, m: 1024 ** 2, g: 1024 ** 3 } as const;
+const COUNT = /^([\d_.,]+)\s*([kmbg]?)$/i;
+const COUNT_UNITS: Readonly<Record<string, number>> = { "": 1, k: 1e3, m: 1e6, b: 1e9, g: 1e9 };
 
 /** Parses a duration (`"250ms"`, `"30s"`, `"5m"`, `"2h"`, `"1d"`) to milliseconds; `undefined` if invalid. */
 export function parseDurationMs(text: string): number | undefined {
@@ -32,6 +34,13 @@ export function parseBytes(text: string): number | undefined {
   if (match === null) return undefined;
   const unit = (match[2] ?? "b").toLowerCase() as keyof typeof SIZE_UNITS;
   return Math.floor(Number(match[1]) * SIZE_UNITS[unit]);
+}
+
+/** Parses a count (`"50m"`, `"1.5k"`, `"1_500"`; powers of 1000); `undefined` if invalid. */
+export function parseCount(text: string): number | undefined {
+  const [, digits = "", unit = ""] = COUNT.exec(text.trim()) ?? [];
+  const count = Number(digits.replaceAll(/[_,]/g, "") || Number.NaN) * COUNT_UNITS[unit.toLowerCase()]!;
+  return count <= Number.MAX_SAFE_INTEGER ? Math.round(count) : undefined;
 }
 
 /** Formats a size for display, such as `"1.5 MiB"`. */

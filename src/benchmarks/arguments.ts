@@ -1,4 +1,7 @@
-// Argument parsing for the benchmarks that `ringhold bench` runs.
+// Argument parsing for the benchmarks that `ringhold bench` runs. Counts, sizes and times take the units of
+// the other commands.
+
+import { parseBytes, parseCount, parseDurationMs } from "../base/units.ts";
 
 /** A benchmark's help text, argument parser and entry point. */
 export interface Benchmark<Settings> {
@@ -28,21 +31,35 @@ export async function runBenchmark<Settings>(
 
 /** Parses a number above 0. @throws {Error} naming the option */
 export function parsePositive(name: string, given: string): number {
-  const value = Number(given);
+  const value = numberOr(parseCount, given);
   if (Number.isFinite(value) && value > 0) return value;
   throw new Error(`--${name} must be a number above 0, received ${given}`);
 }
 
-/** Parses a number of at least 0. @throws {Error} naming the option */
-export function parseNonNegative(name: string, given: string): number {
-  const value = given.trim() === "" ? Number.NaN : Number(given);
-  if (Number.isFinite(value) && value >= 0) return value;
-  throw new Error(`--${name} must be a number of at least 0, received ${given}`);
+/** Parses seconds, or a duration with a unit, to at least `minMs` ms. @throws {Error} naming the option */
+export function parseSecondsAsMs(name: string, given: string, minMs = 1): number {
+  const ms = parseDurationMs(given) ?? Number(given.trim() || Number.NaN) * 1_000;
+  if (Number.isFinite(ms) && ms >= minMs) return ms;
+  throw new Error(
+    `--${name} must be a number of seconds, or a duration such as "500ms" or "2m", received ${given}`,
+  );
+}
+
+/** Parses a size of at least one byte. @throws {Error} naming the option */
+export function parseSize(name: string, given: string): number {
+  const bytes = numberOr(parseBytes, given);
+  if (Number.isSafeInteger(bytes) && bytes >= 1) return bytes;
+  throw new Error(`--${name} must be a size such as "100" or "1kb", received ${given}`);
+}
+
+/** Parses `--replicas`. @throws {Error} naming the option */
+export function parseReplicas(given = "3"): number {
+  return parsePositiveInteger("replicas", given, 7);
 }
 
 /** Parses an integer from 1 to `max`. @throws {Error} naming the option */
 export function parsePositiveInteger(name: string, given: string, max = Number.MAX_SAFE_INTEGER): number {
-  const value = Number(given);
+  const value = numberOr(parseCount, given);
   if (Number.isSafeInteger(value) && value >= 1 && value <= max) return value;
   const upTo = max === Number.MAX_SAFE_INTEGER ? "on" : `to ${max}`;
   throw new Error(`--${name} must be a whole number from 1 ${upTo}, received ${given}`);
@@ -53,4 +70,10 @@ export function oneOf<T extends string>(name: string, given: string, known: read
   const found = known.find((each) => each === given);
   if (found === undefined) throw new Error(`--${name} must be one of ${known.join(", ")}, received ${given}`);
   return found;
+}
+
+/** Reads a plain number as it is, and any other text with `parse`. Returns NaN if neither applies. */
+function numberOr(parse: (text: string) => number | undefined, given: string): number {
+  const plain = Number(given);
+  return Number.isNaN(plain) ? (parse(given) ?? Number.NaN) : plain;
 }

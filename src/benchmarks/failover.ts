@@ -10,7 +10,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Histogram } from "../base/histogram.ts";
-import { parsePositive, runBenchmark } from "./arguments.ts";
+import { parsePositive, parsePositiveInteger, parseReplicas, parseSize, runBenchmark } from "./arguments.ts";
 import type { Target, TargetSpec } from "./load/client-interface.ts";
 import { hasClient, openTarget } from "./load/clients.ts";
 import { findRedis } from "./peers/find-redis-server.ts";
@@ -34,20 +34,28 @@ const UNDISTURBED_MS_MAX = 250;
 /** Warm-up before the kill: new processes spend some seconds in JIT compilation. */
 const WARM_UP_MS = 6_000;
 
+/** The calls of a failover measurement. */
+interface Traffic {
+  readonly rate: number;
+  /** The number of different keys. @default every set writes a new key */
+  readonly keys?: number | undefined;
+  /** @default 5 */
+  readonly valueBytes?: number;
+}
+
 /** Kills server number `victim` while calls are running, and measures the calls for the next `watchMs` ms. */
 export async function measureFailover(
   name: string,
   servers: Servers,
-  options: {
+  options: Traffic & {
     readonly client: TargetSpec["client"];
     readonly victim: number;
-    readonly rate: number;
     readonly watchMs: number;
   },
 ): Promise<FailoverResult> {
   const { addresses, pids } = servers;
   const target = await openTarget({ client: options.client, addresses, pids, timeoutMs: 5_000 });
-  const load = new Load(target, options.rate);
+  const load = new Load(target, options);
   load.start();
   await sleep(WARM_UP_MS);
   const killedMs = performance.now();
@@ -68,10 +76,12 @@ export async function measureFailover(
   };
 }
 
-/** Open-loop load: alternates between a set of a fresh key and a get of that key. */
+/** Open-loop load: alternates between a set and a get of that key. */
 class Load {
   readonly #target: Target;
   readonly #gapMs: number;
+  readonly #keys: number;
+  readonly #value: string;
   readonly histogram = new Histogram();
   failed = 0;
   killedMs = Number.POSITIVE_INFINITY;
@@ -79,9 +89,11 @@ class Load {
   #open = 0;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(target: Target, rate: number) {
+  constructor(target: Target, { rate, keys = Number.POSITIVE_INFINITY, valueBytes = 5 }: Traffic) {
     this.#target = target;
     this.#gapMs = 1_000 / rate;
+    this.#keys = keys;
+    this.#value = "x".repeat(valueBytes);
   }
 
   start(): void {
@@ -95,11 +107,11 @@ class Load {
   }
 
   async #call(number: number, dueMs: number): Promise<void> {
-    const key = `failover:${number >> 1}`;
+    const key = `failover:${(number >> 1) % this.#keys}`;
     this.#open++;
     let hasFailed = false;
     try {
-      await (number % 2 === 0 ? this.#target.set(key, "value") : this.#target.get(key));
+      await (number % 2 === 0 ? this.#target.set(key, this.#value) : this.#target.get(key));
     } catch {
       hasFailed = true;
     }
@@ -128,7 +140,8 @@ function report(result: FailoverResult): void {
 }
 
 interface Settings {
-  readonly rate: number;
+  readonly traffic: Traffic;
+  readonly replicas: number;
   readonly quick: boolean;
   readonly only: string;
 }
@@ -136,16 +149,23 @@ interface Settings {
 function readSettings(args: readonly string[]): Settings | undefined {
   const options = {
     rate: { type: "string", default: "2000" },
+    keys: { type: "string" },
+    "value-bytes": { type: "string", default: "5" },
+    replicas: { type: "string" },
     quick: { type: "boolean", default: false },
     only: { type: "string", default: "" },
     help: { type: "boolean", default: false },
   } as const;
   const { values } = parseArgs({ args: [...args], options });
   if (values.help) return undefined;
-  const rate = parsePositive("rate", values.rate);
+  const traffic = {
+    rate: parsePositive("rate", values.rate),
+    keys: values.keys === undefined ? undefined : parsePositiveInteger("keys", values.keys),
+    valueBytes: parseSize("value-bytes", values["value-bytes"]),
+  };
   if (!["", "ringhold", "redis"].includes(values.only))
     throw new Error(`--only must be ringhold or redis, received ${values.only}`);
-  return { ...values, rate };
+  return { ...values, traffic, replicas: parseReplicas(values.replicas) };
 }
 
 /** Runs `ringhold bench failover`, and returns the exit code. */
@@ -153,11 +173,11 @@ export function runFailover(args: readonly string[]): Promise<number> {
   return runBenchmark({ help: FAILOVER_USAGE, read: readSettings, run: compare }, args);
 }
 
-async function compare({ rate, quick, only }: Settings): Promise<void> {
+async function compare({ traffic, replicas, quick, only }: Settings): Promise<void> {
   if (only !== "redis") {
-    const ringhold = await startRingholdNodes(3, []);
+    const ringhold = await startRingholdNodes(3, ["--replicas", `${replicas}`]);
     try {
-      const options = { client: "ringhold", victim: 1, rate, watchMs: 8_000 } as const;
+      const options = { client: "ringhold", victim: 1, ...traffic, watchMs: 8_000 } as const;
       report(await measureFailover("ringhold, 3 nodes", ringhold, options));
     } finally {
       await ringhold.stop();
@@ -172,7 +192,7 @@ async function compare({ rate, quick, only }: Settings): Promise<void> {
   for (const nodeTimeoutMs of quick ? [2_000] : [2_000, 15_000]) {
     const redis = await startRedisCluster(1, ["--cluster-node-timeout", `${nodeTimeoutMs}`]);
     try {
-      const options = { client: "ioredis", victim: 0, rate, watchMs: nodeTimeoutMs + 10_000 } as const;
+      const options = { client: "ioredis", victim: 0, ...traffic, watchMs: nodeTimeoutMs + 10_000 } as const;
       report(
         await measureFailover(
           `ioredis, ${program.title}, 3 + 3, node timeout ${nodeTimeoutMs / 1_000} s`,

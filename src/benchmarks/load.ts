@@ -9,9 +9,17 @@
 import { parseArgs } from "node:util";
 import { parseJoinUrl } from "../base/cluster-url.ts";
 import { redact } from "../base/redact.ts";
-import { oneOf, parseNonNegative, parsePositive, parsePositiveInteger, runBenchmark } from "./arguments.ts";
+import {
+  oneOf,
+  parsePositive,
+  parsePositiveInteger,
+  parseReplicas,
+  parseSecondsAsMs,
+  parseSize,
+  runBenchmark,
+} from "./arguments.ts";
 import { CLIENT_NAMES, type ClientName, OPERATIONS, type Operation } from "./load/client-interface.ts";
-import { runInChildProcess } from "./load/client-process.ts";
+import { clientMsMax, runInChildProcess } from "./load/client-process.ts";
 import type { Work } from "./load/workload.ts";
 import { type Servers, startRingholdNodes } from "./peers/start-servers.ts";
 import { LOAD_USAGE } from "./usage.ts";
@@ -23,7 +31,9 @@ const OPTIONS = {
   operation: { type: "string", default: "get" },
   outstanding: { type: "string", default: "64" },
   rate: { type: "string" },
+  "value-bytes": { type: "string" },
   bytes: { type: "string", default: "100" },
+  replicas: { type: "string" },
   keys: { type: "string", default: "100000" },
   batch: { type: "string", default: "100" },
   write: { type: "string", default: "quorum" },
@@ -41,6 +51,7 @@ interface Settings {
   readonly work: Work;
   readonly write: "async" | "quorum" | "all";
   readonly nodes: number;
+  readonly replicas: number;
   /** `host:port` of each running server to use; `undefined` to start a new cluster. */
   readonly servers: readonly string[] | undefined;
   readonly isJson: boolean;
@@ -51,13 +62,13 @@ function readSettings(args: readonly string[]): Settings | undefined {
   if (values.help) return undefined;
   const work = {
     operation: oneOf<Operation>("operation", values.operation, OPERATIONS),
-    valueBytes: parsePositiveInteger("bytes", values.bytes),
+    valueBytes: parseSize("value-bytes", values["value-bytes"] ?? values.bytes),
     keys: parsePositiveInteger("keys", values.keys),
     outstanding: parsePositiveInteger("outstanding", values.outstanding),
     batch: parsePositiveInteger("batch", values.batch),
     ...(values.rate === undefined ? {} : { rate: parsePositive("rate", values.rate) }),
-    warmupMs: parseNonNegative("warmup", values.warmup) * 1_000,
-    measureMs: parsePositive("seconds", values.seconds) * 1_000,
+    warmupMs: parseSecondsAsMs("warmup", values.warmup, 0),
+    measureMs: parseSecondsAsMs("seconds", values.seconds),
   };
   const client = oneOf<ClientName>("client", values.client, CLIENT_NAMES);
   if (work.operation === "setAndWait" && !client.startsWith("ioredis")) {
@@ -65,11 +76,14 @@ function readSettings(args: readonly string[]): Settings | undefined {
       `--operation setAndWait needs --client ioredis or ioredis+auto, received ${client}: for Ringhold, use --operation set with --write quorum or all`,
     );
   }
+  if (values.replicas !== undefined && values.server !== undefined)
+    throw new Error("--replicas is for a fresh cluster: the servers of --server have their own setting");
   return {
     client,
     work,
     write: oneOf("write", values.write, ["async", "quorum", "all"] as const),
     nodes: parsePositiveInteger("nodes", values.nodes, NODES_MAX),
+    replicas: parseReplicas(values.replicas),
     servers: readServers(client, values.server),
     isJson: values.json,
   };
@@ -92,13 +106,23 @@ export function runLoad(args: readonly string[]): Promise<number> {
   return runBenchmark({ help: LOAD_USAGE, read: readSettings, run: measureLoad }, args);
 }
 
-async function measureLoad({ client, work, write, nodes, servers, isJson }: Settings): Promise<void> {
+async function measureLoad({
+  client,
+  work,
+  write,
+  nodes,
+  replicas,
+  servers,
+  isJson,
+}: Settings): Promise<void> {
   const running: Servers =
     servers === undefined
-      ? await startRingholdNodes(nodes, ["--memory", "1gb"])
+      ? await startRingholdNodes(nodes, ["--memory", "1gb", "--replicas", `${replicas}`])
       : { addresses: servers, pids: [], stop: async () => {} };
   try {
-    const target = { client, addresses: running.addresses, pids: running.pids, write };
+    // On the user's servers, the keys outlast both client processes and then expire, even after a crash.
+    const ttlMs = servers === undefined ? undefined : Math.ceil(2 * clientMsMax(work));
+    const target = { client, addresses: running.addresses, pids: running.pids, write, ttlMs };
     await runInChildProcess({ target, work, isFill: true });
     const measurement = await runInChildProcess({ target, work });
     if (isJson) {

@@ -3,35 +3,48 @@
 
 import { CLIENT_NAMES, OPERATIONS } from "./load/client-interface.ts";
 
+const UNITS = "Counts, sizes and times take units: 3k, 1kb, 500ms.";
+
 export const LOAD_USAGE = `Usage: ringhold bench load [options]
 
   --operation NAME     ${OPERATIONS.join(", ")} (default get)
   --outstanding N      number of concurrent calls (default 64)
   --rate R             make this many calls per second instead (open loop)
-  --bytes N            size of a value (default 100)      --keys N     different keys (default 100000)
+  --value-bytes N      size of a value (default 100)      --keys N     different keys (default 100000)
   --batch N            keys per getMany and setMany (default 100)
   --write MODE         async, quorum or all               --nodes N    nodes of the fresh cluster (default 3)
+  --replicas N         copies of each key in the fresh cluster (default 3)
   --seconds S          measured time (default 5)          --warmup S   warm-up time (default 2)
   --client NAME        ${CLIENT_NAMES.join(", ")} (default ringhold)
   --server A,B         use these running servers (or ringhold://A,B) instead of a fresh cluster.
-                       Their CPU time is not measured. Required for another cache's client
+                       Their CPU time is not measured. Required for another cache's client.
+                       The keys expire after two minutes plus twice the length of the run
   --json               prints the measurement as JSON
+
+${UNITS} --bytes is another name for --value-bytes.
 `;
 
 export const REBALANCE_USAGE = `Usage: ringhold bench rebalance [options]
 
   --keys N             number of keys (default 1000000)   --value-bytes N    size of a value (default 100)
-  --nodes N            initial node count (default 3)     --copies N         replicas of each key (default 3)
+  --nodes N            initial node count (default 3)     --replicas N       copies of each key (default 3)
   --rate R             calls a second (default 2000)      --quiet-seconds S  pause around each step (default 8)
   --steps A,B          add, remove, kill (SIGKILL; Ringhold only); default add,remove
   --only NAME          ringhold or redis
   --svg FILE           where the chart goes (default rebalance.svg; "" for none)
   --json               prints the results as JSON
+
+${UNITS} --copies is another name for --replicas.
 `;
 
 export const FAILOVER_USAGE = `Usage: ringhold bench failover [options]
 
   --rate R             calls a second (default 2000)
+  --keys N             different keys (default: a new one for each set)
+  --value-bytes N      size of a value (default 5)
+  --replicas N         copies of each key in Ringhold (default 3)
   --quick              skips the one-minute run with Redis Cluster's default node timeout
   --only NAME          ringhold or redis
+
+${UNITS}
 `;

@@ -5,7 +5,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { formatAddress, parseAddress } from "../base/address.ts";
 import { type ClusterUrl, parseClusterUrl, parseJoinUrl, type UrlProblem } from "../base/cluster-url.ts";
-import { parseBytes, parseDurationSetting } from "../base/units.ts";
+import { parseBytes, parseCount, parseDurationSetting } from "../base/units.ts";
 import { isFlagSet } from "./env-flags.ts";
 import { UsageError } from "./errors.ts";
 import { printNote } from "./output/output.ts";
@@ -54,13 +54,10 @@ export function environmentName(longFlag: string): string {
   return `RINGHOLD_${longFlag.replace(/^--/, "").replaceAll("-", "_").toUpperCase()}`;
 }
 
-const MULTIPLES: Readonly<Record<string, number>> = { "": 1, k: 1e3, m: 1e6, b: 1e9, g: 1e9 };
-
 /** Parses a count such as `50m`, `200k` or `1_500`. */
 export function amount(text: string): number {
-  const [, number = "", unit = ""] = /^([\d_.,]+)\s*([kmbg]?)$/i.exec(text.trim()) ?? [];
-  const value = Number(number.replaceAll(/[_,]/g, "") || Number.NaN) * MULTIPLES[unit.toLowerCase()]!;
-  if (Number.isFinite(value) && value <= Number.MAX_SAFE_INTEGER) return Math.round(value);
+  const value = parseCount(text);
+  if (value !== undefined) return value;
   throw new InvalidArgumentError('It must be a count such as "200k" or "50m".');
 }
 

@@ -27,6 +27,8 @@ export interface TargetSpec {
   readonly write?: "async" | "quorum" | "all";
   /** Call timeout in milliseconds, for clients that support one. */
   readonly timeoutMs?: number;
+  /** The TTL of every written key, in whole milliseconds. @default none */
+  readonly ttlMs?: number | undefined;
 }
 
 export const CLIENT_NAMES = ["null", "ringhold", "ioredis", "ioredis+auto", "node-redis", "memjs"] as const;

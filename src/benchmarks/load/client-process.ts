@@ -17,6 +17,11 @@ export interface ClientTask {
 /** A client process is killed when it exceeds its planned duration by this much. */
 const OVERRUN_MS_MAX = 60_000;
 
+/** Returns how long a client process may run. */
+export function clientMsMax({ warmupMs, measureMs }: Work): number {
+  return warmupMs + measureMs + OVERRUN_MS_MAX;
+}
+
 /** Runs the task in a child process. @throws {Error} with the child's stderr output if it fails */
 export function runInChildProcess(task: ClientTask): Promise<Measurement> {
   const child = fork(commandFile(), ["bench", "client", JSON.stringify(task)], {
@@ -27,10 +32,7 @@ export function runInChildProcess(task: ClientTask): Promise<Measurement> {
   child.stderr?.on("data", (chunk) => {
     errors = (errors + String(chunk)).slice(-4_000);
   });
-  const timer = setTimeout(
-    () => child.kill("SIGKILL"),
-    task.work.warmupMs + task.work.measureMs + OVERRUN_MS_MAX,
-  );
+  const timer = setTimeout(() => child.kill("SIGKILL"), clientMsMax(task.work));
   return new Promise((resolve, reject) => {
     let result: Measurement | undefined;
     child.on("message", (message) => {

@@ -67,16 +67,17 @@ function openNull(): Target {
   };
 }
 
-async function openRinghold({ addresses, write, timeoutMs }: TargetSpec): Promise<Target> {
+async function openRinghold({ addresses, write, timeoutMs, ttlMs }: TargetSpec): Promise<Target> {
   const cache = await connect(`ringhold://${addresses.join(",")}`, {
     timeout: timeoutMs ?? 5_000,
     ...(write === undefined ? {} : { write }),
   });
+  const expiry = ttlMs === undefined ? undefined : { ttl: ttlMs };
   return {
     get: (key) => cache.get<string>(key),
-    set: (key, value) => cache.set(key, value),
+    set: (key, value) => cache.set(key, value, expiry),
     getMany: (keys) => cache.getMany<string>(keys),
-    setMany: (entries) => cache.setMany(entries),
+    setMany: (entries) => cache.setMany(entries, expiry),
     close: () => cache.close(),
   };
 }
@@ -84,16 +85,16 @@ async function openRinghold({ addresses, write, timeoutMs }: TargetSpec): Promis
 /** The methods that ioredis and node-redis have in common. */
 interface RedisClient {
   get(key: string): Promise<string | null>;
-  set(key: string, value: string): Promise<unknown>;
+  set(key: string, value: string, ...expiry: readonly unknown[]): Promise<unknown>;
   on(event: "error", listener: (error: Error) => void): void;
 }
 
-function redisCalls(cluster: RedisClient): Omit<Target, "close"> {
+function redisCalls(cluster: RedisClient, expiry: readonly unknown[]): Omit<Target, "close"> {
   return {
     get: (key) => cluster.get(key),
-    set: (key, value) => cluster.set(key, value),
+    set: (key, value) => cluster.set(key, value, ...expiry),
     getMany: (keys) => Promise.all(keys.map((key) => cluster.get(key))),
-    setMany: (entries) => Promise.all(entries.map(([key, value]) => cluster.set(key, value))),
+    setMany: (entries) => Promise.all(entries.map(([key, value]) => cluster.set(key, value, ...expiry))),
   };
 }
 
@@ -107,7 +108,7 @@ export interface Ioredis extends RedisClient {
   nodes(role: "master"): readonly { pipeline(): IoredisPipeline; options: { host: string; port: number } }[];
 }
 interface IoredisPipeline {
-  set(key: string, value: string): IoredisPipeline;
+  set(key: string, value: string, ...expiry: readonly unknown[]): IoredisPipeline;
   call(...command: readonly (string | number)[]): IoredisPipeline;
   exec(): Promise<unknown>;
 }
@@ -124,13 +125,14 @@ export async function connectIoredis(addresses: readonly string[], options: obje
   return cluster;
 }
 
-async function openIoredis({ client, addresses, timeoutMs }: TargetSpec): Promise<Target> {
+async function openIoredis({ client, addresses, timeoutMs, ttlMs }: TargetSpec): Promise<Target> {
   const cluster = await connectIoredis(addresses, {
     enableAutoPipelining: client === "ioredis+auto",
     ...(timeoutMs === undefined ? {} : { redisOptions: { commandTimeout: timeoutMs } }),
   });
+  const expiry = ttlMs === undefined ? [] : ["PX", ttlMs];
   return {
-    ...redisCalls(cluster),
+    ...redisCalls(cluster, expiry),
     // Sends SET and WAIT to the key's master in one pipeline, so that both take a single round trip.
     setAndWait(key, value) {
       const [address] = cluster.slots[slotOfKey(key)] ?? [];
@@ -139,7 +141,11 @@ async function openIoredis({ client, addresses, timeoutMs }: TargetSpec): Promis
         .find(({ options }) => `${options.host}:${options.port}` === address);
       if (master === undefined)
         return Promise.reject(new Error("ioredis knows no Redis master for the slot of this key"));
-      return master.pipeline().set(key, value).call("WAIT", 1, 1000).exec();
+      return master
+        .pipeline()
+        .set(key, value, ...expiry)
+        .call("WAIT", 1, 1000)
+        .exec();
     },
     close: async () => cluster.disconnect(),
   };
@@ -153,12 +159,13 @@ interface NodeRedisModule {
   createCluster(options: { rootNodes: readonly { url: string }[] }): NodeRedis;
 }
 
-async function openNodeRedis({ addresses }: TargetSpec): Promise<Target> {
+async function openNodeRedis({ addresses, ttlMs }: TargetSpec): Promise<Target> {
   const { createCluster } = require("redis6") as NodeRedisModule;
   const cluster = createCluster({ rootNodes: addresses.map((address) => ({ url: `redis://${address}` })) });
   cluster.on("error", () => {});
   await cluster.connect();
-  return { ...redisCalls(cluster), close: async () => cluster.destroy() };
+  const expiry = ttlMs === undefined ? [] : [{ expiration: { type: "PX", value: ttlMs } }];
+  return { ...redisCalls(cluster, expiry), close: async () => cluster.destroy() };
 }
 
 interface Memjs {
@@ -170,15 +177,16 @@ interface MemjsModule {
   readonly Client: { create(servers: string): Memjs };
 }
 
-async function openMemjs({ addresses }: TargetSpec): Promise<Target> {
+async function openMemjs({ addresses, ttlMs }: TargetSpec): Promise<Target> {
   const { Client } = require("memjs") as MemjsModule;
   const client = Client.create(addresses.join(","));
+  const expiry = { expires: Math.ceil((ttlMs ?? 0) / 1_000) };
   const get = async (key: string) => (await client.get(key)).value?.toString();
   return {
     get,
-    set: (key, value) => client.set(key, value, {}),
+    set: (key, value) => client.set(key, value, expiry),
     getMany: (keys) => Promise.all(keys.map(get)),
-    setMany: (entries) => Promise.all(entries.map(([key, value]) => client.set(key, value, {}))),
+    setMany: (entries) => Promise.all(entries.map(([key, value]) => client.set(key, value, expiry))),
     close: async () => client.quit(),
   };
 }

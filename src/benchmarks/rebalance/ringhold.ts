@@ -133,11 +133,10 @@ class RingholdSubject implements Subject {
 
   /** Waits until the nodes have deleted their copies of the keys that moved to other nodes. */
   async untilMovedKeysDropped(): Promise<void> {
-    const { keys } = this.#parts.options;
     const isTidy = async (): Promise<boolean> => {
       const statuses = [...(await this.#statuses()).values()];
       const held = statuses.reduce((sum, { store }) => sum + store.entries, 0);
-      return held <= keys * this.copies * 1.01;
+      return held <= (await this.#parts.cache.size()) * this.copies * 1.01;
     };
     await waitFor(isTidy, {
       what: "moved keys to be dropped",

@@ -14,7 +14,7 @@ import { writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import { commandFile } from "../../local/node-process.ts";
-import { oneOf, parsePositiveInteger } from "../arguments.ts";
+import { oneOf, parsePositiveInteger, parseReplicas, parseSecondsAsMs, parseSize } from "../arguments.ts";
 import { REBALANCE_USAGE } from "../usage.ts";
 import { svgChart, terminalChart } from "./chart.ts";
 import { startRedis, whyRedisUnavailable } from "./redis.ts";
@@ -132,7 +132,8 @@ function readSettings(args: readonly string[]): Settings | undefined {
     keys: { type: "string", default: "1000000" },
     "value-bytes": { type: "string", default: "100" },
     nodes: { type: "string", default: "3" },
-    copies: { type: "string", default: "3" },
+    replicas: { type: "string" },
+    copies: { type: "string" },
     rate: { type: "string", default: "2000" },
     steps: { type: "string", default: "add,remove" },
     "quiet-seconds": { type: "string", default: "8" },
@@ -144,12 +145,12 @@ function readSettings(args: readonly string[]): Settings | undefined {
     const { values } = parseArgs({ args: [...args], options });
     return {
       keys: parsePositiveInteger("keys", values.keys),
-      valueBytes: parsePositiveInteger("value-bytes", values["value-bytes"]),
+      valueBytes: parseSize("value-bytes", values["value-bytes"]),
       nodes: parsePositiveInteger("nodes", values.nodes),
-      copies: parsePositiveInteger("copies", values.copies),
+      copies: parseReplicas(values.replicas ?? values.copies),
       rate: parsePositiveInteger("rate", values.rate),
       steps: values.steps.split(",").map((step) => oneOf("steps", step.trim(), STEPS)),
-      quietMs: parsePositiveInteger("quiet-seconds", values["quiet-seconds"]) * 1000,
+      quietMs: parseSecondsAsMs("quiet-seconds", values["quiet-seconds"]),
       subjects: values.only.split(",").map((name) => oneOf("only", name.trim(), SUBJECTS)),
       svgFile: values.svg,
       isJson: values.json,

@@ -45,6 +45,8 @@ export function benchCommand(): Command {
         .allowUnknownOption()
         .configureHelp({ formatHelp: () => usage })
         .action(async (options: readonly string[]) => {
+          // The fresh nodes would inherit the secret, and refuse the benchmark's clients.
+          delete process.env.RINGHOLD_SECRET;
           const run = await load();
           const exitCode = await run(options);
           if (exitCode !== 0) throw new QuietExit(exitCode);
