@@ -168,7 +168,7 @@ const KINDS: readonly Kind[] = [
     lasts: [2_000, 4_000],
     nodes: 1,
     begin: ({ cluster }, [node]) => cluster.kill(nameOf(node!)),
-    end: ({ cluster }, [node]) => cluster.restart(nameOf(node!)),
+    end: async ({ cluster }, [node]) => void (await cluster.restart(nameOf(node!))),
   },
   {
     name: "power-off",

@@ -63,7 +63,8 @@ async function findLocalCluster(command: Command): Promise<void> {
   const found = localServer();
   if (found === undefined) return useLocalCache(command);
   command.setOptionValueWithSource("server", { seeds: found.seeds, isTls: false }, "config");
-  const { secretFile, user } = command.opts<ConnectionOptions>();
+  const { cluster, secretFile, user } = command.opts<ConnectionOptions>();
+  if (cluster === undefined) command.setOptionValueWithSource("cluster", found.clusterName, "config");
   const isSecretKnown = secretFile !== undefined || user !== undefined || process.env.RINGHOLD_SECRET;
   if (!isSecretKnown) command.setOptionValueWithSource("secretFile", found.secretFile, "config");
 }

@@ -8,6 +8,7 @@ import { addressOf, STATE_DIRECTORY, StateDirectory } from "./state-directory.ts
 export interface LocalServer {
   /** `host:port` of each running node. */
   readonly seeds: readonly string[];
+  readonly clusterName: string | undefined;
   /** Path of the cluster's secret file, if it has one. */
   readonly secretFile: string | undefined;
 }
@@ -22,7 +23,7 @@ export function localServer(path = STATE_DIRECTORY): LocalServer | undefined {
       ({ process }) => process !== undefined && processState(process) === "running",
     );
     if (running.length === 0) return undefined;
-    return { seeds: running.map(addressOf), secretFile: state?.secretFile };
+    return { seeds: running.map(addressOf), clusterName: state?.clusterName, secretFile: state?.secretFile };
   } catch {
     return undefined;
   }

@@ -4,7 +4,9 @@
 import { createServer, type Server } from "node:net";
 
 const PORT_MIN = 10_000;
-const PORT_MAX = 32_000;
+const PORT_MAX = 28_000;
+/** The ports above those, which test clusters reserve (testing/reserve-port.ts). */
+export const RESERVABLE_PORTS = { first: PORT_MAX, end: 32_000 } as const;
 const ATTEMPTS_MAX = 1_000;
 /** The port range is split into this many parts. A process uses one, so parallel tests rarely collide. */
 const PARTS = 16;

@@ -1,5 +1,5 @@
 // A cluster of real node processes on this machine. Nodes are started, killed, paused and restarted by name
-// (node-1, node-2, ...). The demo, the resilience tests and `ringhold cluster` all use this class.
+// (node-1, node-2, ...). `ringhold cluster`, `ringhold/testing` and the benchmarks all use this class.
 //
 // 1. The state directory is the source of truth (see state-directory.ts). A `LocalCluster` object caches no
 //    node state, so a command in another terminal can kill or add a node. The object checks the cluster's id,
@@ -8,10 +8,8 @@
 // 3. A cluster that is not detached has an owner, the process that started it. Its nodes watch the owner and
 //    stop when it exits for any reason.
 
-import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { closeSync, openSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { resolve } from "node:path";
 import type { NodeStatus } from "../core/status.ts";
 import { monotonicMs } from "../io/clock.ts";
 import { identifyProcess, processState, signalProcess } from "../io/os-process.ts";
@@ -21,15 +19,18 @@ import { secretLines, secretsInVariable } from "../server/security/secret.ts";
 import { sendCommand } from "./admin-command.ts";
 import { choosePorts, nextPort, portsFrom, portsOf } from "./cluster-ports.ts";
 import { isPortFree } from "./free-port.ts";
-import { fetchNodeStatus, httpGet, type NodeHttpOptions } from "./node-http.ts";
-import { commandFile, nodeEnvironment } from "./node-process.ts";
+import { namesMissingNodes, needsOtherNodes, notReadyReason, unsafeReason } from "./node-health.ts";
+import { fetchNodeStatus, type NodeHttpOptions } from "./node-http.ts";
+import { spawnNode } from "./node-process.ts";
 import {
   addressOf,
+  advertisedAddressOf,
   type ClusterState,
   LocalClusterError,
   livingNodes,
   type NodeEntry,
   type NodeHost,
+  redisAddressOf,
   STATE_DIRECTORY,
   StateDirectory,
 } from "./state-directory.ts";
@@ -52,6 +53,9 @@ export interface LocalClusterOptions {
   readonly places?: readonly NodeHost[];
   /** Further flags for every node, such as `["--memory", "64mb"]`. */
   readonly nodeArguments?: readonly string[];
+  /** Chooses the nodes' ports instead of `basePort`, and may cut nodes off. */
+  readonly network?: LocalNetwork;
+  readonly clusterName?: string | undefined;
   readonly secretFile?: string | undefined;
   /** Snapshot directory, with a subfolder named after each node. @default no snapshots */
   readonly dataDirectory?: string | undefined;
@@ -64,6 +68,22 @@ export interface LocalClusterOptions {
   readonly onProgress?: (line: string) => void;
   /** Aborting cancels the start, stops the nodes started so far, and rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
+}
+
+/** The network between the nodes, if their owner controls it. */
+export interface LocalNetwork {
+  /** Returns the ports of a node, which are the same in every call. */
+  assignPorts(name: string): Promise<Pick<NodeEntry, "port" | "advertisedPort">>;
+  isIsolated(name: string): boolean;
+}
+
+interface ReadyOptions {
+  /** Time limit for the node to become ready. @default 30000; longer for more than five nodes */
+  readonly timeoutMs?: number | undefined;
+  /** Called each time that the node names other missing nodes as its reason for waiting. */
+  readonly onProgress?: ((line: string) => void) | undefined;
+  readonly signal?: AbortSignal | undefined;
+  readonly mayBeBlocked?: boolean;
 }
 
 /** How to wait for a node that joins a running cluster. */
@@ -88,6 +108,8 @@ const READY_TIMEOUT_MS = 30_000;
 const TIMEOUT_SCALE_NODES = 5;
 /** Time limit for a join. A dead member blocks joins until it is evicted, which takes 60 s by default. */
 const JOIN_TIMEOUT_MS = 90_000;
+/** How long a restart waits for a node that needs other nodes. A node that can go on does so sooner. */
+const BLOCKED_MS_MAX = 2_000;
 /** How long a restart waits for the OS to release the port of a killed process. */
 const PORT_TIMEOUT_MS = 1_000;
 /** Time limit for a leaving node to transfer its slots, which takes longer the more data it has. */
@@ -99,10 +121,12 @@ export class LocalCluster {
   readonly #directory: StateDirectory;
   /** Distinguishes this cluster from a later one that reuses the same state directory. */
   readonly #id: string;
+  readonly #network: LocalNetwork | undefined;
 
-  private constructor(directory: StateDirectory, id: string) {
+  private constructor(directory: StateDirectory, id: string, network?: LocalNetwork) {
     this.#directory = directory;
     this.#id = id;
+    this.#network = network;
   }
 
   /**
@@ -111,7 +135,7 @@ export class LocalCluster {
    * @throws {LocalClusterError} if the directory has a running cluster, a port is taken, or a node exits
    */
   static async start(options: LocalClusterOptions = {}): Promise<LocalCluster> {
-    const { places } = options;
+    const { places, network } = options;
     const count = places?.length ?? options.nodes ?? 5;
     if (!Number.isInteger(count) || count < 1 || count > NODES_MAX) {
       throw new LocalClusterError(`A local cluster has from 1 to ${NODES_MAX} nodes, received ${count}`);
@@ -120,27 +144,32 @@ export class LocalCluster {
     replaceStale(directory, options.onProgress);
     const basePort = options.basePort ?? 7400;
     const { redisBasePort } = options;
+    const names = Array.from({ length: count }, (_, index) => `node-${index + 1}`);
+    const assigned = network && (await Promise.all(names.map((name) => network.assignPorts(name))));
     const ports =
-      places === undefined || basePort === 0
+      assigned?.map(({ port }) => port) ??
+      (places === undefined || basePort === 0
         ? await choosePorts("--port", { basePort, count, besides: portsFrom(redisBasePort, count) })
-        : places.map(() => basePort);
+        : places.map(() => basePort));
     const redisPorts =
       redisBasePort === undefined
         ? []
         : await choosePorts("--redis-port", { basePort: redisBasePort, count, besides: ports });
-    const cluster = new LocalCluster(directory, randomBytes(8).toString("hex"));
+    const cluster = new LocalCluster(directory, randomBytes(8).toString("hex"), network);
     directory.write({
       format: 1,
       id: cluster.#id,
       owner: options.isDetached === true ? undefined : identifyProcess(process.pid),
       basePort,
       nodeArguments: options.nodeArguments ?? [],
+      clusterName: options.clusterName,
       secretFile: options.secretFile === undefined ? undefined : resolve(options.secretFile),
       dataDirectory: options.dataDirectory === undefined ? undefined : resolve(options.dataDirectory),
       redisBasePort,
       nodes: ports.map((port, index) => ({
-        name: `node-${index + 1}`,
+        name: names[index]!,
         port,
+        advertisedPort: assigned?.[index]?.advertisedPort,
         place: places?.[index],
         redisPort: redisPorts[index],
         command: options.command,
@@ -155,17 +184,23 @@ export class LocalCluster {
     return cluster;
   }
 
-  /** Opens the cluster in a state directory. @throws {LocalClusterError} if no cluster is running there */
-  static open(stateDirectory = STATE_DIRECTORY): LocalCluster {
+  /**
+   * Opens the cluster in a state directory. With `mayBeDown`, all its nodes may have been killed.
+   *
+   * @throws {LocalClusterError} if no cluster is running there
+   */
+  static open(stateDirectory = STATE_DIRECTORY, { mayBeDown = false } = {}): LocalCluster {
     const directory = new StateDirectory(resolve(stateDirectory));
     const state = directory.readOrThrow();
-    if (livingNodes(state).length === 0) {
-      const flag = stateDirectory === STATE_DIRECTORY ? "" : ` --state ${stateDirectory}`;
-      throw new LocalClusterError(
-        `The cluster in ${stateDirectory} is not running any more: start it again with \`ringhold cluster start${flag}\``,
-      );
-    }
-    return new LocalCluster(directory, state.id);
+    // Without its owner, a restarted node would stop at once.
+    const canRestart = state.owner === undefined || processState(state.owner) !== "gone";
+    if (livingNodes(state).length > 0 || (mayBeDown && canRestart))
+      return new LocalCluster(directory, state.id);
+    const flag = stateDirectory === STATE_DIRECTORY ? "" : ` --state ${stateDirectory}`;
+    const restart = canRestart ? `, or one node with \`ringhold cluster restart NAME${flag}\`` : "";
+    throw new LocalClusterError(
+      `The cluster in ${stateDirectory} is not running any more: start it again with \`ringhold cluster start${flag}\`${restart}`,
+    );
   }
 
   /** Returns all nodes in creation order, with their current process states. */
@@ -179,7 +214,7 @@ export class LocalCluster {
 
   /** Returns the URL that clients connect to, with the address of every node. */
   url(): string {
-    const addresses = this.nodes().map((node) => node.address);
+    const addresses = (this.#read()?.nodes ?? []).map(advertisedAddressOf);
     return `ringhold://${addresses.join(",")}`;
   }
 
@@ -217,7 +252,7 @@ export class LocalCluster {
     return statuses;
   }
 
-  /** Waits until every running node reports the health SAFE, which means that all replicas are in sync. */
+  /** Waits until every reachable node reports that all replicas are in sync. */
   async untilSafe(options: { readonly timeoutMs?: number } = {}): Promise<void> {
     let unsafe: string[] = [];
     await waitFor(
@@ -235,26 +270,20 @@ export class LocalCluster {
     );
   }
 
-  async untilReady(
-    name: string,
-    options: {
-      /** Time limit for the node to become ready. @default 30000; longer for more than five nodes */
-      readonly timeoutMs?: number | undefined;
-      /** Called each time that the node's reason for waiting to join changes. */
-      readonly onProgress?: ((line: string) => void) | undefined;
-      readonly signal?: AbortSignal | undefined;
-    } = {},
-  ): Promise<void> {
+  /** Waits until the node is ready, and resolves to "". With `mayBeBlocked`, see {@link restart}. */
+  async untilReady(name: string, options: ReadyOptions = {}): Promise<string> {
     const { address } = findNode(this.nodes(), name);
     let waitsFor = "";
-    const isReady = async (): Promise<boolean> => {
+    let unblockedMs = monotonicMs();
+    const isOver = async (): Promise<boolean> => {
       const unready = await this.#notReadyReason(name, address);
-      if (unready !== waitsFor && unready.includes("WAITING to join"))
-        options.onProgress?.(`${name} ${unready}`);
+      if (unready !== waitsFor && namesMissingNodes(unready)) options.onProgress?.(`${name} ${unready}`);
       waitsFor = unready;
-      return unready === "";
+      const isBlocked = options.mayBeBlocked === true && needsOtherNodes(unready) && this.#isAnyNodeDown();
+      if (!isBlocked) unblockedMs = monotonicMs();
+      return unready === "" || monotonicMs() - unblockedMs >= BLOCKED_MS_MAX;
     };
-    await waitFor(isReady, {
+    await waitFor(isOver, {
       what: `${name} to be ready`,
       timeoutMs: options.timeoutMs ?? this.#scaledTimeoutMs(READY_TIMEOUT_MS),
       // Polling costs the nodes CPU time, so poll larger clusters less often.
@@ -262,14 +291,17 @@ export class LocalCluster {
       signal: options.signal,
       explain: () => [waitsFor, `its log is ${this.logFile(name)}`].filter(Boolean).join("; "),
     });
+    return waitsFor;
   }
 
-  /** Waits until all other running nodes report the node as dead or removed. Returns the elapsed ms. */
+  /** Waits until all other reachable nodes report the node as dead or removed. Returns the elapsed ms. */
   async untilDead(name: string): Promise<number> {
     const startMs = monotonicMs();
     await waitFor(
       async () => {
-        const statuses = [...(await this.statuses())].filter(([other]) => other !== name);
+        const statuses = [...(await this.statuses())].filter(
+          ([other]) => other !== name && this.#network?.isIsolated(other) !== true,
+        );
         return statuses.length > 0 && statuses.every(([, status]) => isGoneFor(status, name));
       },
       { what: `all nodes to see that ${name} is dead`, timeoutMs: 30_000 },
@@ -304,7 +336,7 @@ export class LocalCluster {
     const node = findNode(this.nodes(), name);
     if (node.state === "paused") this.resume(name);
     if (node.state === "gone") {
-      const [other] = this.runningNodes();
+      const [other] = this.#reachableNodes();
       if (other === undefined)
         throw new LocalClusterError(`No other node is running that could evict ${name}`);
       await sendCommand(other.address, { command: "evict", member: name, secret: this.secrets() });
@@ -348,8 +380,10 @@ export class LocalCluster {
   /**
    * Restarts the node with the same name and port, and waits until it is ready. Pass `command` to run another
    * release's script. Uses the longer timeout of a join, because a node that was evicted must join again.
+   *
+   * @returns "" if the node is ready. If it is blocked by nodes that are down, what it is waiting for
    */
-  async restart(name: string, options: JoinOptions & { readonly command?: string } = {}): Promise<void> {
+  async restart(name: string, options: JoinOptions & { readonly command?: string } = {}): Promise<string> {
     await this.stopNode(name);
     const known = findNode(this.#readOrThrow().nodes, name);
     const entry = { ...known, command: options.command ?? known.command };
@@ -361,7 +395,7 @@ export class LocalCluster {
       throw new LocalClusterError(`Port ${entry.port} of ${name} is in use by another program`);
     });
     this.#spawn(entry);
-    await this.#untilJoined(name, options);
+    return this.#untilJoined(name, { ...options, mayBeBlocked: true });
   }
 
   /** Stops all nodes and deletes `cluster.json`, but keeps the logs. Idempotent. */
@@ -417,10 +451,12 @@ export class LocalCluster {
       const state = this.#readOrThrow();
       const taken = state.nodes.flatMap(portsOf);
       const isBasePort = place !== undefined && state.basePort !== 0;
-      const port = isBasePort ? state.basePort : await nextPort(state, "port", taken);
+      const name = this.nextName();
+      const assigned = await this.#network?.assignPorts(name);
+      const port = assigned?.port ?? (isBasePort ? state.basePort : await nextPort(state, "port", taken));
       const redisPort =
         state.redisBasePort === undefined ? undefined : await nextPort(state, "redisPort", [...taken, port]);
-      const entry: NodeEntry = { name: this.nextName(), port, place, redisPort };
+      const entry: NodeEntry = { ...assigned, name, port, place, redisPort };
       const { nodes } = this.#update((now) => {
         const isTaken = now.nodes.some(
           (node) =>
@@ -444,17 +480,16 @@ export class LocalCluster {
   }): Promise<void> {
     const { nodes, dataDirectory } = this.#readOrThrow();
     const [founder, ...others] = nodes;
-    const all = nodes.map(addressOf);
+    const all = nodes.map(advertisedAddressOf);
     const isTogether = dataDirectory !== undefined && others.length > 0;
     this.#spawn(founder!, isTogether ? all : []);
-    for (const node of others) this.#spawn(node, isTogether ? all : [addressOf(founder!)]);
+    for (const node of others) this.#spawn(node, isTogether ? all : [advertisedAddressOf(founder!)]);
     // Poll one node at a time. This takes no longer, and polling all nodes at once would slow their start.
     for (const node of nodes) await this.untilReady(node.name, waitOptions);
   }
 
-  #untilJoined(name: string, options: JoinOptions): Promise<void> {
-    const { timeoutMs = this.#scaledTimeoutMs(JOIN_TIMEOUT_MS), onProgress } = options;
-    return this.untilReady(name, { timeoutMs, onProgress });
+  #untilJoined(name: string, options: ReadyOptions): Promise<string> {
+    return this.untilReady(name, { timeoutMs: this.#scaledTimeoutMs(JOIN_TIMEOUT_MS), ...options });
   }
 
   #scaledTimeoutMs(baseMs: number): number {
@@ -465,49 +500,40 @@ export class LocalCluster {
   #spawn(entry: NodeEntry, givenSeeds?: readonly string[]): void {
     const state = this.#readOrThrow();
     const running = livingNodes(state).filter((node) => node.name !== entry.name);
-    const seeds = givenSeeds ?? running.map(addressOf);
-    const log = openSync(this.#directory.logFile(entry.name), "a");
-    try {
-      const { launcher = [], environment = {} } = entry.place ?? {};
-      const [program, ...words] = [...launcher, process.execPath];
-      const child = spawn(program!, [...words, ...nodeArguments(state, entry, seeds)], {
-        stdio: ["ignore", log, log],
-        detached: state.owner === undefined,
-        windowsHide: true,
-        env: { ...nodeEnvironment(), ...environment },
-      });
-      // Ignore spawn errors here: the wait for readiness reports a process that did not start.
-      child.on("error", () => {});
-      child.unref();
-      const started = child.pid === undefined ? undefined : identifyProcess(child.pid);
-      this.#update((now) => ({
-        ...now,
-        nodes: now.nodes.map((node) => (node.name === entry.name ? { ...entry, process: started } : node)),
-      }));
-    } finally {
-      closeSync(log);
-    }
+    const process = spawnNode(entry, {
+      state,
+      seeds: givenSeeds ?? running.map(advertisedAddressOf),
+      logFile: this.logFile(entry.name),
+    });
+    this.#update((now) => ({
+      ...now,
+      nodes: now.nodes.map((node) => (node.name === entry.name ? { ...entry, process } : node)),
+    }));
   }
 
   /** Returns the node's reason for not being ready, or "". @throws {LocalClusterError} if it has exited */
   async #notReadyReason(name: string, address: string): Promise<string> {
-    const answer = await httpGet(address, "/readyz").catch(() => undefined);
-    if (answer?.status === 200) return "";
-    if (this.#stateOf(name) !== "gone") return answer?.body.trim() ?? "no answer";
+    const reason = await notReadyReason(address);
+    if (this.#stateOf(name) !== "gone") return reason;
     throw new LocalClusterError(
-      `${name} exited during start-up: ${lastLine(this.logFile(name))} (its log is ${this.logFile(name)})`,
+      `${name} exited during start-up: ${this.#directory.logTail(name, 1)} (its log is ${this.logFile(name)})`,
     );
   }
 
-  /** Returns a message for each running node that does not answer, or reports replicas out of sync. */
+  /** Returns a message for each reachable node that does not answer, or reports replicas out of sync. */
   async #unsafeNodes(): Promise<string[]> {
-    const running = this.runningNodes();
-    const answers = await Promise.allSettled(running.map((node) => httpGet(node.address, "/safez")));
-    return answers.flatMap((answer, index) => {
-      const name = running[index]!.name;
-      if (answer.status === "rejected") return [`${name} does not answer`];
-      return answer.value.status === 200 ? [] : [`${name}: ${answer.value.body.trim()}`];
-    });
+    const nodes = this.#reachableNodes();
+    if (nodes.length === 0) return ["no node is running"];
+    const reasons = await Promise.all(nodes.map((node) => unsafeReason(node.address)));
+    return reasons.flatMap((reason, index) => (reason === "" ? [] : [`${nodes[index]!.name}: ${reason}`]));
+  }
+
+  #reachableNodes(): LocalNode[] {
+    return this.runningNodes().filter((node) => this.#network?.isIsolated(node.name) !== true);
+  }
+
+  #isAnyNodeDown(): boolean {
+    return this.#reachableNodes().length < this.nodes().length;
   }
 
   #signal(name: string, signal: NodeJS.Signals): void {
@@ -516,7 +542,7 @@ export class LocalCluster {
     const entry = findNode(this.#readOrThrow().nodes, name);
     if (entry.process === undefined || !signalProcess(entry.process, signal)) {
       throw new LocalClusterError(
-        `${name} is not running: start it with \`ringhold cluster restart ${name}\`. Its log ends with: ${lastLine(this.logFile(name))}`,
+        `${name} is not running: start it with \`ringhold cluster restart ${name}\`. Its log ends with: ${this.#directory.logTail(name, 1)}`,
       );
     }
   }
@@ -528,18 +554,6 @@ export class LocalCluster {
   #forget(name: string): void {
     this.#update((now) => ({ ...now, nodes: now.nodes.filter((node) => node.name !== name) }));
   }
-}
-
-function nodeArguments(state: ClusterState, entry: NodeEntry, seeds: readonly string[]): string[] {
-  return [
-    ...[entry.command ?? commandFile(), "node", "--name", entry.name, "--listen", addressOf(entry)],
-    ...(entry.redisPort === undefined ? [] : ["--redis", redisAddressOf(entry)]),
-    ...(seeds.length === 0 ? ["--bootstrap"] : ["--join", seeds.join(",")]),
-    ...(state.secretFile === undefined ? [] : ["--secret-file", state.secretFile]),
-    ...(state.dataDirectory === undefined ? [] : ["--data", join(state.dataDirectory, entry.name)]),
-    ...(state.owner === undefined ? [] : ["--owner-pid", String(state.owner.pid)]),
-    ...state.nodeArguments,
-  ];
 }
 
 /** Deletes the state file of a previous cluster. @throws {LocalClusterError} if that cluster still runs */
@@ -570,14 +584,10 @@ function describeNode(entry: NodeEntry): LocalNode {
     name: entry.name,
     port: entry.port,
     address: addressOf(entry),
-    redisAddress: entry.redisPort === undefined ? undefined : redisAddressOf(entry),
+    redisAddress: redisAddressOf(entry),
     pid: state === "gone" ? undefined : entry.process?.pid,
     state,
   };
-}
-
-function redisAddressOf({ place, redisPort }: NodeEntry): string {
-  return `${place?.host ?? "127.0.0.1"}:${redisPort}`;
 }
 
 function numberOf(name: string): number {
@@ -587,12 +597,4 @@ function numberOf(name: string): number {
 function isGoneFor(status: NodeStatus, name: string): boolean {
   const member = status.members.find((candidate) => candidate.id === name);
   return member === undefined || member.liveness === "dead" || ["left", "evicted"].includes(member.ringState);
-}
-
-function lastLine(file: string): string {
-  try {
-    return readText(file).trimEnd().split("\n").at(-1) ?? "";
-  } catch {
-    return "";
-  }
 }

@@ -1,9 +1,65 @@
-// The script and the environment with which a node is started as a child process.
+// Starts a node as a child process: its script, arguments and environment.
 
-import { existsSync } from "node:fs";
+import { spawn } from "node:child_process";
+import { closeSync, existsSync, openSync } from "node:fs";
 import { join } from "node:path";
+import { identifyProcess, type ProcessIdentity } from "../io/os-process.ts";
 import { packageFolder } from "./package-folder.ts";
-import { LocalClusterError } from "./state-directory.ts";
+import {
+  addressOf,
+  advertisedAddressOf,
+  type ClusterState,
+  LocalClusterError,
+  type NodeEntry,
+  redisAddressOf,
+} from "./state-directory.ts";
+
+interface SpawnOptions {
+  readonly state: ClusterState;
+  /** Without seeds, the node creates a cluster. */
+  readonly seeds: readonly string[];
+  readonly logFile: string;
+}
+
+/** Starts the node's process, and returns its identity; `undefined` if it could not be started. */
+export function spawnNode(entry: NodeEntry, options: SpawnOptions): ProcessIdentity | undefined {
+  const log = openSync(options.logFile, "a");
+  try {
+    const { launcher = [], environment = {} } = entry.place ?? {};
+    const [program, ...words] = [...launcher, process.execPath];
+    const child = spawn(program!, [...words, ...nodeArguments(entry, options)], {
+      stdio: ["ignore", log, log],
+      detached: options.state.owner === undefined,
+      windowsHide: true,
+      env: { ...nodeEnvironment(), ...environment },
+    });
+    // Ignore spawn errors here: the wait for readiness reports a process that did not start.
+    child.on("error", () => {});
+    child.unref();
+    return child.pid === undefined ? undefined : identifyProcess(child.pid);
+  } finally {
+    closeSync(log);
+  }
+}
+
+function nodeArguments(entry: NodeEntry, { state, seeds }: SpawnOptions): string[] {
+  const flags = {
+    "--name": entry.name,
+    "--listen": addressOf(entry),
+    "--advertise": entry.advertisedPort === undefined ? undefined : advertisedAddressOf(entry),
+    "--redis": redisAddressOf(entry),
+    "--cluster": state.clusterName,
+    "--secret-file": state.secretFile,
+    "--data": state.dataDirectory && join(state.dataDirectory, entry.name),
+    "--owner-pid": state.owner?.pid,
+  };
+  return [
+    ...[entry.command ?? commandFile(), "node"],
+    ...Object.entries(flags).flatMap(([flag, value]) => (value === undefined ? [] : [flag, `${value}`])),
+    ...(seeds.length === 0 ? ["--bootstrap"] : ["--join", seeds.join(",")]),
+    ...state.nodeArguments,
+  ];
+}
 
 /** Returns the path of the built `ringhold` script. @throws {LocalClusterError} if it has not been built */
 export function commandFile(): string {

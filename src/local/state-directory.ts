@@ -2,7 +2,7 @@
 // The file is the single source of truth. Every command reads it, changes it and replaces it atomically, so a
 // reader never sees a partial file.
 
-import { mkdirSync, renameSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, renameSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type ProcessIdentity, processState } from "../io/os-process.ts";
 import { readText } from "../io/text-file.ts";
@@ -24,6 +24,8 @@ export interface NodeHost {
 export interface NodeEntry {
   readonly name: string;
   readonly port: number;
+  /** The port of a relay through which nodes and clients reach this node. @default `port` */
+  readonly advertisedPort?: number | undefined;
   /** `undefined` if the node listens on 127.0.0.1. */
   readonly place?: NodeHost | undefined;
   /** `undefined` when the node has no Redis server. */
@@ -47,6 +49,8 @@ export interface ClusterState {
   readonly redisBasePort?: number | undefined;
   /** Flags that every node of this cluster is started with. */
   readonly nodeArguments: readonly string[];
+  /** The cluster's name, unless it is the default. */
+  readonly clusterName?: string | undefined;
   /** Path of the cluster's secret file, if any. The secret itself is never stored in `cluster.json`. */
   readonly secretFile?: string | undefined;
   /** Snapshot directory, with one subfolder per node; `undefined` if snapshots are off. */
@@ -69,6 +73,12 @@ export class StateDirectory {
 
   logFile(name: string): string {
     return join(this.path, "logs", `${name}.log`);
+  }
+
+  /** Returns the last lines of a node's log; "" if it has none. */
+  logTail(name: string, lineCount: number): string {
+    const file = this.logFile(name);
+    return existsSync(file) ? readText(file).trimEnd().split("\n").slice(-lineCount).join("\n") : "";
   }
 
   /** Reads `cluster.json`, if it exists. @throws {LocalClusterError} if unreadable or invalid */
@@ -146,6 +156,15 @@ export class StateDirectory {
 
 export function addressOf({ place, port }: NodeEntry): string {
   return `${place?.host ?? "127.0.0.1"}:${port}`;
+}
+
+/** Returns the address that other nodes and clients dial. */
+export function advertisedAddressOf(entry: NodeEntry): string {
+  return addressOf({ ...entry, port: entry.advertisedPort ?? entry.port });
+}
+
+export function redisAddressOf(entry: NodeEntry): string | undefined {
+  return entry.redisPort === undefined ? undefined : addressOf({ ...entry, port: entry.redisPort });
 }
 
 /** Returns the nodes whose processes are running or paused. */

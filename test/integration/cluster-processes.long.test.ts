@@ -2,10 +2,12 @@
 
 import { once } from "node:events";
 import { createServer } from "node:net";
+import { dirname } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { findFreePorts, isPortFree } from "../../src/local/free-port.ts";
 import { waitFor } from "../../src/local/wait.ts";
 import { allGone, ClusterFolder } from "../support/cluster-command.ts";
+import { ringhold } from "../support/run-command.ts";
 
 let folder: ClusterFolder;
 
@@ -15,6 +17,41 @@ beforeEach(() => {
 afterEach(() => folder.remove());
 
 const cluster = (...args: string[]) => folder.run(...args);
+
+describe("ringhold cluster restart", () => {
+  test("names the node that it waits for after two kills, and reuses the port after all three", async () => {
+    const { child } = await folder.startForeground();
+    const [first] = folder.nodes();
+    for (const name of ["node-1", "node-2"]) await cluster("kill", name);
+
+    expect(await cluster("restart", "node-1")).toMatchObject({
+      code: 0,
+      stdout: `restarted node-1, which waits for node-2:\n  ringhold cluster restart node-2 --state ${folder.state}\n`,
+    });
+
+    for (const name of ["node-1", "node-3"]) await cluster("kill", name);
+    expect((await cluster("status")).stderr).toContain("ringhold cluster restart NAME");
+
+    expect(await cluster("restart", "node-1")).toMatchObject({ code: 0, stdout: "restarted node-1\n" });
+    expect((await ringhold(["set", "a", "1", "--server", first!.address])).code).toBe(0);
+    await Promise.all([once(child, "exit"), cluster("stop")]);
+  });
+});
+
+test("snapshot succeeds after member remove, in a cluster that RINGHOLD_CLUSTER names", async () => {
+  const here = { cwd: dirname(folder.state) };
+  const named = { ...here, env: { RINGHOLD_CLUSTER: "test-1" } };
+  await ringhold(["cluster", "start", "--nodes", "2", "--port", "0", "--data", "data", "--detach"], named);
+  try {
+    expect(await ringhold(["set", "a", "1"], named)).toMatchObject({ code: 0, stderr: "" });
+    expect(await ringhold(["get", "a"], here)).toMatchObject({ code: 0, stdout: "1\n" });
+    expect((await ringhold(["member", "remove", "node-2"], named)).code).toBe(0);
+
+    expect(await ringhold(["snapshot"], named)).toMatchObject({ code: 0, stdout: "node-1  written\n" });
+  } finally {
+    await ringhold(["cluster", "stop"], here);
+  }
+});
 
 describe("ringhold cluster start", () => {
   test("prints the url, follows what happens to the nodes, and stops all of them on Ctrl-C", async () => {

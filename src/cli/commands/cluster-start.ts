@@ -28,6 +28,7 @@ interface StartOptions extends SharedNodeFlags {
   readonly redisCluster?: boolean;
   readonly state: string;
   readonly detach?: boolean;
+  readonly cluster?: string;
   readonly secretFile?: string;
   readonly data?: string;
   readonly json?: boolean;
@@ -51,6 +52,7 @@ export function clusterStartCommand(): Command {
       fallback: STATE_DIRECTORY,
     }),
     option("--data <folder>", "folder for snapshots, one subfolder per node; the latest are loaded at start"),
+    option("--cluster <name>", "the cluster's name (default ringhold)"),
     option("--secret-file <file>", "file with the cluster's secret (or RINGHOLD_SECRET)"),
   ]);
   return withSharedNodeFlags(command).addOption(option("--json", "print JSON")).action(start);
@@ -69,6 +71,7 @@ async function start(options: StartOptions): Promise<void> {
       basePort: options.port,
       redisBasePort: options.redisPort,
       nodeArguments: [...sharedNodeArguments(options), ...(options.redisCluster ? ["--redis-cluster"] : [])],
+      clusterName: options.cluster,
       secretFile: options.secretFile,
       dataDirectory: options.data,
       isDetached: options.detach === true,
@@ -135,7 +138,7 @@ async function show(cluster: LocalCluster, options: StartOptions, interrupted: A
   const over = new AbortController();
   const paint = paintFor(process.stdout);
   const fetchView = async (): Promise<ClusterView | undefined> => {
-    if (cluster.nodes().every((node) => node.state === "gone")) over.abort();
+    if (cluster.nodes().length === 0) over.abort();
     return collectLocalView(cluster).catch(() => undefined);
   };
   await redraw({

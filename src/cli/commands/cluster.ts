@@ -43,16 +43,18 @@ export function clusterCommand(): Command {
     .addCommand(nodeAction("kill", "kill a node (SIGKILL)"))
     .addCommand(nodeAction("pause", "freeze a node (SIGSTOP)"))
     .addCommand(nodeAction("resume", "resume a paused node"))
-    .addCommand(nodeAction("restart", "stop a node if it runs, and start it under the same name"));
+    .addCommand(
+      withState("restart <name>", "stop a node if it runs, and start it under the same name").action(restart),
+    );
 }
 
-const PAST_TENSE = { kill: "killed", pause: "paused", resume: "resumed", restart: "restarted" } as const;
+const PAST_TENSE = { kill: "killed", pause: "paused", resume: "resumed" } as const;
 
 /** Builds a subcommand that calls the `LocalCluster` method of the same name on one node. */
 function nodeAction(verb: keyof typeof PAST_TENSE, description: string): Command {
   return withState(`${verb} <name>`, description).action(async (name: string, options: StateOptions) => {
     const cluster = await openCluster(options);
-    await (verb === "restart" ? cluster.restart(name, { onProgress: printMessage }) : cluster[verb](name));
+    await cluster[verb](name);
     printDone(options, { [PAST_TENSE[verb]]: name });
   });
 }
@@ -77,8 +79,26 @@ async function showStatus(options: StateOptions): Promise<void> {
   printResult(options, { state: resolve(options.state), processes: nodes, status: view.asked }, ...table);
 }
 
+async function restart(name: string, options: StateOptions): Promise<void> {
+  const cluster = await openCluster(options, { mayBeDown: true });
+  const waiting = await cluster.restart(name, { onProgress: printMessage });
+  if (waiting === "") return printDone(options, { restarted: name });
+  const down = cluster.nodes().filter(({ state }) => state !== "running");
+  const flag = options.state === STATE_DIRECTORY ? "" : ` --state ${options.state}`;
+  const remedies = down.map(
+    (node) => `  ringhold cluster ${node.state === "paused" ? "resume" : "restart"} ${node.name}${flag}`,
+  );
+  const waitsFor = down.map((node) => node.name);
+  printResult(
+    options,
+    { restarted: name, waitsFor },
+    `restarted ${name}, which waits for ${waitsFor.join(", ")}:`,
+    ...remedies,
+  );
+}
+
 async function stop(options: StateOptions): Promise<void> {
-  const cluster = await openCluster(options);
+  const cluster = await openCluster(options, { mayBeDown: true });
   const names = cluster.nodes().map((node) => node.name);
   await cluster.stop();
   printDone(options, { stopped: names });
@@ -109,9 +129,9 @@ async function showPlan(
   printResult(options, plan, ...renderPlan(plan));
 }
 
-async function openCluster({ state }: StateOptions): Promise<LocalCluster> {
+async function openCluster({ state }: StateOptions, { mayBeDown = false } = {}): Promise<LocalCluster> {
   const { LocalCluster } = await import("../../local/local-cluster.ts");
-  return LocalCluster.open(state);
+  return LocalCluster.open(state, { mayBeDown });
 }
 
 /** Prints the result of a subcommand: `killed node-3`, or `{"killed":"node-3"}` with `--json`. */

@@ -1,6 +1,7 @@
 // `ringhold snapshot`: makes every node write a snapshot now. `export` and `import` have their own files.
 
 import { Command } from "commander";
+import { isOut } from "../../core/membership/record-merge.ts";
 import { type ConnectionOptions, commandOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { EXIT } from "../errors.ts";
 import { collectView } from "../output/fetch-cluster-status.ts";
@@ -23,7 +24,9 @@ export function snapshotCommand(): Command {
 async function writeAll(options: ConnectionOptions): Promise<void> {
   const view = await collectView(options.server.seeds, httpOptions(options));
   const { sendCommand } = await import("../../local/admin-command.ts");
-  const members = view.asked.members.filter(({ liveness }) => liveness === "alive");
+  const members = view.asked.members.filter(
+    ({ liveness, ringState }) => liveness === "alive" && !isOut(ringState),
+  );
   const answers = await Promise.all(
     members.map(async ({ id, address }) => {
       const command = { ...commandOptions(options), command: "snapshot", answerMs: WRITE_MS_MAX } as const;
