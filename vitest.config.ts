@@ -7,9 +7,13 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { defineConfig } from "vitest/config";
 import { bundlePlugin } from "./test/support/bundle-plugin.ts";
+import { programTags } from "./test/support/missing-programs.ts";
 
 const long = ["test/**/*.long.test.ts"];
-const availability = ["test/integration/{availability,manual}.long.test.ts"];
+const availability = [
+  "test/integration/{availability,manual}.long.test.ts",
+  "test/examples/resilience.long.test.ts",
+];
 
 // Whole clusters in one process, on virtual time. They run a scaled-down build, as
 // test/sim/scaled/constants.ts explains. Those of the core run with the real constants as well, in the soak
@@ -69,6 +73,7 @@ export default defineConfig({
         description: "Needs Linux or macOS: signals, file modes or a POSIX shell.",
         skip: process.platform === "win32",
       },
+      ...programTags,
     ],
     projects: [
       {
@@ -104,7 +109,7 @@ export default defineConfig({
         extends: true,
         test: {
           name: "processes",
-          globalSetup,
+          globalSetup: [globalSetup, "./test/support/missing-programs.ts"],
           include: realProcesses,
           exclude: long,
           sequence: { groupOrder: 1 },

@@ -316,7 +316,7 @@ describe("ringhold", () => {
     90_000,
   );
 
-  test("leaves no process behind when bench load is told to end", { tags: "posix" }, async () => {
+  test("leaves no process behind when bench load is told to end", { tags: ["posix", "ps"] }, async () => {
     const args = ["bench", "load", "--client", "ioredis", "--server", await closedAddress()];
     // The command gets its own process group, which is empty once the command and its child have exited.
     const child = spawn(process.execPath, [COMMAND, ...args], { stdio: "ignore", detached: true });

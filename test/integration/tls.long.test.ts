@@ -1,5 +1,6 @@
 // Tests TLS on in-process nodes with generated certificates: which peers are accepted, that rejected ones
 // learn nothing, and certificate changes while the nodes run.
+// @module-tag openssl
 
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -103,7 +103,7 @@ describe.runIf(process.platform === "linux")("A node whose log is not taken", ()
     expect(await ended(child)).toEqual([0, null]);
   });
 
-  test("ends on SIGTERM while its terminal is stopped", async () => {
+  test("ends on SIGTERM while its terminal is stopped", { tags: "script" }, async () => {
     const { command, address } = await nodeCommand();
     // `script` runs the node on a pseudo-terminal. The test types a line there, then Ctrl-S to stop output.
     const shell = `echo pid=$$; read line; exec ${command.join(" ")} > /dev/null`;

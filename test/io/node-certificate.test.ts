@@ -1,5 +1,6 @@
 // Tests which certificates a node accepts from a peer, with generated certificates and real TLS handshakes.
 // @module-tag posix
+// @module-tag openssl
 
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -13,13 +14,16 @@ import { tlsServerOptions } from "../../src/server/security/tls.ts";
 import { Authority, pemOf, type Subject } from "../support/authority.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "ringhold-certificate-"));
-const authority = new Authority(folder);
-const stranger = new Authority(folder, "stranger");
-const ca = pemOf(authority.issue("server")).ca;
+let authority: Authority;
+let stranger: Authority;
+let ca: string;
 const SERVER_ONLY: Subject = { usages: ["serverAuth"] };
 let server: Server;
 
 beforeAll(async () => {
+  authority = new Authority(folder);
+  stranger = new Authority(folder, "stranger");
+  ca = pemOf(authority.issue("server")).ca;
   server = createServer(tlsServerOptions(pemOf(authority.issue("server"))));
   await once(server.listen(0, "127.0.0.1"), "listening");
 });

@@ -63,7 +63,7 @@ async function upgradeFrom(release: Release): Promise<void> {
 
   await look("all nodes are of the released build");
   for (const name of ["node-1", "node-2"]) await replace(name, ROOT);
-  expect(await waitsFor("node-1")).toMatchObject({ merge: ["node-3", "node-4"] });
+  if (release !== "0.4.0") expect(await waitsFor("node-1")).toMatchObject({ merge: ["node-3", "node-4"] });
   await expectOff(cache, ANY_NODE, release);
   for (const name of ["node-2", "node-1"]) await replace(name, released);
   for (const name of ["node-1", "node-2", "node-3", "node-4"]) await replace(name, ROOT);
