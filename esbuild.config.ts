@@ -71,7 +71,9 @@ const ADAPTERS = readdirSync(join(ROOT, "src", "adapters"))
   .filter((file) => file.endsWith(".ts"))
   .map((file) => `src/adapters/${file}`);
 
-const ENTRIES = ["src/index.ts", "src/client-only.ts", ...ADAPTERS];
+const BUNDLED_ENTRIES = ["src/index.ts", "src/client-only.ts", ...ADAPTERS];
+/** `ringhold/testing` runs the installed command, so it has no self-contained build. */
+const ENTRIES = [...BUNDLED_ENTRIES, "src/testing/index.ts"];
 
 /** The name that nodes report: the version, with the commit if the sources are a Git clone. */
 function buildName(): string {
@@ -118,6 +120,7 @@ const split = {
 } satisfies BuildOptions;
 
 const COMMAND_MAIN = "src/cli/main.ts";
+const SUPERVISOR_MAIN = "src/testing/supervisor-main.ts";
 const THREAD_MAIN = "src/redis/scripts/worker-main.ts";
 const HOST_MAIN = "src/hosting/host-main.ts";
 const LUA_BINARY = "wasmoon-lua5.1/dist/liblua5.1.wasm";
@@ -179,7 +182,12 @@ async function buildForNode(page: Page): Promise<void> {
   ];
   const inMemory = { outdir: OUT, outExtension: { ".js": ".cjs" }, write: false } as const;
   const [library, thread] = await Promise.all([
-    build({ ...split, ...inMemory, entryPoints: [...ENTRIES, COMMAND_MAIN, HOST_MAIN], plugins }),
+    build({
+      ...split,
+      ...inMemory,
+      entryPoints: [...ENTRIES, COMMAND_MAIN, SUPERVISOR_MAIN, HOST_MAIN],
+      plugins,
+    }),
     build({
       ...{ ...shared, ...inMemory, format: "esm", plugins: [luaFile] },
       entryPoints: { "parts/lua-thread": THREAD_MAIN },
@@ -237,8 +245,11 @@ function toCommonJs(text: string): string {
 Object.defineProperty(module.exports, "__esModule", { value: true });`,
     )
     .replaceAll(/\bimport\(("\.[^"]+\.cjs")\)/g, "Promise.resolve().then(() => require($1))")
+    .replaceAll(/\bimport\(("node:[^"]+")\)/g, "Promise.resolve({ ...require($1), default: require($1) })")
     .replaceAll(/\bcreateRequire\d*\(import\.meta\.url\)/g, "require")
     .replaceAll(/\bfileURLToPath\d*\(import\.meta\.url\)/g, "__filename");
+  const [dynamic] = /\bimport\(.*/.exec(converted) ?? [];
+  if (dynamic !== undefined) throw new Error(`Jest cannot run a dynamic import: ${dynamic.slice(0, 100)}`);
   const strict = `"use strict";\n${converted}`;
   // Throws a SyntaxError if any module syntax is left.
   compileFunction(strict, ["exports", "require", "module"]);
@@ -277,7 +288,7 @@ async function buildSelfContained(page: Page): Promise<Metafile["inputs"]> {
   const hostSource = `import { brotliDecompressSync } from "node:zlib";
 export const hostProgram = () => brotliDecompressSync(Buffer.from("${packedHost}", "base64"));`;
   const library = await build({
-    ...{ ...split, entryPoints: ENTRIES, outdir: SELF_CONTAINED, external },
+    ...{ ...split, entryPoints: BUNDLED_ENTRIES, outdir: SELF_CONTAINED, external },
     plugins: [
       builtinImports,
       smallClient,

@@ -9,16 +9,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../src/base/prng.ts";
-import { type Cache, connect } from "../src/index.ts";
-import { withLocalSession } from "./local-session.ts";
-import {
-  check,
-  NODE_ARGUMENTS,
-  NODES,
-  performanceCheck,
-  type ScenarioOptions,
-  type ScenarioResult,
-} from "./scenarios.ts";
+import type { Cache } from "../src/index.ts";
+import { startCluster } from "../src/testing/index.ts";
+import { CLUSTER, check, performanceCheck, type ScenarioOptions, type ScenarioResult } from "./scenarios.ts";
 
 /** Options of the delete and expiry scenarios. */
 export interface AgingOptions extends Pick<ScenarioOptions, "keys" | "onProgress"> {
@@ -41,75 +34,70 @@ const EARLY_LOOK_MS = 300;
 const CALLERS = 16;
 
 /** Deletes every key while one of five nodes is paused, and checks that none reappears when it resumes. */
-export function deletesWhileAway(options: AgingOptions = {}): Promise<ScenarioResult> {
+export async function deletesWhileAway(options: AgingOptions = {}): Promise<ScenarioResult> {
   const { keys: count = KEYS, awayMs = 20_000, onProgress } = options;
-  const session = { nodes: NODES, nodeArguments: NODE_ARGUMENTS, client: CLIENT };
-  return withLocalSession(session, async ({ cluster, cache }) => {
-    await using strict = await connect(cluster.url(), { ...CLIENT, read: "quorum" });
-    const keys = Array.from({ length: count }, (_, index) => `gone:${index}`);
-    await forEachBatch(keys, (batch) => cache.setMany(batch.map((key) => [key, key] as const)));
-    const { name } = cluster.nodes()[1]!;
-    cluster.pause(name);
-    try {
-      const fromMs = performance.now();
-      await forEachBatch(keys, (batch) => cache.deleteMany(batch));
-      onProgress?.(`${count} keys deleted while ${name} is away`);
-      await sleep(Math.max(0, awayMs - (performance.now() - fromMs)));
-    } finally {
-      cluster.resume(name);
-    }
-    const atOnce = (await countFound(cache, keys)) + (await countFound(strict, keys));
-    await cluster.untilSafe();
-    const inPlace = (await countFound(cache, keys)) + (await countFound(strict, keys));
-    return result(`deletes while an owner is away for ${awayMs / 1_000} s`, [
-      check("deleted keys seen when it is back", atOnce, 0),
-      check("deleted keys seen when every copy is in place", inPlace, 0),
-      check("keys deleted", count, undefined),
-    ]);
-  });
+  await using cluster = await startCluster(CLUSTER);
+  const cache = await cluster.connect(CLIENT);
+  const strict = await cluster.connect({ ...CLIENT, read: "quorum" });
+  const keys = Array.from({ length: count }, (_, index) => `gone:${index}`);
+  await forEachBatch(keys, (batch) => cache.setMany(batch.map((key) => [key, key] as const)));
+  const name = cluster.names[1]!;
+  await cluster.pause(name);
+  try {
+    const fromMs = performance.now();
+    await forEachBatch(keys, (batch) => cache.deleteMany(batch));
+    onProgress?.(`${count} keys deleted while ${name} is away`);
+    await sleep(Math.max(0, awayMs - (performance.now() - fromMs)));
+  } finally {
+    await cluster.resume(name);
+  }
+  const atOnce = (await countFound(cache, keys)) + (await countFound(strict, keys));
+  await cluster.untilSafe();
+  const inPlace = (await countFound(cache, keys)) + (await countFound(strict, keys));
+  return result(`deletes while an owner is away for ${awayMs / 1_000} s`, [
+    check("deleted keys seen when it is back", atOnce, 0),
+    check("deleted keys seen when every copy is in place", inPlace, 0),
+    check("keys deleted", count, undefined),
+  ]);
 }
 
 /**
  * Writes keys with random TTLs while one node is killed and restarted and another joins. Reads each key just
  * before and just after it should expire.
  */
-export function expiryThroughFailover(options: AgingOptions = {}): Promise<ScenarioResult> {
+export async function expiryThroughFailover(options: AgingOptions = {}): Promise<ScenarioResult> {
   const { keys: count = KEYS, ttlMsMax = 30_000 } = options;
-  const session = { nodes: NODES, nodeArguments: NODE_ARGUMENTS, client: CLIENT };
-  return withLocalSession(session, async ({ cluster, cache }) => {
-    const chance = new Prng(1).fork("ttl");
-    const ttlMsMin = Math.floor(ttlMsMax / TTL_SPREAD);
-    const ages: Promise<Age>[] = [];
-    const faults = async (): Promise<void> => {
-      const { name } = cluster.nodes()[0]!;
-      await sleep(ttlMsMax / 10);
-      await cluster.kill(name);
-      await sleep(ttlMsMax / 10);
-      await cluster.restart(name);
-      await cluster.add();
-    };
-    const sets = forEachOf(count, async (index) => {
-      const ttl = ttlMsMin + chance.below(ttlMsMax - ttlMsMin);
-      const key = `short:${index}`;
-      const calledMs = performance.now();
-      const isSet = await cache.set(key, key, { ttl }).catch(() => false);
-      if (isSet) ages.push(watch(cache, { key, leastMs: calledMs + ttl, mostMs: performance.now() + ttl }));
-    });
-    await Promise.all([sets, faults()]);
-    const seen = await Promise.all(ages);
-    const all = (what: Age["early"]): number =>
-      seen.filter(({ early, late }) => early === what || late === what).length;
-    return result(
-      `expiry while a node is killed and back and another joins, ttl up to ${ttlMsMax / 1_000} s`,
-      [
-        check(`keys gone more than ${TTL_ERROR_MS} ms early`, all("gone"), 0),
-        check(`keys served more than ${TTL_ERROR_MS} ms late`, all("served"), 0),
-        performanceCheck("keys with a look that came too late or failed", all("unknown"), count / 2),
-        performanceCheck("keys not set", count - ages.length, count / 2),
-        check("no key could be checked", all("right") === 0 ? 1 : 0, 0),
-      ],
-    );
+  await using cluster = await startCluster(CLUSTER);
+  const cache = await cluster.connect(CLIENT);
+  const chance = new Prng(1).fork("ttl");
+  const ttlMsMin = Math.floor(ttlMsMax / TTL_SPREAD);
+  const ages: Promise<Age>[] = [];
+  const faults = async (): Promise<void> => {
+    const name = cluster.names[0]!;
+    await sleep(ttlMsMax / 10);
+    await cluster.kill(name);
+    await sleep(ttlMsMax / 10);
+    await cluster.restart(name);
+    await cluster.add();
+  };
+  const sets = forEachOf(count, async (index) => {
+    const ttl = ttlMsMin + chance.below(ttlMsMax - ttlMsMin);
+    const key = `short:${index}`;
+    const calledMs = performance.now();
+    const isSet = await cache.set(key, key, { ttl }).catch(() => false);
+    if (isSet) ages.push(watch(cache, { key, leastMs: calledMs + ttl, mostMs: performance.now() + ttl }));
   });
+  await Promise.all([sets, faults()]);
+  const seen = await Promise.all(ages);
+  const all = (what: Age["early"]): number =>
+    seen.filter(({ early, late }) => early === what || late === what).length;
+  return result(`expiry while a node is killed and back and another joins, ttl up to ${ttlMsMax / 1_000} s`, [
+    check(`keys gone more than ${TTL_ERROR_MS} ms early`, all("gone"), 0),
+    check(`keys served more than ${TTL_ERROR_MS} ms late`, all("served"), 0),
+    performanceCheck("keys with a look that came too late or failed", all("unknown"), count / 2),
+    performanceCheck("keys not set", count - ages.length, count / 2),
+    check("no key could be checked", all("right") === 0 ? 1 : 0, 0),
+  ]);
 }
 
 /** The period in which a key must expire: no earlier than `leastMs`, and no later than `mostMs`. */

@@ -8,11 +8,9 @@ import { LoadGenerator, type LoadResult, type Verdict } from "../src/benchmarks/
 import { type MovedKeys, movedByJoin } from "../src/benchmarks/traffic/moved-keys.ts";
 import { formatMs, loadReportRows, movedKeysRow } from "../src/benchmarks/traffic/report.ts";
 import type { Cache } from "../src/index.ts";
-import { isPortFree } from "../src/local/free-port.ts";
-import type { LocalCluster } from "../src/local/local-cluster.ts";
 import { waitFor } from "../src/local/wait.ts";
+import { startCluster, type TestCluster } from "../src/testing/index.ts";
 import { loadTarget } from "./load-target.ts";
-import { type LocalSession, withLocalSession } from "./local-session.ts";
 
 const NODES = 5;
 const KEYS = 50_000;
@@ -23,7 +21,6 @@ const PROBE_MS = 2_000;
 /** The share of the measured rate that the load uses. The rest is for the new node and for copying. */
 const RATE_SHARE = 0.25;
 const VICTIM = "node-3";
-const FIRST_PORT = 7400;
 /**
  * How long a dead node stays in the ring. It is shorter than the default of a minute, so that the demo can
  * show the node's data being replicated again.
@@ -51,14 +48,7 @@ const startMs = performance.now();
 async function runDemo(): Promise<boolean> {
   const { values } = parseArgs({ options: { "safety-only": { type: "boolean", default: false } } });
   say(`starting ${NODES} nodes, each a process of its own`);
-  const basePort = await chooseBasePort();
-  const options = {
-    nodes: NODES,
-    basePort,
-    nodeArguments: ["--dead-grace", DEAD_GRACE],
-    client: { timeout: CALL_TIMEOUT_MS },
-  };
-  const result = await withLocalSession(options, runStory);
+  const result = await runStory();
   const isServed = result.load.failed === 0;
   const isSafe = result.verdict.lost === 0 && result.verdict.phantoms === 0 && result.load.staleReads === 0;
   const isGood = isSafe && (isServed || values["safety-only"]);
@@ -80,8 +70,10 @@ async function runDemo(): Promise<boolean> {
   return isGood;
 }
 
-async function runStory({ cluster, cache, readyMs }: LocalSession): Promise<DemoResult> {
-  say(`${NODES} nodes up in ${(readyMs / 1000).toFixed(1)} s: ${cluster.url()}`);
+async function runStory(): Promise<DemoResult> {
+  await using cluster = await startCluster({ nodes: NODES, node: { deadGrace: DEAD_GRACE }, relays: false });
+  const cache = await cluster.connect({ timeout: CALL_TIMEOUT_MS });
+  say(`${NODES} nodes up; to watch them: npx ringhold status --watch --server ${cluster.url}`);
   const measured = await measureRate(cache);
   const rate = Math.min(RATE_MAX, 10 * Math.max(1, Math.round((RATE_SHARE * measured) / 10)));
   say(`${PROBE_CALLERS} callers make ${formatCount(measured)} calls a second on this machine`);
@@ -122,36 +114,26 @@ async function measureRate(cache: Cache): Promise<number> {
   return Math.round((1_000 * succeeded) / PROBE_MS);
 }
 
-async function hurtAndMend(cluster: LocalCluster, load: LoadGenerator): Promise<Seen> {
+async function hurtAndMend(cluster: TestCluster, load: LoadGenerator): Promise<Seen> {
   const calmEndMs = performance.now() + CALM_MS;
   await waitFor(() => performance.now() >= calmEndMs, { what: "a calm start" });
 
   load.takeLongestStallMs();
   await cluster.kill(VICTIM);
   say(styleText("red", `killed ${VICTIM} with SIGKILL`));
-  const deadMs = await cluster.untilDead(VICTIM);
+  const deadMs = await timed(() => cluster.untilDead(VICTIM));
   say(`the other nodes agree that ${VICTIM} is dead, after ${(deadMs / 1000).toFixed(1)} s`);
 
   const killSilenceMs = load.takeLongestStallMs();
 
   const addMs = await timed(() => cluster.add());
-  const newcomer = cluster.nodes().at(-1)!.name;
+  const newcomer = cluster.names.at(-1)!;
   const moved = await movedByJoin(await cluster.status(newcomer), newcomer);
   say(styleText("green", `added ${newcomer}, in the ring after ${(addMs / 1000).toFixed(1)} s`));
 
-  const safeMs = await timed(() => cluster.untilSafe({ timeoutMs: 40_000 }));
+  const safeMs = await timed(() => cluster.untilSafe({ timeout: 40_000 }));
   say(`every key has all its copies again, after another ${(safeMs / 1000).toFixed(1)} s`);
   return { moved, killSilenceMs, moveSilenceMs: load.takeLongestStallMs() };
-}
-
-/** Returns the default port if its range is free, so that `ringhold status` works; else 0, for any ports. */
-async function chooseBasePort(): Promise<number> {
-  for (let port = FIRST_PORT; port <= FIRST_PORT + NODES; port++) {
-    if (await isPortFree(port)) continue;
-    say(`port ${port} is in use: taking others`);
-    return 0;
-  }
-  return FIRST_PORT;
 }
 
 async function timed(work: () => Promise<unknown>): Promise<number> {

@@ -1,5 +1,5 @@
-// A temporary local cluster with a connected client, for the demo and the chaos scenarios. Its state is in a
-// temporary directory, which is removed afterwards.
+// A temporary local cluster with a connected client, for runs that need more than `startCluster` offers:
+// network namespaces, Redis ports or process IDs. Its directory is removed afterwards.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

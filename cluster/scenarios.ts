@@ -5,9 +5,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { CacheError } from "../src/base/errors.ts";
 import { LoadGenerator, type LoadResult, type Verdict } from "../src/benchmarks/traffic/load-generator.ts";
-import type { LocalCluster } from "../src/local/local-cluster.ts";
+import { startCluster, type TestCluster } from "../src/testing/index.ts";
 import { loadTarget } from "./load-target.ts";
-import { withLocalSession } from "./local-session.ts";
 
 /** The length and load of a chaos scenario. */
 export interface ScenarioOptions {
@@ -52,9 +51,9 @@ export interface ScenarioResult {
   readonly failures: readonly string[];
 }
 
-export const NODES = 5;
-/** A long `--dead-grace` keeps failed nodes in the ring: the scenarios test failover, not rebalancing. */
-export const NODE_ARGUMENTS = ["--dead-grace", "10m"];
+const NODES = 5;
+/** A long `deadGrace` keeps failed nodes in the ring: the scenarios test failover, not rebalancing. */
+export const CLUSTER = { nodes: NODES, node: { deadGrace: "10m" }, relays: false };
 /** The timeout is long, so that a busy machine fails no call. Separate checks limit how long calls stall. */
 const CALL_TIMEOUT_MS = 5_000;
 /** The longest allowed stall after a crash. It is short, because the kernel closes the sockets at once. */
@@ -91,9 +90,9 @@ export function pauseOne(
   return runRounds("SIGSTOP one of five, quorum writes", options, {
     silenceMsMax: PAUSE_SILENCE_MS_MAX,
     hurt: async (cluster, name) => {
-      cluster.pause(name);
+      await cluster.pause(name);
       await sleep(options.pauseMs ?? 5_000);
-      cluster.resume(name);
+      await cluster.resume(name);
       return undefined;
     },
     mend: (cluster) => cluster.untilSafe(),
@@ -108,7 +107,7 @@ export function rollingRestart(options: ScenarioOptions = {}): Promise<ScenarioR
     {
       silenceMsMax: KILL_SILENCE_MS_MAX,
       isBackToBack: true,
-      hurt: (cluster, name) => cluster.stopNode(name).then(() => undefined),
+      hurt: (cluster, name) => cluster.kill(name, "SIGTERM").then(() => undefined),
       mend: restartUntilSafe,
     },
   );
@@ -135,50 +134,52 @@ export function rollingKill(options: ScenarioOptions = {}): Promise<ScenarioResu
  * Kills all nodes, and checks that calls fail by their deadline with an error that lists the addresses tried.
  * Then restarts one node, and checks that the next call succeeds.
  */
-export function killAll(
+export async function killAll(
   options: Pick<ScenarioOptions, "onProgress"> & { readonly timeoutMs?: number } = {},
 ): Promise<ScenarioResult> {
   const timeoutMs = options.timeoutMs ?? 1_000;
-  const session = { nodes: 3, client: { timeout: timeoutMs }, nodeArguments: NODE_ARGUMENTS };
-  return withLocalSession(session, async ({ cluster, cache }) => {
-    await cache.set("before", "x");
-    for (const node of cluster.nodes()) await cluster.kill(node.name);
-    options.onProgress?.("all nodes killed");
+  await using cluster = await startCluster({ ...CLUSTER, nodes: 3 });
+  const cache = await cluster.connect({ timeout: timeoutMs });
+  await cache.set("before", "x");
+  for (const name of cluster.names) await cluster.kill(name);
+  options.onProgress?.("all nodes killed");
 
-    const calls = { get: () => cache.get("k"), set: () => cache.set("k", "v") };
-    const failures: string[] = [];
-    const checks: Check[] = [];
-    for (const [kind, call] of Object.entries(calls)) {
-      const startMs = performance.now();
-      const error = await call().then(
-        () => undefined,
-        (reason: unknown) => reason,
-      );
-      const tookMs = performance.now() - startMs;
-      failures.push(
-        `${kind}: ${error instanceof CacheError ? `${error.code} ${error.message}` : String(error)}`,
-      );
-      const isNamed =
-        error instanceof CacheError &&
-        error.code === "ERR_UNREACHABLE" &&
-        cluster.nodes().every((node) => error.message.includes(node.address));
-      checks.push(check(`${kind}: not ERR_UNREACHABLE with every address`, isNamed ? 0 : 1, 0));
-      checks.push(performanceCheck(`${kind}: ms past its deadline`, Math.max(0, tookMs - timeoutMs), 100));
-    }
-    await cluster.restart(cluster.nodes()[0]!.name);
-    options.onProgress?.("one node is back");
+  const calls = { get: () => cache.get("k"), set: () => cache.set("k", "v") };
+  const failures: string[] = [];
+  const checks: Check[] = [];
+  for (const [kind, call] of Object.entries(calls)) {
     const startMs = performance.now();
-    const error = await cache.set("after", "y").then(
+    const error = await call().then(
       () => undefined,
       (reason: unknown) => reason,
     );
-    if (error !== undefined) failures.push(`after the return: ${String(error)}`);
-    checks.push(performanceCheck("first call after the return: failed", error === undefined ? 0 : 1, 0));
-    checks.push(performanceCheck("first call after the return: ms", performance.now() - startMs, timeoutMs));
-    const isServed = await cache.set("later", "z", { timeout: RECOVERY_TIMEOUT_MS }).catch(() => false);
-    checks.push(check("client did not recover", isServed ? 0 : 1, 0));
-    return { scenario: "all nodes dead, one comes back", rounds: [], verdict: undefined, checks, failures };
-  });
+    const tookMs = performance.now() - startMs;
+    failures.push(
+      `${kind}: ${error instanceof CacheError ? `${error.code} ${error.message}` : String(error)}`,
+    );
+    const isNamed =
+      error instanceof CacheError &&
+      error.code === "ERR_UNREACHABLE" &&
+      cluster.url
+        .replace("ringhold://", "")
+        .split(",")
+        .every((address) => error.message.includes(address));
+    checks.push(check(`${kind}: not ERR_UNREACHABLE with every address`, isNamed ? 0 : 1, 0));
+    checks.push(performanceCheck(`${kind}: ms past its deadline`, Math.max(0, tookMs - timeoutMs), 100));
+  }
+  await cluster.restart(cluster.names[0]!);
+  options.onProgress?.("one node is back");
+  const startMs = performance.now();
+  const error = await cache.set("after", "y").then(
+    () => undefined,
+    (reason: unknown) => reason,
+  );
+  if (error !== undefined) failures.push(`after the return: ${String(error)}`);
+  checks.push(performanceCheck("first call after the return: failed", error === undefined ? 0 : 1, 0));
+  checks.push(performanceCheck("first call after the return: ms", performance.now() - startMs, timeoutMs));
+  const isServed = await cache.set("later", "z", { timeout: RECOVERY_TIMEOUT_MS }).catch(() => false);
+  checks.push(check("client did not recover", isServed ? 0 : 1, 0));
+  return { scenario: "all nodes dead, one comes back", rounds: [], verdict: undefined, checks, failures };
 }
 
 interface Fault {
@@ -187,16 +188,18 @@ interface Fault {
   /** Whether each fault follows immediately after the previous one is repaired. */
   readonly isBackToBack?: boolean;
   /** Injects the fault. Resolves to the milliseconds until the node was declared dead, if measured. */
-  readonly hurt: (cluster: LocalCluster, name: string) => Promise<number | undefined>;
-  readonly mend: (cluster: LocalCluster, name: string) => Promise<void>;
+  readonly hurt: (cluster: TestCluster, name: string) => Promise<number | undefined>;
+  readonly mend: (cluster: TestCluster, name: string) => Promise<void>;
 }
 
-async function killUntilDead(cluster: LocalCluster, name: string): Promise<number> {
+async function killUntilDead(cluster: TestCluster, name: string): Promise<number> {
   await cluster.kill(name);
-  return cluster.untilDead(name);
+  const killedMs = performance.now();
+  await cluster.untilDead(name);
+  return performance.now() - killedMs;
 }
 
-async function restartUntilSafe(cluster: LocalCluster, name: string): Promise<void> {
+async function restartUntilSafe(cluster: TestCluster, name: string): Promise<void> {
   await cluster.restart(name);
   await cluster.untilSafe();
 }
@@ -208,54 +211,46 @@ async function runRounds(
 ): Promise<ScenarioResult> {
   const { rounds: count = 10, rate = 2_000, keys = 20_000, calmMs = 1_500, onProgress } = options;
   const client = { timeout: CALL_TIMEOUT_MS, ...(write === undefined ? {} : { write }) };
-  return withLocalSession(
-    { nodes: NODES, nodeArguments: NODE_ARGUMENTS, client },
-    async ({ cluster, cache }) => {
-      const load = new LoadGenerator(loadTarget(cache), { keys, rate });
-      await load.fill();
-      load.start();
-      const rounds: Round[] = [];
-      try {
-        await sleep(calmMs);
-        for (let round = 0; round < count; round++) {
-          const node = nameOfRound(cluster, round);
-          load.takeLongestStallMs();
-          const deadMs = await hurt(cluster, node);
-          if (!isBackToBack) await sleep(calmMs);
-          const hurtSilenceMs = load.takeLongestStallMs();
-          await mend(cluster, node);
-          if (!isBackToBack) await sleep(calmMs);
-          rounds.push({ node, load: load.takeResult(), hurtSilenceMs, deadMs });
-          onProgress?.(roundLine(scenario, rounds.length, rounds.at(-1)!));
-        }
-      } finally {
-        await load.stop();
-      }
-      const rest = load.result();
-      const verdict = await load.verify();
-      const failures = [
-        ...rounds.flatMap(({ load: { failures, staleExamples } }) => [...failures, ...staleExamples]),
-        ...verdict.examples,
-      ];
-      const results = [...rounds.map((round) => round.load), rest];
-      return {
-        scenario,
-        rounds,
-        verdict,
-        failures,
-        checks: [
-          ...loadChecks(results, silenceMsMax, write),
-          ...lossChecks(verdict, write),
-          ...deadChecks(rounds),
-        ],
-      };
-    },
-  );
-}
-
-function nameOfRound(cluster: LocalCluster, round: number): string {
-  const nodes = cluster.nodes();
-  return nodes[round % nodes.length]!.name;
+  await using cluster = await startCluster(CLUSTER);
+  const cache = await cluster.connect(client);
+  const load = new LoadGenerator(loadTarget(cache), { keys, rate });
+  await load.fill();
+  load.start();
+  const rounds: Round[] = [];
+  try {
+    await sleep(calmMs);
+    for (let round = 0; round < count; round++) {
+      const node = cluster.names[round % NODES]!;
+      load.takeLongestStallMs();
+      const deadMs = await hurt(cluster, node);
+      if (!isBackToBack) await sleep(calmMs);
+      const hurtSilenceMs = load.takeLongestStallMs();
+      await mend(cluster, node);
+      if (!isBackToBack) await sleep(calmMs);
+      rounds.push({ node, load: load.takeResult(), hurtSilenceMs, deadMs });
+      onProgress?.(roundLine(scenario, rounds.length, rounds.at(-1)!));
+    }
+  } finally {
+    await load.stop();
+  }
+  const rest = load.result();
+  const verdict = await load.verify();
+  const failures = [
+    ...rounds.flatMap(({ load: { failures, staleExamples } }) => [...failures, ...staleExamples]),
+    ...verdict.examples,
+  ];
+  const results = [...rounds.map((round) => round.load), rest];
+  return {
+    scenario,
+    rounds,
+    verdict,
+    failures,
+    checks: [
+      ...loadChecks(results, silenceMsMax, write),
+      ...lossChecks(verdict, write),
+      ...deadChecks(rounds),
+    ],
+  };
 }
 
 /**

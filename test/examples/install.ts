@@ -13,7 +13,7 @@ import {
   symlinkSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { pack } from "../package/pack.ts";
 import { ROOT } from "../support/ensure-built.ts";
@@ -26,6 +26,7 @@ const LEFTOVERS = ["node_modules", "package-lock.json", ".next"];
 
 interface Manifest {
   readonly dependencies: Readonly<Record<string, string>>;
+  readonly devDependencies?: Readonly<Record<string, string>>;
 }
 
 /** A temporary folder with the packed package, in which examples can be installed. */
@@ -37,16 +38,23 @@ export class Examples {
    * Returns the folder of a new copy of the example. To save time, it links to the libraries of the adapters'
    * tests if it can. Otherwise, or with `usesNpm`, it runs `npm install`.
    */
-  async install(name: string, { usesNpm = false } = {}): Promise<string> {
+  async install(
+    name: string,
+    { usesNpm = false, alsoInstalls = {} as Manifest["dependencies"] } = {},
+  ): Promise<string> {
     this.#tarball ??= pack(this.#folder).then(({ tarball }) => tarball);
     const tarball = await this.#tarball;
     const folder = mkdtempSync(join(this.#folder, "app-"));
     const filter = (path: string): boolean => !LEFTOVERS.includes(basename(path));
     cpSync(join(ROOT, "docs/examples", name), folder, { recursive: true, filter });
-    const { ringhold: _, ...others } = manifestOf(folder).dependencies;
+    const { dependencies, devDependencies } = manifestOf(folder);
+    const { ringhold: _, ...others } = { ...dependencies, ...devDependencies, ...alsoInstalls };
     const libraries = Object.entries(others);
     if (!usesNpm && libraries.every(isInstalled)) await link(folder, tarball, Object.keys(others));
-    else await run("npm", ["install", "--prefer-offline", "--no-audit", tarball], { cwd: folder });
+    else
+      await run("npm", ["install", "--prefer-offline", "--no-audit", tarball, ...Object.keys(alsoInstalls)], {
+        cwd: folder,
+      });
     return folder;
   }
 
@@ -84,7 +92,10 @@ async function link(folder: string, tarball: string, libraries: readonly string[
   const ringhold = join(modules, "ringhold");
   mkdirSync(ringhold, { recursive: true });
   await run("tar", ["-xzf", tarball, "--strip-components=1", "-C", ringhold]);
-  for (const name of libraries) symlinkSync(join(LIBRARIES, name), join(modules, name));
+  for (const name of libraries) {
+    mkdirSync(dirname(join(modules, name)), { recursive: true });
+    symlinkSync(join(LIBRARIES, name), join(modules, name));
+  }
   for (const name of Object.keys(manifestOf(ringhold).dependencies))
     symlinkSync(join(ROOT, "node_modules", name), join(modules, name));
   symlinkSync(join(LIBRARIES, ".bin"), join(modules, ".bin"));

@@ -6,17 +6,15 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { loadTarget } from "../../cluster/load-target.ts";
-import { withLocalSession } from "../../cluster/local-session.ts";
 import { LoadGenerator, type LoadResult, type Verdict } from "../../src/benchmarks/traffic/load-generator.ts";
-import { connect } from "../../src/index.ts";
-import type { LocalCluster } from "../../src/local/local-cluster.ts";
+import { startCluster, type TestCluster } from "../../src/testing/index.ts";
 import { disableFailover } from "../support/no-failover.ts";
 
 const RATE = 100;
 /** How long a node stays away. It exceeds the timeout, so a call cannot just wait for the node. */
 const AWAY_MS = 2_000;
 
-type Fault = (cluster: LocalCluster) => Promise<void>;
+type Fault = (cluster: TestCluster) => Promise<void>;
 
 const kill: Fault = async (cluster) => {
   await cluster.kill("node-1");
@@ -24,40 +22,38 @@ const kill: Fault = async (cluster) => {
 };
 
 const pause: Fault = async (cluster) => {
-  cluster.pause("node-1");
+  await cluster.pause("node-1");
   await sleep(AWAY_MS);
-  cluster.resume("node-1");
+  await cluster.resume("node-1");
   await cluster.untilSafe();
 };
 
 const deploy: Fault = async (cluster) => {
-  for (const { name } of cluster.nodes()) {
-    await cluster.stopNode(name);
+  for (const name of cluster.names) {
     await cluster.restart(name);
     await cluster.untilSafe();
   }
 };
 
 const scaleDown: Fault = async (cluster) => {
-  for (const { name } of cluster.nodes().slice(2)) await cluster.stopNode(name);
+  for (const name of cluster.names.slice(2)) await cluster.kill(name, "SIGTERM");
   await sleep(AWAY_MS);
 };
 
-function loadThrough(fault: Fault, nodes: number): Promise<{ result: LoadResult; verdict: Verdict }> {
-  return withLocalSession({ nodes }, async ({ cluster }) => {
-    await using cache = await connect(cluster.url());
-    const load = new LoadGenerator(loadTarget(cache), { rate: RATE, keys: 500 });
-    await load.fill();
-    load.start();
-    try {
-      await sleep(500);
-      await fault(cluster);
-      await sleep(500);
-    } finally {
-      await load.stop();
-    }
-    return { result: load.result(), verdict: await load.verify() };
-  });
+async function loadThrough(fault: Fault, nodes: number): Promise<{ result: LoadResult; verdict: Verdict }> {
+  await using cluster = await startCluster({ nodes });
+  const cache = await cluster.connect();
+  const load = new LoadGenerator(loadTarget(cache), { rate: RATE, keys: 500 });
+  await load.fill();
+  load.start();
+  try {
+    await sleep(500);
+    await fault(cluster);
+    await sleep(500);
+  } finally {
+    await load.stop();
+  }
+  return { result: load.result(), verdict: await load.verify() };
 }
 
 test.each([

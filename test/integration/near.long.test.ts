@@ -3,9 +3,9 @@
 
 import { expect, test, vi } from "vitest";
 import { callAtRate } from "../../bench/lib/call-at-rate.ts";
-import { withLocalSession } from "../../cluster/local-session.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { type Cache, CacheError, connect } from "../../src/index.ts";
+import { startCluster } from "../../src/testing/index.ts";
 
 const STALE_MS = 500;
 const KEYS = 500;
@@ -77,63 +77,63 @@ async function warmUp(cache: Cache): Promise<void> {
 }
 
 test("ten clients read nothing older than allowed while a node is paused and another one killed", async () => {
-  await withLocalSession({ nodes: 5, client: { timeout: 5_000 } }, async ({ cluster, cache }) => {
-    const url = cluster.url();
-    const readers = await Promise.all(
-      Array.from({ length: 10 }, () => connect(url, { near: { staleFor: STALE_MS }, timeout: 5_000 })),
-    );
-    await warmUp(cache);
-    const written = new Written();
-    const prng = new Prng(1);
-    const faults = [
-      { atMs: 2_000, make: () => cluster.pause("node-2") },
-      { atMs: 5_000, make: () => cluster.resume("node-2") },
-      { atMs: 6_000, make: () => cluster.kill("node-4") },
-    ];
-    const [reads, , broken] = await Promise.all([
-      callAtRate({
-        ms: RUN_MS,
-        rate: READS_A_SECOND,
-        // Some keys are read all the time, others now and then.
-        make: (index) => written.read(readers[index % readers.length]!, Math.floor(KEYS ** prng.float()) - 1),
-      }),
-      callAtRate({
-        ms: RUN_MS,
-        rate: WRITES_A_SECOND,
-        make: (index) => written.write(cache, index % KEYS),
-      }),
-      callAtRate({
-        ms: RUN_MS,
-        rate: 1,
-        make: async (second) => faults.find(({ atMs }) => atMs === second * 1_000)?.make(),
-      }),
-    ]);
-    const hits = readers.reduce((sum, reader) => sum + reader.stats().near.hits, 0);
-    await Promise.all(readers.map((reader) => reader.close()));
+  await using cluster = await startCluster({ nodes: 5, relays: false });
+  const cache = await cluster.connect({ timeout: 5_000 });
+  const url = cluster.url;
+  const readers = await Promise.all(
+    Array.from({ length: 10 }, () => connect(url, { near: { staleFor: STALE_MS }, timeout: 5_000 })),
+  );
+  await warmUp(cache);
+  const written = new Written();
+  const prng = new Prng(1);
+  const faults = [
+    { atMs: 2_000, make: () => cluster.pause("node-2") },
+    { atMs: 5_000, make: () => cluster.resume("node-2") },
+    { atMs: 6_000, make: () => cluster.kill("node-4") },
+  ];
+  const [reads, , broken] = await Promise.all([
+    callAtRate({
+      ms: RUN_MS,
+      rate: READS_A_SECOND,
+      // Some keys are read all the time, others now and then.
+      make: (index) => written.read(readers[index % readers.length]!, Math.floor(KEYS ** prng.float()) - 1),
+    }),
+    callAtRate({
+      ms: RUN_MS,
+      rate: WRITES_A_SECOND,
+      make: (index) => written.write(cache, index % KEYS),
+    }),
+    callAtRate({
+      ms: RUN_MS,
+      rate: 1,
+      make: async (second) => faults.find(({ atMs }) => atMs === second * 1_000)?.make(),
+    }),
+  ]);
+  const hits = readers.reduce((sum, reader) => sum + reader.stats().near.hits, 0);
+  await Promise.all(readers.map((reader) => reader.close()));
 
-    expect(broken.failed).toEqual({});
-    expect(written.failures.slice(0, 10)).toEqual([]);
-    // Make sure that the test proved something: a stale read needs both writes and near cache hits.
-    expect(written.unanswered / reads.times.count).toBeLessThan(0.05);
-    expect(hits / reads.times.count).toBeGreaterThan(0.1);
-  });
+  expect(broken.failed).toEqual({});
+  expect(written.failures.slice(0, 10)).toEqual([]);
+  // Make sure that the test proved something: a stale read needs both writes and near cache hits.
+  expect(written.unanswered / reads.times.count).toBeLessThan(0.05);
+  expect(hits / reads.times.count).toBeGreaterThan(0.1);
 });
 
 test("get returns the new value after the event loop was blocked for longer than staleFor", async () => {
-  await withLocalSession({ nodes: 3 }, async ({ cluster, cache }) => {
-    await using reader = await connect(cluster.url(), { near: { staleFor: STALE_MS } });
-    await cache.set("key", 0);
+  await using cluster = await startCluster({ nodes: 3, relays: false });
+  const cache = await cluster.connect({ timeout: 2_000 });
+  await using reader = await connect(cluster.url, { near: { staleFor: STALE_MS } });
+  await cache.set("key", 0);
 
-    for (let round = 1; round <= 4; round++) {
-      const { hits } = reader.stats().near;
-      await vi.waitFor(async () => {
-        await reader.get("key");
-        expect(reader.stats().near.hits).toBeGreaterThan(hits + 5);
-      });
-      await cache.set("key", round);
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, STALE_MS + 1);
+  for (let round = 1; round <= 4; round++) {
+    const { hits } = reader.stats().near;
+    await vi.waitFor(async () => {
+      await reader.get("key");
+      expect(reader.stats().near.hits).toBeGreaterThan(hits + 5);
+    });
+    await cache.set("key", round);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, STALE_MS + 1);
 
-      expect(await reader.get("key")).toBe(round);
-    }
-  });
+    expect(await reader.get("key")).toBe(round);
+  }
 });

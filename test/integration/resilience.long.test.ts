@@ -3,7 +3,6 @@
 
 import { describe, expect, test } from "vitest";
 import { deletesWhileAway, expiryThroughFailover } from "../../cluster/aging.ts";
-import { withLocalSession } from "../../cluster/local-session.ts";
 import {
   killAll,
   killOne,
@@ -13,6 +12,7 @@ import {
   safetyViolations,
 } from "../../cluster/scenarios.ts";
 import { LoadGenerator } from "../../src/benchmarks/traffic/load-generator.ts";
+import { startCluster } from "../../src/testing/index.ts";
 
 const SHORT = { rate: 500, keys: 5_000, calmMs: 600 };
 
@@ -34,27 +34,26 @@ describe("five nodes under load", { tags: "soak" }, () => {
   });
 });
 
-describe("what ought to be gone", () => {
-  test("stays gone when an owner comes back that was away while keys were deleted", async () => {
+describe("get", () => {
+  test("misses keys that were deleted while a replica was paused", async () => {
     expect(safetyViolations(await deletesWhileAway({ keys: 1_000, awayMs: 1_000 }))).toEqual([]);
   });
 
-  test("goes in time, and not before, while nodes fail and join", { tags: "soak" }, async () => {
+  test("returns a key exactly until its TTL ends, while nodes fail and join", { tags: "soak" }, async () => {
     expect(safetyViolations(await expiryThroughFailover({ keys: 1_000, ttlMsMax: 4_000 }))).toEqual([]);
   });
 });
 
-describe("the verdict on a load", () => {
-  test("finds what is lost when keys have one copy only and its node is killed", async () => {
-    const options = { nodes: 2, nodeArguments: ["--replicas", "1"], client: { timeout: 5_000 } };
+describe("LoadGenerator.verify", () => {
+  test("counts lost keys when the node with their only copy is killed", async () => {
+    await using cluster = await startCluster({ nodes: 2, node: { replicas: 1 } });
+    const cache = await cluster.connect({ timeout: 5_000 });
+    const load = new LoadGenerator(cache, { keys: 1_000 });
+    await load.fill();
+    await cluster.kill("node-2");
+    await cluster.restart("node-2");
 
-    const verdict = await withLocalSession(options, async ({ cluster, cache }) => {
-      const load = new LoadGenerator(cache, { keys: 1_000 });
-      await load.fill();
-      await cluster.kill("node-2");
-      await cluster.restart("node-2");
-      return load.verify();
-    });
+    const verdict = await load.verify();
 
     // About half of the keys were stored on the killed node.
     expect(verdict.lost).toBeGreaterThan(300);

@@ -3,8 +3,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
-import { type LocalSession, withLocalSession } from "../../cluster/local-session.ts";
 import { type Cache, CacheError, connect } from "../../src/index.ts";
+import { startCluster, type TestCluster } from "../../src/testing/index.ts";
 
 const STILL_MS = 300;
 /** The number of concurrent calls per client. `CALLS` is each client's total per round. */
@@ -17,17 +17,17 @@ const CALLS = 300;
  */
 async function inRounds(
   rounds: number,
-  { cluster, cache }: LocalSession,
+  { cluster, cache }: { cluster: TestCluster; cache: Cache },
   work: (client: Cache, calls: number) => Promise<void>,
 ): Promise<void> {
-  const other = await connect(cluster.url(), { timeout: 10_000 });
+  const other = await connect(cluster.url, { timeout: 10_000 });
   try {
     for (let round = 0; round < rounds; round++) {
-      const { name } = cluster.nodes()[round % 3]!;
-      cluster.pause(name);
+      const name = cluster.names[round % 3]!;
+      await cluster.pause(name);
       const around = work(cache, CALLERS);
       await sleep(STILL_MS);
-      cluster.resume(name);
+      await cluster.resume(name);
       await Promise.all([around, work(cache, CALLS), work(other, CALLS)]);
     }
   } finally {
@@ -46,17 +46,17 @@ async function repeat(calls: number, call: () => Promise<void>): Promise<void> {
 
 /** Asserts that no increment is lost, and that no two increments return the same number. */
 export async function expectAtomicIncrements(rounds: number): Promise<void> {
-  await withLocalSession({ nodes: 3, client: { timeout: 10_000 } }, async (session) => {
-    const numbers: number[] = [];
+  await using cluster = await startCluster({ nodes: 3, relays: false });
+  const cache = await cluster.connect({ timeout: 10_000 });
+  const numbers: number[] = [];
 
-    await inRounds(rounds, session, (client, calls) =>
-      repeat(calls, async () => void numbers.push(await client.increment("visits"))),
-    );
+  await inRounds(rounds, { cluster, cache }, (client, calls) =>
+    repeat(calls, async () => void numbers.push(await client.increment("visits"))),
+  );
 
-    expect(numbers).toHaveLength(rounds * (CALLERS + 2 * CALLS));
-    expect(new Set(numbers).size).toBe(numbers.length);
-    expect(await session.cache.get("visits")).toBe(numbers.length);
-  });
+  expect(numbers).toHaveLength(rounds * (CALLERS + 2 * CALLS));
+  expect(new Set(numbers).size).toBe(numbers.length);
+  expect(await cache.get("visits")).toBe(numbers.length);
 }
 
 /**
@@ -64,27 +64,27 @@ export async function expectAtomicIncrements(rounds: number): Promise<void> {
  * as not applied.
  */
 export async function expectAtomicConditions(rounds: number): Promise<void> {
-  await withLocalSession({ nodes: 3, client: { timeout: 10_000 } }, async (session) => {
-    await session.cache.set("stock", 0);
-    let successes = 0;
-    let unknown = 0;
-    const noteFailure = (error: unknown): false => {
-      if (!(error instanceof CacheError)) throw error;
-      if (error.applied !== "no") unknown++;
-      return false;
-    };
+  await using cluster = await startCluster({ nodes: 3, relays: false });
+  const cache = await cluster.connect({ timeout: 10_000 });
+  await cache.set("stock", 0);
+  let successes = 0;
+  let unknown = 0;
+  const noteFailure = (error: unknown): false => {
+    if (!(error instanceof CacheError)) throw error;
+    if (error.applied !== "no") unknown++;
+    return false;
+  };
 
-    await inRounds(rounds, session, (client, calls) =>
-      repeat(calls, async () => {
-        const { value, version } = (await client.getEntry<number>("stock"))!;
-        const set = client.set("stock", value + 1, { ifVersion: version });
-        if (await set.catch(noteFailure)) successes++;
-      }),
-    );
+  await inRounds(rounds, { cluster, cache }, (client, calls) =>
+    repeat(calls, async () => {
+      const { value, version } = (await client.getEntry<number>("stock"))!;
+      const set = client.set("stock", value + 1, { ifVersion: version });
+      if (await set.catch(noteFailure)) successes++;
+    }),
+  );
 
-    const stock = await session.cache.get<number>("stock");
-    expect(successes).toBeGreaterThan(rounds);
-    expect(stock).toBeGreaterThanOrEqual(successes);
-    expect(stock).toBeLessThanOrEqual(successes + unknown);
-  });
+  const stock = await cache.get<number>("stock");
+  expect(successes).toBeGreaterThan(rounds);
+  expect(stock).toBeGreaterThanOrEqual(successes);
+  expect(stock).toBeLessThanOrEqual(successes + unknown);
 }

@@ -33,9 +33,23 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   // Adapters for other libraries reach the cache only through the public API, as an application would.
   adapters: ["base", "index"],
   local: ["base", "core", "wire", "io", "disk", "server", "index"],
+  // `ringhold/testing`.
+  testing: ["base", "core", "wire", "io", "server", "index", "local"],
   // The benchmarks that the command ships.
   benchmarks: ["base", "core", "io", "server", "client", "index", "local"],
-  cluster: ["base", "core", "wire", "io", "disk", "server", "client", "index", "local", "benchmarks"],
+  cluster: [
+    "base",
+    "core",
+    "wire",
+    "io",
+    "disk",
+    "server",
+    "client",
+    "index",
+    "local",
+    "testing",
+    "benchmarks",
+  ],
   bench: [
     "base",
     "core",
@@ -46,6 +60,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     "client",
     "index",
     "local",
+    "testing",
     "benchmarks",
     "cluster",
   ],
@@ -277,7 +292,8 @@ const namedExports: Rule = (file) =>
     : [];
 
 const oneBarrel: Rule = (file) =>
-  file.path.startsWith("src/") && !["src/index.ts", "src/client-only.ts"].includes(file.path)
+  file.path.startsWith("src/") &&
+  !["src/index.ts", "src/client-only.ts", "src/testing/index.ts"].includes(file.path)
     ? findAll(file, file.code, /\bexport\s+(?:type\s+)?[{*]/g, "re-exports; only src/index.ts may")
     : [];
 

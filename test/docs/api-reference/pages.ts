@@ -12,6 +12,7 @@ import { metricsSections } from "./metrics.ts";
 const PAGES = [
   { file: "cache.md", title: "Cache", pattern: / (createCache|connect|Cache)$/ },
   { file: "adapters.md", title: "Adapters", pattern: /^adapters\// },
+  { file: "testing.md", title: "Test clusters", pattern: /^testing\// },
   { file: "node.md", title: "Embedded nodes", pattern: /^(embedded |server\/|core\/options )/ },
   { file: "status.md", title: "Node status and events", pattern: /^core\/(?!messages\/values )|^base\/ids / },
   { file: "options.md", title: "Client options", pattern: /Options$|\/(options|arguments) / },
@@ -65,7 +66,8 @@ function readDeclarations(): readonly Declaration[] {
     const ofIndex = [...declarations.of("index")].sort(
       (one, other) => Number(other.isValue) - Number(one.isValue),
     );
-    return [...ofIndex, ...ofAdapters.filter(({ module }) => /^adapters\/[^/]+$/.test(module))];
+    const ofTesting = declarations.of("testing/index").filter(({ module }) => module.startsWith("testing/"));
+    return [...ofIndex, ...ofTesting, ...ofAdapters.filter(({ module }) => /^adapters\/[^/]+$/.test(module))];
   } finally {
     rmSync(folder, { recursive: true });
   }

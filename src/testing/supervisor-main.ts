@@ -1,0 +1,45 @@
+// The program of the supervisor process: runs the test process's calls, and ends the cluster when that
+// process disconnects, for whatever reason.
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { CacheError } from "../base/errors.ts";
+import { signalProcess } from "../io/os-process.ts";
+import { sleep } from "../io/real-timers.ts";
+import { livingNodes, StateDirectory } from "../local/state-directory.ts";
+import type { ClusterPlan } from "./options.ts";
+import { Supervisor } from "./supervisor.ts";
+import type { SupervisorCall, SupervisorReply } from "./supervisor-process.ts";
+
+const KILL_POLL_MS = 20;
+
+const directory = new StateDirectory(mkdtempSync(join(tmpdir(), "ringhold-testing-")));
+const supervisor = new Supervisor(JSON.parse(process.argv[2]!) as ClusterPlan, directory);
+
+process.on("message", async (call: SupervisorCall) => {
+  // A failed send means that the test process has disconnected, which is handled below.
+  process.send?.(await run(call), () => {});
+});
+for (const event of ["disconnect", "SIGTERM", "SIGINT", "SIGHUP"]) process.on(event, end);
+// The test process may have died while this one was loading.
+if (!process.connected) void end();
+
+async function run({ id, method, args }: SupervisorCall): Promise<SupervisorReply> {
+  try {
+    return { id, value: await Reflect.apply(supervisor[method], supervisor, args) };
+  } catch (error) {
+    const code = error instanceof CacheError ? error.code : "ERR_UNREACHABLE";
+    return { id, error: { code, message: (error as Error).message } };
+  }
+}
+
+/** Kills the nodes, which also ends paused ones. Repeats that, because a call in flight may start another. */
+async function end(): Promise<void> {
+  for (let state = directory.read(); state && livingNodes(state).length > 0; state = directory.read()) {
+    for (const node of state.nodes) if (node.process) signalProcess(node.process, "SIGKILL");
+    await sleep(KILL_POLL_MS);
+  }
+  rmSync(directory.path, { recursive: true, force: true });
+  process.exit();
+}

@@ -1,0 +1,143 @@
+// The operations of a test cluster, as its supervisor process runs them on a `LocalCluster` and its network.
+
+import { CacheError } from "../base/errors.ts";
+import type { NodeStatus } from "../core/status.ts";
+import { LocalCluster, type LocalNode } from "../local/local-cluster.ts";
+import type { StateDirectory } from "../local/state-directory.ts";
+import type { ClusterPlan } from "./options.ts";
+import { RelayNetwork } from "./relay-network.ts";
+
+/** How much of a node's log an error shows. */
+const LOG_LINES_MAX = 20;
+
+/** The nodes that a cluster has at one time. */
+export interface ClusterLayout {
+  readonly url: string;
+  readonly names: readonly string[];
+}
+
+/** Starts and controls one test cluster. `TestCluster` documents the operations. */
+export class Supervisor {
+  readonly #plan: ClusterPlan;
+  readonly #directory: StateDirectory;
+  readonly #network: RelayNetwork;
+  /** Set by {@link start}, which the test process awaits before any other call. */
+  #cluster!: LocalCluster;
+
+  constructor(plan: ClusterPlan, directory: StateDirectory) {
+    this.#plan = plan;
+    this.#directory = directory;
+    this.#network = new RelayNetwork(plan.hasRelays);
+  }
+
+  async start(): Promise<ClusterLayout> {
+    const { nodes, nodeArguments, dataDirectory } = this.#plan;
+    const options = { nodes, nodeArguments, dataDirectory, stateDirectory: this.#directory.path };
+    await this.#showingLog(async () => {
+      this.#cluster = await LocalCluster.start({ ...options, network: this.#network });
+      await this.#cluster.untilSafe();
+    });
+    return this.layout();
+  }
+
+  layout(): ClusterLayout {
+    return { url: this.#cluster.url(), names: this.#cluster.nodes().map(({ name }) => name) };
+  }
+
+  async kill(name: string, signal: "SIGKILL" | "SIGTERM"): Promise<void> {
+    if (this.#find(name).state !== "gone")
+      await (signal === "SIGTERM" ? this.#cluster.stopNode(name) : this.#cluster.kill(name));
+    this.#network.closeRelay(name);
+  }
+
+  pause(name: string): void {
+    this.#cluster.pause(this.#findLiving(name).name);
+  }
+
+  resume(name: string): void {
+    this.#cluster.resume(this.#findLiving(name).name);
+  }
+
+  async restart(name: string): Promise<void> {
+    await this.kill(name, "SIGTERM");
+    await this.#network.assignPorts(name);
+    await this.#showingLog(() => this.#cluster.restart(name));
+  }
+
+  async add(): Promise<string> {
+    return (await this.#showingLog(() => this.#cluster.add())).name;
+  }
+
+  async remove(name: string): Promise<void> {
+    // An isolated node cannot transfer its slots.
+    if (this.#network.isIsolated(this.#find(name).name)) await this.kill(name, "SIGKILL");
+    await this.#cluster.remove(name);
+    this.#network.forget(name);
+  }
+
+  isolate(name: string): void {
+    this.#network.isolate(this.#findRelayed(name).name);
+  }
+
+  delay(name: string, ms: number): void {
+    this.#network.delay(this.#findRelayed(name).name, ms);
+  }
+
+  heal(): void {
+    this.#network.heal();
+  }
+
+  async untilSafe(timeoutMs: number): Promise<void> {
+    await this.#cluster.untilSafe({ timeoutMs }).catch(({ message }: Error) => {
+      throw new CacheError("ERR_TIMEOUT", message);
+    });
+  }
+
+  async untilDead(name: string): Promise<void> {
+    await this.#cluster.untilDead(this.#find(name).name).catch(({ message }: Error) => {
+      throw new CacheError("ERR_TIMEOUT", message);
+    });
+  }
+
+  status(name: string): Promise<NodeStatus> {
+    return this.#cluster.status(this.#findLiving(name).name);
+  }
+
+  log(name: string): string {
+    return this.#directory.logTail(this.#find(name).name, Number.POSITIVE_INFINITY);
+  }
+
+  /** Adds the log of the node that a failure names, because the file is deleted with the cluster. */
+  async #showingLog<T>(start: () => Promise<T>): Promise<T> {
+    try {
+      return await start();
+    } catch (error) {
+      const { message } = error as Error;
+      const [name] = /\bnode-\d+/.exec(message) ?? [];
+      if (name === undefined) throw error;
+      const problem = message.replace(/(?: \(|; )its log is .*/, "");
+      throw new Error(`${problem}\nThe log of ${name}:\n${this.#directory.logTail(name, LOG_LINES_MAX)}`);
+    }
+  }
+
+  #find(name: string): LocalNode {
+    const node = this.#cluster.nodes().find((each) => each.name === name);
+    if (node !== undefined) return node;
+    const names = this.layout().names.join(", ");
+    throw new CacheError("ERR_INVALID_ARGUMENT", `There is no node ${name} in this cluster: it has ${names}`);
+  }
+
+  #findLiving(name: string): LocalNode {
+    const node = this.#find(name);
+    if (node.state !== "gone") return node;
+    throw new CacheError("ERR_UNREACHABLE", `Node ${name} is not running: call restart("${name}") first`);
+  }
+
+  #findRelayed(name: string): LocalNode {
+    if (this.#plan.hasRelays) return this.#find(name);
+    throw new CacheError(
+      "ERR_UNSUPPORTED",
+      "Cannot isolate or delay a node: start the cluster without relays: false",
+    );
+  }
+}

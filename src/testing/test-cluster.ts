@@ -1,0 +1,54 @@
+// The public interface of a test cluster. start-cluster.ts implements it.
+
+import type { Cache, CacheOptions, NodeStatus } from "../index.ts";
+
+/**
+ * A cluster of real node processes, for tests. Calls reject with ERR_INVALID_ARGUMENT for an unknown node,
+ * ERR_UNREACHABLE if a node does not start or answer, and ERR_CLOSED after `stop`.
+ */
+export interface TestCluster {
+  /** The addresses of all nodes, for `connect`. */
+  readonly url: string;
+  /** The variables that point `createCache` at this cluster. They also blank those that would conflict. */
+  readonly env: Readonly<Record<string, string>>;
+  /** The nodes' names, as in `cache.locate(key).replicas`. A killed node is listed until it is removed. */
+  readonly names: readonly string[];
+  /** Returns a new client, which is closed with the cluster. */
+  connect(options?: CacheOptions): Promise<Cache>;
+  /** Ends the node's process if it runs: as a crash, or gracefully with "SIGTERM". */
+  kill(name: string, signal?: "SIGKILL" | "SIGTERM"): Promise<void>;
+  /** Freezes the node's process. Its connections stay open. Not available on Windows. */
+  pause(name: string): Promise<void>;
+  resume(name: string): Promise<void>;
+  /**
+   * Stops the node gracefully if it runs, and starts it with the same name and address. Resolves when it
+   * serves, or when it has to wait for other nodes that are down.
+   */
+  restart(name: string): Promise<void>;
+  /** Starts another node, and resolves to its name when it serves. */
+  add(): Promise<string>;
+  /** Removes the node for good. It first transfers its keys, unless it is killed or isolated. */
+  remove(name: string): Promise<void>;
+  /** Cuts the node off from nodes and clients in both directions. Its connections go silent. */
+  isolate(name: string): Promise<void>;
+  /** Delays all that the node sends, and so each round trip, by milliseconds or a time such as "200ms". */
+  delay(name: string, duration: number | string): Promise<void>;
+  /** Ends every isolation and delay. */
+  heal(): Promise<void>;
+  /**
+   * Waits until every key has all its copies. A node that is down holds that up until it returns, is removed
+   * or has been dead for `deadGrace`.
+   *
+   * @throws {CacheError} ERR_TIMEOUT with the nodes' verdicts after `timeout`, by default two minutes
+   */
+  untilSafe(options?: { readonly timeout?: number | string }): Promise<void>;
+  /** Waits until the other nodes have detected the failure. @throws {CacheError} ERR_TIMEOUT after 30 s */
+  untilDead(name: string): Promise<void>;
+  /** Returns the node's view of the cluster, even while it is isolated. */
+  status(name: string): Promise<NodeStatus>;
+  /** Returns what the node has logged, across its restarts. */
+  log(name: string): Promise<string>;
+  /** Closes the clients, kills the nodes and deletes their logs. Idempotent. */
+  stop(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
