@@ -13,6 +13,7 @@ import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { ClusterView } from "./cluster/cluster-view.ts";
 import type { Subscribers } from "./feeds/pub-sub-channels.ts";
 import { PURGES } from "./messages/capabilities.ts";
+import { configuredPlace } from "./messages/members.ts";
 import type { PeerMessage } from "./messages/message.ts";
 import type { Entry, ReadScope } from "./messages/values.ts";
 import type { ClusterListener } from "./node/cluster.ts";
@@ -25,7 +26,7 @@ import { NOT_ALONE } from "./read/reads.ts";
 import { changeStatus } from "./rebalance/ring-change-status.ts";
 import { type Tolerance, toleranceOf } from "./ring/fault-domains.ts";
 import type { Ring } from "./ring/ring.ts";
-import type { StopKind, WarmStart } from "./shared/warm-start.ts";
+import { formerMemberOf, type StopKind, type WarmStart } from "./shared/warm-start.ts";
 import type { ClusterStanding, Effect, Input, Machine, Now } from "./state-machine.ts";
 import { countUnderReplicated, type NodeStatus, nodeStatus } from "./status.ts";
 import type { ChangeLog } from "./store/change-log.ts";
@@ -123,9 +124,7 @@ export class NodeCore implements Machine<Input, Effect> {
     const { ring, membership } = parts.cluster;
     if (ring === undefined || !parts.cluster.mayBeInSync(parts.cluster.self) || parts.slots.warmingCount > 0)
       return undefined;
-    const members = ring.members
-      .flatMap(({ id }) => membership.get(id) ?? [])
-      .map(({ id, address, zone, weight, generation }) => ({ id, address, zone, weight, generation }));
+    const members = ring.members.flatMap(({ id }) => membership.get(id) ?? []).map(formerMemberOf);
     return { genesisId: parts.bootstrap.id, members };
   }
 
@@ -258,9 +257,11 @@ export class NodeCore implements Machine<Input, Effect> {
   #tolerates(): Tolerance {
     const { ring, membership } = this.#parts.cluster;
     if (ring === undefined) return "nothing";
-    const addressOf = (member: MemberId) => membership.get(member)?.address ?? "";
-    const key = `${ring.id} ${ring.members.map(({ id }) => addressOf(id)).join()}`;
-    if (this.#tolerance.key !== key) this.#tolerance = { key, tolerates: toleranceOf(ring, addressOf) };
+    const sites = ring.members
+      .flatMap(({ id }) => membership.get(id) ?? [])
+      .map((record) => ({ id: record.id, address: record.address, zone: configuredPlace(record).zone }));
+    const key = JSON.stringify([ring.id, sites]);
+    if (this.#tolerance.key !== key) this.#tolerance = { key, tolerates: toleranceOf(ring, sites) };
     return this.#tolerance.tolerates;
   }
 

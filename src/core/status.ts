@@ -5,16 +5,18 @@ import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../base/ids.t
 import type { SlotStates } from "./cluster/slot-states.ts";
 import type { LargeCollection } from "./collections/large-collections.ts";
 import { CLUSTER_CAPABILITIES } from "./messages/capabilities.ts";
-import { isInRing, type MemberRecord } from "./messages/members.ts";
+import { configuredPlace, isInRing, type MemberRecord, wantedPlace } from "./messages/members.ts";
 import type { TopologyMember } from "./messages/replies.ts";
 import type { NodeCoreOptions, RecoverMode } from "./options.ts";
 import type { ChangeStatus } from "./rebalance/ring-change-status.ts";
 import type { CopyCounts } from "./repair/slot-copy-job.ts";
 import type { Tolerance } from "./ring/fault-domains.ts";
-import type { Ring } from "./ring/ring.ts";
+import type { Ring, RingMember } from "./ring/ring.ts";
 import type { StoreStats } from "./store/store.ts";
 
 export interface MemberStatus extends TopologyMember {
+  /** The zone that the member counts as when replicas are placed. Missing if that is its own `zone`. */
+  readonly placementZone?: string;
   /** Whether this node's data connection to the member works now; true for this node itself. */
   readonly isReachable: boolean;
   /** Whether the member has copied all slots that the current ring assigns to it. */
@@ -197,14 +199,20 @@ export function nodeStatus(input: StatusInput): NodeStatus {
   };
 }
 
-function memberStatus(record: MemberRecord, { ring, options, isReachable }: StatusInput): MemberStatus {
-  const { id, address, zone, weight, liveness, ringState } = record;
+function memberStatus(
+  record: MemberRecord,
+  { ring, options, isReachable, change }: StatusInput,
+): MemberStatus {
+  const { id, address, weight, liveness, ringState } = record;
+  const isRequestPending = wantedPlace(record) !== undefined && change.moving.includes(id);
+  const { zone } = isRequestPending ? record : configuredPlace(record);
   const isMember = ring?.has(id) === true;
   const slotsOwned = isMember ? ring.slotsOwnedBy(id) : 0;
   return {
     id,
     address,
     zone,
+    ...(zone !== record.zone && { placementZone: record.zone }),
     weight,
     liveness,
     ringState,
@@ -215,6 +223,11 @@ function memberStatus(record: MemberRecord, { ring, options, isReachable }: Stat
     share: slotsOwned / SLOT_COUNT,
     shareIdeal: isMember ? ring.idealShare(id) : 0,
   };
+}
+
+/** The member as its cluster's ring was built with it. */
+export function ringMemberOf({ id, weight, zone, placementZone = zone }: MemberStatus): RingMember {
+  return { id, weight, zone: placementZone };
 }
 
 /** Counts the slots with a replica that is not alive or is still copying data. Scans all slots. */

@@ -27,11 +27,13 @@ export function parseHead(raw: unknown): SnapshotHead {
 }
 
 function parseMember(raw: unknown): FormerMember {
-  const { id, address, zone, weight, generation } = objectOf(raw);
+  const { id, address, zone, weight, generation, configuredZone } = objectOf(raw);
   checkFormat(typeof id === "string" && isMemberId(id) && typeof address === "string");
   checkFormat(typeof zone === "string" && isZone(zone) && isCount(weight) && isCount(generation));
   checkFormat(weight >= 1 && weight <= 64);
-  return { id, address, zone, weight, generation };
+  if (configuredZone === undefined) return { id, address, zone, weight, generation };
+  checkFormat(typeof configuredZone === "string" && isZone(configuredZone));
+  return { id, address, zone, weight, generation, configuredZone };
 }
 
 /** @throws {DamagedSnapshot} when an invalidation rule is malformed */

@@ -51,6 +51,7 @@ import {
   TOPOLOGY_NEWS,
   TRANSACTIONS,
   TURNS,
+  ZONE_GROUPS,
 } from "../core/messages/capabilities.ts";
 import type { Message, Path } from "../core/messages/message.ts";
 import { canMerge } from "../core/recovery/merge-rules.ts";
@@ -138,6 +139,7 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   PROXY,
   EVENTS,
   PATCHES,
+  ZONE_GROUPS,
 ]);
 
 /** The kinds that a receiver understands only with the capability, apart from client requests. */

@@ -53,6 +53,7 @@ const FEATURE_NAMES: Readonly<Record<string, string>> = {
   purges: "pinned entries",
   recovery: "handover on stop, recovery from a lost majority",
   transactions: "transactions",
+  "zone-groups": "grouping of uneven zones",
 };
 
 /** Returns status lines for a rolling upgrade: each node's version, and the features still disabled. */

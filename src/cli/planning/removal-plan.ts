@@ -6,7 +6,7 @@ import { formatPercent } from "../../base/text-table.ts";
 import { majorityOf } from "../../core/cluster/cluster-view.ts";
 import { countSlots } from "../../core/ring/count-slots.ts";
 import { Ring, ringParameters } from "../../core/ring/ring.ts";
-import type { MemberStatus, NodeStatus } from "../../core/status.ts";
+import { type MemberStatus, type NodeStatus, ringMemberOf } from "../../core/status.ts";
 import { namesOf, ringCensus } from "../count-unreachable-members.ts";
 
 export interface RemovalPlan {
@@ -44,7 +44,7 @@ export function planRemoval(status: NodeStatus, name: string, hashes: Hashes): R
   // The search always succeeds: the node that sent `status` is a ring member and sees itself as alive.
   const via = survivors.find(({ id }) => id === status.id)!;
   const removed = needsForce ? missing : missing.filter(({ id }) => id === name);
-  const members = [...survivors, ...missing].map(({ id, weight, zone }) => ({ id, weight, zone }));
+  const members = [...survivors, ...missing].map(ringMemberOf);
   const ring = Ring.build(members, ringParameters(status.replicas), hashes);
   if (needsForce && canRecover)
     return { action: "recover", removed, via, needsForce, loss: recoveryLoss(ring, via.id) };

@@ -19,14 +19,17 @@
 import type { MemberId } from "../../base/ids.ts";
 import type { NodeEvent } from "../events.ts";
 import {
+  configuredPlace,
   type DepartedBoot,
   isInRing,
   type MemberRecord,
+  nextPlaceSeq,
   type Sync,
   type Update,
   wantedPlace,
 } from "../messages/members.ts";
 import type { MembershipOptions } from "../options.ts";
+import type { Zoned } from "../shared/zone-placement-rule.ts";
 import { UPDATES_PER_MESSAGE_MAX } from "./broadcast-queue.ts";
 import { outRecord } from "./departed-members.ts";
 import type { DiscoverySchedule } from "./discovery-schedule.ts";
@@ -158,7 +161,8 @@ export class GossipUpdateHandler {
     // Gossip does not say when a member was evicted. For the eviction rate limit, assume that it was just
     // now.
     const isNewEviction = before === undefined || isInRing(before.ringState);
-    if (record.ringState === "evicted" && isNewEviction) guard.note(record, nowMs, table.isGone(member));
+    if (record.ringState === "evicted" && isNewEviction)
+      guard.note({ ...record, zone: configuredPlace(record).zone }, nowMs, table.isGone(member));
     if (before?.ringState === "joining" && isInRing(record.ringState)) {
       guard.noteNewcomer(nowMs);
       contacts.memberEntered(nowMs);
@@ -299,10 +303,13 @@ export class GossipUpdateHandler {
     if (received.generation > self.generation) return;
     const isAccused = received.liveness !== "alive" && received.incarnation >= self.incarnation;
     if (isAccused || received.incarnation > self.incarnation) this.#refute(received.incarnation, step);
-    if (received.placeSeq > self.placeSeq) {
-      const { zone, weight, placeSeq } = received;
-      this.change({ ...this.#parts.table.self, zone, weight, placeSeq }, "", step);
-    }
+    const { zone, weight, placeSeq, wanted } = mergeRecords(self, received);
+    if (placeSeq > 0 && (placeSeq !== self.placeSeq || zone !== self.zone || weight !== self.weight))
+      this.change(
+        { ...this.#parts.table.self, zone, weight, placeSeq, wanted: self.wanted ?? wanted },
+        "",
+        step,
+      );
     if (isOut(received.ringState)) {
       const { ringSeq, ringState, settledRingId, preparedRingId } = received;
       this.change({ ...this.#parts.table.self, ringSeq, ringState, settledRingId, preparedRingId }, "", step);
@@ -379,16 +386,19 @@ export class GossipUpdateHandler {
 export function placeAfterRestart(
   self: MemberRecord,
   received: MemberRecord,
-): Pick<MemberRecord, "zone" | "weight" | "wanted"> {
+): Pick<MemberRecord, "zone" | "weight" | "placeSeq" | "wanted"> {
   const { zone, weight } = received;
-  const asked = wantedPlace(received) ?? received;
+  const asked = configuredPlace(received);
   const wanted = {
-    seq: self.placeSeq + 1,
+    seq: nextPlaceSeq(self),
     zone: self.zone === "" ? asked.zone : self.zone,
     weight: self.weight === 1 ? asked.weight : self.weight,
   };
-  const isContent = wanted.zone === zone && wanted.weight === weight;
-  return { zone, weight, wanted: isContent ? undefined : wanted };
+  const isWanted = (place: Zoned) => wanted.zone === place.zone && wanted.weight === place.weight;
+  if (isWanted(received)) return { zone, weight, placeSeq: self.placeSeq, wanted: undefined };
+  // A member of a zone group stays in it, even beside older releases, which would serve a new request.
+  const isServed = isWanted(asked) && wantedPlace(received) === undefined;
+  return { zone, weight, placeSeq: isServed ? wanted.seq : self.placeSeq, wanted };
 }
 
 /** The member's weight in the ring; 0 if the member is not in the ring. */

@@ -36,7 +36,7 @@
 
 import type { MemberId } from "../../base/ids.ts";
 import type { MembershipOptions } from "../options.ts";
-import { computeZoneRule } from "../shared/zone-placement-rule.ts";
+import { computeZoneRule, weighZones } from "../shared/zone-placement-rule.ts";
 
 /** How many members must consider a member dead before it is evicted. */
 const WITNESSES_NEEDED = 3;
@@ -53,6 +53,8 @@ export interface Candidate {
   readonly id: MemberId;
   readonly weight: number;
   readonly zone: string;
+  /** The zone that the ring has for the member (`ring/zone-groups.ts`). @default `zone` */
+  readonly placementZone?: string;
   readonly liveness: "alive" | "suspect" | "dead";
   readonly isActive: boolean;
   /** Whether the member is handing over its slots in order to leave the ring. @default false */
@@ -195,8 +197,9 @@ export class EvictionGuard {
 
   /** The most replicas of one hash slot that these members can hold between them. */
   #copiesOn(members: readonly Candidate[], ring: readonly Candidate[]): number {
-    const isSpread = computeZoneRule(ring, this.#replicas) === "distinct";
-    return isSpread ? new Set(members.map(({ zone }) => zone)).size : members.length;
+    const inRing = ({ weight, zone, placementZone = zone }: Candidate) => ({ weight, zone: placementZone });
+    const isSpread = computeZoneRule(ring.map(inRing), this.#replicas) === "distinct";
+    return isSpread ? weighZones(members.map(inRing)).length : members.length;
   }
 
   /**

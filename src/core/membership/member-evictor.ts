@@ -3,7 +3,7 @@
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
-import { isInRing } from "../messages/members.ts";
+import { configuredPlace, isInRing } from "../messages/members.ts";
 import type { MembershipOptions } from "../options.ts";
 import { type GossipSender, type Step, updateOf } from "./gossip-sender.ts";
 import type { GossipUpdateHandler } from "./gossip-update-handler.ts";
@@ -107,7 +107,9 @@ export class Evictor {
     const { id, weight, zone, liveness, ringState, settledRingId } = member.record;
     const isSilent = liveness === "alive" && id !== table.self.id && !isReachable(id);
     return {
-      ...{ id, weight, zone, witnesses: member.witnesses },
+      ...{ id, weight, witnesses: member.witnesses },
+      zone: configuredPlace(member.record).zone,
+      placementZone: zone,
       liveness: isSilent ? "suspect" : liveness,
       isActive: ringState === "active",
       isLeaving: ringState === "leaving",

@@ -21,14 +21,15 @@
 import type { MemberId, RingId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
 import {
+  configuredPlace,
   type GossipMessage,
   isInRing,
   type MemberRecord,
+  nextPlaceSeq,
   type Place,
   placed,
   type RingState,
   type Update,
-  wantedPlace,
 } from "../messages/members.ts";
 import type { PlaceRequest } from "../messages/requests.ts";
 import type { MembershipOptions } from "../options.ts";
@@ -384,11 +385,11 @@ export class Membership {
   requestPlacement({ zone, weight }: Pick<PlaceRequest, "zone" | "weight">, now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
     const { self } = this;
-    const asked = wantedPlace(self) ?? self;
+    const asked = configuredPlace(self);
     const place = { zone: zone ?? asked.zone, weight: weight ?? asked.weight };
     const isSame = place.zone === asked.zone && place.weight === asked.weight;
     if (isSame || isOut(self.ringState)) return;
-    const wanted = { ...place, seq: Math.max(self.placeSeq, self.wanted?.seq ?? 0) + 1 };
+    const wanted = { ...place, seq: nextPlaceSeq(self) };
     const record = { ...self, wanted };
     this.#view.change(isInRing(self.ringState) ? record : placed(record, wanted), "", step);
   }

@@ -5,7 +5,7 @@
 // Within one generation the other parts are joined separately, each by its own total order:
 //   address    never differs between correct members; the greater wins so that even a mistake converges
 //   place      (placeSeq, zone, weight): the member's zone and weight in the ring; a ring change sets them
-//   wish       (seq, zone, weight): the zone and weight that the member requests; only the member writes it
+//   wish       (seq, zone, weight): the zone and weight that the member is configured with
 //   liveness   (incarnation, alive < suspect < dead): any member accuses; only the member itself raises its
 //              incarnation
 //   ring       (phase, ringSeq, ringState, ring IDs): written by the member, but others may admit, condemn
@@ -50,10 +50,11 @@ export function isOut(state: RingState): boolean {
 
 /** Builds a placeholder record, marked `dead`, for a member that is not running. */
 export function absentRecord(
-  { id, address, zone, weight, generation }: FormerMember,
+  { id, address, zone, weight, generation, configuredZone }: FormerMember,
   ringState: RingState,
 ): MemberRecord {
-  const place = { zone, weight, placeSeq: 0, wanted: undefined };
+  const wanted = configuredZone === undefined ? undefined : { seq: 1, zone: configuredZone, weight };
+  const place = { zone, weight, placeSeq: wanted?.seq ?? 0, wanted };
   const life = { generation, incarnation: 0, liveness: "dead" } as const;
   const ring = { ringSeq: 0, ringState, settledRingId: "", preparedRingId: "" } as const;
   return { id, address, ...place, ...life, ...ring };

@@ -81,6 +81,9 @@ export const EVENTS = "events";
 /** Capability: the node passes a client's key scan or count on to a member that the client cannot reach. */
 export const PROXY = "proxy";
 
+/** The node groups uneven zones when it plans a ring (`ring/zone-groups.ts`). */
+export const ZONE_GROUPS = "zone-groups";
+
 /**
  * A node announces this capability if it loaded a snapshot at startup. Such a node has priority when nodes
  * choose which of them founds a cluster. Other capabilities depend only on the software release.
@@ -99,4 +102,5 @@ export const CLUSTER_CAPABILITIES: readonly string[] = [
   COLLECTIONS,
   EVENTS,
   PATCHES,
+  ZONE_GROUPS,
 ];

@@ -11,7 +11,7 @@ export type Liveness = "alive" | "suspect" | "dead";
  */
 export type RingState = "joining" | "warming" | "active" | "leaving" | "condemned" | "left" | "evicted";
 
-/** A member's requested zone and weight. `seq` numbers its requests since it started, from 1. */
+/** A member's requested zone and weight. `seq` orders its requests since it started. */
 export interface Place {
   readonly seq: number;
   readonly zone: string;
@@ -23,13 +23,13 @@ export interface MemberRecord {
   readonly id: MemberId;
   /** The member's advertised `host:port`. It does not affect slot placement. */
   readonly address: string;
-  /** The member's failure domain. Changing it on a running member triggers rebalancing. */
+  /** The zone that the ring is built with: the member's own, or its group's (`ring/zone-groups.ts`). */
   readonly zone: string;
   /** The member's relative share of the slots: an integer from 1 to 64. */
   readonly weight: number;
   /** The sequence number of the last change to the member's zone or weight; 0 if it has not changed. */
   readonly placeSeq: number;
-  /** The zone and weight that the member last requested, if any. Only the member itself writes it. */
+  /** The zone and weight that the member last requested or, with `seq` 1, had before it was first moved. */
   readonly wanted: Place | undefined;
   /** The boot number: the start time in Unix ms, and greater than at any earlier start of the node. */
   readonly generation: number;
@@ -113,9 +113,22 @@ export function wantedPlace({ placeSeq, wanted, zone, weight }: MemberRecord): P
   return wanted.zone === zone && wanted.weight === weight ? undefined : wanted;
 }
 
-/** The record with the given zone and weight applied. */
+/** The zone and weight that the member's operator chose, whatever the ring has. */
+export function configuredPlace({ wanted, zone, weight }: MemberRecord): Place {
+  return wanted ?? { seq: 1, zone, weight };
+}
+
+/** The `seq` of the member's next request. It outranks the `wanted` that a concurrent ring change writes. */
+export function nextPlaceSeq(record: MemberRecord): number {
+  return Math.max(record.placeSeq, configuredPlace(record).seq) + 1;
+}
+
+/**
+ * The record with the given zone and weight applied. The configured zone stays in `wanted`, which older
+ * releases gossip unchanged as a request that has been served.
+ */
 export function placed(record: MemberRecord, { zone, weight, seq }: Place): MemberRecord {
-  return { ...record, zone, weight, placeSeq: seq };
+  return { ...record, zone, weight, placeSeq: seq, wanted: configuredPlace(record) };
 }
 
 /** Whether a member in this state owns slots. */

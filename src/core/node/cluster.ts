@@ -15,8 +15,8 @@ import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
 import type { EvictionPace } from "../membership/member-evictor.ts";
 import { Membership } from "../membership/membership.ts";
 import { isAwaited, isOut } from "../membership/record-merge.ts";
-import { IS_WARM, MERGE, RECOVERY } from "../messages/capabilities.ts";
-import { isInRing, type MemberRecord, wantedPlace } from "../messages/members.ts";
+import { IS_WARM, MERGE, RECOVERY, ZONE_GROUPS } from "../messages/capabilities.ts";
+import { configuredPlace, isInRing, type MemberRecord } from "../messages/members.ts";
 import type { NodeCoreOptions } from "../options.ts";
 import { hasMajority, planOf, type RingPlan } from "../rebalance/ring-change.ts";
 import { isMachineZone } from "../ring/fault-domains.ts";
@@ -95,6 +95,8 @@ export class Cluster implements ClusterView {
 
   #plan: RingPlan | undefined;
   #plannedRing: Ring | undefined;
+  /** Whether the plan was made with zone groups. */
+  #hasZoneGroups = true;
   #viewVersion = -1;
   #hasTable = false;
   #isSettled = false;
@@ -260,6 +262,17 @@ export class Cluster implements ClusterView {
   #forgetAnswers(): void {
     this.#lacking.clear();
     this.#canAll.clear();
+    // No record need change after the last member's upgrade, so make the next refresh plan again.
+    if (this.#hasZoneGroups !== this.#canGroupZones()) this.#viewVersion = -1;
+  }
+
+  /** Whether all nodes that must agree on the plan can group zones: joining ones too, but no dead ones. */
+  #canGroupZones(): boolean {
+    return this.#membership
+      .records()
+      .every(
+        ({ id, liveness, ringState }) => liveness === "dead" || isOut(ringState) || this.can(id, ZONE_GROUPS),
+      );
   }
 
   /** Whether the member is suspect or dead, and its data link does not answer either. */
@@ -361,7 +374,7 @@ export class Cluster implements ClusterView {
   /** Resets the member table, in order to found a cluster or to look for one at `seeds`. */
   begin(now: Now, as: { readonly isFounder: boolean; readonly seeds: readonly string[] }): void {
     this.#isFounder = as.isFounder;
-    this.#renew({ ...as, generation: this.own.generation, place: this.own }, now);
+    this.#renew({ ...as, generation: this.own.generation, place: configuredPlace(this.own) }, now);
   }
 
   /**
@@ -375,7 +388,7 @@ export class Cluster implements ClusterView {
       .filter(({ id, ringState }) => id !== this.self && ringState !== "left");
     const addresses = others.map(({ address }) => address).slice(0, SEEDS_MAX);
     const outGeneration = this.own.generation;
-    const place = wantedPlace(this.own) ?? this.own;
+    const place = configuredPlace(this.own);
     const generation = Math.max(outGeneration + 1, Math.floor(now.wallMs));
     const seeds = [...(as.seed === undefined ? [] : [as.seed]), ...this.#parts.options.seeds, ...addresses];
     this.#isFounder = as.isFounder ?? false;
@@ -446,12 +459,14 @@ export class Cluster implements ClusterView {
   /** Computes the ring that the pending change would produce, so that its members can copy slots early. */
   #planRing(records: readonly MemberRecord[], now: Now): void {
     const { replicas } = this.#parts.options;
+    this.#hasZoneGroups = this.#canGroupZones();
     this.#plan =
       this.#ring === undefined
         ? undefined
         : planOf(records, replicas, this.#ring.id, {
             isGradual: this.allSupport(RECOVERY),
             hasProbation: this.allSupport(MERGE),
+            hasZoneGroups: this.#hasZoneGroups,
           });
     this.#plannedRing = this.#plan === undefined ? undefined : this.#ringOf(this.#plan.members);
     const isMember = this.#plannedRing?.has(this.self) === true;

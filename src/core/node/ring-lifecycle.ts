@@ -7,7 +7,7 @@
 import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
-import { isInRing, type RingState } from "../messages/members.ts";
+import { configuredPlace, isInRing, type RingState } from "../messages/members.ts";
 import { JoinTimeout, LeaveTimeout } from "../rebalance/join-leave-timeouts.ts";
 import { ON_PROBATION, type Probation } from "../rebalance/probation.ts";
 import { canTakeOver, changesToEnact, hasMajority, ownNextState } from "../rebalance/ring-change.ts";
@@ -127,8 +127,8 @@ export class RingLifecycle {
     const { cluster, machineZone, outbox } = this.#parts;
     if (machineZone === "" || this.#hasChosenZone || cluster.ring === undefined) return;
     this.#hasChosenZone = true;
-    const { ringState, zone } = cluster.own;
-    const isNew = ringState === "joining" && zone === "";
+    const { zone } = configuredPlace(cluster.own);
+    const isNew = cluster.own.ringState === "joining" && zone === "";
     const zones = isNew ? cluster.ring.members.map((member) => member.zone) : [zone];
     if (!zones.some(isMachineZone)) return;
     cluster.membership.requestPlacement({ zone: machineZone, weight: undefined }, now, outbox.effects);

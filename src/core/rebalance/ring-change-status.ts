@@ -47,10 +47,11 @@ export function changeStatus(input: ChangeStatusInput): ChangeStatus {
   );
   const changes = plan?.changes ?? [];
   const idsOf = (holds: (change: RingStateChange) => boolean) => changes.filter(holds).map(({ id }) => id);
+  const isJoining = (id: MemberId) => records.some((each) => each.id === id && each.ringState === "joining");
   const planned = {
-    entering: idsOf(({ ringState, place }) => place === undefined && ringState === "warming"),
+    entering: idsOf(({ id }) => isJoining(id)),
     going: idsOf(({ ringState, place }) => place === undefined && ringState !== "warming"),
-    moving: idsOf(({ place }) => place !== undefined),
+    moving: idsOf(({ id, place }) => place !== undefined && !isJoining(id)),
   };
   if (ringId !== "" && (unsettled.length > 0 || warming !== undefined)) {
     const waitingFor = unsettled.map(({ id }) => id);

@@ -3,7 +3,7 @@
 //
 // **Plan.** The plan is a function of the member records, so all members compute the same one:
 // - Members are removed if they are condemned (dead for too long), or are alive and asked to leave.
-// - Members that asked for another weight or zone get it.
+// - Members that asked for another weight or zone get it. Uneven zones are grouped (`ring/zone-groups.ts`).
 // - New members join: at most as many as the ring already has, or any number while the ring is smaller than
 //   the replication factor. So a new cluster reaches full replication at once.
 // - New members on probation (`probation.ts`) join only where the ring needs them. If nothing else is to be
@@ -42,6 +42,7 @@
 import { compareIds, type MemberId, type RingId } from "../../base/ids.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
 import {
+  configuredPlace,
   isInRing,
   type MemberRecord,
   type Place,
@@ -50,6 +51,7 @@ import {
   wantedPlace,
 } from "../messages/members.ts";
 import { RING_MEMBERS_MAX } from "../ring/ring.ts";
+import { groupZones } from "../ring/zone-groups.ts";
 import { ON_PROBATION, probationersAdmitted } from "./probation.ts";
 
 /** One member's transition in a ring change. */
@@ -76,6 +78,8 @@ export interface PlanRules {
   readonly isGradual?: boolean;
   /** Whether to honour the probation of joining nodes. @default false */
   readonly hasProbation?: boolean;
+  /** Whether to group uneven zones. @default false */
+  readonly hasZoneGroups?: boolean;
 }
 
 /** The membership state from which a node decides the next step of a ring change. */
@@ -104,7 +108,7 @@ export function planOf(
   records: readonly MemberRecord[],
   replicas: number,
   ringId: RingId | "",
-  { isGradual = false, hasProbation = false }: PlanRules = {},
+  { isGradual = false, hasProbation = false, hasZoneGroups = false }: PlanRules = {},
 ): RingPlan | undefined {
   const staying = records.filter(isStaying);
   const leaving = records.filter((record) => isInRing(record.ringState) && !isStaying(record));
@@ -131,13 +135,14 @@ export function planOf(
     0,
     swaps || (staying.length < replicas ? room : Math.min(room, staying.length)),
   );
-  const moving = isWhole ? staying.flatMap(moveOf) : [];
-  if (leaving.length + joining.length + moving.length === 0)
-    return heldPlanOf(staying, probationers.slice(0, room));
-  const members = [...staying, ...joining].map((record) => {
-    const place = moving.find(({ id }) => id === record.id)?.place;
-    return place === undefined ? record : placed(record, place);
-  });
+  const withPlaces = (plan: RingPlan): RingPlan => {
+    if (!isWhole) return plan;
+    return withMoves(
+      plan,
+      hasZoneGroups ? groupedMoves(plan.members, replicas) : plan.members.flatMap(moveOf),
+    );
+  };
+  const members = [...staying, ...joining];
   // Keep enough leaving members (lowest IDs first) for the ring to have a safe size and a live member.
   const safeSize = isGradual ? smallestSafeSize(staying, leaving.length, replicas) : 0;
   const sizeMin = swaps > 0 ? replicas : safeSize;
@@ -145,14 +150,16 @@ export function planOf(
   const kept = aliveById(leaving).slice(0, Math.max(isAnyLive ? 0 : 1, sizeMin - members.length));
   members.push(...kept);
   if (members.length === 0) return undefined;
-  const changes: RingStateChange[] = [...moving, ...joining.map(entryOf)];
+  const changes: RingStateChange[] = joining.map(entryOf);
   for (const { id, liveness } of leaving) {
     if (kept.every((each) => each.id !== id))
       changes.push({ id, ringState: liveness === "dead" ? "evicted" : "left" });
   }
-  if (swaps > 0)
-    return { members, changes, following: ready.slice(swaps, leaving.length).map(({ id }) => id) };
-  return changes.length === 0 ? undefined : { members, changes };
+  const plan = withPlaces({ members, changes });
+  if (swaps > 0) return { ...plan, following: ready.slice(swaps, leaving.length).map(({ id }) => id) };
+  if (plan.changes.length > 0) return plan;
+  const held = leaving.length === 0 ? heldPlanOf(staying, probationers.slice(0, room)) : undefined;
+  return held && withPlaces(held);
 }
 
 /** The state that this node can move to by itself, without a cluster-wide ring change, if any. */
@@ -245,6 +252,32 @@ function heldPlanOf(
 
 function entryOf({ id }: MemberRecord): RingStateChange {
   return { id, ringState: "warming" };
+}
+
+/** Adds changes of weight or zone to a plan. A joining member enters the ring at its new place. */
+function withMoves(plan: RingPlan, moves: readonly RingStateChange[]): RingPlan {
+  const places = new Map(moves.map(({ id, place }) => [id, place]));
+  const members = plan.members.map((record) => {
+    const place = places.get(record.id);
+    return place === undefined ? record : placed(record, place);
+  });
+  return { ...plan, members, changes: [...moves, ...plan.changes.filter(({ id }) => !places.has(id))] };
+}
+
+/** The changes that give each member its configured weight, and the zone of its group. */
+function groupedMoves(members: readonly MemberRecord[], replicas: number): readonly RingStateChange[] {
+  const configured = members.map((record) => ({
+    ...configuredPlace(record),
+    placementZone: isInRing(record.ringState) ? record.zone : undefined,
+  }));
+  const groupOf = groupZones(configured, replicas);
+  return members.flatMap((record) => {
+    const { id, ringState, placeSeq } = record;
+    const { seq, zone, weight } = configuredPlace(record);
+    const place = { seq: Math.max(seq, placeSeq + 1), zone: groupOf(zone), weight };
+    if (place.zone === record.zone && weight === record.weight) return [];
+    return [{ id, ringState: isInRing(ringState) ? ringState : "warming", place }];
+  });
 }
 
 /** The change that gives a live member the weight or zone that it asked for; empty if there is none. */

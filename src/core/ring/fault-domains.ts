@@ -21,14 +21,28 @@ export function isMachineZone(zone: string): boolean {
   return zone.startsWith(MACHINE_PREFIX);
 }
 
-/** The largest failure (zone, machine or process) after which every slot still has a write quorum. */
-export function toleranceOf(ring: Ring, addressOf: (member: MemberId) => string): Tolerance {
-  const zones = new Map(ring.members.map(({ id, zone }) => [id, zone]));
-  const hosts = new Map(ring.members.map(({ id }) => [id, hostOf(addressOf(id))]));
+/** Where a member runs. `zone` is the configured one, which can differ from the ring's (`zone-groups.ts`). */
+export interface MemberSite {
+  readonly id: MemberId;
+  readonly zone: string;
+  readonly address: string;
+}
+
+/**
+ * The largest failure (zone, machine or process) after which every slot still has a write quorum, and half of
+ * the members are left to coordinate writes (`node/membership-lease.ts`).
+ *
+ * @param sites The ring's members.
+ */
+export function toleranceOf(ring: Ring, sites: readonly MemberSite[]): Tolerance {
+  const zones = new Map(sites.map(({ id, zone }) => [id, zone]));
+  const hosts = new Map(sites.map(({ id, address }) => [id, hostOf(address)]));
+  const ids = [...zones.keys()];
   const survives = (domainOf: (member: MemberId) => string | undefined) =>
+    ids.every((one) => 2 * sharing(ids, one, domainOf) <= ids.length) &&
     countSlots(ring, (list) => list.some((one) => 2 * sharing(list, one, domainOf) >= list.length)) === 0;
-  if (!survives((member) => member)) return "nothing";
-  const hasNamedZones = ring.members.some(({ zone }) => zone !== "" && !isMachineZone(zone));
+  if (ring.copies <= 2) return "nothing";
+  const hasNamedZones = sites.some(({ zone }) => zone !== "" && !isMachineZone(zone));
   if (hasNamedZones && survives((member) => zones.get(member))) return "zone";
   return survives((member) => hosts.get(member)) ? "machine" : "process";
 }

@@ -2,11 +2,15 @@
 // restored entries may be stale, so the node first compares them with other replicas
 // (repair/replica-warm-up.ts).
 
-import type { MemberRecord } from "../messages/members.ts";
+import { configuredPlace, type MemberRecord } from "../messages/members.ts";
 import type { InvalidationRules } from "../store/invalidation-rules.ts";
 
 /** A ring member at the time of the snapshot. */
-export type FormerMember = Pick<MemberRecord, "id" | "address" | "zone" | "weight" | "generation">;
+export interface FormerMember
+  extends Pick<MemberRecord, "id" | "address" | "zone" | "weight" | "generation"> {
+  /** The member's own zone, if the ring had another for it. */
+  readonly configuredZone?: string;
+}
 
 /**
  * How a node stopped. `clean`: its final snapshot has every write that it acknowledged, and no node was known
@@ -28,4 +32,11 @@ export interface WarmStart {
   readonly preparedKeys?: readonly string[];
   /** How the node that wrote the snapshot stopped; `undefined` after a crash. */
   readonly stop?: StopKind | undefined;
+}
+
+/** What a snapshot records about a ring member. */
+export function formerMemberOf(record: MemberRecord): FormerMember {
+  const { id, address, zone, weight, generation } = record;
+  const configuredZone = configuredPlace(record).zone;
+  return { id, address, zone, weight, generation, ...(configuredZone !== zone && { configuredZone }) };
 }

@@ -1,6 +1,8 @@
 // Decides whether a key's replicas must be in different zones (failure domains). Replica placement follows
 // this rule. Membership also uses it, to count how many replicas are lost when a zone fails.
 
+import { compareIds } from "../../base/ids.ts";
+
 /** Whether a slot's replicas must be in different zones (`distinct`), or only where possible. */
 export type ZoneRule = "distinct" | "preferred";
 
@@ -14,13 +16,17 @@ export interface Zoned {
  * less than half the average zone weight. Otherwise returns `preferred`.
  */
 export function computeZoneRule(members: readonly Zoned[], copies: number): ZoneRule {
-  const weightOfZone = new Map<string, number>();
-  let total = 0;
-  for (const { zone, weight } of members) {
-    weightOfZone.set(zone, (weightOfZone.get(zone) ?? 0) + weight);
-    total += weight;
-  }
-  const zones = weightOfZone.size;
-  if (zones < copies) return "preferred";
-  return [...weightOfZone.values()].every((weight) => 2 * zones * weight >= total) ? "distinct" : "preferred";
+  const zones = weighZones(members);
+  if (zones.length < copies) return "preferred";
+  const total = zones.reduce((sum, { weight }) => sum + weight, 0);
+  return zones.every(({ weight }) => 2 * zones.length * weight >= total) ? "distinct" : "preferred";
+}
+
+/** Returns each zone with the sum of its members' weights: the heaviest first, and equal ones by name. */
+export function weighZones(members: readonly Zoned[]): readonly Zoned[] {
+  const weights = new Map<string, number>();
+  for (const { zone, weight } of members) weights.set(zone, (weights.get(zone) ?? 0) + weight);
+  return [...weights]
+    .map(([zone, weight]) => ({ zone, weight }))
+    .sort((a, b) => b.weight - a.weight || compareIds(a.zone, b.zone));
 }

@@ -390,12 +390,12 @@ describe("Membership of a node that starts", () => {
 
     const told = node.wish({ zone: undefined, weight: 2 });
     expect(node.wish({ zone: undefined, weight: 2 })).toEqual([]);
-    const wanted = { seq: 1, zone: "", weight: 2 };
+    const wanted = { seq: 2, zone: "", weight: 2 };
     expect(node.membership.self).toMatchObject({ weight: 1, placeSeq: 0, wanted });
     expect(messagesOf(told, "gossip").map(({ to }) => to)).toEqual(["a"]);
-    node.gossip("a", { ...node.membership.self, weight: 2, placeSeq: 1 });
+    node.gossip("a", { ...node.membership.self, weight: 2, placeSeq: 2 });
 
-    expect(node.membership.self).toMatchObject({ weight: 2, placeSeq: 1 });
+    expect(node.membership.self).toMatchObject({ weight: 2, placeSeq: 2 });
   });
 
   test("Membership joins afresh when it left before its restart", () => {

@@ -9,8 +9,8 @@ const hashes = await loadHashes();
 
 function tolerance(hosts: string, zoneOf: (address: string) => string, replicas = 3) {
   const addresses = new Map([...hosts].map((host, index) => [`n${index}`, `${host}.test:${7400 + index}`]));
-  const members = [...addresses].map(([id, address]) => member(id, 1, zoneOf(address)));
-  return toleranceOf(Ring.build(members, ringParameters(replicas), hashes), (id) => addresses.get(id)!);
+  const members = [...addresses].map(([id, address]) => ({ ...member(id, 1, zoneOf(address)), address }));
+  return toleranceOf(Ring.build(members, ringParameters(replicas), hashes), members);
 }
 
 describe("fault domains", () => {
@@ -36,6 +36,10 @@ describe("fault domains", () => {
     expect(tolerance("aabb", machineZoneOf)).toBe("process");
     expect(tolerance("ab", machineZoneOf)).toBe("nothing");
     expect(tolerance("abc", machineZoneOf, 2)).toBe("nothing");
+  });
+
+  test("toleranceOf promises no machine when one machine has most of the members", () => {
+    expect(tolerance("aaaabc", machineZoneOf)).toBe("process");
   });
 
   test("three named zones survive a zone", () => {

@@ -6,6 +6,7 @@ import { slotOfKey } from "../../../src/base/hash.ts";
 import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";
 import { isInRing } from "../../../src/core/messages/members.ts";
 import { Ring, type RingMember, ringParameters } from "../../../src/core/ring/ring.ts";
+import { ringMemberOf } from "../../../src/core/status.ts";
 import type { NodeProcess } from "../node-process.ts";
 import { Violation } from "../violation.ts";
 
@@ -24,7 +25,7 @@ export class RingRegistry {
     if (status === undefined || status.ringId === "") return;
     const members: RingMember[] = status.members
       .filter(({ ringState }) => isInRing(ringState))
-      .map(({ id, weight, zone }) => ({ id, weight, zone }));
+      .map(ringMemberOf);
     const listed = members
       .map(({ id, weight, zone }) => `${id} ${weight} ${zone}`)
       .sort()

@@ -27,6 +27,7 @@ import { replacement, surge } from "./replacement.ts";
 import { ringChanges } from "./ring-changes.ts";
 import { asleep, sleep } from "./sleep.ts";
 import { changes, clearing, dense, forgetful, loading, locks, pressure, swarm, transfers } from "./swarm.ts";
+import { uneven } from "./uneven.ts";
 import { warm, warmOneByOne, warmResize, warmTransfers } from "./warm.ts";
 import { watch } from "./watch.ts";
 
@@ -63,6 +64,7 @@ export const SCENARIOS: readonly Scenario[] = [
   sleep,
   joinAndLeave,
   ringChanges,
+  uneven,
   twin,
   replacement,
   surge,
