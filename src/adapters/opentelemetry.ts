@@ -2,7 +2,7 @@
 // clients. Keys and values are never recorded.
 
 import { type Attributes, context, metrics, SpanKind, SpanStatusCode, trace } from "@opentelemetry/api";
-import { TRACED_CALLS, TRACED_COLLECTION_CALLS } from "../base/traced-calls.ts";
+import { ON_HIT, TRACED_CALLS, TRACED_COLLECTION_CALLS } from "../base/traced-calls.ts";
 import type { Cache } from "../index.ts";
 
 const COLLECTIONS: ReadonlyMap<unknown, readonly string[]> = new Map(Object.entries(TRACED_COLLECTION_CALLS));
@@ -39,7 +39,9 @@ export function instrument(cache: Cache): Cache {
     return tracer.startActiveSpan(name, options, async (span) => {
       const startedMs = performance.now();
       try {
-        const result = await call(...args.map(inThisSpan));
+        const bound = args.map(inThisSpan);
+        if (name === "getOrSet") bound[1] = reportingHit(bound[1], attributes);
+        const result = await call(...bound);
         if (LOOKUPS.has(name)) attributes["ringhold.hit"] = result !== undefined;
         return result;
       } catch (error) {
@@ -76,6 +78,16 @@ export function instrument(cache: Cache): Cache {
 /** Binds a callback to the active span. A callback run from a socket event would otherwise lack the span. */
 function inThisSpan(argument: unknown): unknown {
   return typeof argument === "function" ? context.bind(context.active(), argument) : argument;
+}
+
+/** Returns a loader through which `getOrSet` reports a hit. The given one may serve other calls too. */
+function reportingHit(load: unknown, attributes: Attributes): unknown {
+  if (typeof load !== "function") return load;
+  attributes["ringhold.hit"] = false;
+  const onHit = (): void => {
+    attributes["ringhold.hit"] = true;
+  };
+  return Object.assign((given: unknown): unknown => load(given), { [ON_HIT]: onHit });
 }
 
 function typeOf(error: unknown): string {

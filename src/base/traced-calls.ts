@@ -14,3 +14,10 @@ export const TRACED_COLLECTION_CALLS = {
   setOf: ["add", "delete", "has", "members", "size"],
   sortedSet: ["add", "delete", "score", "increment", "rank", "range", "rangeByScore", "size"],
 } as const;
+
+export const ON_HIT: unique symbol = Symbol.for("ringhold.onHit");
+
+/** The result of `getOrSet` does not show a hit, so a tracer attaches a callback to the loader. */
+export interface TracedLoader {
+  readonly [ON_HIT]?: () => void;
+}

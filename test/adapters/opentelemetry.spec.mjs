@@ -89,6 +89,16 @@ test("What getOrSet loads is a part of its span", async () => {
   expect(callers).toContain(query.parentSpanContext.spanId);
 });
 
+test("getOrSet reports a miss for all callers that wait for a load, and a hit afterwards", async () => {
+  const get = () => cache.getOrSet("hit-or-miss", () => 1);
+
+  await Promise.all([get(), get()]);
+  await get();
+  await get();
+
+  expect(told().map((span) => span["ringhold.hit"])).toEqual([false, false, true, true]);
+});
+
 test("A transaction is one span, whatever it changes", async () => {
   await cache.transaction((tx) => Promise.all([tx.set("from", 1), tx.set("to", 2)]));
 

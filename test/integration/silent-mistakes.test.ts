@@ -49,6 +49,34 @@ test("getOrSet publishes key and error on the diagnostics channel when a refresh
   });
 });
 
+test("stats counts a load error when a refresh returns a value that contains a function", async () => {
+  const client = node.cache({ timeout: 20_000 });
+  const options = { ttl: 1, staleFor: "1h", onError: vi.fn() } as const;
+  await client.set("unstorable", 1, { ttl: 1, staleFor: "1h" });
+
+  await vi.waitFor(async () => {
+    expect(await client.getOrSet("unstorable", () => ({ run: () => 1 }), options)).toBe(1);
+    expect(options.onError).toHaveBeenCalled();
+    expect(client.stats().loadErrors).toBe(options.onError.mock.calls.length);
+  });
+});
+
+test("Reads bypass the near cache when the cluster's read mode is quorum, unless they ask for one", async () => {
+  const strict = await startNode({ listen: "127.0.0.1:0", memory: "8Mi", read: "quorum" });
+  onTestFinished(() => strict.stop());
+  const near = strict.cache({ near: { staleFor: 60_000 }, timeout: 20_000 });
+  await near.set("a", 1);
+  await vi.waitFor(async () => {
+    await near.get("a", { read: "one" });
+    expect(near.stats().near.hits).toBe(1);
+  });
+
+  await Promise.all([near.get("a"), near.getEntry("a"), near.has("a"), near.getMany(["a"])]);
+  await near.getOrSet("a", () => 2);
+
+  expect(near.stats().near.hits).toBe(1);
+});
+
 test("getOrSet publishes the error on the diagnostics channel when a loaded value cannot be stored", async () => {
   const events = tracedErrors();
   const error = expect.objectContaining({ code: "ERR_FULL" });

@@ -1,6 +1,7 @@
 // The calls of `Cache` that read. `cache.ts` documents them.
 
 import { isReservedKey } from "../../base/redis-key-encoding.ts";
+import { ON_HIT, type TracedLoader } from "../../base/traced-calls.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Want } from "../../core/messages/requests.ts";
 import { freshUntil, hasMetadata, isPinned, tagsOf } from "../../core/shared/entry-metadata.ts";
@@ -119,8 +120,10 @@ export class CacheReads {
       // Ignore errors of the `onError` handler itself: there is no caller to report them to.
       new Promise((resolve) => resolve(given.onError?.(error, { key }))).catch(() => undefined);
     };
-    const asked = { key: name, timeoutMs: this.#context.timeoutOf(given), loadTimeoutMs, load: run, onError };
-    const limits = { signal: given.signal, isNear: given.near !== false };
+    const timeoutMs = this.#context.timeoutOf(given);
+    const onHit = (load as TracedLoader)[ON_HIT];
+    const asked = { key: name, timeoutMs, loadTimeoutMs, load: run, onError, onHit };
+    const limits = { signal: given.signal, isNear: this.#isNear(this.#plainGet, given) };
     return (await this.#readThrough.get(asked, limits)) as T;
   }
 
@@ -245,7 +248,9 @@ export class CacheReads {
 
   /** Whether the near cache may answer this read. */
   #isNear({ read }: GetOptions, { near }: Pick<ReadOptions, "near">): boolean {
-    return this.#driver.near !== undefined && near !== false && read !== "quorum" && !this.#driver.isClosed;
+    const driver = this.#driver;
+    if (driver.near === undefined || near === false || driver.isClosed) return false;
+    return (read ?? driver.core.view.defaultRead) !== "quorum";
   }
 
   /** With option `lazy`: waits for the first background attempt to connect, within the call's timeout. */

@@ -12,6 +12,7 @@ export interface CacheStats {
   readonly stale: number;
   /** How many times a `load` function was called. */
   readonly loads: number;
+  /** Loads and refreshes that threw, timed out, or returned a value that cannot be encoded. */
   readonly loadErrors: number;
   readonly loadMs: number;
   /** Loads without stampede protection: the cache did not answer, or another client's load took too long. */

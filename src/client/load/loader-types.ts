@@ -44,6 +44,8 @@ export interface LoadPlan {
   load(context: LoadContext<unknown>): Promise<LoadedValue>;
   /** Called when a background refresh fails. Never throws. */
   onError(error: unknown): void;
+  /** Called if the call counts as a hit. */
+  readonly onHit?: (() => void) | undefined;
   /** A plain `get`, for when the node refuses `claim`. Set only if the key has not been read yet. */
   read?(): Promise<Copy | undefined>;
   /** Rereads from a quorum a value that a `claim` returned. Set only if the read mode is `quorum`. */

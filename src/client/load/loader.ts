@@ -62,7 +62,10 @@ export class Loader {
       else this.#share(flight, plan);
       const copy = await joined;
       if (copy === undefined || !(flight.askedMs >= sinceMs || (await flight.isCurrent))) continue;
-      if (plan.read !== undefined) this.#ports.stats.read(flight.isHit);
+      if (plan.read !== undefined) {
+        this.#ports.stats.read(flight.isHit);
+        if (flight.isHit) plan.onHit?.();
+      }
       return copy();
     }
   }

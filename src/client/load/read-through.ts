@@ -96,7 +96,7 @@ export class ReadThrough {
     const { key, timeoutMs } = plan;
     const { options, core, inFlight } = this.#driver;
     const isQuorum = (options.read ?? core.view.defaultRead) === "quorum";
-    const near = isNear && options.read !== "quorum" ? this.#driver.near?.get(key) : undefined;
+    const near = isNear ? this.#driver.near?.get(key) : undefined;
     const read = () => this.#readValue(plan);
     inFlight.begin();
     try {
@@ -110,6 +110,7 @@ export class ReadThrough {
         const missed = { ...plan, isCacheSilent, ...(isQuorum && { confirm: read }) };
         return await this.#loader.fetch(missed, signal);
       }
+      plan.onHit?.();
       if (this.#isDueToRenew(reply)) this.#loader.renewals.start(plan);
       return this.decode(reply.format, reply.value);
     } finally {
@@ -141,7 +142,10 @@ export class ReadThrough {
       const storable = loaded.isStorable && !isTooLarge ? { value: bytes, format, ttlMs } : undefined;
       return { copy, storable };
     } catch (error) {
-      if (!(error instanceof CacheError) || error.code !== "ERR_TOO_LARGE") throw error;
+      if (!(error instanceof CacheError) || error.code !== "ERR_TOO_LARGE") {
+        this.stats.loadErrorsTotal++;
+        throw error;
+      }
       // The value is too large to encode, so callers get a `structuredClone` of it and it is not cached.
       this.stats.lostTotal++;
       return { copy: () => structuredClone(loaded.value), storable: undefined };
