@@ -8,12 +8,12 @@
 // - stale-while-revalidate;
 // - an entry that began rendering before the revalidation, but was stored after it.
 //
-// While the cluster is unreachable, reads miss and pages are rendered again.
+// While the cluster is unreachable, reads miss, and all but the static pages of the build are rendered again.
 
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import type { Cache } from "../index.ts";
 import { asBuffer } from "./internal/buffers.ts";
+import { NextBuild, type PageValue, tagsOf } from "./internal/next-build.ts";
+import { PrerenderedPages } from "./internal/next-prerendered.ts";
 import { nowMs, ownTags, shortened, TagRecords } from "./internal/next-tags.ts";
 import { boundedTtl } from "./internal/ttl.ts";
 
@@ -57,7 +57,7 @@ type StoredEntry = Omit<ComponentEntry, "value"> & { readonly value: Uint8Array<
  *
  * @example
  * ```ts
- * export default componentCacheHandler(connect("ringhold://10.0.0.1:7400", { lazy: true }));
+ * export default componentCacheHandler(createCache());
  * ```
  */
 export function componentCacheHandler(
@@ -115,17 +115,14 @@ function warn(error: unknown): void {
 /** The argument of the page cache handler's constructor. Next.js constructs a handler for each request. */
 export interface PageCacheContext {
   readonly serverDistDir?: string | undefined;
+  readonly fs?: unknown;
+  readonly dev?: boolean | undefined;
 }
 
 interface Lifetime {
   /** Seconds until the page must be revalidated, or `false` for never. */
   readonly revalidate: number | false;
   readonly expire?: number | undefined;
-}
-
-interface PageValue {
-  readonly kind: string;
-  readonly headers?: Readonly<Record<string, unknown>> | undefined;
 }
 
 interface StoredPage {
@@ -152,7 +149,7 @@ interface WriteContext {
  *
  * @example
  * ```ts
- * export default pageCacheHandler(connect("ringhold://10.0.0.1:7400", { lazy: true }));
+ * export default pageCacheHandler(createCache());
  * ```
  */
 export function pageCacheHandler(
@@ -162,60 +159,74 @@ export function pageCacheHandler(
   context: PageCacheContext,
 ) => PageCacheHandler {
   const opened = opening(cache);
-  let build: string | undefined;
+  let release: Release | undefined;
   return class extends PageCacheHandler {
-    constructor({ serverDistDir }: PageCacheContext) {
-      build ??= buildIn(serverDistDir);
-      super(opened, prefix, build);
+    constructor(context: PageCacheContext) {
+      release ??= releaseOf(opened, prefix, context);
+      super(opened, prefix, release);
     }
   };
 }
 
-/** Returns the Next.js build ID, for use in keys: a cached page works only with the build that made it. */
-function buildIn(folder: string | undefined): string {
-  if (folder === undefined) return "";
-  try {
-    return `${readFileSync(join(folder, "..", "BUILD_ID"), "utf8")}:`;
-  } catch {
-    return "";
-  }
+/** The build that this process serves. */
+interface Release {
+  readonly id: string;
+  readonly prerendered?: PrerenderedPages;
+}
+
+function releaseOf(
+  cache: Promise<Cache>,
+  prefix: string,
+  { serverDistDir, fs, dev }: PageCacheContext,
+): Release {
+  if (serverDistDir === undefined) return { id: "" };
+  const build = new NextBuild(serverDistDir, fs);
+  const isServer = fs !== undefined && dev !== true && build.isComplete;
+  return isServer
+    ? { id: build.id, prerendered: new PrerenderedPages(cache, prefix, build) }
+    : { id: build.id };
 }
 
 class PageCacheHandler {
   readonly #cache: Promise<Cache>;
   readonly #prefix: string;
-  readonly #build: string;
+  readonly #release: Release;
   readonly #records: TagRecords;
 
-  constructor(cache: Promise<Cache>, prefix: string, build: string) {
+  constructor(cache: Promise<Cache>, prefix: string, release: Release) {
     this.#cache = cache;
     this.#prefix = prefix;
-    this.#build = build;
+    this.#release = release;
     this.#records = new TagRecords(cache, prefix);
   }
 
   async get(key: string, context: object = {}): Promise<Omit<StoredPage, "tags"> | null> {
     const { kind, tags = [], softTags = [] }: ReadContext = context;
+    const isFetched = kind === "FETCH";
+    const prerendered = isFetched || kind === "IMAGE" ? undefined : this.#release.prerendered;
     try {
-      const kept = await (await this.#cache).get<StoredPage>(this.#nameOf(key, kind === "FETCH"));
-      if (kept === undefined) return null;
-      const state = await this.#records.stateOf([...kept.tags, ...tags, ...softTags], kept.lastModified);
+      const kept = await (await this.#cache).get<StoredPage>(this.#nameOf(key, isFetched));
+      const page = kept === undefined ? await prerendered?.get(key, context) : pageOf(kept);
+      if (page === undefined) return null;
+      const allTags = [...(kept?.tags ?? tagsOf(page.value)), ...tags, ...softTags];
+      const state = await this.#records.stateOf(allTags, page.lastModified);
       if (state === "expired") return null;
-      const { tags: _, ...page } = { ...kept, value: withBuffers(kept.value) };
       return state === "stale" ? backdated(page) : page;
     } catch {
-      return null;
+      return (await prerendered?.getStatic(key, context)) ?? null;
     }
   }
 
   async set(key: string, value: object | null, context: object = {}): Promise<void> {
     const { fetchCache = false, cacheControl, ...rest }: WriteContext = context;
     const page = value as PageValue | null;
-    const header = page?.headers?.["x-next-cache-tags"];
-    const tags = rest.tags ?? (typeof header === "string" ? header.split(",") : []);
+    const tags = rest.tags ?? tagsOf(page);
     const kept: StoredPage = { lastModified: nowMs(), value: page, cacheControl, tags };
     const ttl = cacheControl?.expire ? boundedTtl(cacheControl.expire * 1000) : undefined;
-    await (await this.#cache).set(this.#nameOf(key, fetchCache), kept, { ttl, tags: ownTags(tags) });
+    await Promise.all([
+      (await this.#cache).set(this.#nameOf(key, fetchCache), kept, { ttl, tags: ownTags(tags) }),
+      fetchCache ? undefined : this.#release.prerendered?.maybeReplace(key, context),
+    ]);
   }
 
   async revalidateTag(tags: string | string[], durations?: { expire?: number }): Promise<void> {
@@ -229,8 +240,12 @@ class PageCacheHandler {
   #nameOf(key: string, isFetched: boolean): string {
     return isFetched
       ? `${this.#prefix}fetch:${shortened(key)}`
-      : `${this.#prefix}page:${this.#build}${shortened(key)}`;
+      : `${this.#prefix}page:${this.#release.id}${shortened(key)}`;
   }
+}
+
+function pageOf({ tags: _, ...page }: StoredPage): Omit<StoredPage, "tags"> {
+  return { ...page, value: withBuffers(page.value) };
 }
 
 /** Backdates a page so that Next.js treats it as stale: it serves the page once more and refreshes it. */

@@ -1,5 +1,8 @@
 // Calls the Next.js cache handlers directly, to cover cases that an application rarely triggers.
 
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { nodeFs } from "next/dist/server/lib/node-fs-methods.js";
 import { connect } from "ringhold";
 import { componentCacheHandler, pageCacheHandler } from "ringhold/next";
 import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
@@ -145,6 +148,36 @@ describe("pageCacheHandler", () => {
     expect(found.value.rscData.toString()).toBe("data");
     await handler.revalidateTag("b");
     expect(await handler.get("/page", { kind: "APP_PAGE" })).toBeNull();
+  });
+
+  /** Writes a build with the pages "/static" and "/periodic", and returns a handler for it. */
+  function handlerOfBuild(client, deploymentId) {
+    const folder = mkdtempSync(join(import.meta.dirname, "node_modules/.build-"));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const write = (name, json) => writeFileSync(join(folder, name), JSON.stringify(json));
+    mkdirSync(join(folder, "server/pages"), { recursive: true });
+    write("BUILD_ID", 1);
+    write("required-server-files.json", { config: { deploymentId } });
+    write("prerender-manifest.json", { routes: { "/periodic": { initialRevalidateSeconds: 60 } } });
+    for (const page of ["static", "periodic"])
+      for (const type of ["html", "json", "meta"]) write(`server/pages/${page}.${type}`, {});
+    return new (pageCacheHandler(client))({ serverDistDir: join(folder, "server"), fs: nodeFs });
+  }
+  const PAGES = { kind: "PAGES" };
+
+  test("keeps the pages of two deploymentIds apart when their BUILD_ID is the same", async () => {
+    await handlerOfBuild(cache, "one").set("/other", { ...PAGES, html: "one" });
+
+    expect(await handlerOfBuild(cache, "one").get("/other", PAGES)).toMatchObject({ value: { html: "one" } });
+    expect(await handlerOfBuild(cache, "two").get("/other", PAGES)).toBeNull();
+  });
+
+  test("serves a prerendered page in an outage only if it has no revalidate period", async () => {
+    const [reachable, away] = [handlerOfBuild(cache), handlerOfBuild(closed)];
+
+    expect(await reachable.get("/periodic", PAGES)).toMatchObject({ value: PAGES });
+    expect(await away.get("/periodic", PAGES)).toBeNull();
+    expect(await away.get("/static", PAGES)).toMatchObject({ value: PAGES });
   });
 
   test("remembers that there is no page", async () => {

@@ -75,12 +75,14 @@ async function serve(env) {
   return `http://127.0.0.1:${port}`;
 }
 
-const stampAt = async (url) => /stamp (?:<!-- -->)?([\w-]+)/.exec(await (await fetch(url)).text())?.[1];
+const stampIn = (html) => /stamp (?:<!-- -->)?([\w-]+)/.exec(html)?.[1];
+const stampAt = async (url) => stampIn(await (await fetch(url)).text());
 
 describe("Next.js", () => {
   let cache;
   let one;
   let two;
+  let env;
   let fetched = 0;
 
   beforeAll(async () => {
@@ -88,14 +90,14 @@ describe("Next.js", () => {
     cache = await connect(url, { secret });
     undo.push(() => cache.close());
     const source = createServer((_request, response) => response.end(`fetched-${++fetched}`));
-    const env = {
+    env = {
       ...process.env,
       ...{ NODE_ENV: "production", NEXT_TELEMETRY_DISABLED: "1", RINGHOLD_URL: url, RINGHOLD_SECRET: secret },
       SOURCE_URL: `http://127.0.0.1:${await listen(source)}/`,
     };
     undo.push(() => source.close());
     writeApp();
-    await run(process.execPath, [next, "build"], { cwd: app, env });
+    await run(process.execPath, [next, "build"], { cwd: app, env: { ...env, RENDERED_BY: "build" } });
     [one, two] = [await serve(env), await serve(env)];
     // Wait until both servers use the cluster. Until it has connected, a server renders its own copy.
     await vi.waitFor(async () => {
@@ -115,6 +117,45 @@ describe("Next.js", () => {
     expect(response.status).toBe(200);
     await settled(server);
   };
+
+  test("serves a page with tags as built until invalidateTags", async () => {
+    const built = stampIn(readFileSync(join(app, ".next/server/app/index.html"), "utf8"));
+    expect([await stampAt(one), await stampAt(two)]).toEqual([built, built]);
+
+    await cache.invalidateTags("stamp");
+
+    expect(await stampAt(two)).not.toBe(built);
+  });
+
+  test("serves a page as built until it is revalidated, and not again after an eviction", async () => {
+    expect(await stampAt(`${one}/built`)).toBe("build");
+
+    await revalidate(one, undefined, "/built");
+    expect(await stampAt(`${two}/built`)).toBe("server");
+    await vi.waitFor(async () => expect(await cache.view("next:replaced:").size()).toBe(2), 10_000);
+    for (const prefix of ["next:page:", "next:tag:"]) await cache.view(prefix).clear();
+
+    expect(await stampAt(`${one}/built`)).toBe("server");
+  });
+
+  test.skipIf(isPrevious).each([
+    ["a local cache", async () => ""],
+    ["RINGHOLD_JOIN", async () => `127.0.0.1:${await freePort()}`],
+  ])("shares entries between servers with %s", async (_mode, seeds) => {
+    const own = {
+      ...env,
+      RINGHOLD_URL: "",
+      RINGHOLD_JOIN: await seeds(),
+      RINGHOLD_CLUSTER: `next-${process.pid}`,
+    };
+    const [first, second] = await Promise.all([serve(own), serve(own)]);
+
+    const stamp = await stampAt(`${first}/live`);
+    await settled(first);
+
+    expect(stamp).toBeDefined();
+    expect(await stampAt(`${second}/live`)).toBe(stamp);
+  });
 
   test.each(PATHS)("%s is the same at all servers, until its tag is revalidated", async (path) => {
     const before = await stampAt(one + path);
@@ -148,7 +189,7 @@ describe("Next.js", () => {
     expect(await stampAt(two + path)).not.toBe(before);
   });
 
-  test("a program without Next.js ends what has a tag", async () => {
+  test("invalidateTags outside Next.js removes the entries with that tag", async () => {
     const before = await stampAt(`${one}/live`);
 
     await cache.invalidateTags("stamp");

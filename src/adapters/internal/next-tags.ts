@@ -83,7 +83,8 @@ export function ownTags(tags: readonly string[]): readonly string[] {
   return tags.filter(isClusterTag).slice(0, TAGS_MAX);
 }
 
-function isClusterTag(tag: string): boolean {
+/** Whether a Next.js tag can be a Ringhold tag. */
+export function isClusterTag(tag: string): boolean {
   return tag !== "" && Buffer.byteLength(tag) <= TAG_BYTES_MAX && !UNPAIRED_SURROGATE.test(tag);
 }
 

@@ -1,0 +1,109 @@
+// Reads the output of `next build`: the build's identity, and the pages that it prerendered. Next.js writes
+// those to files, and never passes them to a cache handler.
+
+import { readFileSync } from "node:fs";
+import { readdir, readFile } from "node:fs/promises";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+
+/** Next.js' default cache handler. It reads the files, whose layout changes between minor versions. */
+const FILE_CACHE = "next/dist/server/lib/incremental-cache/file-system-cache.js";
+/** Memory for prerendered pages. Beyond it, the least recently used are read from their files again. */
+const MEMORY_BYTES_MAX = 16 * 1024 * 1024;
+
+export interface PageValue {
+  readonly kind: string;
+  readonly headers?: Readonly<Record<string, unknown>> | undefined;
+}
+
+export interface BuiltPage {
+  readonly lastModified: number;
+  readonly value: PageValue | null;
+}
+
+interface FileCache {
+  get(key: string, context: object): Promise<BuiltPage | null>;
+}
+
+type Routes = Readonly<Record<string, { readonly initialRevalidateSeconds?: number | false }>>;
+
+export class NextBuild {
+  /** Names the build in keys, with a trailing colon: a page works only with the scripts of its build. */
+  readonly id: string;
+  readonly #folder: string;
+  readonly #files: FileCache | undefined;
+  #routes: Routes | undefined;
+
+  /** @param fs The file system that Next.js gives a cache handler. Without it, no page is read. */
+  constructor(serverDistDir: string, fs: unknown) {
+    this.#folder = serverDistDir;
+    // With a `deploymentId`, every build has the same BUILD_ID. A server can also get that ID at its start.
+    const { config } = JSON.parse(this.#text("required-server-files.json") ?? "{}") as {
+      config?: { deploymentId?: string };
+    };
+    const parts = new Set([this.#text("BUILD_ID"), config?.deploymentId, process.env.NEXT_DEPLOYMENT_ID]);
+    this.id = [...parts].map((part) => (part ? `${part}:` : "")).join("");
+    this.#files = fs === undefined ? undefined : openFileCache(serverDistDir, fs);
+  }
+
+  /** False while `next build` runs, which creates cache handlers too. */
+  get isComplete(): boolean {
+    return this.#text("BUILD_ID") !== undefined && process.env.NEXT_PHASE !== "phase-production-build";
+  }
+
+  async page(key: string, context: object): Promise<BuiltPage | undefined> {
+    return (await this.#files?.get(key, context)) ?? undefined;
+  }
+
+  /** Whether the page has a `revalidate` period. */
+  isPeriodic(key: string): boolean {
+    this.#routes ??=
+      (JSON.parse(this.#text("prerender-manifest.json") ?? "{}") as { routes?: Routes }).routes ?? {};
+    // A key is the page's file name, which newer versions put after a namespace that ends in "/$".
+    const path = key.replace(/^.*?\/\$(?=\/)/, "").replace(/^\/index(\/|$)/, "/");
+    return typeof this.#routes[path]?.initialRevalidateSeconds === "number";
+  }
+
+  /** Returns the tags of all prerendered pages. Only the App Router has tags. */
+  async tags(): Promise<readonly string[]> {
+    const tags = new Set<string>();
+    for (const name of await readdir(this.#folder, { recursive: true })) {
+      if (!name.endsWith(".meta")) continue;
+      const page = JSON.parse(await readFile(join(this.#folder, name), "utf8")) as PageValue;
+      for (const tag of tagsOf(page)) tags.add(tag);
+    }
+    return [...tags];
+  }
+
+  #text(name: string): string | undefined {
+    try {
+      return readFileSync(join(this.#folder, "..", name), "utf8");
+    } catch {
+      // The development server and an unfinished build lack these files.
+      return undefined;
+    }
+  }
+}
+
+export function tagsOf(page: PageValue | null): readonly string[] {
+  const header = page?.headers?.["x-next-cache-tags"];
+  return typeof header === "string" ? header.split(",") : [];
+}
+
+function openFileCache(serverDistDir: string, fs: unknown): FileCache | undefined {
+  try {
+    const loaded = createRequire(serverDistDir)(FILE_CACHE) as {
+      default: new (context: object) => FileCache;
+    };
+    return new loaded.default({
+      fs,
+      serverDistDir,
+      flushToDisk: false,
+      revalidatedTags: [],
+      maxMemoryCacheSize: MEMORY_BYTES_MAX,
+    });
+  } catch (error) {
+    console.warn("Ringhold cannot read the pages of next build, so they are rendered again:", error);
+    return undefined;
+  }
+}
