@@ -2,6 +2,7 @@
 
 import type { Cache } from "../index.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
+import { warnUnlessView } from "./internal/prefix-warning.ts";
 
 export interface RingholdDriverOptions {
   readonly cache: Cache;
@@ -24,8 +25,11 @@ export function ringholdDriver(options: RingholdDriverOptions) {
   return {
     options,
     /** Creates the driver. bentocache calls this with the `options` above, plus a default `prefix`. */
-    factory: ({ cache, prefix = "" }: RingholdDriverOptions): RingholdDriver =>
-      new RingholdDriver(cache, prefix.replace(/:+$/, "")),
+    factory: ({ cache, prefix = "" }: RingholdDriverOptions): RingholdDriver => {
+      const name = prefix.replace(/:+$/, "");
+      if (name === "") warnUnlessView(cache, { adapter: "The bentocache driver", advice: "set its prefix" });
+      return new RingholdDriver(cache, name);
+    },
   };
 }
 

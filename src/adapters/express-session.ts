@@ -2,8 +2,11 @@
 // so an application can switch between connect-redis and this store without logging its users out.
 
 import { type SessionData, Store } from "express-session";
-import type { Cache, Ttl } from "../index.ts";
+import { type Cache, CacheError, type Ttl } from "../index.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
+
+/** Attempts of `compareAndSet`, after which it fails. Each retry means that another request has saved. */
+const ATTEMPTS_MAX = 100;
 
 export interface RingholdStoreOptions {
   readonly cache: Cache;
@@ -36,8 +39,8 @@ export class RingholdStore extends Store {
 
   constructor({ cache, prefix = "sess:", ttl = "1d", pinned }: RingholdStoreOptions) {
     super();
-    this.#view = cache.view(prefix, { pinned });
-    this.#sessions = new LibraryStore(this.#view);
+    this.#view = cache.view(prefix);
+    this.#sessions = new LibraryStore(cache, prefix, { pinned });
     this.#ttl = ttl;
   }
 
@@ -47,6 +50,14 @@ export class RingholdStore extends Store {
 
   set(id: string, session: SessionData, done?: Done): void {
     answer(this.#sessions.set({ key: id, value: JSON.stringify(session), ttl: this.#ttlOf(session) }), done);
+  }
+
+  /**
+   * Replaces a session for @fastify/session. Fails with the code ENOENT if the session has been destroyed, or
+   * no longer has this generation.
+   */
+  compareAndSet(id: string, generation: string, session: SessionData, done?: Done): void {
+    answer(this.#replace({ id, generation }, session), done);
   }
 
   /** Extends the TTL of an unchanged session. Does not recreate a session that was destroyed elsewhere. */
@@ -76,6 +87,33 @@ export class RingholdStore extends Store {
     answer(this.#all(), done);
   }
 
+  async #replace(
+    { id, generation }: Record<"id" | "generation", string>,
+    session: SessionData,
+  ): Promise<void> {
+    const entry = { key: id, value: JSON.stringify(session), ttl: this.#ttlOf(session) };
+    const keepsGeneration = generationOf(session, id) === generation;
+    /** The session as the previous attempt read it from a quorum. */
+    let previous: string | undefined;
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const read = attempt === 0 ? undefined : "quorum";
+      const held = await this.#sessions.getEntry<string>(id, { read, near: false });
+      if (held === undefined || generationOf(sessionOf(held.value), id) !== generation) {
+        // One replica can lag, and ENOENT logs the user out.
+        if (read === undefined) continue;
+        throw Object.assign(new Error("The session has been destroyed or regenerated"), { code: "ENOENT" });
+      }
+      // Of concurrent saves the last wins, so this one can count as overwritten. Otherwise n parallel
+      // requests of one browser would need n rounds.
+      const isOverwritten = previous !== undefined && (held.value !== previous || held.value === entry.value);
+      if ((keepsGeneration && isOverwritten) || (await this.#sessions.replace(entry, held.version))) return;
+      if (read !== undefined) previous = held.value;
+    }
+    throw new CacheError("ERR_CONFLICT", "Cannot save the session: other requests keep changing it", {
+      applied: "no",
+    });
+  }
+
   async #all(): Promise<(SessionData & { id: string })[]> {
     const ids = await this.#sessions.keys();
     const texts = await this.#sessions.getMany<string>(ids);
@@ -95,6 +133,12 @@ export class RingholdStore extends Store {
 
 function sessionOf(text: string | undefined): SessionData | null {
   return text === undefined ? null : (JSON.parse(text) as SessionData);
+}
+
+/** A session that an earlier @fastify/session or express-session stored has its ID as its generation. */
+function generationOf(session: object | null, id: string): string {
+  const marked = session as { readonly __fastifySessionMetadata?: { readonly generation?: string } } | null;
+  return marked?.__fastifySessionMetadata?.generation ?? id;
 }
 
 function answer<T>(promise: Promise<T>, done: Done<T> = () => {}): void {

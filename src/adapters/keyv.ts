@@ -13,6 +13,7 @@ import { EventEmitter } from "node:events";
 import type { Cache } from "../index.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
 import { isView } from "./internal/long-key-hashing.ts";
+import { warnUnlessView } from "./internal/prefix-warning.ts";
 
 /** Concurrency limit for the per-key calls of `hasMany` and `deleteMany`. Each call has its own timeout. */
 const CALLS_MAX = 100;
@@ -40,12 +41,15 @@ export class KeyvRinghold extends EventEmitter {
   readonly opts = { dialect: "redis", url: "" };
   /** The key namespace, which Keyv assigns when it is given this store. */
   namespace: string | undefined;
+  readonly #cache: Cache;
   readonly #store: LibraryStore;
   readonly #isView: boolean;
   #isKeyv6 = false;
+  #hasWarned = false;
 
   constructor(cache: Cache) {
     super();
+    this.#cache = cache;
     this.#store = new LibraryStore(cache);
     this.#isView = isView(cache);
   }
@@ -118,7 +122,15 @@ export class KeyvRinghold extends EventEmitter {
     if (this.namespace) return `${this.namespace}:`;
     // Keyv 6 has no default namespace. Use "keyv:", or `clear()` would empty the whole cluster. A view needs
     // no namespace, because `clear()` affects only the keys under the view's own prefix.
-    return this.#isKeyv6 && !this.#isView ? "keyv:" : "";
+    if (this.#isKeyv6 && !this.#isView) return "keyv:";
+    // The constructor cannot warn, because Keyv assigns the namespace later.
+    if (!this.#hasWarned)
+      warnUnlessView(this.#cache, {
+        adapter: "KeyvRinghold",
+        advice: 'give it cache.view("keyv:"), or give Keyv a namespace',
+      });
+    this.#hasWarned = true;
+    return "";
   }
 
   #fullKey(key: string): string {

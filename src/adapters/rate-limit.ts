@@ -5,6 +5,7 @@
 
 import type { Cache } from "../index.ts";
 import { Counters, msLeft, type Window } from "./internal/fixed-window-counters.ts";
+import { LibraryStore } from "./internal/key-value-store.ts";
 
 /**
  * The shortest window. Rate limiter libraries expect a window of 0 ms to end at once, but this adapter's
@@ -43,15 +44,13 @@ export class RateLimitStore {
   readonly localKeys = false;
   readonly prefix: string;
   readonly #cache: Cache;
-  readonly #view: Cache;
   readonly #counters: Counters;
   #windowMs = 60_000;
 
   constructor({ cache, prefix = PREFIX_DEFAULT }: RateLimitStoreOptions) {
     this.#cache = cache;
     this.prefix = prefix;
-    this.#view = cache.view(prefix);
-    this.#counters = new Counters(this.#view);
+    this.#counters = new Counters(cache.view(prefix));
   }
 
   init({ windowMs }: { readonly windowMs: number }): void {
@@ -78,7 +77,7 @@ export class RateLimitStore {
   }
 
   resetAll(): Promise<void> {
-    return this.#view.clear();
+    return new LibraryStore(this.#cache, this.prefix).clear();
   }
 }
 

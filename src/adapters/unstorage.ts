@@ -1,17 +1,18 @@
 // Driver for unstorage, the storage layer of Nitro and Nuxt. These frameworks load a driver as a module's
-// default export. Their configuration holds plain data, not a client object, so the driver accepts a `url`.
+// default export. Their configuration holds plain data, not a client object, so the driver can open one.
 
-import { type Cache, type CacheOptions, connect } from "../index.ts";
+import { type Cache, type CreateCacheOptions, connect, createCache } from "../index.ts";
 import { asBuffer } from "./internal/buffers.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
+import { warnUnlessView } from "./internal/prefix-warning.ts";
 
 export interface RingholdDriverOptions {
-  /** A connected cache. Either this or `url` is required. */
+  /** An open cache. Without this and `url`, the driver calls `createCache`, and needs a `base`. */
   readonly cache?: Cache | undefined;
   /** The cluster's URL. Until a node is reached, reads miss and writes fail. */
   readonly url?: string | undefined;
-  /** Options for `connect`. */
-  readonly connect?: CacheOptions | undefined;
+  /** Options for `connect` or `createCache`. */
+  readonly connect?: CreateCacheOptions | undefined;
   /** Key prefix, without the trailing colon. @default none */
   readonly base?: string | undefined;
   /** Default TTL in seconds. @default no expiry */
@@ -40,21 +41,27 @@ interface Item {
  */
 export default function ringholdDriver(options: RingholdDriverOptions) {
   const { url, base = "" } = options;
-  if (options.cache === undefined && url === undefined)
-    throw new TypeError("The ringhold driver needs either the `cache` or the `url` option");
+  if (options.cache === undefined && url === undefined && base === "")
+    throw new TypeError(
+      "The ringhold driver needs either the `cache` or the `url` option, or a `base` to use createCache",
+    );
   let opened: Promise<Cache> | undefined;
   const open = (): Promise<Cache> => {
     if (options.cache !== undefined) return Promise.resolve(options.cache);
-    opened ??= connect(url!, { lazy: true, ...options.connect }).catch((error: unknown) => {
+    opened ??= openCache(options).catch((error: unknown) => {
       // Forget the failed attempt, so that the next call connects again.
       opened = undefined;
       throw error;
     });
     return opened;
   };
+  let store: LibraryStore | undefined;
   const items = async (): Promise<LibraryStore> => {
     const cache = await open();
-    return new LibraryStore(base === "" ? cache : cache.view(asPrefix(base)));
+    if (store === undefined && base === "")
+      warnUnlessView(cache, { adapter: "The unstorage driver", advice: "set its base" });
+    store ??= new LibraryStore(cache, asPrefix(base));
+    return store;
   };
   const ttlOf = (...given: readonly (ItemOptions | undefined)[]): number | undefined => {
     const seconds = given.find((one) => one?.ttl !== undefined)?.ttl ?? options.ttl;
@@ -98,6 +105,13 @@ export default function ringholdDriver(options: RingholdDriverOptions) {
       await (await opened)?.close();
     },
   };
+}
+
+function openCache({ url, connect: options }: RingholdDriverOptions): Promise<Cache> {
+  // Not shared, because `dispose` closes it.
+  return url === undefined
+    ? createCache({ ...options, shared: false })
+    : connect(url, { lazy: true, ...options });
 }
 
 /** Returns `base` as a key prefix that ends in a colon, or "" for none. */

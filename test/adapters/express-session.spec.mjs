@@ -59,6 +59,7 @@ async function startFastify(options) {
     return request.session.visits;
   });
   app.get("/look", (request) => request.session.visits ?? 0);
+  app.get("/renew", (request) => request.session.regenerate().then(() => null));
   app.get("/leave", (request) => request.session.destroy().then(() => null));
   await app.listen({ port: 0, host: "127.0.0.1" });
   undo.push(() => app.close());
@@ -112,7 +113,16 @@ describe.each([
     expect((await cache.getEntry(key, { read: "quorum" })).pinned).toBe(pinned);
   });
 
-  test.runIf(kind === "Express")("begin anew", async () => {
+  test("survive 60 parallel requests of one browser", async () => {
+    const ada = newBrowser();
+    await ada(`${one}/visit`);
+
+    await Promise.all(Array.from({ length: 60 }, (_, index) => ada(`${index % 2 ? one : two}/look`)));
+
+    expect(await ada(`${one}/visit`)).toBe(2);
+  });
+
+  test("are empty after regenerate", async () => {
     const ada = newBrowser();
     await ada(`${one}/visit`);
 
@@ -155,6 +165,38 @@ describe("RingholdStore", () => {
     await call("touch", "gone", { cookie: later(60_000) });
 
     expect(await call("get", "gone")).toBeNull();
+  });
+
+  const generation = (name, user) => ({
+    cookie: later(60_000),
+    user,
+    __fastifySessionMetadata: { generation: name },
+  });
+
+  test.each(["short", AWKWARD_KEYS[1]])(
+    "compareAndSet lets one of several regenerations win (%#)",
+    async (id) => {
+      await call("set", id, { cookie: later(60_000) });
+
+      const results = await Promise.allSettled(
+        [0, 1, 2].map((user) => call("compareAndSet", id, id, generation(`new${user}`, user))),
+      );
+
+      expect(results.map(({ reason }) => reason?.code).sort()).toEqual(["ENOENT", "ENOENT", undefined]);
+      expect(results[(await call("get", id)).user].status).toBe("fulfilled");
+    },
+  );
+
+  test("compareAndSet succeeds for 200 concurrent saves, and fails with ENOENT after destroy", async () => {
+    const save = (user) => call("compareAndSet", "busy", "first", generation("first", user));
+    await call("set", "busy", generation("first"));
+
+    await Promise.all(Array.from({ length: 200 }, (_, user) => save(user)));
+    expect((await call("get", "busy")).user).toBeTypeOf("number");
+    await call("destroy", "busy");
+
+    await expect(save(0)).rejects.toMatchObject({ code: "ENOENT" });
+    expect(await call("get", "busy")).toBeNull();
   });
 
   test("lists, counts and clears its own sessions only", async () => {

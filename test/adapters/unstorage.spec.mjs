@@ -19,6 +19,7 @@ afterAll(() => cache.close());
 
 describe.each([
   ["a cache", { cache, base: "given" }],
+  ["createCache", { base: "created" }],
   ["a URL", { url, base: "own", connect: { lazy: false } }],
 ])("The driver with %s", (_kind, options) => {
   const driver = ringholdDriver(options);
@@ -121,7 +122,7 @@ describe.each([
   });
 });
 
-test("The driver says what it needs", () => {
+test("ringholdDriver throws when it has no cache, URL or base", () => {
   expect(() => ringholdDriver({})).toThrow("needs either the `cache` or the `url` option");
 });
 

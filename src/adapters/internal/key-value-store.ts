@@ -1,8 +1,9 @@
 // Wraps a cache with the semantics that key-value libraries expect: any string is a valid key, and a TTL that
 // has already passed deletes the entry. Keys that Ringhold would reject are hashed. Such an entry stores the
-// original key with its value, so that listing can return the original key.
+// original key with its value, so that listing can return the original key. Listing and clearing skip locks.
 
-import type { Cache, Ttl } from "../../index.ts";
+import { hasLockFields, LOCK_PREFIX } from "../../base/lock-format.ts";
+import type { Cache, CacheEntry, KeepOptions, ReadOptions, Ttl } from "../../index.ts";
 import { headOf, isHashed, nameOf } from "./long-key-hashing.ts";
 import { boundedTtl } from "./ttl.ts";
 
@@ -22,14 +23,24 @@ type KeyedValue = readonly [keyJson: string, value: unknown];
 /** The cache operations that adapters need, for keys of any length. Cache errors pass through unchanged. */
 export class LibraryStore {
   readonly #cache: Cache;
+  readonly #prefix: string;
 
-  constructor(cache: Cache) {
-    this.#cache = cache;
+  /** @param prefix The adapter's own prefix within `cache`, whose entries get the `defaults`. */
+  constructor(cache: Cache, prefix = "", defaults?: KeepOptions) {
+    this.#cache = prefix === "" ? cache : cache.view(prefix, defaults);
+    this.#prefix = prefix;
   }
 
   async get<T>(key: string): Promise<T | undefined> {
     const name = this.#nameOf(key);
     return valueIn<T>(name, await this.#cache.get(name));
+  }
+
+  async getEntry<T>(key: string, options?: ReadOptions): Promise<CacheEntry<T> | undefined> {
+    const name = this.#nameOf(key);
+    const entry = await this.#cache.getEntry(name, options);
+    const value = valueIn<T>(name, entry?.value);
+    return entry === undefined || value === undefined ? undefined : { ...entry, value };
   }
 
   async getMany<T>(keys: readonly string[]): Promise<(T | undefined)[]> {
@@ -51,6 +62,14 @@ export class LibraryStore {
     const { key, value, ttl } = this.#storedForm(entry);
     if (hasPassed(ttl)) await this.#cache.delete(key);
     else await this.#cache.set(key, value, { ttl });
+  }
+
+  /** Replaces the entry if it still has this version, and returns whether it did. */
+  replace(entry: StoreEntry, ifVersion: number): Promise<boolean> {
+    const { key, value, ttl } = this.#storedForm(entry);
+    return hasPassed(ttl)
+      ? this.#cache.delete(key, { ifVersion })
+      : this.#cache.set(key, value, { ttl, ifVersion });
   }
 
   /** If a key occurs twice, its last entry wins. */
@@ -77,13 +96,18 @@ export class LibraryStore {
   }
 
   /**
-   * Deletes the keys that begin with `prefix`. A hashed key keeps only its first 128 code points, so a longer
-   * prefix requires listing the keys and checking each original key.
+   * Deletes the keys that begin with `prefix`, in one step if possible. They are listed instead if the prefix
+   * overlaps that of the cache's locks, or is longer than the 128 code points that a hashed key keeps.
    */
   async clear(prefix = ""): Promise<void> {
-    if (prefix === "") return this.#cache.clear();
-    if (headOf(prefix) === prefix) return this.#cache.view(prefix).clear();
-    for await (const names of this.#pages(prefix)) await this.deleteMany(await this.#keysOf(names, prefix));
+    const whole = this.#prefix + prefix;
+    if (headOf(prefix) !== prefix) {
+      for await (const names of this.#pages(prefix)) await this.deleteMany(await this.#keysOf(names, prefix));
+    } else if (LOCK_PREFIX.startsWith(whole) || whole.startsWith(LOCK_PREFIX)) {
+      for await (const names of this.#pages(prefix)) await this.#cache.deleteMany(names);
+    } else {
+      await (prefix === "" ? this.#cache : this.#cache.view(prefix)).clear();
+    }
   }
 
   /**
@@ -111,10 +135,21 @@ export class LibraryStore {
     let names: string[] = [];
     for await (const name of this.#cache.keys({ prefix: headOf(prefix) })) {
       if (names.push(name) < PAGE_KEYS_MAX) continue;
-      yield names;
+      yield await this.#withoutLocks(names);
       names = [];
     }
-    if (names.length > 0) yield names;
+    if (names.length > 0) yield await this.#withoutLocks(names);
+  }
+
+  async #withoutLocks(names: readonly string[]): Promise<readonly string[]> {
+    const candidates = names.filter((name) => (this.#prefix + name).includes(LOCK_PREFIX));
+    if (candidates.length === 0) return names;
+    const values = await this.#cache.getMany(candidates, { near: false });
+    // A key that is gone may be a released lock, which can be taken again at any moment.
+    const locks = candidates.filter(
+      (_, index) => values[index] === undefined || hasLockFields(values[index]),
+    );
+    return names.filter((name) => !locks.includes(name));
   }
 
   async #keysOf(names: readonly string[], prefix: string): Promise<string[]> {

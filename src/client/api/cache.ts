@@ -2,6 +2,7 @@
 // `cache-writes.ts`. Routing, failover and deadlines are in `client-core.ts`.
 
 import { slotOfKey } from "../../base/hash.ts";
+import { LOCK_PREFIX } from "../../base/lock-format.ts";
 import { TRACED_CALLS } from "../../base/traced-calls.ts";
 import type { CollectionKind } from "../../core/collections/collection-format.ts";
 import { CollectionKey, type CollectionOptions } from "../collections/collection-requests.ts";
@@ -637,6 +638,6 @@ export class Cache {
 
   #lockKey(name: unknown): string {
     checkKey(name);
-    return this.#context.fullKey(`lock:${name}`);
+    return this.#context.fullKey(LOCK_PREFIX + name);
   }
 }

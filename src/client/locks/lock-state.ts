@@ -10,6 +10,8 @@
 // too late; fencing tokens let storage reject its writes. Wall clocks are used only to guess whether a lock
 // is abandoned and worth watching (`seemsAbandoned`).
 
+import { hasLockFields } from "../../base/lock-format.ts";
+
 export interface LockState {
   /** The ID of the call that holds the lock, or to which it was handed over. */
   readonly holder: string;
@@ -57,13 +59,7 @@ export function seemsAbandoned(state: LockState, wallMs: number): boolean {
 
 /** Whether a stored value is the state of a lock. */
 export function isLockState(value: unknown): value is LockState {
-  if (typeof value !== "object" || value === null) return false;
-  const { holder, leaseMs, beat, beatAt, token, as, waiting } = value as Record<keyof LockState, unknown>;
-  return (
-    Array.isArray(waiting) &&
-    [holder, as, ...waiting].every((text) => typeof text === "string") &&
-    [leaseMs, beat, beatAt, token].every(Number.isFinite)
-  );
+  return hasLockFields(value);
 }
 
 /** Returns the state that hands the lock to the first ID in `waiting`; `undefined` if there is none. */
