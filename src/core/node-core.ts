@@ -12,8 +12,9 @@
 import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { ClusterView } from "./cluster/cluster-view.ts";
 import type { Subscribers } from "./feeds/pub-sub-channels.ts";
+import { type NodeBoot, supersedes } from "./membership/namesake.ts";
 import { PURGES } from "./messages/capabilities.ts";
-import { configuredPlace } from "./messages/members.ts";
+import { configuredPlace, type Gossip } from "./messages/members.ts";
 import type { PeerMessage } from "./messages/message.ts";
 import type { Entry, ReadScope } from "./messages/values.ts";
 import type { ClusterListener } from "./node/cluster.ts";
@@ -89,6 +90,18 @@ export class NodeCore implements Machine<Input, Effect> {
 
   #isActive(): boolean {
     return this.#parts.cluster.own.ringState === "active";
+  }
+
+  /** The generation (boot number) that this node gives in a handshake. */
+  get linkGeneration(): number {
+    return this.#parts.cluster.linkGeneration;
+  }
+
+  /** If a later process has taken the peer's name: the message to send before refusing the peer's link. */
+  noticeIfSuperseded(peer: NodeBoot): Gossip | undefined {
+    const record = this.#parts.cluster.membership.get(peer.id);
+    if (record === undefined || !supersedes(record, peer)) return undefined;
+    return { kind: "gossip", updates: [{ record, accuser: "" }] };
   }
 
   /** What this node says about its cluster in a handshake. */
@@ -229,6 +242,7 @@ export class NodeCore implements Machine<Input, Effect> {
       wouldKeepEntries: parts.recovery.wouldKeepEntries,
       lastDiscard: parts.outbox.lastDiscard,
       isReady: this.isReady,
+      namesakeAddress: cluster.membership.namesake?.address,
       tolerates: this.#tolerates(),
       hints: { count: parts.hints.count, bytes: parts.hints.bytes },
       isInSync: this.#isInSync(),

@@ -153,6 +153,8 @@ export interface StatusInput {
   readonly wouldKeepEntries: boolean;
   readonly lastDiscard: string | undefined;
   readonly isReady: boolean;
+  /** The address of a later process that has taken this node's name. */
+  readonly namesakeAddress?: string | undefined;
   readonly tolerates: Tolerance;
   readonly hints: { readonly count: number; readonly bytes: number };
   /** Whether all replicas on this node are in sync and no hints await handoff. */
@@ -302,6 +304,8 @@ function verdict(
   const { slotsUnderReplicated, hints } = input;
   const { replicas } = input.options;
   const { copies, isSafe, members } = facts;
+  if (input.namesakeAddress !== undefined)
+    return `WAITING: the process at ${input.namesakeAddress} has taken this node's name; this node rejoins when that one stops`;
   if (copies === 0) return "WAITING: this node is not in a ring yet";
   const away = members.filter(({ ringState, liveness }) => isInRing(ringState) && liveness !== "alive");
   if (input.slotsUnavailable > 0 && away.length > 0) return outageVerdict(input, away);

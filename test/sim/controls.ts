@@ -13,6 +13,7 @@ import { isPrepared, isRecordKey } from "../../src/core/store/entry.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import type { ClientEffect, ClientInput, ClientMachine } from "./client-adapter.ts";
 import { COLLECTION_MUTANTS } from "./collection-mutants.ts";
+import { LAYOUT_MUTANTS } from "./layout-mutants.ts";
 import type { NodeFactory, NodePorts } from "./node-process.ts";
 import { PURGE_MUTANTS } from "./purge-mutants.ts";
 import { RECOVERY_MUTANTS } from "./recovery-mutants.ts";
@@ -621,6 +622,7 @@ export const CONTROLS: readonly Control[] = [
     catches: ["applied once", "no acknowledged write lost", "linearizable"],
   },
   ...COLLECTION_MUTANTS,
+  ...LAYOUT_MUTANTS,
   ...PURGE_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...RETRY_MUTANTS,

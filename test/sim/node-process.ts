@@ -51,6 +51,8 @@ export interface NodeMachine extends Machine<Input, Effect> {
   readonly mayExit?: boolean;
   readonly stopKind?: StopKind | undefined;
   standing?(now: Now): NodeIdentity["standing"];
+  readonly linkGeneration?: number | undefined;
+  noticeIfSuperseded?: NodeCore["noticeIfSuperseded"];
   wouldJoin?: NodeCore["wouldJoin"];
 }
 
@@ -347,7 +349,14 @@ export class NodeProcess implements Endpoint {
       if (endpoint.role === "client") return this.#clientOpened(connection, side);
       const peer = endpoint as NodeProcess;
       const { genesisId } = side === 0 ? connection : peer;
-      this.#channels.opened(connection, { ...peer.introduce(), genesisId });
+      const identity = { ...peer.introduce(), genesisId };
+      const notice = genesisId === "" ? undefined : this.#core?.noticeIfSuperseded?.(identity);
+      if (notice === undefined) return this.#channels.opened(connection, identity);
+      const { connections, queue } = this.#env;
+      connections.send(connection, side, [notice]);
+      // Closing at once would fail the peer's dial, and lose the notice.
+      const closeMs = Math.max(queue.nowMs, connection.sides[side].arrivesAfterMs);
+      queue.at(closeMs, () => connections.close(connection, side));
     });
   }
 
@@ -564,7 +573,7 @@ export class NodeProcess implements Endpoint {
       for (const address of addresses) {
         left++;
         connections.call(this, address, (who, isRefused) => {
-          const isSelf = who?.id === this.id && who.generation === this.options?.generation;
+          const isSelf = who?.id === this.id && who.generation === this.introduce().generation;
           if (who !== undefined) this.met(who);
           const isRejected = who !== undefined && this.#rejects(who.genesisId);
           if (who === undefined || isRejected || (who.id === this.id && !isSelf)) sight.isWhole = false;
@@ -583,8 +592,8 @@ export class NodeProcess implements Endpoint {
   }
 
   introduce(): NodeIdentity {
-    const { generation = 0, address = "" } = this.options ?? {};
-    const { id, genesisId, founds, isWarm } = this;
+    const generation = this.#core?.linkGeneration ?? this.#generation;
+    const { id, address, genesisId, founds, isWarm } = this;
     const standing = this.release === undefined ? this.#core?.standing?.(this.loop.now) : undefined;
     return { id, generation, address, genesisId, founds, isWarm, standing };
   }

@@ -1,5 +1,6 @@
 // Base class of node mutants.
 
+import type { NodeBoot } from "../../src/core/membership/namesake.ts";
 import type { NodeCoreOptions } from "../../src/core/options.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import type { NodeMachine, NodePorts } from "./node-process.ts";
@@ -27,6 +28,14 @@ export class WrappedNode implements NodeMachine {
 
   get stopKind() {
     return this.core.stopKind;
+  }
+
+  get linkGeneration() {
+    return this.core.linkGeneration;
+  }
+
+  noticeIfSuperseded(peer: NodeBoot) {
+    return this.core.noticeIfSuperseded?.(peer);
   }
 
   standing(now: Now) {

@@ -29,6 +29,7 @@ import {
   type Place,
   placed,
   type RingState,
+  recordsOf,
   type Update,
 } from "../messages/members.ts";
 import type { PlaceRequest } from "../messages/requests.ts";
@@ -47,6 +48,7 @@ import { EvictionGuard } from "./member-eviction-rules.ts";
 import { type EvictionPace, Evictor } from "./member-evictor.ts";
 import { isRefusing, type Member, MemberTable } from "./member-table.ts";
 import { FullSyncs } from "./member-table-sync.ts";
+import { namesakeAfter } from "./namesake.ts";
 import { ProbeScheduler, type ProbeView } from "./probe-scheduler.ts";
 import { isAwaited, isOut } from "./record-merge.ts";
 
@@ -66,6 +68,8 @@ export interface MembershipConfig extends Pick<ProbeView, "areAllHeard"> {
   readonly formerMembers?: readonly FormerMember[];
   /** The last boot number (generation) under which this node left or was evicted. @default 0 for none */
   readonly outGeneration?: number;
+  /** The later process with this name for which this node stands by (`namesake.ts`). @default none */
+  readonly namesake?: MemberRecord | undefined;
   readonly options: MembershipOptions;
   /** The replication factor. Only the eviction rules use it, not failure detection. */
   readonly replicas: number;
@@ -115,6 +119,7 @@ export class Membership {
   readonly #evictor: Evictor;
   readonly #syncs: FullSyncs;
   #sweepAtMs: number;
+  #namesake: MemberRecord | undefined;
   /** The cached result of {@link deadline}. Handling a message, a tick or any other event resets it. */
   #deadlineMs: number | undefined;
   /** The cached result of {@link isClusterDead}, and the member table version that it is valid for. */
@@ -149,6 +154,7 @@ export class Membership {
     const syncPrng = prng.fork("sync");
     const laggards = new LaggingMembers(table, ringId, prng.fork("laggards"), nowMs);
     this.#options = options;
+    this.#namesake = config.namesake;
     this.#table = table;
     this.#messenger = messenger;
     this.#view = view;
@@ -215,6 +221,11 @@ export class Membership {
     return this.#view.wasAwaited;
   }
 
+  /** The later process that has taken this node's name. While there is one, other gossip is ignored. */
+  get namesake(): MemberRecord | undefined {
+    return this.#namesake;
+  }
+
   get healthScore(): number {
     return this.#awareness.score;
   }
@@ -259,6 +270,7 @@ export class Membership {
       if (fromAddress !== this.self.address) this.#view.reportDuplicate(fromAddress, step);
       return;
     }
+    if (this.#maybeStandBy(message, step)) return;
     const sender = { id: from, address: fromAddress };
     if (!this.hasTable && mayPredateEviction(message, this.self.id)) {
       this.#messenger.sendSync(sender, true, step);
@@ -444,6 +456,16 @@ export class Membership {
     return { now, out };
   }
 
+  #maybeStandBy(message: GossipMessage, step: Step): boolean {
+    const { self, namesake: known } = this;
+    if (isOut(self.ringState)) return false;
+    this.#namesake = namesakeAfter(message, { known, self, wallMs: step.now.wallMs });
+    if (this.#namesake === undefined) return false;
+    if (known === undefined) step.out.push({ kind: "unlink", hasClients: true });
+    this.#view.reportDuplicate(this.#namesake.address, step);
+    return true;
+  }
+
   #receive(sender: Correspondent, message: GossipMessage, step: Step): void {
     if ("updates" in message) this.#view.learnUpdates(sender, message.updates, step);
     switch (message.kind) {
@@ -517,9 +539,4 @@ function hasNewerGeneration(message: GossipMessage, known: MemberRecord): boolea
 function mayPredateEviction(message: GossipMessage, self: MemberId): boolean {
   const isReply = message.kind === "sync" && !message.wantsReply;
   return !isReply && recordsOf(message).some((record) => record.id === self && isAwaited(record));
-}
-
-function recordsOf(message: GossipMessage): readonly MemberRecord[] {
-  if (message.kind === "sync") return message.records;
-  return "updates" in message ? message.updates.map(({ record }) => record) : [];
 }

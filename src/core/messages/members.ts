@@ -136,6 +136,12 @@ export function isInRing(state: RingState): boolean {
   return state === "warming" || state === "active" || state === "leaving" || state === "condemned";
 }
 
+/** The member records that a message carries. */
+export function recordsOf(message: GossipMessage): readonly MemberRecord[] {
+  if (message.kind === "sync") return message.records;
+  return "updates" in message ? message.updates.map(({ record }) => record) : [];
+}
+
 /** Typed as a record so that the compiler reports a missing gossip message kind. */
 const IS_GOSSIP: Readonly<Record<GossipMessage["kind"], true>> = {
   probe: true,

@@ -14,6 +14,7 @@ import { type ClusterView, majorityOf, sourcesNeeded } from "../cluster/cluster-
 import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
 import type { EvictionPace } from "../membership/member-evictor.ts";
 import { Membership } from "../membership/membership.ts";
+import { hasEnded } from "../membership/namesake.ts";
 import { isAwaited, isOut } from "../membership/record-merge.ts";
 import { IS_WARM, MERGE, RECOVERY, ZONE_GROUPS } from "../messages/capabilities.ts";
 import { configuredPlace, isInRing, type MemberRecord } from "../messages/members.ts";
@@ -77,6 +78,7 @@ interface Boot {
   readonly seeds: readonly string[];
   readonly place: { readonly zone: string; readonly weight: number };
   readonly outGeneration?: number;
+  readonly namesake?: MemberRecord;
 }
 
 /** Owns the membership, the current and planned rings, and the members' capabilities. */
@@ -85,6 +87,10 @@ export class Cluster implements ClusterView {
   readonly #parts: ClusterParts;
   readonly #listener: ClusterListener;
   #membership: Membership;
+  /** The generation in this node's handshakes: that of its start, or of taking its name back. */
+  #linkGeneration: number;
+  /** The addresses that this node dials while it stands by for a namesake. */
+  #standbySeeds: readonly string[] = [];
   #ring: Ring | undefined;
   #previousRing: Ring | undefined;
   #olderRingId: RingId | undefined;
@@ -111,6 +117,7 @@ export class Cluster implements ClusterView {
   constructor(parts: ClusterParts, listener: ClusterListener, now: Now) {
     const { id, generation, seeds } = parts.options;
     this.self = id;
+    this.#linkGeneration = generation;
     this.#parts = parts;
     this.#listener = listener;
     this.#isFounder = parts.options.genesisId !== "";
@@ -124,6 +131,10 @@ export class Cluster implements ClusterView {
 
   get own(): MemberRecord {
     return this.#membership.self;
+  }
+
+  get linkGeneration(): number {
+    return this.#linkGeneration;
   }
 
   get ring(): Ring | undefined {
@@ -334,7 +345,11 @@ export class Cluster implements ClusterView {
 
   /** Recomputes the rings if records have changed, and notifies the listener. */
   refresh(now: Now): void {
-    const { viewVersion, hasTable } = this.#membership;
+    const { viewVersion, hasTable, namesake } = this.#membership;
+    if (namesake !== undefined && (hasTable || hasEnded(namesake))) {
+      this.#followNamesake(namesake, now);
+      return;
+    }
     if (viewVersion === this.#viewVersion && hasTable === this.#hasTable) return;
     this.#viewVersion = viewVersion;
     this.#hasTable = hasTable;
@@ -383,16 +398,37 @@ export class Cluster implements ClusterView {
    * ring, because it may hold the last copy of an acknowledged write.
    */
   startOver(now: Now, as: { readonly isFounder?: boolean; readonly seed?: string } = {}): void {
-    const others = this.#membership
-      .records()
-      .filter(({ id, ringState }) => id !== this.self && ringState !== "left");
-    const addresses = others.map(({ address }) => address).slice(0, SEEDS_MAX);
+    const addresses = this.#memberAddresses();
     const outGeneration = this.own.generation;
     const place = configuredPlace(this.own);
     const generation = Math.max(outGeneration + 1, Math.floor(now.wallMs));
     const seeds = [...(as.seed === undefined ? [] : [as.seed]), ...this.#parts.options.seeds, ...addresses];
     this.#isFounder = as.isFounder ?? false;
     this.#renew({ generation, seeds, place, outGeneration: as.seed === undefined ? outGeneration : 0 }, now);
+  }
+
+  /** Stands by while a later process has this node's name, and restarts when that process has ended. */
+  #followNamesake(namesake: MemberRecord, now: Now): void {
+    if (this.#membership.hasTable) this.#standbySeeds = this.#memberAddresses();
+    const { generation } = this.own;
+    const boot = {
+      seeds: [...this.#parts.options.seeds, ...this.#standbySeeds],
+      place: configuredPlace(this.own),
+    };
+    this.#isFounder = false;
+    if (hasEnded(namesake)) {
+      this.#linkGeneration = Math.max(namesake.generation + 1, Math.floor(now.wallMs));
+      this.#renew({ ...boot, generation: this.#linkGeneration, outGeneration: generation }, now);
+    } else {
+      this.#renew({ ...boot, generation, namesake }, now);
+    }
+  }
+
+  #memberAddresses(): readonly string[] {
+    const others = this.#membership
+      .records()
+      .filter(({ id, ringState }) => id !== this.self && ringState !== "left");
+    return others.map(({ address }) => address).slice(0, SEEDS_MAX);
   }
 
   #renew(boot: Boot, now: Now): void {
@@ -410,7 +446,7 @@ export class Cluster implements ClusterView {
 
   #newMembership(boot: Boot, now: Now): Membership {
     const { options, heartbeats, prng } = this.#parts;
-    const { generation, seeds, place, outGeneration = 0 } = boot;
+    const { generation, seeds, place, namesake, outGeneration = 0 } = boot;
     const { weight } = place;
     const formerMembers = this.#isFounder ? this.#parts.formerMembers() : [];
     // Default to one zone per machine only in a new cluster. In an existing one, new zones would move data.
@@ -425,6 +461,7 @@ export class Cluster implements ClusterView {
         startsInRing: this.#isFounder,
         formerMembers,
         outGeneration,
+        namesake,
         options: membership,
         replicas,
         condemns: true,

@@ -21,7 +21,7 @@ import { CacheError } from "../../base/errors.ts";
 import { isMemberId, type MemberId } from "../../base/ids.ts";
 import type { NodeEvent } from "../../core/events.ts";
 import { IS_WARM } from "../../core/messages/capabilities.ts";
-import { isGossip } from "../../core/messages/members.ts";
+import { type Gossip, isGossip } from "../../core/messages/members.ts";
 import type { Message, PeerMessage } from "../../core/messages/message.ts";
 import type { BuildInfo, ReportMessage, Secrets } from "../../core/messages/node-info.ts";
 import type { RedisServerMessage } from "../../core/messages/redis-server.ts";
@@ -57,6 +57,8 @@ export interface PeerLinksPorts {
   standing?(): NodeIdentity["standing"];
   /** Whether this node, which has no cluster yet, would join the cluster with this ID. If omitted: yes. */
   wouldJoin?(genesisId: string): boolean;
+  /** The message that tells a peer that a later process has taken its name; `undefined` if none has. */
+  noticeIfSuperseded?(peer: NodeIdentity): Gossip | undefined;
   /** Connects to `address`, at `ip` if that is given. Calls `onLink` once, before any message arrives. */
   dial(address: string, path: NodePath, onLink: (link: Link) => LinkHandlers, ip?: string): Promise<unknown>;
   /** Passes an input to the node's state machine at once, or queues it while another is being processed. */
@@ -277,6 +279,8 @@ export class PeerLinks {
     if (self.genesisId !== "" && genesisId !== "" && genesisId !== self.genesisId) {
       return permanent(`belongs to another cluster (cluster ID ${genesisId}, expected ${self.genesisId})`);
     }
+    const notice = genesisId === "" ? undefined : this.#ports.noticeIfSuperseded?.(introductionOf(link));
+    if (notice !== undefined) return { ...temporary(`has lost the name ${id} to a later process`), notice };
     const current = this.#members[link.path as NodePath].get(id)?.link;
     if (current !== undefined && current.remote.generation > generation) {
       return temporary(`is an older process of ${id} than the one connected`);
@@ -285,11 +289,12 @@ export class PeerLinks {
   }
 
   #reject(link: Link, rejection: Rejection): LinkHandlers {
-    const { reason } = rejection;
+    const { reason, notice } = rejection;
     this.#ports.trace("link rejected", { ...describe(link), reason });
+    if (notice !== undefined) link.send(notice);
     // If the peer is in a cluster that can merge with ours, close gracefully instead of destroying the
     // socket. The peer must still get the handshake reply, which tells it that our cluster exists.
-    if (rejection === RIVAL) link.close();
+    if (rejection === RIVAL || notice !== undefined) link.close();
     else link.terminate(reason);
     if (rejection === RIVAL) this.#ports.feed({ kind: "rival", node: introductionOf(link) });
     return NO_HANDLERS;
@@ -428,6 +433,8 @@ export function isForRedisServer(message: Message): message is RedisServerMessag
 interface Rejection {
   readonly code: "ERR_UNREACHABLE" | "ERR_PROTOCOL";
   readonly reason: string;
+  /** A message that the peer gets before the link closes. */
+  readonly notice?: Gossip;
 }
 
 /** A temporary rejection: a later dial may succeed. */

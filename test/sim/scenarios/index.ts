@@ -14,7 +14,7 @@ import { gray } from "./gray.ts";
 import { hotKeys } from "./hot-keys.ts";
 import { lateRetries } from "./late-retries.ts";
 import { LATE_SNAPSHOT_SCENARIOS } from "./late-snapshots.ts";
-import { joinAndLeave, twin } from "./membership.ts";
+import { joinAndLeave, stoppedTwin, twin } from "./membership.ts";
 import { mixedVersions } from "./mixed-versions.ts";
 import { nearest } from "./nearest.ts";
 import { overlap } from "./overlap.ts";
@@ -66,6 +66,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ringChanges,
   uneven,
   twin,
+  stoppedTwin,
   replacement,
   surge,
   platform,

@@ -3,6 +3,7 @@
 import { describeRecorded } from "../history.ts";
 import { finish } from "../judge.ts";
 import { loadKeys, readLoadedKeys } from "../load.ts";
+import type { NodeProcess } from "../node-process.ts";
 import { prngFor } from "../randomness.ts";
 import type { Scenario } from "../run-seed.ts";
 import { Violation } from "../violation.ts";
@@ -87,5 +88,42 @@ export const twin: Scenario = {
         `${missing.length} of ${KEYS} keys: ${describeRecorded(missing[0])}`,
       );
     }
+  },
+};
+
+export const stoppedTwin: Scenario = {
+  name: "stopped-twin",
+  title:
+    "A second process is started under a node's id, and then stops, leaves, crashes or stalls: the first is not ready meanwhile and rejoins by itself, no acknowledged write is lost.",
+  run(make, seed) {
+    const chance = prngFor(seed, "scenario");
+    const world = make();
+    world.bootCluster(chance.pick([3, 4, 5])!);
+    loadKeys(world, world.startClient("c1"), KEYS);
+    world.startWorkload({ name: "w", pauseMs: 60, weights: { get: 5, set: 4, delete: 1, ownIncrement: 2 } });
+    world.run(500 + chance.below(500));
+    const original = chance.pick(world.running)!;
+    const { id } = original;
+    if (chance.chance(0.3)) world.pause(id, chance.below(3000));
+    const second = world.startTwin(id);
+    const awaitSwap = (from: NodeProcess, to: NodeProcess) =>
+      world.await(`only ${to.host} to be ready`, () => !from.status!.isReady && to.status!.isReady, 30_000);
+    const end = chance.pick(["stop", "leave", "crash", "stall"]);
+    if (end === "stall" || chance.chance(0.5)) awaitSwap(original, second);
+    world.run(chance.pick([10, 200, 2000])!);
+    if (end === "stall") {
+      second.pause();
+      world.await("the first process to take over", () => original.status!.isReady, 40_000);
+      second.resume();
+      awaitSwap(second, original);
+    }
+    if (end === "leave") second.leave();
+    else if (end === "stop") second.stop();
+    else second.crash(chance.chance(0.5));
+    world.await("the second process to end", () => !second.isRunning, 60_000);
+    world.nodes.delete(`${id}-old`);
+    world.nodes.set(id, original);
+    world.awaitSettled(`${id} to be back`, 30_000);
+    finish(world);
   },
 };
