@@ -148,6 +148,8 @@ export interface DiscoveryResult {
   readonly hasSelf?: boolean;
   /** Whether every node that the dialled address resolves to has answered. */
   readonly isWhole: boolean;
+  /** Whether a member of a live cluster of this name and secret refused this node. @default false */
+  readonly isRefused?: boolean;
   /** The addresses behind `at`, of one IP version; `undefined` if the DNS lookup failed. */
   readonly listed?: readonly ListedAddress[] | undefined;
 }

@@ -36,6 +36,7 @@ export interface NodeMachine extends Machine<Input, Effect> {
   readonly stopKind?: NodeCore["stopKind"];
   standing?: NodeCore["standing"];
   wouldJoin?(genesisId: string, now: Now): boolean;
+  withholdLocks?(lostMs: number): void;
   isServing?(now: Now): boolean;
 }
 
@@ -46,7 +47,7 @@ export interface CoreSetup {
   readonly options: ResolvedNodeOptions;
   readonly hashes: Hashes;
   readonly logger: NodeLogger;
-  /** `undefined` when the node starts without a snapshot or a data folder. */
+  /** `undefined` when the node has neither a data folder nor a host that lends it a store. */
   readonly restored: RestoredStore | undefined;
 }
 
@@ -91,6 +92,8 @@ export function realCore(
     const store = restored?.store ?? new SegmentStore(storeOptionsOf(nodeOptions), hashes, both, memory);
     restored?.watchWith(both);
     onStore(store);
-    return new NodeCore(options, { store, hashes, prng, changes, warm: restored?.warm }, now);
+    const warm =
+      nodeOptions.data === undefined && restored?.warm.genesisId === "" ? undefined : restored?.warm;
+    return new NodeCore(options, { store, hashes, prng, changes, warm }, now);
   };
 }

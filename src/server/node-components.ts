@@ -176,6 +176,10 @@ export class NodeComponents {
     this.#driver.feed({ kind: "stop" });
   }
 
+  withholdLocks(lostMs: number): void {
+    this.#core.withholdLocks?.(lostMs);
+  }
+
   get mayExit(): boolean {
     return this.#core.mayExit ?? true;
   }
@@ -370,9 +374,9 @@ export class NodeComponents {
       hasCluster: () => this.genesisId !== "",
       liveMembers: () => liveMembers(this.genesisId, this.status()),
       meet: (at, ip) =>
-        this.#peers.dialSeed(at, ip).catch((error) => {
+        this.#peers.dialSeed(at, ip).catch(async (error) => {
           if (this.#endpoint.isSelfDial(error)) return undefined;
-          throw error;
+          throw await this.#endpoint.explainRefusal(error, { address: at, ip });
         }),
       feed: (input) => this.#driver.feed(input),
     });

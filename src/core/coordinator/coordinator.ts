@@ -74,6 +74,10 @@ export class Coordinator {
     return this.#requestContext.total;
   }
 
+  withholdLocks(lostMs: number): void {
+    this.#writes.locksLostMs = Math.floor(lostMs);
+  }
+
   write(request: WriteRequest, replyTo: ReplyTo, isForwarded: boolean, now: Now): void {
     this.#writes.write(request, replyTo, isForwarded, now);
   }

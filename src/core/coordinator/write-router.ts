@@ -44,7 +44,7 @@ import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
 import type { RequestForwarding } from "../quorum/request-forwarding.ts";
-import { mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
+import { forgettingVersion, mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
 import { changeBytes, decide, needsCurrent } from "../replica/compute-write-effect.ts";
 import { hasMetadata } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
@@ -95,6 +95,8 @@ export class WriteRouter {
   readonly #running = new RunningWrites();
   readonly #uncertain = new Set<string>();
   #isAllUncertain = false;
+  /** When an earlier node of this machine lost its locks, in Unix ms; 0 for never. */
+  locksLostMs = 0;
   /** When this node adopted its current ring. */
   #ringSinceMs = Number.NEGATIVE_INFINITY;
 
@@ -169,6 +171,8 @@ export class WriteRouter {
     if (change.type === "set" && change.condition === "absent") {
       const clearedVersion = this.#context.store.clearedVersion(slotOfKey(request.key));
       if (mayBeHeldUnseen(clearedVersion, change, now.wallMs)) return LOCK_UNKNOWN;
+      if (this.locksLostMs > 0 && mayBeHeldUnseen(forgettingVersion(this.locksLostMs), change, now.wallMs))
+        return LOCK_UNKNOWN;
     }
     if (change.type === "set" && change.wantsVersion) {
       const older = this.#requestContext.olderMembers("return the version of a write", TURNS);

@@ -71,6 +71,8 @@ export class Bootstrap {
   /** When to evict the snapshot's members that have not returned after a full cluster restart. */
   #restoreUntilMs = Number.POSITIVE_INFINITY;
   #reviewedMs = 0;
+  /** Whether a live cluster has refused this node. Its later silence does not mean that it has ended. */
+  #wasRefused = false;
 
   constructor(parts: BootstrapParts, now: Now) {
     const { options, loaded } = parts;
@@ -123,6 +125,7 @@ export class Bootstrap {
     if (this.#id !== "") return;
     this.#foundedMs = now.monoMs;
     this.#id = id;
+    this.#wasRefused = false;
     this.#parts.loaded.belongTo(id);
     this.#emitBootstrapped(false);
   }
@@ -184,6 +187,7 @@ export class Bootstrap {
     cluster.membership.looked(results, now, outbox.effects);
     if (this.#id !== "") return;
     for (const node of results.flatMap(({ met }) => met)) this.#noteFellow(node);
+    this.#wasRefused ||= results.some(({ isRefused }) => isRefused);
     const verdict = this.#formation.looked(results, now.monoMs, this.#mayIgnoreSilence(results, now));
     if (verdict === "look again") cluster.membership.hurryDiscovery(now);
     if (verdict === "found") this.#found(results, now);
@@ -200,7 +204,7 @@ export class Bootstrap {
   #mayIgnoreSilence(results: readonly DiscoveryResult[], now: Now): boolean {
     const { recover, seeds } = this.#parts.options;
     const former = this.#former;
-    if (recover === "never" || now.monoMs < (former?.awaitedUntilMs ?? 0)) return false;
+    if (recover === "never" || this.#wasRefused || now.monoMs < (former?.awaitedUntilMs ?? 0)) return false;
     if (recover === "always" && former !== undefined) return true;
     const ofSeeds = results.filter(({ at }) => seeds.includes(at));
     const silent = ofSeeds.flatMap(({ at, listed = [] }) =>

@@ -3,9 +3,10 @@
 // handled by peer-links.ts or client-links.ts.
 
 import type { Server } from "node:http";
-import type { CacheError } from "../../base/errors.ts";
+import { CacheError } from "../../base/errors.ts";
 import { readNow } from "../../io/clock.ts";
 import {
+  clientIdentity,
   type DialOptions,
   type Link,
   type LinkHandlers,
@@ -100,10 +101,13 @@ export class LinkEndpoint {
   }
 
   /** Opens a link to another node. */
-  dial(target: Pick<DialOptions, "address" | "path" | "onLink" | "ip">): Promise<unknown> {
+  dial(
+    target: Pick<DialOptions, "address" | "path" | "onLink" | "ip">,
+    identity = this.#localIdentity(),
+  ): Promise<Link> {
     return dialLink({
       ...target,
-      identity: this.#localIdentity(),
+      identity,
       secret: this.#credentials.secrets,
       tls: this.#credentials.tls,
       timeoutMs: DIAL_TIMEOUT_MS,
@@ -111,6 +115,23 @@ export class LinkEndpoint {
       limits: this.#limits(),
       onLink: this.#whileValid(target.onLink),
     });
+  }
+
+  /**
+   * Adds the detail `refusedBy`, a cluster ID, if a member has refused this node's ring parameters. The
+   * refusal does not say whether its sender has a cluster, but the welcome to a client does.
+   */
+  async explainRefusal(error: unknown, target: Pick<DialOptions, "address" | "ip">): Promise<unknown> {
+    if (!(error instanceof CacheError) || !error.message.includes("Ring parameter")) return error;
+    const identity = clientIdentity({ clientId: 1, clusterName: this.#options.cluster });
+    const link = await this.dial({ ...target, path: "client", onLink: () => NO_HANDLERS }, identity).catch(
+      () => undefined,
+    );
+    link?.close();
+    const refusedBy = link?.remote.genesisId;
+    return refusedBy
+      ? new CacheError(error.code, error.message, { details: { ...error.details, refusedBy } })
+      : error;
   }
 
   /** Whether a dial failed because this node itself answered. */

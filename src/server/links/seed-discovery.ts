@@ -102,14 +102,23 @@ export class SeedDiscovery {
     ]);
     const met = answers.flatMap(({ who }) => (who === undefined || who instanceof Error ? [] : [who]));
     const hasSelf = answers.some(({ who }) => who === undefined);
-    const failure = answers.map(({ who }) => who).find((who) => who instanceof Error);
+    const failures = answers.map(({ who }) => who).filter((who) => who instanceof Error);
+    const refusal = failures.find(isClusterRefusal);
     const isWhole = [true, false].some((isIpv6) => {
       const ofKind = answers.filter(({ ip }) => ip.includes(":") === isIpv6);
       return ofKind.length > 0 && ofKind.every(({ who }) => !(who instanceof Error));
     });
     const isClusterless = met.length > 0 && met.every(({ genesisId }) => genesisId === "");
-    const problem = isWhole ? (isClusterless ? clusterless(at, met) : undefined) : failure;
-    return { at, met, hasSelf, isWhole, problem, listed: this.#listedAt(at, answers) };
+    const problem = isWhole ? (isClusterless ? clusterless(at, met) : undefined) : (refusal ?? failures[0]);
+    return {
+      at,
+      met,
+      hasSelf,
+      isWhole,
+      problem,
+      isRefused: refusal !== undefined,
+      listed: this.#listedAt(at, answers),
+    };
   }
 
   /** The seed's addresses of the IP version on which nodes answered; `undefined` if the lookup failed. */
@@ -184,6 +193,11 @@ export function liveMembers(genesisId: string, { members }: NodeStatus): Readonl
 function isOfThisMachine(ip: string): boolean {
   if (isLoopbackHost(ip)) return true;
   return localAddresses().some(({ address }) => address === ip);
+}
+
+/** Whether the dial failed because a live cluster of this name and secret has other ring parameters. */
+export function isClusterRefusal(error: Error): boolean {
+  return error instanceof CacheError && error.details.refusedBy !== undefined;
 }
 
 function isRefusal(error: Error): error is CacheError {
