@@ -6,6 +6,7 @@ import { constants } from "node:fs";
 import { access, type FileHandle, mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { CacheError } from "../base/errors.ts";
+import { giveToFolderOwner } from "./file-owner.ts";
 import { FolderLock, FolderTaken } from "./folder-lock.ts";
 import { DamagedSnapshot, NewerFormat } from "./snapshot-format.ts";
 import { SnapshotReader } from "./snapshot-reader.ts";
@@ -39,7 +40,7 @@ export class DataFolder {
   static async open(folder: string, { node }: FolderOwner): Promise<DataFolder> {
     const path = resolve(folder);
     try {
-      await mkdir(path, { recursive: true });
+      if ((await mkdir(path, { recursive: true })) !== undefined) await giveToFolderOwner(path);
       await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
       const own = new DataFolder(path, await FolderLock.take(path, node));
       for (const name of await readdir(path)) if (PART_FILE_NAME.test(name)) await rm(join(path, name));
@@ -88,6 +89,7 @@ export class DataFolder {
     try {
       const handle = await open(part, "wx", 0o600);
       try {
+        await giveToFolderOwner(part);
         await write(handle);
         await handle.sync();
       } finally {

@@ -13,6 +13,7 @@ import { join } from "node:path";
 import { wallMs } from "../io/clock.ts";
 import { identifyProcess, processState } from "../io/os-process.ts";
 import { clearInterval, setInterval, sleep } from "../io/real-timers.ts";
+import { giveToFolderOwner } from "./file-owner.ts";
 
 const FILE = "ringhold.lock";
 const TOUCH_MS = 500;
@@ -95,6 +96,7 @@ export class FolderLock {
 async function maybeCreate(file: string, text: string): Promise<boolean> {
   try {
     await writeFile(file, text, { flag: "wx", mode: 0o600 });
+    await giveToFolderOwner(file);
     return true;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "EEXIST") return false;

@@ -8,6 +8,7 @@ import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { StopKind } from "../core/shared/warm-start.ts";
 import { snapshotNames, syncFolder } from "./data-folder.ts";
+import { giveToFolderOwner } from "./file-owner.ts";
 
 const FILE_NAME = "last-stop";
 
@@ -25,5 +26,6 @@ export async function writeStopRecord(folder: string, kind: StopKind | undefined
   const snapshot = (await snapshotNames(folder)).at(-1);
   if (kind === undefined || snapshot === undefined) await rm(file, { force: true });
   else await writeFile(file, `${kind} ${snapshot}\n`, { flush: true });
+  await giveToFolderOwner(file);
   await syncFolder(folder);
 }
