@@ -14,6 +14,7 @@ export type {
   SetManyOptions,
   SetOptions,
   Ttl,
+  ViewOptions,
   WriteOptions,
 } from "./client/api/arguments.ts";
 export type { Cache, KeyLocation } from "./client/api/cache.ts";

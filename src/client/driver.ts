@@ -15,7 +15,7 @@ import { dialLink } from "../io/link-dial.ts";
 import { TickScheduler } from "../io/tick-scheduler.ts";
 import { InFlightWork } from "./api/in-flight-work.ts";
 import type { IncrementRequest } from "./api/increment-coalescing.ts";
-import type { ResolvedClientOptions } from "./api/options.ts";
+import { NEAR_DEFAULTS, type ResolvedClientOptions } from "./api/options.ts";
 import { ClientCore } from "./client-core.ts";
 import { Connections, type Dial } from "./connections/connections.ts";
 import { distancesFrom } from "./connections/member-distance.ts";
@@ -46,8 +46,6 @@ export class ClientDriver {
   readonly options: ResolvedClientOptions;
   readonly hashes: Hashes;
   readonly core: ClientCore;
-  /** The near cache; `undefined` unless enabled. */
-  readonly near: NearCache | undefined;
   /** Counts the loads and transactions in flight. `close` waits up to five seconds for them to finish. */
   readonly inFlight = new InFlightWork();
   readonly firstConnection: FirstConnection;
@@ -56,7 +54,8 @@ export class ClientDriver {
   readonly #stepper: CoreRunner;
   readonly #batches: Batches;
   readonly #scheduler: TickScheduler;
-  readonly #follower: InvalidationPoller | undefined;
+  #near: NearCache | undefined;
+  #follower: InvalidationPoller | undefined;
   readonly #closeTasks: (() => Promise<unknown>)[] = [];
   #closing: Promise<void> | undefined;
 
@@ -84,26 +83,38 @@ export class ClientDriver {
     const calls = new PendingCalls(scheduler, firstConnection, options.isUnref);
     const stepper = new CoreRunner(core, { connections, scheduler, calls, firstConnection });
     const batches = new Batches(core, { stepper, calls, startWrite: (...call) => this.startWithin(...call) });
-    const nearParts =
-      options.near &&
-      startNearCache(options.near, {
-        core,
-        hashes,
-        wallMs: this.wallMs,
-        call: (...call) => void this.start(...call),
-      });
 
     this.options = options;
     this.hashes = hashes;
     this.core = core;
-    this.near = nearParts?.near;
     this.#connections = connections;
     this.firstConnection = firstConnection;
     this.#calls = calls;
     this.#stepper = stepper;
     this.#batches = batches;
     this.#scheduler = scheduler;
-    this.#follower = nearParts?.follower;
+    if (options.near !== undefined) this.startNear();
+  }
+
+  /** The near cache; `undefined` until the client or one of its views has asked for it. */
+  get near(): NearCache | undefined {
+    return this.#near;
+  }
+
+  /** Starts the near cache, which the client and its views share. Does nothing if it runs already. */
+  startNear(): void {
+    if (this.#near !== undefined || this.isClosed) return;
+    this.#batches.flush();
+    const { near, follower } = startNearCache(this.options.near ?? NEAR_DEFAULTS, {
+      core: this.core,
+      hashes: this.hashes,
+      wallMs: this.wallMs,
+      call: (...call) => void this.start(...call),
+    });
+    // The near cache has not seen the calls in flight begin, so any of them may change any key.
+    this.#calls.afterEachInFlight(() => near.clear());
+    this.#near = near;
+    this.#follower = follower;
   }
 
   /** The cluster's wall time. */
@@ -160,7 +171,7 @@ export class ClientDriver {
     }
     const own = this.readOwnReplica(key, get);
     if (own !== undefined) caller.settle(own);
-    else this.#batches.addRead(key, get, timeoutMs, this.near?.reading(key, get.want, caller) ?? caller);
+    else this.#batches.addRead(key, get, timeoutMs, this.#near?.reading(key, get, caller) ?? caller);
   }
 
   /** With `readFrom: "nearest"`, reads the key from the node in this process; `undefined` if it cannot. */
@@ -180,7 +191,7 @@ export class ClientDriver {
     const waiters =
       near === undefined
         ? callers
-        : callers.map((caller, index) => near.reading(gets.keys[index]!, gets.get.want, caller));
+        : callers.map((caller, index) => near.reading(gets.keys[index]!, gets.get, caller));
     if (!this.#stepper.isOver) return this.#batches.enterGets({ ...gets, neverShed: true }, waiters);
     for (const waiter of waiters) this.#calls.refuse(waiter, closedError());
     return 0;
@@ -197,7 +208,7 @@ export class ClientDriver {
       this.start(request, this.nowMs() + timeoutMs, caller);
       return;
     }
-    const waiter = this.near?.calling(request, caller) ?? caller;
+    const waiter = this.#near?.calling(request, caller) ?? caller;
     const now = readNow();
     const deadlineMs = now.monoMs + timeoutMs;
     const neverShed = waiter.neverShed === true;
@@ -213,7 +224,7 @@ export class ClientDriver {
   /** Starts a call whose result goes to `caller`. Returns its ID, for {@link ClientDriver.cancel}. */
   start(request: CallRequest, deadlineMs: number, caller: Waiter): number {
     this.#batches.flush();
-    const waiter = this.near?.calling(request, caller) ?? caller;
+    const waiter = this.#near?.calling(request, caller) ?? caller;
     if (this.#stepper.isOver || (this.isClosed && waiter.isSubCall !== true)) {
       const isRead = request.kind === "get" || request.kind === "scan" || request.kind === "count";
       this.#calls.refuse(waiter, isRead ? closedError() : closedError("no"));

@@ -164,11 +164,11 @@ function run(
       judge(hit.version, begunMs);
       return;
     }
-    const early = near.reading("k", "entry", IGNORED);
+    const early = near.reading("k", { want: "entry" }, IGNORED);
     at(nowMs + thereMs, () => {
       const version = sinceMs.length - 1;
       at(nowMs + backMs, () => {
-        (countsFromEnd ? near.reading("k", "entry", IGNORED) : early).settle(got(version), "n1:1");
+        (countsFromEnd ? near.reading("k", { want: "entry" }, IGNORED) : early).settle(got(version), "n1:1");
         judge(version, begunMs);
       });
     });
@@ -216,7 +216,7 @@ describe("NearCache", () => {
   test("serves no value that was read before or during a change of many keys", () => {
     let nowMs = 0;
     const near = new NearCache({ bytesMax: 10_000, staleMs: STALE_MS }, TEST_HASHES.hash32, () => nowMs);
-    const read = (key: string) => near.reading(key, "entry", IGNORED);
+    const read = (key: string) => near.reading(key, { want: "entry" }, IGNORED);
     read("a").settle(got(1));
     const late = read("b");
 
@@ -247,7 +247,7 @@ describe("NearCache", () => {
 
     near.calling({ kind: "write", key: "record", change: { type: "commit", items } }, IGNORED).cancelled?.();
     nowMs = 1;
-    for (const { key } of items) near.reading(key, "entry", IGNORED).settle(got(2));
+    for (const { key } of items) near.reading(key, { want: "entry" }, IGNORED).settle(got(2));
 
     expect(items.map(({ key }) => near.get(key)?.version)).toEqual([2, 2]);
   });
@@ -264,7 +264,7 @@ describe("NearCache", () => {
         }
         const { format, bytes } = encoded;
         const fresh = () => decodeValue(format, bytes);
-        near.reading("k", "entry", IGNORED).settle({ ...got(1), format, value: bytes });
+        near.reading("k", { want: "entry" }, IGNORED).settle({ ...got(1), format, value: bytes });
 
         for (let time = 0; time < 3; time++) {
           const read = near.value("k");
@@ -278,7 +278,7 @@ describe("NearCache", () => {
 
   test("keeps to its memory, and a walk over many keys pushes nothing out that is read again", () => {
     const near = new NearCache({ bytesMax: 100_000, staleMs: STALE_MS }, TEST_HASHES.hash32, () => 0);
-    const read = (key: string) => near.reading(key, "entry", IGNORED).settle(got(1, 1_000));
+    const read = (key: string) => near.reading(key, { want: "entry" }, IGNORED).settle(got(1, 1_000));
     const hot = Array.from({ length: 30 }, (_, index) => `hot${index}`);
     for (const key of hot) read(key);
 
@@ -294,7 +294,7 @@ describe("NearCache", () => {
   test("forgets one write after the other without serving what was read before any of them", () => {
     let nowMs = 0;
     const near = new NearCache({ bytesMax: 10_000, staleMs: STALE_MS }, TEST_HASHES.hash32, () => nowMs);
-    const late = near.reading("k0", "entry", IGNORED);
+    const late = near.reading("k0", { want: "entry" }, IGNORED);
     nowMs = 1;
     for (let index = 0; index < 20_001; index++)
       near.calling(write(`k${index}`), IGNORED).settle({ kind: "written", id: 0, outcome: true });

@@ -41,8 +41,18 @@ export interface ReadOptions extends CallOptions {
   /** Which replica serves a `read: "one"` call: `first`, `any` or `nearest`. @default the client's */
   readonly readFrom?: ReadFrom | undefined;
   /**
-   * Whether the near cache may answer (option `near` of `connect`).
+   * Whether the near cache may answer (option `near` of `connect` or `view`).
    * @default true
+   */
+  readonly near?: boolean | undefined;
+}
+
+/** The defaults of a view. */
+export interface ViewOptions extends KeepOptions {
+  /**
+   * Whether the view's reads use the near cache. All views share one, with the client's `near` settings if it
+   * has any.
+   * @default as in the cache or view that it is made from
    */
   readonly near?: boolean | undefined;
 }
@@ -159,6 +169,7 @@ export const OPTION_NAMES = {
   increment: [...WRITE_NAMES, "ttl", "pinned"],
   setMany: [...WRITE_NAMES, ...KEEP_NAMES],
   getOrSet: [...CALL_NAMES, ...KEEP_NAMES, "loadTimeout", "emptyFor", "near", "onError"],
+  view: [...KEEP_NAMES, "near"],
   keys: [...CALL_NAMES, "prefix"],
   subscribe: [...CALL_NAMES, "onGap"],
   transactionSet: KEEP_NAMES,

@@ -62,12 +62,15 @@ export class CacheReads {
   readonly #readThrough: ReadThrough;
   /** The default read options, computed once and reused by every `get` that passes no options. */
   readonly #plainGet: GetOptions;
+  /** The same for `getOrSet`. */
+  readonly #entryGet: GetOptions;
 
   constructor(context: CallContext, readThrough: ReadThrough) {
     this.#context = context;
     this.#driver = context.driver;
     this.#readThrough = readThrough;
     this.#plainGet = context.getOptions("value", {});
+    this.#entryGet = context.getOptions("entry", {});
   }
 
   get<T = unknown>(key: string, options?: ReadOptions): Promise<T | undefined> {
@@ -123,7 +126,7 @@ export class CacheReads {
     const timeoutMs = this.#context.timeoutOf(given);
     const onHit = (load as TracedLoader)[ON_HIT];
     const asked = { key: name, timeoutMs, loadTimeoutMs, load: run, onError, onHit };
-    const limits = { signal: given.signal, isNear: this.#isNear(this.#plainGet, given) };
+    const limits = { signal: given.signal, get: this.#entryGet, isNear: this.#isNear(this.#plainGet, given) };
     return (await this.#readThrough.get(asked, limits)) as T;
   }
 
@@ -249,7 +252,7 @@ export class CacheReads {
   /** Whether the near cache may answer this read. */
   #isNear({ read }: GetOptions, { near }: Pick<ReadOptions, "near">): boolean {
     const driver = this.#driver;
-    if (driver.near === undefined || near === false || driver.isClosed) return false;
+    if (!this.#context.isNear || near === false || driver.isClosed) return false;
     return (read ?? driver.core.view.defaultRead) !== "quorum";
   }
 

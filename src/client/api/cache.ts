@@ -34,8 +34,6 @@ import {
   type ElectionOptions,
   type IncrementOptions,
   invalidArgument,
-  KEEP_NAMES,
-  type KeepOptions,
   type KeysOptions,
   type LockOptions,
   OPTION_NAMES,
@@ -43,6 +41,7 @@ import {
   type SetManyOptions,
   type SetOptions,
   type Ttl,
+  type ViewOptions,
   type WriteOptions,
 } from "./arguments.ts";
 import { type CacheEntry, CacheReads } from "./cache-reads.ts";
@@ -56,6 +55,7 @@ import { CallerQueues } from "./per-key-wait-queues.ts";
 interface View {
   readonly prefix: string;
   readonly keep: KeepPlan;
+  readonly isNear: boolean;
   readonly shared: Shared;
 }
 
@@ -105,7 +105,8 @@ export class Cache {
   constructor(driver: ClientDriver, view?: View, close?: () => Promise<void>) {
     this.#driver = driver;
     this.#close = close;
-    this.#context = new CallContext(driver, view?.prefix ?? "", view?.keep ?? driver.options.keep);
+    const { keep, near } = driver.options;
+    this.#context = new CallContext(driver, view ?? { prefix: "", keep, isNear: near !== undefined });
     this.#shared = view?.shared ?? {
       source: new ReadThrough(driver),
       locks: new Locks(driver),
@@ -224,14 +225,15 @@ export class Cache {
    * await users.set("1", { name: "Ada" });
    * ```
    */
-  view(prefix: string, defaults: KeepOptions = {}): Cache {
+  view(prefix: string, defaults: ViewOptions = {}): Cache {
     const name = this.#context.prefix + checkPrefix(prefix);
     if (name === this.#context.prefix) throw invalidArgument("prefix", "at least one character", prefix);
-    const keep = resolveKeep(
-      checkOptions<KeepOptions & CallOptions>(defaults, KEEP_NAMES),
-      this.#context.keep,
-    );
-    return new Cache(this.#driver, { prefix: checkPrefix(name), keep, shared: this.#shared });
+    const given = checkOptions<ViewOptions & CallOptions>(defaults, OPTION_NAMES.view);
+    const keep = resolveKeep(given, this.#context.keep);
+    const { near: isNear = this.#context.isNear } = given;
+    if (typeof isNear !== "boolean") throw invalidArgument("near", "true or false", isNear);
+    if (isNear) this.#driver.startNear();
+    return new Cache(this.#driver, { prefix: checkPrefix(name), keep, isNear, shared: this.#shared });
   }
 
   /**

@@ -8,7 +8,7 @@ import type { BulkLimits } from "../bulk/bulk-concurrency.ts";
 import { amended, closedError } from "../driver/call-errors.ts";
 import type { CallLimits, ClientDriver } from "../driver.ts";
 import type { KeepPlan } from "../load/options.ts";
-import type { GetOptions } from "../state-machine-types.ts";
+import type { NearGetOptions } from "../near/near-cache.ts";
 import type { Caller } from "./acl-checks.ts";
 import { type CallOptions, checkKey, checkKeys, type ReadOptions } from "./arguments.ts";
 
@@ -17,11 +17,17 @@ export class CallContext {
   /** The key prefix of a view; "" for the root cache. */
   readonly prefix: string;
   readonly keep: KeepPlan;
+  /** Whether reads use the near cache. */
+  readonly isNear: boolean;
 
-  constructor(driver: ClientDriver, prefix: string, keep: KeepPlan) {
+  constructor(
+    driver: ClientDriver,
+    { prefix, keep, isNear }: Pick<CallContext, "prefix" | "keep" | "isNear">,
+  ) {
     this.driver = driver;
     this.prefix = prefix;
     this.keep = keep;
+    this.isNear = isNear;
   }
 
   /** Validates the key and prepends `prefix`. @throws {CacheError} ERR_INVALID_ARGUMENT */
@@ -78,10 +84,15 @@ export class CallContext {
     return true;
   }
 
-  getOptions(wanted: Want, given: ReadOptions): GetOptions {
+  getOptions(wanted: Want, given: ReadOptions): NearGetOptions {
     const { options } = this.driver;
     // The near cache (this process's local copy) needs each value's version and expiry, so fetch those too.
-    const want = wanted === "value" && options.near !== undefined ? "entry" : wanted;
-    return { want, read: given.read ?? options.read, readFrom: given.readFrom ?? options.readFrom };
+    const want = wanted === "value" && this.isNear ? "entry" : wanted;
+    return {
+      want,
+      read: given.read ?? options.read,
+      readFrom: given.readFrom ?? options.readFrom,
+      skipsNear: !this.isNear,
+    };
   }
 }

@@ -219,17 +219,16 @@ export function resolveClientOptions(target: unknown, options: unknown = {}): Re
   });
 }
 
-const NEAR_BYTES_DEFAULT = 64 * 1024 * 1024;
-const NEAR_MS_DEFAULT = 1_000;
+export const NEAR_DEFAULTS: NearOptions = Object.freeze({ bytesMax: 64 * 1024 * 1024, staleMs: 1_000 });
 
 function resolveNear(value: unknown): NearOptions | undefined {
   if (value === undefined || value === false) return undefined;
-  if (value === true) return { bytesMax: NEAR_BYTES_DEFAULT, staleMs: NEAR_MS_DEFAULT };
+  if (value === true) return NEAR_DEFAULTS;
   if (!isRecord(value)) throw invalidOption("near", "true, false or an object { memory, staleFor }", value);
   for (const name of Object.keys(value))
     if (name !== "memory" && name !== "staleFor")
       throw invalidOption("near", "an object { memory, staleFor }", name);
-  const { memory = NEAR_BYTES_DEFAULT, staleFor = NEAR_MS_DEFAULT } = value;
+  const { memory = NEAR_DEFAULTS.bytesMax, staleFor = NEAR_DEFAULTS.staleMs } = value;
   const bytesMax = typeof memory === "string" ? parseBytes(memory) : memory;
   if (!Number.isSafeInteger(bytesMax) || Number(bytesMax) < 1)
     throw invalidOption("near.memory", "bytes, or a string such as 64mb", memory);

@@ -19,6 +19,7 @@ export class PendingCalls {
   #enteringId = Number.POSITIVE_INFINITY;
   /** Calls that failed as soon as they started. Their callers get the error in the next event-loop turn. */
   #refused: { readonly waiter: Waiter; readonly refusal: CacheError }[] = [];
+  #observer: { readonly lastCallId: number; readonly ended: () => void } | undefined;
   #onIdle: (() => void) | undefined;
 
   /** @param isUnref Whether the process may exit while no call is in flight. */
@@ -54,10 +55,16 @@ export class PendingCalls {
     this.#enteringId = enteringId;
   }
 
+  /** Runs `ended` whenever one of the calls that are now in flight settles. Supports one caller. */
+  afterEachInFlight(ended: () => void): void {
+    this.#observer = { lastCallId: this.#lastCallId, ended };
+  }
+
   /** Delivers a result. Does nothing for a call that has ended. */
   settle(callId: number, result: CallResult, address?: string): void {
     const waiter = this.#waiters.take(callId);
     if (waiter === undefined) return;
+    if (this.#observer !== undefined && callId <= this.#observer.lastCallId) this.#observer.ended();
     if (!(result instanceof CacheError)) waiter.settle(result, address);
     else if (callId >= this.#enteringId) this.refuse(waiter, this.#explained(result));
     else waiter.settle(this.#explained(result));

@@ -21,7 +21,7 @@ import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import { traceFailure } from "../api/diagnostics.ts";
 import { closedError } from "../driver/call-errors.ts";
 import type { ClientDriver } from "../driver.ts";
-import type { CallReply } from "../state-machine-types.ts";
+import type { CallReply, GetOptions } from "../state-machine-types.ts";
 import type { Decode } from "../values/value-codec.ts";
 import { SingleWaiter, type Waiter } from "../waiters.ts";
 import { encodeKept, type Origin } from "./encode-with-metadata.ts";
@@ -31,6 +31,7 @@ import type { Copy, Encoded, LoadedValue, LoadPlan } from "./loader-types.ts";
 
 interface ReadLimits {
   readonly signal: AbortSignal | undefined;
+  readonly get: GetOptions;
   /** Whether the near cache may answer. */
   readonly isNear: boolean;
 }
@@ -91,18 +92,18 @@ export class ReadThrough {
     });
   }
 
-  async get(plan: LoadPlan, { signal, isNear }: ReadLimits): Promise<unknown> {
+  async get(plan: LoadPlan, { signal, get, isNear }: ReadLimits): Promise<unknown> {
     signal?.throwIfAborted();
-    const { key, timeoutMs } = plan;
+    const { key } = plan;
     const { options, core, inFlight } = this.#driver;
     const isQuorum = (options.read ?? core.view.defaultRead) === "quorum";
     const near = isNear ? this.#driver.near?.get(key) : undefined;
-    const read = () => this.#readValue(plan);
+    const read = () => this.#readValue(plan, get);
     inFlight.begin();
     try {
       if (near === undefined && !isQuorum && this.#expectsMiss(key) && !this.#loader.isFetching(key))
         return await this.#loader.fetch({ read, ...plan }, signal);
-      const reply = near ?? (await unlessAborted(this.#read(key, timeoutMs), signal));
+      const reply = near ?? (await unlessAborted(this.#read(plan, get), signal));
       const isFound = !(reply instanceof CacheError) && reply.found;
       this.stats.read(isFound);
       if (!isFound) {
@@ -118,8 +119,8 @@ export class ReadThrough {
     }
   }
 
-  async #readValue({ key, timeoutMs }: LoadPlan): Promise<Copy | undefined> {
-    const reply = await this.#read(key, timeoutMs);
+  async #readValue(plan: LoadPlan, get: GetOptions): Promise<Copy | undefined> {
+    const reply = await this.#read(plan, get);
     return reply instanceof CacheError ? undefined : this.#copyOf(reply);
   }
 
@@ -165,9 +166,7 @@ export class ReadThrough {
   }
 
   /** Reads the key. Returns a cache error instead of throwing it, so that the caller can load the value. */
-  async #read(key: string, timeoutMs: number): Promise<GetReply | CacheError> {
-    const { read, readFrom } = this.#driver.options;
-    const get = { want: "entry", read, readFrom } as const;
+  async #read({ key, timeoutMs }: LoadPlan, get: GetOptions): Promise<GetReply | CacheError> {
     try {
       const reply = await new Promise<CallReply>((resolve, reject) => {
         this.#driver.batchRead(key, get, timeoutMs, new SingleWaiter(resolve, reject, SUB_CALL));

@@ -14,12 +14,11 @@ import { LRUCache } from "lru-cache";
 import { slotOfKey } from "../../base/hash.ts";
 import { NumberMap } from "../../base/number-map.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
-import type { Want } from "../../core/messages/requests.ts";
 import { PackedKeys } from "../../core/purge/packed-keys.ts";
 import { REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
 import { freshUntil } from "../../core/shared/entry-metadata.ts";
 import type { NearStats } from "../load/load-stats.ts";
-import type { CallRequest } from "../state-machine-types.ts";
+import type { CallRequest, GetOptions } from "../state-machine-types.ts";
 import { type Decode, decodeValue } from "../values/value-codec.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
 import type { ChangeLogCursors, Source } from "./change-log-cursors.ts";
@@ -44,6 +43,11 @@ export interface NearOptions {
   /** The approximate memory limit for keys and values. */
   readonly bytesMax: number;
   readonly staleMs: number;
+}
+
+export interface NearGetOptions extends GetOptions {
+  /** Set by a view without `near`: the result is not kept, and still removes an older value. */
+  readonly skipsNear?: boolean;
 }
 
 export interface Following {
@@ -194,11 +198,16 @@ export class NearCache {
   }
 
   /** Wraps a read's result callback to cache the result, if it includes the version and expiry. */
-  reading(key: string, want: Want, waiter: Waiter): Waiter {
+  reading(key: string, { want, skipsNear }: NearGetOptions, waiter: Waiter): Waiter {
     const begunMs = this.#nowMs();
     return follow(waiter, (result, address) => {
       if (result !== undefined && !(result instanceof Error) && result.kind === "got")
-        this.#read(key, want === "entry" ? result : { ...result, found: false }, begunMs, address);
+        this.#read(
+          key,
+          want === "entry" && skipsNear !== true ? result : { ...result, found: false },
+          begunMs,
+          address,
+        );
     });
   }
 
@@ -206,7 +215,7 @@ export class NearCache {
   calling(request: CallRequest, waiter: Waiter): Waiter {
     switch (request.kind) {
       case "get":
-        return this.reading(request.key, request.want, waiter);
+        return this.reading(request.key, request, waiter);
       case "write": {
         const { change, key } = request;
         const keys = change.type === "commit" ? change.items.map((item) => item.key) : [key];
@@ -218,6 +227,12 @@ export class NearCache {
       default:
         return REQUEST_KINDS[request.kind].changesAnyKey ? this.#clearing(waiter) : waiter;
     }
+  }
+
+  /** Invalidates all keys, and the reads in flight. */
+  clear(): void {
+    this.#entries.clear();
+    this.#floorMs = this.#nowMs();
   }
 
   /** Invalidates the keys with these hashes. */
