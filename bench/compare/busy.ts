@@ -8,13 +8,12 @@
 
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
-import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/find-redis-server.ts";
 import { startRedisServers, startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
 import { findFreePorts } from "../../src/local/free-port.ts";
-import { readSystemFile } from "../../src/server/resources/memory-limits.ts";
+import { backgroundPids } from "../lib/background-pids.ts";
 import { median } from "../lib/median.ts";
 import type { Requests } from "./busy/instance.ts";
 
@@ -30,12 +29,6 @@ async function reply<T>(child: ChildProcess): Promise<T> {
   return message as T;
 }
 
-function backgroundPids(): number[] {
-  const isOwn = (pid: string): boolean =>
-    readSystemFile(`/proc/${pid}/cmdline`).startsWith(`ringhold cache of ${CLUSTER} `);
-  return readdirSync("/proc").filter(isOwn).map(Number);
-}
-
 /**
  * Starts an instance for each environment, and passes them on with the duration of the first `createCache`.
  */
@@ -49,7 +42,7 @@ async function withInstances<T>(
     return await use(children, startMs);
   } finally {
     await Promise.all(children.map((child) => child.kill("SIGKILL") && once(child, "exit")));
-    for (const pid of backgroundPids()) process.kill(pid, "SIGKILL");
+    for (const pid of backgroundPids(CLUSTER)) process.kill(pid, "SIGKILL");
   }
 }
 
@@ -82,7 +75,7 @@ async function startCost(
 ): Promise<Record<"startMs" | "bytes", number>> {
   return {
     startMs,
-    bytes: [child?.pid ?? 0, ...backgroundPids()].reduce((sum, pid) => sum + residentBytesOf(pid), 0),
+    bytes: [child?.pid ?? 0, ...backgroundPids(CLUSTER)].reduce((sum, pid) => sum + residentBytesOf(pid), 0),
   };
 }
 
