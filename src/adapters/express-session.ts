@@ -2,8 +2,9 @@
 // so an application can switch between connect-redis and this store without logging its users out.
 
 import { type SessionData, Store } from "express-session";
-import { type Cache, CacheError, type Ttl } from "../index.ts";
+import { type Cache, type CacheEntry, CacheError, type ReadOptions, type Ttl } from "../index.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
+import { SessionRenewals } from "./internal/session-renewals.ts";
 
 /** Attempts of `compareAndSet`, after which it fails. Each retry means that another request has saved. */
 const ATTEMPTS_MAX = 100;
@@ -20,6 +21,18 @@ export interface RingholdStoreOptions {
    * @default false
    */
   readonly pinned?: boolean | undefined;
+  /**
+   * An unchanged session is renewed only if that extends it by this much, or by half its lifetime. It can
+   * therefore end that much before its cookie. 0 renews it on every request.
+   * @default 1 % of the session's lifetime, at most "1m"
+   */
+  readonly touchAfter?: Ttl | undefined;
+  /**
+   * Whether sessions are read from the near cache. Other processes then see a logout up to `near.staleFor`
+   * late.
+   * @default false, whatever the cache has
+   */
+  readonly near?: boolean | undefined;
 }
 
 type Done<T = unknown> = (error?: unknown, result?: T) => void;
@@ -35,20 +48,33 @@ type Done<T = unknown> = (error?: unknown, result?: T) => void;
 export class RingholdStore extends Store {
   readonly #view: Cache;
   readonly #sessions: LibraryStore;
+  readonly #renewals: SessionRenewals;
   readonly #ttl: Ttl;
 
-  constructor({ cache, prefix = "sess:", ttl = "1d", pinned }: RingholdStoreOptions) {
+  constructor({
+    cache,
+    prefix = "sess:",
+    ttl = "1d",
+    pinned,
+    touchAfter,
+    near = false,
+  }: RingholdStoreOptions) {
     super();
     this.#view = cache.view(prefix);
-    this.#sessions = new LibraryStore(cache, prefix, { pinned });
+    this.#sessions = new LibraryStore(cache, prefix, { pinned, near });
+    this.#renewals = new SessionRenewals(touchAfter);
     this.#ttl = ttl;
   }
 
   get(id: string, done: Done<SessionData | null>): void {
-    answer(this.#sessions.get<string>(id).then(sessionOf), done);
+    answer(
+      this.#read(id).then((entry) => sessionOf(entry?.value)),
+      done,
+    );
   }
 
   set(id: string, session: SessionData, done?: Done): void {
+    this.#renewals.forget(id);
     answer(this.#sessions.set({ key: id, value: JSON.stringify(session), ttl: this.#ttlOf(session) }), done);
   }
 
@@ -62,10 +88,12 @@ export class RingholdStore extends Store {
 
   /** Extends the TTL of an unchanged session. Does not recreate a session that was destroyed elsewhere. */
   touch(id: string, session: SessionData, done?: Done): void {
-    answer(this.#sessions.touch(id, this.#ttlOf(session)), done);
+    const ttl = this.#ttlOf(session);
+    answer(this.#renewals.maybeBegin(id, ttl) ? this.#sessions.touch(id, ttl) : Promise.resolve(true), done);
   }
 
   destroy(id: string, done?: Done): void {
+    this.#renewals.forget(id);
     answer(this.#sessions.delete(id), done);
   }
 
@@ -87,6 +115,12 @@ export class RingholdStore extends Store {
     answer(this.#all(), done);
   }
 
+  async #read(id: string, options?: ReadOptions): Promise<CacheEntry<string> | undefined> {
+    const entry = await this.#sessions.getEntry<string>(id, options);
+    this.#renewals.noteExpiry(id, entry?.expiresAt);
+    return entry;
+  }
+
   async #replace(
     { id, generation }: Record<"id" | "generation", string>,
     session: SessionData,
@@ -97,12 +131,15 @@ export class RingholdStore extends Store {
     let previous: string | undefined;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const read = attempt === 0 ? undefined : "quorum";
-      const held = await this.#sessions.getEntry<string>(id, { read, near: false });
+      const held = await this.#read(id, { read, near: false });
       if (held === undefined || generationOf(sessionOf(held.value), id) !== generation) {
         // One replica can lag, and ENOENT logs the user out.
         if (read === undefined) continue;
         throw Object.assign(new Error("The session has been destroyed or regenerated"), { code: "ENOENT" });
       }
+      // @fastify/session has no `touch`: it saves an unchanged session with a later cookie.
+      const isRenewal = withoutExpiry(held.value) === withoutExpiry(entry.value);
+      if (isRenewal && !this.#renewals.maybeBegin(id, entry.ttl)) return;
       // Of concurrent saves the last wins, so this one can count as overwritten. Otherwise n parallel
       // requests of one browser would need n rounds.
       const isOverwritten = previous !== undefined && (held.value !== previous || held.value === entry.value);
@@ -133,6 +170,14 @@ export class RingholdStore extends Store {
 
 function sessionOf(text: string | undefined): SessionData | null {
   return text === undefined ? null : (JSON.parse(text) as SessionData);
+}
+
+function withoutExpiry(text: string): string {
+  const session = JSON.parse(text) as SessionData;
+  return JSON.stringify({
+    ...session,
+    cookie: { ...session.cookie, expires: undefined, originalExpires: undefined },
+  });
 }
 
 /** A session that an earlier @fastify/session or express-session stored has its ID as its generation. */

@@ -4,7 +4,8 @@
 // Increments are idempotent: a call is counted exactly once, even if it is retried after a node failure.
 
 import type { Cache } from "../index.ts";
-import { Counters, msLeft, type Window } from "./internal/fixed-window-counters.ts";
+import { Counters, msLeft } from "./internal/fixed-window-counters.ts";
+import type { Window } from "./internal/flood-guard.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
 
 /**
@@ -18,11 +19,21 @@ const WINDOWS = new WeakMap<Cache, Map<string, number>>();
 /** Prefixes remembered per cache. Limiters with further ones are not checked for shared counters. */
 const PREFIXES_MAX = 1_024;
 const PREFIX_DEFAULT = "rl:";
+/** The limit to assume where each refused call must reach the cluster. */
+const NO_LIMIT = Number.POSITIVE_INFINITY;
 
 export interface RateLimitStoreOptions {
   readonly cache: Cache;
   /** Key prefix. Each limiter needs its own. @default "rl:" */
   readonly prefix?: string | undefined;
+}
+
+/** The options that express-rate-limit passes to its store. */
+export interface ExpressLimitOptions {
+  readonly windowMs: number;
+  readonly limit?: unknown;
+  readonly skipFailedRequests?: boolean;
+  readonly skipSuccessfulRequests?: boolean;
 }
 
 /** A client's hit count and reset time, as express-rate-limit expects them. */
@@ -46,6 +57,7 @@ export class RateLimitStore {
   readonly #cache: Cache;
   readonly #counters: Counters;
   #windowMs = 60_000;
+  #limit = NO_LIMIT;
 
   constructor({ cache, prefix = PREFIX_DEFAULT }: RateLimitStoreOptions) {
     this.#cache = cache;
@@ -53,7 +65,9 @@ export class RateLimitStore {
     this.#counters = new Counters(cache.view(prefix));
   }
 
-  init({ windowMs }: { readonly windowMs: number }): void {
+  init({ windowMs, limit, skipFailedRequests, skipSuccessfulRequests }: ExpressLimitOptions): void {
+    const mayFall = skipFailedRequests || skipSuccessfulRequests;
+    this.#limit = typeof limit === "number" && !mayFall ? limit : NO_LIMIT;
     this.#windowMs = Math.max(WINDOW_MS_MIN, windowMs);
     warnIfShared(this.#cache, this.prefix, windowMs);
   }
@@ -64,7 +78,7 @@ export class RateLimitStore {
   }
 
   async increment(key: string): Promise<RateLimitInfo> {
-    return infoOf(await this.#counters.add(key, { by: 1, windowMs: this.#windowMs }));
+    return infoOf(await this.#counters.hit(key, { limit: this.#limit, windowMs: this.#windowMs }));
   }
 
   /** Subtracts one call from the client's count. */
@@ -76,8 +90,9 @@ export class RateLimitStore {
     await this.#counters.delete(key);
   }
 
-  resetAll(): Promise<void> {
-    return new LibraryStore(this.#cache, this.prefix).clear();
+  async resetAll(): Promise<void> {
+    await new LibraryStore(this.#cache, this.prefix).clear();
+    this.#counters.forgetFloods();
   }
 }
 
@@ -110,6 +125,7 @@ export interface FastifyStoreOptions {
 /** The options that @fastify/rate-limit passes to a store: global, or for one route. */
 export interface FastifyLimitOptions {
   readonly nameSpace?: string | undefined;
+  readonly ban?: number | undefined;
   readonly continueExceeding?: boolean | undefined;
   readonly exponentialBackoff?: boolean | undefined;
   readonly routeInfo?: { readonly method?: unknown; readonly url?: string | undefined } | undefined;
@@ -175,7 +191,9 @@ class FastifyStore {
   }
 
   async #count(key: string, timeWindow: number, max: number): Promise<{ current: number; ttl: number }> {
-    const window = await this.#counters.add(key, { by: 1, windowMs: timeWindow });
+    const { ban = 0, continueExceeding, exponentialBackoff } = this.#options;
+    const limit = continueExceeding || exponentialBackoff ? NO_LIMIT : max + Math.max(0, ban);
+    const window = await this.#counters.hit(key, { limit, windowMs: timeWindow });
     const ttl = this.#penaltyMs(window.count - max, timeWindow);
     if (ttl > 0) await this.#counters.extend(key, ttl);
     return { current: window.count, ttl: ttl || msLeft(window) };

@@ -113,6 +113,22 @@ describe.each([
     expect((await cache.getEntry(key, { read: "quorum" })).pinned).toBe(pinned);
   });
 
+  test("are not written again by a request that changes nothing", async () => {
+    const prefix = `${kind}-unchanged:`;
+    const server = await start({ prefix, touchAfter: "20s" });
+    const cache = await connect(process.env.RINGHOLD_URL);
+    undo.push(() => cache.close());
+    const ada = newBrowser();
+    await ada(`${server}/visit`);
+    const { value: key } = await cache.keys({ prefix }).next();
+    const { version } = await cache.getEntry(key);
+
+    await ada(`${server}/look`);
+
+    // @fastify/session 10 saves with `set`, which always writes.
+    expect((await cache.getEntry(key)).version === version).toBe(kind === "Express" || !isPrevious);
+  });
+
   test("survive 60 parallel requests of one browser", async () => {
     const ada = newBrowser();
     await ada(`${one}/visit`);
@@ -159,7 +175,56 @@ describe("RingholdStore", () => {
     expect(await call("get", "a")).toBeNull();
   });
 
-  test("does not bring back what was destroyed", async () => {
+  const HOUR = 3_600_000;
+
+  test.each([
+    ["skips", 30_000, HOUR, undefined],
+    ["applies", 40_000, HOUR, undefined],
+    ["skips", 55_000, 24 * HOUR, undefined],
+    ["applies", 65_000, 24 * HOUR, undefined],
+    ["applies", -2_000, HOUR, "1h"],
+    ["applies", 2_000, HOUR, 0],
+    ["skips", 200_000, HOUR, "5m"],
+    ["applies", 100_000, 60_000, "5m"],
+  ])(
+    "a renewal %s %i ms more for a session of %i ms, with touchAfter: %s",
+    async (what, addedMs, ttlMs, touchAfter) => {
+      const own = new RingholdStore({ cache, prefix: "renewal:", touchAfter });
+      const ask = (name, ...args) => promisify(own[name].bind(own))("id", ...args);
+
+      for (const renewal of [["touch"], ["compareAndSet", "id"]]) {
+        await ask("set", { cookie: later(ttlMs) });
+        const before = await cache.getEntry("renewal:id");
+        await ask("get");
+
+        await ask(...renewal, { cookie: { ...later(ttlMs), expires: new Date(before.expiresAt + addedMs) } });
+
+        expect((await cache.getEntry("renewal:id")).version === before.version).toBe(what === "skips");
+      }
+    },
+  );
+
+  test("the constructor throws ERR_INVALID_OPTION for a touchAfter that is no duration", () => {
+    for (const touchAfter of ["soon", -1])
+      expect(() => new RingholdStore({ cache, touchAfter })).toThrow(/touchAfter/);
+  });
+
+  test.each([
+    [undefined, 0],
+    [true, 1],
+  ])("get with near: %s has %i near cache hits, on a client with a near cache", async (near, hits) => {
+    const client = await connect(process.env.RINGHOLD_URL, { near: { staleFor: "1h" } });
+    undo.push(() => client.close());
+    const own = new RingholdStore({ cache: client, prefix: "own:", near });
+    await call("set", "near", { cookie: later(60_000) });
+
+    for (const _ of [1, 2]) await promisify(own.get.bind(own))("near");
+
+    expect(client.stats().near.hits).toBe(hits);
+    await call("destroy", "near");
+  });
+
+  test("touch does not bring back a destroyed session", async () => {
     await call("set", "gone", { cookie: later(60_000) });
     await call("destroy", "gone");
     await call("touch", "gone", { cookie: later(60_000) });

@@ -2,14 +2,9 @@
 // expires.
 
 import type { Cache } from "../../index.ts";
+import { FloodGuard, type Window } from "./flood-guard.ts";
 import { nameOf } from "./long-key-hashing.ts";
 import { boundedTtl } from "./ttl.ts";
-
-export interface Window {
-  readonly count: number;
-  /** Unix time in milliseconds at which the rate limit window ends; 0 if it never ends. */
-  readonly endsAt: number;
-}
 
 /** A rate limit key. It may be a number, because applications often use a numeric user ID. */
 type Key = string | number;
@@ -17,9 +12,20 @@ type Key = string | number;
 /** Counters for keys of any length. A `windowMs` of 0 means that the window never ends. */
 export class Counters {
   readonly #cache: Cache;
+  readonly #floods = new FloodGuard();
 
   constructor(cache: Cache) {
     this.#cache = cache;
+  }
+
+  /** Counts one call. Far above `limit`, the count may lack other processes' calls of the last second. */
+  hit(key: Key, { limit, windowMs }: { readonly limit: number; readonly windowMs: number }): Promise<Window> {
+    return this.#floods.count(String(key), limit, (by) => this.add(key, { by, windowMs }));
+  }
+
+  /** Makes the next calls ask the cluster, after the counters were deleted there. */
+  forgetFloods(): void {
+    this.#floods.clear();
   }
 
   /** Increments the counter, and starts a new window if none is active. */
@@ -47,11 +53,15 @@ export class Counters {
   /** Returns the current window, if any. Skips the in-process near cache: other processes increment too. */
   async read(key: Key): Promise<Window | undefined> {
     const entry = await this.#cache.getEntry<number>(this.#nameOf(key), { near: false });
-    return entry === undefined ? undefined : { count: entry.value, endsAt: entry.expiresAt ?? 0 };
+    if (entry === undefined) return undefined;
+    const window = { count: entry.value, endsAt: entry.expiresAt ?? 0 };
+    return { ...window, count: window.count + this.#floods.unsentIn(String(key), window) };
   }
 
   /** Decrements the counter by one. Does nothing if no window is active or the count is 0. */
   async refund(key: Key, windowMs: number): Promise<Window | undefined> {
+    if (this.#floods.maybeRefund(String(key))) return this.read(key);
+    this.#floods.forget(String(key));
     const window = await this.read(key);
     if (window === undefined || window.count <= 0) return window;
     const name = this.#nameOf(key);
@@ -68,7 +78,7 @@ export class Counters {
   }
 
   delete(key: Key): Promise<boolean> {
-    return this.#cache.delete(this.#nameOf(key));
+    return this.#cache.delete(this.#nameOf(key)).finally(() => this.#floods.forget(String(key)));
   }
 
   #nameOf(key: Key): string {

@@ -3,7 +3,7 @@
 // original key with its value, so that listing can return the original key. Listing and clearing skip locks.
 
 import { hasLockFields, LOCK_PREFIX } from "../../base/lock-format.ts";
-import type { Cache, CacheEntry, KeepOptions, ReadOptions, Ttl } from "../../index.ts";
+import type { Cache, CacheEntry, ReadOptions, Ttl, ViewOptions } from "../../index.ts";
 import { headOf, isHashed, nameOf } from "./long-key-hashing.ts";
 import { boundedTtl } from "./ttl.ts";
 
@@ -26,7 +26,7 @@ export class LibraryStore {
   readonly #prefix: string;
 
   /** @param prefix The adapter's own prefix within `cache`, whose entries get the `defaults`. */
-  constructor(cache: Cache, prefix = "", defaults?: KeepOptions) {
+  constructor(cache: Cache, prefix = "", defaults?: ViewOptions) {
     this.#cache = prefix === "" ? cache : cache.view(prefix, defaults);
     this.#prefix = prefix;
   }

@@ -16,9 +16,13 @@ const DIGEST_LENGTH = 64;
 /** Matches the part of a long key that is kept unhashed: the first 128 code points (at most 512 bytes). */
 const HEAD = /^\P{Surrogate}{0,128}/u;
 
+const SHORT_KEY = /^[ -~]{1,256}$/;
+/** For each cache, whether its prefix leaves room for any {@link SHORT_KEY}. */
+const TAKES_SHORT_KEYS = new WeakMap<Cache, boolean>();
+
 /** Returns the key under which Ringhold stores the entry: `key` itself if valid, otherwise a hashed form. */
 export function nameOf(cache: Cache, key: string): string {
-  if (isKeyOf(cache, key) && !isHashed(key)) return key;
+  if ((isShortKeyOf(cache, key) || isKeyOf(cache, key)) && !isHashed(key)) return key;
   // Hash as UTF-16, because UTF-8 would turn all unpaired surrogates into the same character.
   return headOf(key) + DIGEST_LABEL + createHash("sha256").update(key, "utf16le").digest("hex");
 }
@@ -39,6 +43,12 @@ export function headOf(key: string): string {
  */
 export function isView(cache: Cache): boolean {
   return !isKeyOf(cache, "k".repeat(KEY_BYTES_MAX));
+}
+
+/** A quick check that most keys pass. It saves creating a view for each call. */
+function isShortKeyOf(cache: Cache, key: string): boolean {
+  if (!TAKES_SHORT_KEYS.has(cache)) TAKES_SHORT_KEYS.set(cache, isKeyOf(cache, "k".repeat(256)));
+  return TAKES_SHORT_KEYS.get(cache) === true && SHORT_KEY.test(key);
 }
 
 /** Returns whether the key is valid for `cache`. `view(key)` throws for an invalid key, and does no I/O. */
