@@ -16,7 +16,7 @@ export async function giveToFolderOwner(path: string): Promise<void> {
   }
 }
 
-/** Whether Linux grants this process CAP_DAC_OVERRIDE and CAP_FOWNER. Elsewhere root always has that right. */
+/** Whether Linux grants this process CAP_DAC_OVERRIDE and CAP_FOWNER. Elsewhere root always may. */
 function mayReadAllFiles(): boolean {
   if (process.platform !== "linux") return true;
   const lowest = /^CapEff:\s+\w+(\w)$/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1] ?? "0";
