@@ -91,6 +91,21 @@ class NeverIsolated extends WrappedNode {
   }
 }
 
+/** A broken node that does not learn that members who left had been in sync, so it takes itself for new. */
+class ForgetsItsPlace extends WrappedNode {
+  override step(input: Input, now: Now): readonly Effect[] {
+    if (input.kind !== "gossip") return super.step(input, now);
+    const message = structuredClone(input.message);
+    for (const record of recordsIn(message)) if (record.ringState === "left") record.settledRingId = "";
+    return super.step({ ...input, message }, now);
+  }
+}
+
+function recordsIn(value: unknown): Record<string, unknown>[] {
+  if (typeof value !== "object" || value === null) return [];
+  return "ringState" in value ? [value] : Object.values(value).flatMap(recordsIn);
+}
+
 export const RECOVERY_MUTANTS: readonly Control[] = [
   {
     name: "newer-wins",
@@ -114,6 +129,13 @@ export const RECOVERY_MUTANTS: readonly Control[] = [
     overrides: { createNode: (options, ...rest) => createCoreNode({ ...options, probationMs: 0 }, ...rest) },
     scenario: "bad-deploy",
     catches: ["a healthy side fails no call"],
+  },
+  {
+    name: "probation-after-restart",
+    title: "one of two nodes is ready after a restart, but its copy does not count",
+    overrides: { createNode: (...made) => new ForgetsItsPlace(...made) },
+    scenario: "restarted-pair",
+    catches: ["a healthy side keeps its data"],
   },
   {
     name: "trusts-any-snapshot",

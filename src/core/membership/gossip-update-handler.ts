@@ -84,6 +84,8 @@ export class GossipUpdateHandler {
   readonly counters = { recordsRefused: 0, recordsIgnored: 0, recordsForged: 0, membersExcess: 0 };
   /** Whether this node took the place that a cluster restarted from snapshots was keeping for it. */
   wasAwaited = false;
+  /** The last record of this node's previous run, if that left the ring or was evicted. */
+  formerRecord: MemberRecord | undefined;
   /** New members in the current rate-limit window, and the window's start. */
   #newMembers = 0;
   #newMembersSinceMs = Number.NEGATIVE_INFINITY;
@@ -331,6 +333,8 @@ export class GossipUpdateHandler {
     const { table, messenger } = this.#parts;
     const { self } = table;
     if (isOut(received.ringState)) this.#outGeneration = Math.max(this.#outGeneration, received.generation);
+    if (isOut(received.ringState) && received.generation === this.#outGeneration)
+      this.formerRecord = received;
     // Ignore delayed gossip from before this node last left the ring or was evicted.
     const isStale = received.generation <= this.#outGeneration;
     if (self.ringState !== "joining" || !isInRing(received.ringState) || isStale) {

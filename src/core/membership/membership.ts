@@ -226,6 +226,11 @@ export class Membership {
     return this.#namesake;
   }
 
+  /** The last record of this node's previous run, if that left the ring or was evicted. */
+  get formerRecord(): MemberRecord | undefined {
+    return this.#view.formerRecord;
+  }
+
   get healthScore(): number {
     return this.#awareness.score;
   }

@@ -9,7 +9,7 @@ import type { Outbox } from "../cluster/outbox.ts";
 import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
 import { configuredPlace, isInRing, type RingState } from "../messages/members.ts";
 import { JoinTimeout, LeaveTimeout } from "../rebalance/join-leave-timeouts.ts";
-import { ON_PROBATION, type Probation } from "../rebalance/probation.ts";
+import { isReturning, ON_PROBATION, type Probation } from "../rebalance/probation.ts";
 import { canTakeOver, changesToEnact, hasMajority, ownNextState } from "../rebalance/ring-change.ts";
 import type { CopyScheduler } from "../repair/copy-scheduler.ts";
 import type { HintedHandoff } from "../repair/hinted-handoff.ts";
@@ -162,6 +162,7 @@ export class RingLifecycle {
     const { ringState } = cluster.own;
     if (ringState !== "joining" && ringState !== "warming") probation.end();
     if (ringState !== "joining") return false;
+    if (isReturning(cluster.membership.formerRecord, cluster.ringMemberIds().length)) probation.end();
     if (cluster.plan?.isHeld === true && fill.preparedRingId === cluster.plannedRingId) {
       // A cluster without entries is still being started, and has nothing to protect.
       if (copied.entriesTotal === 0) probation.end();

@@ -6,6 +6,7 @@
 
 import type { RingId } from "../../base/ids.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
+import type { MemberRecord } from "../messages/members.ts";
 
 /**
  * The `settledRingId` of a joining node on probation. A joining node has no other use for that field, and
@@ -27,6 +28,15 @@ export function probationersAdmitted(ring: {
 }): number {
   const { staying, vacancies, replicas } = ring;
   return Math.max(0, vacancies, staying >= majorityOf(replicas) ? replicas - staying : 0);
+}
+
+/**
+ * Whether a node skips probation because it only restarts. In a larger ring it would have kept its place. In
+ * a ring of two it had to hand over, and has left the other member with the only copy.
+ */
+export function isReturning(former: MemberRecord | undefined, ringSize: number): boolean {
+  const wasInSync = former?.ringState === "left" && !["", ON_PROBATION].includes(former.settledRingId);
+  return wasInSync && ringSize === 1;
 }
 
 /** Times this process's probation. */

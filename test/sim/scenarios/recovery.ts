@@ -191,6 +191,28 @@ const scaledDown = incident(
   },
 );
 
+const restartedPair = incident(
+  {
+    name: "restarted-pair",
+    title: "One of two instances restarts, and either crashes once it is ready: the survivor keeps the data.",
+  },
+  (it) => {
+    const { platform, chance } = it;
+    platform.start(2);
+    const [restarted, other] = it.begin();
+    platform.stop([restarted!]);
+    it.pass(chance.pick([100, 15_000])!);
+    platform.restart([restarted!]);
+    platform.awaitReady([restarted!]);
+    it.logOut(other!);
+    const crashed = chance.chance(0.7) ? other! : restarted!;
+    platform.kill([crashed], chance.chance(0.5));
+    it.pass(chance.pick([100, 15_000])!);
+    platform.restart([crashed]);
+    it.end({ keepsSessions: true });
+  },
+);
+
 const outlivedRing = incident(
   {
     name: "outlived-ring",
@@ -308,6 +330,7 @@ export const RECOVERY_SCENARIOS: readonly Scenario[] = [
   staleSide,
   twoMachines,
   scaledDown,
+  restartedPair,
   outlivedRing,
   awaitedRing,
   soleSeed,
