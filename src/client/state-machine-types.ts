@@ -21,6 +21,7 @@ import type {
   ClientRequest,
   FollowRequest,
   InvalidateRequest,
+  InvalidateTagsRequest,
   InvalidateUpToRequest,
   QueueRequest,
   ReleaseRequest,
@@ -67,6 +68,7 @@ export type CallRequest =
   /** Older nodes may not support this request kind or those below it (`core/messages/requests.ts`). */
   | ({ readonly kind: "claim" } & Pick<ClaimRequest, "key" | "isEarly" | "waitMs">)
   | Omit<QueueRequest, "id" | "notAfter">
+  | Omit<InvalidateTagsRequest, "id" | "notAfter">
   | Omit<InvalidateUpToRequest, "id" | "notAfter">
   | ({ readonly kind: "release"; readonly target: string } & Omit<ReleaseRequest, "kind" | "id">)
   | ({ readonly kind: "invalidateAll" } & Pick<InvalidateRequest, "tags" | "prefixes">)

@@ -5,7 +5,13 @@ import type { MemberId, RingId } from "../base/ids.ts";
 import type { Liveness, RingState } from "./messages/members.ts";
 
 /** Why a node discards entries by itself. */
-export type DiscardReason = "majorityLost" | "replicasLost" | "isolated" | "superseded" | "changedElsewhere";
+export type DiscardReason =
+  | "majorityLost"
+  | "replicasLost"
+  | "isolated"
+  | "superseded"
+  | "changedElsewhere"
+  | "missedInvalidations";
 
 export type NodeEvent =
   /** A member's liveness changed in this node's view. `by` is the member that first suspected it. */

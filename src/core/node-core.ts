@@ -411,7 +411,7 @@ export class NodeCore implements Machine<Input, Effect> {
       return;
     }
     const budget = parts.clients.isServing(now) ? SWEEP_BUDGET_SERVING : SWEEP_BUDGET;
-    const nextMs = this.#store.sweep(now.wallMs, budget);
+    const nextMs = this.#store.sweep(now.wallMs, budget, parts.clock.plausibleMax(now.wallMs));
     this.#sweepMs = now.monoMs + (nextMs <= now.wallMs ? SWEEP_AGAIN_MS : HOUSEKEEPING_MS);
     if (nextMs <= now.wallMs + HOUSEKEEPING_MS_IDLE) parts.idle.noteWork(now);
   }

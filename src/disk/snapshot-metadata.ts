@@ -38,12 +38,15 @@ function parseMember(raw: unknown): FormerMember {
 
 /** @throws {DamagedSnapshot} when an invalidation rule is malformed */
 export function parseRules(raw: unknown): InvalidationRules {
-  const { tags, prefixes, taggedVersion } = objectOf(raw);
+  const { tags, prefixes, taggedVersion, checksums = [], retiredVersion = 0 } = objectOf(raw);
+  checkFormat(Array.isArray(checksums) && checksums.every(isCount) && isCount(retiredVersion));
   checkFormat(isCount(taggedVersion) && Array.isArray(tags) && Array.isArray(prefixes));
   return {
     tags: tags.map((rule) => parseRule(rule, isCount)),
     prefixes: prefixes.map((rule) => parseRule(rule, (name) => typeof name === "string")),
     taggedVersion,
+    checksums,
+    retiredVersion,
   };
 }
 

@@ -20,8 +20,6 @@ const SLEEP_MS = 10;
 /** The time in which a snapshot should finish. The writer shortens its sleeps when it falls behind. */
 const TARGET_DURATION_MS = 300_000;
 const SLEEP_MS_MIN = 2;
-/** Maximum invalidation rules per frame. */
-const RULES_MAX = 1_000;
 
 /** Where a snapshot is written: the methods of a file handle that the writer uses. */
 export interface SnapshotOutput {
@@ -62,7 +60,7 @@ export async function writeSnapshot(
     await (shouldThrottle() ? sleep(isBehind ? SLEEP_MS_MIN : SLEEP_MS) : nextTurn());
   }
   const rulesAt = output.bytes + frames.length;
-  for (const rules of store.invalidations.since(0, RULES_MAX)) frames.json(FRAME.rules, rules);
+  for (const rules of walk.rules()) frames.json(FRAME.rules, rules);
   frames.end({ frames: walk.frameCount, entries: walk.entryCount, rulesAt });
   await output.write(frames.take());
   await output.end();

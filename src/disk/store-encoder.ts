@@ -6,12 +6,15 @@
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Entry } from "../core/messages/values.ts";
+import type { InvalidationRules } from "../core/store/invalidation-rules.ts";
 import { SlotWalk, STEP_ENTRIES_MAX } from "../core/store/slot-walk.ts";
 import type { EntrySink, Store } from "../core/store/store.ts";
 import type { FrameBuffer } from "./snapshot-format.ts";
 
 /** A large slot is split into snapshot frames of about this size. Encoding one takes under a millisecond. */
 const PIECE_BYTES = 128 * 1024;
+/** Maximum invalidation rules per frame. */
+const RULES_MAX = 1_000;
 
 /** Encodes a store incrementally. Each call of `step` encodes one hash slot, or a part of a large one. */
 export class StoreEncoder {
@@ -25,10 +28,13 @@ export class StoreEncoder {
   frameCount = 0;
   entryCount = 0;
   readonly #taker: EntrySink;
+  /** The rules when encoding began. They may be retired after an entry that they cover was encoded. */
+  readonly #earlier: { readonly rules: readonly InvalidationRules[]; readonly seq: number };
 
   constructor(store: Store, frames: FrameBuffer) {
     this.#store = store;
     this.#frames = frames;
+    this.#earlier = { rules: store.invalidations.since(0, RULES_MAX), seq: store.invalidations.seq };
     this.#taker = {
       get isFull() {
         return frames.frameBytes >= PIECE_BYTES;
@@ -48,6 +54,11 @@ export class StoreEncoder {
   /** The fraction of slots done, from 0 to 1. */
   get share(): number {
     return this.#slot / SLOT_COUNT;
+  }
+
+  /** The invalidation rules to apply to the encoded entries, one item per frame. */
+  rules(): readonly InvalidationRules[] {
+    return [...this.#earlier.rules, ...this.#store.invalidations.since(this.#earlier.seq, RULES_MAX)];
   }
 
   /** Encodes one frame: the next hash slot, or the next part of a large one. */

@@ -163,6 +163,13 @@ const notAfter = millis;
 const slotList = slots(SLOTS_MAX);
 
 // Groups of fields that several message kinds share, in wire order.
+const checksums = list(uint32, RULES_MAX);
+const rules = {
+  id,
+  tags: list(rule(uint32), RULES_MAX),
+  prefixes: list(rule(keyPart), RULES_MAX),
+  taggedVersion: count,
+};
 const invalidation = { id, tags: list(uint32, RULES_MAX), prefixes: list(keyPart, RULES_MAX) };
 const pulledSlots = { slots: slotList, digests: list(digest, SLOTS_MAX), after: keyPart };
 const read = { id, ringId, key, ...operation, begunAt: millis };
@@ -255,6 +262,7 @@ const REQUESTS: Schemas<ClientRequest> = {
   invalidateAll: schema("invalidateAll", 54, { ...invalidation, notAfter }),
   await: schema("await", 90, { id, key, tag: uint32, waitMs: millis, notAfter }),
   queue: schema("queue", 92, { id, key, tag: uint32, arrivedAt: millis, waitMs: millis, notAfter }),
+  invalidateTags: schema("invalidateTags", 58, { ...invalidation, checksums, version: count, notAfter }),
   invalidateUpTo: schema("invalidateUpTo", 57, { ...invalidation, version: count, notAfter }),
   follow: schema("follow", 80, { id, ringId: ringIdOrNone, term: uint32, next: count }),
   replicate,
@@ -412,12 +420,8 @@ const PEER: Schemas<PeerMessage> = {
   }),
   buildInfo: schema("buildInfo", 120, { build: buildName }),
   secrets: schema("secrets", 43, { fingerprints: list(shortName, FINGERPRINTS_MAX) }),
-  invalidate: schema("invalidate", 55, {
-    id,
-    tags: list(rule(uint32), RULES_MAX),
-    prefixes: list(rule(keyPart), RULES_MAX),
-    taggedVersion: count,
-  }),
+  invalidate: schema("invalidate", 55, rules),
+  invalidateRules: schema("invalidateRules", 59, { ...rules, checksums, retiredVersion: count }),
   invalidated: schema("invalidated", 56, { id, newest: count }),
   promise: schema("promise", 60, {
     ...read,

@@ -352,6 +352,7 @@ export function usualAnswer(request: Request): ClientReply {
     case "queue":
       return { kind: "queued", id, status: "free" };
     case "invalidateUpTo":
+    case "invalidateTags":
       return { kind: "written", id, outcome: 1 };
     case "await":
       return { kind: "awaited", id, isTurn: false, format: 0, value: new Uint8Array(0), version: 0 };

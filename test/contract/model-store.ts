@@ -7,6 +7,7 @@ import { databaseOf } from "../../src/base/redis-key-encoding.ts";
 import type { SlotDigest } from "../../src/core/messages/replicas.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import { entryHash } from "../../src/core/store/digest.ts";
+import { invalidatedEntryOf } from "../../src/core/store/entry.ts";
 import { type InvalidationRules, Invalidations } from "../../src/core/store/invalidation-rules.ts";
 import {
   type EntryHead,
@@ -85,7 +86,8 @@ export class ModelStore implements BasicStore {
     this.#items = this.#items.filter((item) => item.slot !== slot || item.entry.key !== entry.key);
     const hasExpired = entry.value !== undefined && entry.expiresAt > 0 && entry.expiresAt <= wallMs;
     if (hasExpired) this.#items.push(this.#expired(slot, entry, entry.expiresAt));
-    else if (this.#isInvalidated(entry)) this.#items.push(this.#expired(slot, entry, wallMs));
+    else if (this.#isInvalidated(entry))
+      this.#items.push(this.#expired(slot, invalidatedEntryOf(entry), wallMs));
     else this.#items.push({ slot, entry, dropAt: wallMs + this.#tombstoneTtlMs });
     return { status: "stored" };
   }
@@ -185,7 +187,9 @@ export class ModelStore implements BasicStore {
   invalidate(rules: InvalidationRules): boolean {
     const isNews = this.invalidations.add(rules);
     this.#items = this.#items.map((item) =>
-      this.#isInvalidated(item.entry) ? this.#expired(item.slot, item.entry, this.#wallMs) : item,
+      this.#isInvalidated(item.entry)
+        ? this.#expired(item.slot, invalidatedEntryOf(item.entry), this.#wallMs)
+        : item,
     );
     return isNews;
   }

@@ -105,7 +105,7 @@ test("a snapshot of format 1, as the first release writes it, opens whole", asyn
   const { store, loaded } = await load(join(import.meta.dirname, "../fixtures/snapshot-1.ringhold"));
 
   expect(loaded).toMatchObject({ entries: 6, slotsDamaged: 0, head: FIXTURE_HEAD });
-  expect(loaded.rules).toEqual(FIXTURE_RULES);
+  expect(loaded.rules).toEqual(FIXTURE_RULES.map((each) => ({ ...each, checksums: [], retiredVersion: 0 })));
   expect(contentOf(store)).toEqual(contentOf(fixtureStore()));
 });
 
@@ -178,12 +178,20 @@ test("what was invalidated is known before any entry", async () => {
   const file = join(await newFolder(), "rules");
   const store = newStore();
   fill(store, [entry("user:1", 10), entry("user:2", 30)]);
-  store.invalidate({ tags: [[77, 12]], prefixes: [["user:", 20]], taggedVersion: 3 });
+  store.invalidate({
+    tags: [[77, 12]],
+    prefixes: [["user:", 20]],
+    taggedVersion: 3,
+    checksums: [9],
+    retiredVersion: 2,
+  });
   await write(file, store);
 
   const { store: copy, loaded } = await load(file);
 
-  expect(loaded.rules).toEqual([{ tags: [[77, 12]], prefixes: [["user:", 20]], taggedVersion: 3 }]);
+  expect(loaded.rules).toEqual([
+    { tags: [[77, 12]], prefixes: [["user:", 20]], taggedVersion: 3, checksums: [9], retiredVersion: 2 },
+  ]);
   expect(copy.get(slotOfKey("user:1"), "user:1", WALL_MS)).toBeUndefined();
   expect(copy.get(slotOfKey("user:2"), "user:2", WALL_MS)?.version).toBe(30);
 });

@@ -92,9 +92,25 @@ export interface WriteOperation {
   readonly f: "write";
   readonly key: string;
   readonly change: Change;
+  /** @default "quorum" */
+  readonly write?: WriteMode;
 }
 
-export type SpecialOperation = WriteOperation | LoadOperation | CommitOperation | LockOperation;
+/** Invalidates tags and prefixes, as `InvalidateTagsRequest` does (`invalidators.ts`). `key` is "". */
+export interface InvalidateOperation {
+  readonly f: "invalidateMany";
+  readonly key: string;
+  readonly tags: readonly { readonly hash: number; readonly text: Uint8Array }[];
+  readonly prefixes: readonly string[];
+  readonly version: number;
+}
+
+export type SpecialOperation =
+  | InvalidateOperation
+  | WriteOperation
+  | LoadOperation
+  | CommitOperation
+  | LockOperation;
 
 /**
  * How a call ended. `value` for a get (undefined: absent), `outcome` for a write and a count, `keys` for a

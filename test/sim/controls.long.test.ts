@@ -16,7 +16,6 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "ageless-commits": 6,
   "early-ack": 2,
   "hasty-copies": 12,
-  "no-news": 4,
   "two-decisions": 3,
   "private-uses": 5,
   "sure-teller": 27,

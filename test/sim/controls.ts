@@ -13,6 +13,7 @@ import { isPrepared, isRecordKey } from "../../src/core/store/entry.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import type { ClientEffect, ClientInput, ClientMachine } from "./client-adapter.ts";
 import { COLLECTION_MUTANTS } from "./collection-mutants.ts";
+import { INVALIDATION_MUTANTS } from "./invalidation-mutants.ts";
 import { LAYOUT_MUTANTS } from "./layout-mutants.ts";
 import type { NodeFactory, NodePorts } from "./node-process.ts";
 import { PURGE_MUTANTS } from "./purge-mutants.ts";
@@ -256,7 +257,7 @@ class UninformedNewcomer extends WrappedNode {
   readonly #invalidating = new Set<string>();
 
   override step(input: Input, now: Now): readonly Effect[] {
-    if (input.kind !== "peer" || input.message.kind !== "invalidate") return super.step(input, now);
+    if (input.kind !== "peer" || input.message.kind !== "invalidateRules") return super.step(input, now);
     const { message, from } = input;
     const isQuestion = message.tags.length === 0 && message.prefixes.length === 0;
     if (isQuestion) this.#invalidating.add(from);
@@ -558,10 +559,10 @@ export const CONTROLS: readonly Control[] = [
   {
     name: "no-news",
     title: "a node that joins or comes back is not told what was invalidated",
-    // Long TTLs keep invalidated values alive until a replica has restarted.
-    overrides: { createNode: createWith(UninformedNewcomer), loadedMsMax: 60_000 },
-    scenario: "loading",
-    catches: ["no load over what is newer"],
+    overrides: { createNode: createWith(UninformedNewcomer) },
+    scenario: "missed-invalidations",
+    catches: ["an invalidated entry never returns"],
+    firstSeed: 3,
   },
   {
     name: "silent-teller",
@@ -623,6 +624,7 @@ export const CONTROLS: readonly Control[] = [
   },
   ...COLLECTION_MUTANTS,
   ...LAYOUT_MUTANTS,
+  ...INVALIDATION_MUTANTS,
   ...PURGE_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...RETRY_MUTANTS,

@@ -15,7 +15,7 @@ import { ObservedStore } from "./observed-store.ts";
 import { WrappedNode } from "./wrapped-node.ts";
 
 /** Nodes whose messages to other nodes are changed, or dropped where `change` returns nothing. */
-function changingMessages(change: (message: Message) => Message | undefined): NodeFactory {
+export function changingMessages(change: (message: Message) => Message | undefined): NodeFactory {
   class Mutant extends WrappedNode {
     override step(input: Input, now: Now): readonly Effect[] {
       return super.step(input, now).flatMap((effect): Effect[] => {

@@ -35,13 +35,11 @@ type About = Omit<Snapshot, "warm" | "bytes"> & Pick<WarmStart, "genesisId" | "m
 
 /** A snapshot that is being written. */
 export class SnapshotWriting {
-  readonly #store: Store;
   readonly #about: About;
   readonly #frames = new FrameBuffer(64 * 1024);
   readonly #walk: StoreEncoder;
 
   constructor(store: Store, about: About) {
-    this.#store = store;
     this.#about = about;
     this.#walk = new StoreEncoder(store, this.#frames);
   }
@@ -60,7 +58,7 @@ export class SnapshotWriting {
 
   #file(): Snapshot {
     const { genesisId, members, beganMs, wallMs } = this.#about;
-    const rules = this.#store.invalidations.since(0, 1_000);
+    const rules = this.#walk.rules();
     return {
       warm: { genesisId, wallMs, members, rules },
       bytes: Buffer.from(this.#frames.bytes),

@@ -15,7 +15,7 @@ import { type TransactionItem, VALUE_FORMAT } from "../../src/core/messages/valu
 import { NodeCore } from "../../src/core/node-core.ts";
 import { ScanCursor } from "../../src/core/read/scan-cursor.ts";
 import { ScanPlanner } from "../../src/core/read/scan-planner.ts";
-import { asPinned, bareValue, withMetadata } from "../../src/core/shared/entry-metadata.ts";
+import { asPinned, bareValue, tagChecksumOf, withMetadata } from "../../src/core/shared/entry-metadata.ts";
 import type { Now } from "../../src/core/state-machine.ts";
 import { decodeFrame, encodeFrame } from "../../src/wire/codec.ts";
 import type {
@@ -254,7 +254,7 @@ export class CoreClient implements ClientMachine {
         return { kind: "write", key, change: { ...put, condition: "version", ifVersion } };
       }
       case "write":
-        return { kind: "write", key, change: operation.change, write: "quorum" };
+        return { kind: "write", key, change: operation.change, write: operation.write ?? "quorum" };
       case "lock":
         return lockRequest(key, operation.request, this.#hashes);
       case "commit":
@@ -265,6 +265,11 @@ export class CoreClient implements ClientMachine {
         return version === undefined
           ? { kind: "invalidateAll", ...rules }
           : { kind: "invalidateUpTo", ...rules, version };
+      }
+      case "invalidateMany": {
+        const { tags, prefixes, version } = operation;
+        const checksums = tags.map(({ text }) => tagChecksumOf(text));
+        return { kind: "invalidateTags", tags: tags.map(({ hash }) => hash), checksums, prefixes, version };
       }
       case "delete":
         return { kind: "write", key, change: { type: "delete" }, write: operation.write };

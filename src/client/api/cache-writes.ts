@@ -162,10 +162,9 @@ export class CacheWrites {
     const list = checkTags(tags);
     const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
     if (this.#driver.isClosed) await this.#context.rejectClosed("no");
-    const hashes = list.map((tag) => this.#driver.hashes.hash32(tag));
     const limits = this.#context.limits(given);
-    for (let at = 0; at < hashes.length; at += RULES_MAX)
-      await invalidate(this.#driver, { tags: hashes.slice(at, at + RULES_MAX), prefixes: [] }, limits);
+    for (let at = 0; at < list.length; at += RULES_MAX)
+      await invalidate(this.#driver, { tags: list.slice(at, at + RULES_MAX), prefixes: [] }, limits);
   }
 
   async clear(options?: CallOptions): Promise<void> {

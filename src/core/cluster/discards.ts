@@ -9,6 +9,8 @@ const REASONS: Readonly<Record<DiscardReason, string>> = {
   isolated: "this node was cut off, and the nodes that could have gone on without it have all ended",
   superseded: "this node joins another cluster of the same name, which takes precedence",
   changedElsewhere: "the other side of a partition changed them",
+  missedInvalidations:
+    "they are `async` writes that only this node holds, and it missed too many invalidations",
 };
 
 /** A discard that is about to happen. It empties at most `slots` slots. */

@@ -59,12 +59,12 @@ export class HybridClock {
 
   /** Whether this hybrid clock is so far ahead of wall time that peers would refuse its timestamps. */
   isImplausible(wallMs: number): boolean {
-    return this.#last > this.#plausibleMax(wallMs);
+    return this.#last > this.plausibleMax(wallMs);
   }
 
   /** Advances the clock to a received timestamp, unless that timestamp is implausibly far ahead. */
   observe(stamp: number, wallMs: number): void {
-    if (stamp > this.#last && stamp <= this.#plausibleMax(wallMs)) this.#last = stamp;
+    if (stamp > this.#last && stamp <= this.plausibleMax(wallMs)) this.#last = stamp;
   }
 
   /**
@@ -72,12 +72,13 @@ export class HybridClock {
    * other nodes have refused its timestamps. Call it periodically, with the skew-corrected time.
    */
   review(now: Now): void {
-    if (this.#last <= this.#plausibleMax(now.wallMs)) this.#implausibleSinceMs = Number.POSITIVE_INFINITY;
+    if (this.#last <= this.plausibleMax(now.wallMs)) this.#implausibleSinceMs = Number.POSITIVE_INFINITY;
     else if (this.#implausibleSinceMs === Number.POSITIVE_INFINITY) this.#implausibleSinceMs = now.monoMs;
     else if (now.monoMs - this.#implausibleSinceMs > IMPLAUSIBLE_MS_MAX) this.#last = stampOf(now.wallMs);
   }
 
-  #plausibleMax(wallMs: number): number {
+  /** The highest stamp that a node with a correct clock can have issued. */
+  plausibleMax(wallMs: number): number {
     return stampOf(wallMs + PLAUSIBLE_SKEWS * this.#skewMsMax);
   }
 }

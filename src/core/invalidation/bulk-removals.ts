@@ -8,9 +8,9 @@ import { isDatabasePrefix } from "../../base/redis-key-encoding.ts";
 import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
 import { DATABASES } from "../messages/capabilities.ts";
 import type {
+  AnyInvalidateRequest,
   ClearRequest,
   InvalidateRequest,
-  InvalidateUpToRequest,
   LocalClearRequest,
 } from "../messages/requests.ts";
 import { isFromAhead, isTooLate } from "../quorum/deadlines.ts";
@@ -60,7 +60,7 @@ export class BulkRemovals {
     });
   }
 
-  invalidate(request: InvalidateRequest | InvalidateUpToRequest, replyTo: ReplyTo, now: Now): void {
+  invalidate(request: AnyInvalidateRequest, replyTo: ReplyTo, now: Now): void {
     const older = request.prefixes.some(isDatabasePrefix)
       ? this.#requestContext.olderMembers("use numbered databases or long keys", DATABASES)
       : this.#requestContext.olderMembers("invalidate");
@@ -68,7 +68,7 @@ export class BulkRemovals {
       this.#requestContext.replies.fail(replyTo, older.code, older.message, older);
       return;
     }
-    if (request.kind === "invalidateUpTo" && !this.#isPlausible(request.version, now)) {
+    if (request.kind !== "invalidateAll" && !this.#isPlausible(request.version, now)) {
       // After this error the client retries with `invalidateAll`, for which the node picks a valid version.
       const message = "Cannot invalidate: the request's timestamp is too far ahead of this node's clock";
       this.#requestContext.replies.fail(replyTo, "ERR_UNSUPPORTED", message, { elsewhere: false });

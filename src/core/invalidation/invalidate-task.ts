@@ -14,10 +14,11 @@
 // invalidate values that were written since.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
-import { majorityOf } from "../cluster/cluster-view.ts";
-import type { Invalidated } from "../messages/replicas.ts";
+import { type ClusterView, majorityOf } from "../cluster/cluster-view.ts";
+import { TAG_CHECKSUMS } from "../messages/capabilities.ts";
+import type { Invalidate, Invalidated, InvalidateRules } from "../messages/replicas.ts";
 import type { ClearReply, WriteReply } from "../messages/replies.ts";
-import type { InvalidateRequest, InvalidateUpToRequest } from "../messages/requests.ts";
+import type { AnyInvalidateRequest } from "../messages/requests.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
 import { ASK_AGAIN_MS } from "../quorum/read-round.ts";
 import type { Ring } from "../ring/ring.ts";
@@ -31,7 +32,7 @@ export class InvalidateTask implements Task {
   registration: Registration | undefined;
 
   readonly #context: TaskContext;
-  readonly #request: InvalidateRequest | InvalidateUpToRequest;
+  readonly #request: AnyInvalidateRequest;
   readonly #deadlineMs: number;
   readonly #done: (isKnown: boolean, now: Now) => void;
   #rules: InvalidationRules = NO_RULES;
@@ -45,7 +46,7 @@ export class InvalidateTask implements Task {
 
   constructor(
     context: TaskContext,
-    request: InvalidateRequest | InvalidateUpToRequest,
+    request: AnyInvalidateRequest,
     deadlineMs: number,
     done: (isKnown: boolean, now: Now) => void,
   ) {
@@ -56,7 +57,7 @@ export class InvalidateTask implements Task {
   }
 
   start(now: Now): void {
-    if (this.#request.kind === "invalidateUpTo" && this.#request.version > 0)
+    if (this.#request.kind !== "invalidateAll" && this.#request.version > 0)
       this.#sendRules(this.#request.version, now);
     else this.#sendStep(now);
   }
@@ -82,7 +83,7 @@ export class InvalidateTask implements Task {
         this.#newest = Math.max(this.#newest, newestOf(store));
       } else if (view.isUsable(member)) {
         this.#waiting.add(member);
-        outbox.peer(member, { kind: "invalidate", id, ...this.#rules });
+        outbox.peer(member, rulesMessage({ id, ...this.#rules }, member, view));
       }
     }
     this.#progress(now);
@@ -107,7 +108,7 @@ export class InvalidateTask implements Task {
     }
     clock.observe(this.#newest, now.wallMs);
     this.#version = clock.next(now.wallMs, this.#newest);
-    if (this.#request.kind === "invalidateUpTo") this.#end(true, now);
+    if (this.#request.kind !== "invalidateAll") this.#end(true, now);
     else this.#sendRules(this.#version, now);
   }
 
@@ -118,6 +119,7 @@ export class InvalidateTask implements Task {
       tags: tags.map((hash) => [hash, version]),
       prefixes: prefixes.map((prefix) => [prefix, version]),
       taggedVersion: 0,
+      checksums: this.#request.kind === "invalidateTags" ? this.#request.checksums : [],
     };
     this.#answered.clear();
     this.#sendStep(now);
@@ -151,6 +153,17 @@ export class InvalidateTask implements Task {
     this.#context.forget(this);
     this.#done(isKnown, now);
   }
+}
+
+/** The message that carries as much of the rules as the member's release understands. */
+export function rulesMessage(
+  { checksums = [], retiredVersion = 0, ...rules }: InvalidationRules & { readonly id: number },
+  member: MemberId,
+  view: ClusterView,
+): Invalidate | InvalidateRules {
+  return view.can(member, TAG_CHECKSUMS)
+    ? { kind: "invalidateRules", ...rules, checksums, retiredVersion }
+    : { kind: "invalidate", ...rules };
 }
 
 /** Whether a majority of every slot's replicas is among the members. */

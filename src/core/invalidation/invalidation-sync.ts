@@ -3,10 +3,22 @@
 // This node sends them when the peer connects, and before it answers the peer's requests for missed writes or
 // slot copies. So a node that was away, has restarted or has just joined knows the invalidations before it
 // serves reads, whether alone or in a quorum (`invalidate-task.ts`).
+//
+// If a rule was retired before the peer confirmed it, the peer is told to run anti-entropy, which brings it
+// the rule's tombstones (`store/invalidation-rules.ts`).
 
-import type { MemberId } from "../../base/ids.ts";
+import { slotOfKey } from "../../base/hash.ts";
+import { allSlots, type MemberId } from "../../base/ids.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
+import type { Invalidate, InvalidateRules } from "../messages/replicas.ts";
+import type { Entry } from "../messages/values.ts";
+import type { HintedHandoff } from "../repair/hinted-handoff.ts";
+import type { Now } from "../state-machine.ts";
+import { invalidatedEntryOf } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
+import { newestOf, rulesMessage } from "./invalidate-task.ts";
 
 /** Maximum number of invalidation rules in one message. */
 const BATCH_MAX = 1_000;
@@ -15,6 +27,9 @@ const UNCONFIRMED_MAX = 10_000;
 
 export interface InvalidationSyncParts {
   readonly store: Store;
+  readonly view: ClusterView;
+  readonly slots: SlotStates;
+  readonly hints: HintedHandoff;
   readonly outbox: Outbox;
   readonly nextId: () => number;
 }
@@ -32,19 +47,49 @@ export class InvalidationSync {
 
   /** Sends the member the invalidations that it has not acknowledged, if any. */
   sendUnconfirmed(member: MemberId): void {
-    const { store, outbox, nextId } = this.#parts;
+    const { store, view, outbox, nextId } = this.#parts;
     const { seq } = store.invalidations;
     const confirmed = this.#confirmed.get(member) ?? 0;
     if (confirmed >= seq) return;
     let id = 0;
     for (const rules of store.invalidations.since(confirmed, BATCH_MAX)) {
       id = nextId();
-      outbox.peer(member, { kind: "invalidate", id, ...rules });
+      if (rules.retiredVersion > 0)
+        outbox.peer(member, { kind: "catchUpReply", id: 0, isDrained: false, slots: allSlots() });
+      outbox.peer(member, rulesMessage({ id, ...rules }, member, view));
     }
     // Only the last message is tracked: messages arrive in order, so its ack covers the earlier ones.
     this.#unconfirmed.set(id, { member, seq });
     if (this.#unconfirmed.size > UNCONFIRMED_MAX)
       this.#unconfirmed.delete(this.#unconfirmed.keys().next().value!);
+  }
+
+  /** Applies and acknowledges a peer's rules. */
+  received(from: MemberId, message: Invalidate | InvalidateRules, now: Now): void {
+    const { store, outbox } = this.#parts;
+    store.invalidate(message);
+    if (message.kind === "invalidateRules" && message.retiredVersion > 0)
+      this.#invalidateUnreplicated(message.retiredVersion, now);
+    outbox.peer(from, { kind: "invalidated", id: message.id, newest: newestOf(store) });
+  }
+
+  /** No replica has a tombstone for an `async` write that only this node holds, so any rule may cover it. */
+  #invalidateUnreplicated(retiredVersion: number, now: Now): void {
+    const { store, hints, outbox } = this.#parts;
+    const writes = hints.unreplicatedWrites().filter(({ version }) => version <= retiredVersion);
+    if (writes.length === 0) return;
+    outbox.discarding({ reason: "missedInvalidations", slots: new Set(writes.map(({ slot }) => slot)).size });
+    for (const { slot, key } of writes) {
+      const entry = store.peek(slot, key);
+      if (entry?.value !== undefined) store.merge(slot, invalidatedEntryOf(entry), now.wallMs);
+    }
+  }
+
+  /** Schedules anti-entropy if a value arrives so late that its rule may have been retired. */
+  stored({ key, version, value }: Entry): void {
+    const { store, slots } = this.#parts;
+    if (version <= store.invalidations.retiredVersion && value !== undefined)
+      slots.flagForRepair(slotOfKey(key));
   }
 
   /** Records the member's ack of message `id`. False unless {@link sendUnconfirmed} awaits that ack. */

@@ -49,6 +49,9 @@ export const LOCK_QUEUES = "lock-queues";
 /** The node can invalidate only up to a given version, so that a retry spares entries written since. */
 export const INVALIDATE_UP_TO = "invalidate-up-to";
 
+/** The node tells tags of equal hash apart, and retires old rules (`store/invalidation-rules.ts`). */
+export const TAG_CHECKSUMS = "tag-checksums";
+
 /**
  * The node takes part in graceful shutdown and in recovery from a lost majority
  * (`node/recovery/majority-loss-recovery.ts`).

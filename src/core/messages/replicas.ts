@@ -288,8 +288,14 @@ export interface PullReply {
  * does any node whose peer may have missed one. An empty message only asks for the highest entry version that
  * the peer stores.
  */
-export interface Invalidate extends InvalidationRules {
+export interface Invalidate extends Omit<InvalidationRules, "checksums" | "retiredVersion"> {
   readonly kind: "invalidate";
+  readonly id: number;
+}
+
+/** Replaces {@link Invalidate} for a peer with the capability `tag-checksums`. */
+export interface InvalidateRules extends Required<InvalidationRules> {
+  readonly kind: "invalidateRules";
   readonly id: number;
 }
 
@@ -336,4 +342,5 @@ export type ReplicationMessage =
   | CatchUp
   | CatchUpReply
   | Invalidate
+  | InvalidateRules
   | Invalidated;

@@ -202,6 +202,15 @@ export interface InvalidateUpToRequest extends Omit<InvalidateRequest, "kind"> {
   readonly version: number;
 }
 
+/** Like {@link InvalidateUpToRequest}, but spares other tags of equal hash. Needs `tag-checksums`. */
+export interface InvalidateTagsRequest extends Omit<InvalidateUpToRequest, "kind"> {
+  readonly kind: "invalidateTags";
+  /** For each of `tags`, its `tagChecksumOf`. */
+  readonly checksums: readonly number[];
+}
+
+export type AnyInvalidateRequest = InvalidateRequest | InvalidateUpToRequest | InvalidateTagsRequest;
+
 /**
  * Asks a node which keys have changed, so that the client can invalidate its near cache. `term` and `next`
  * are the log position from the previous reply, 0 at first. Needs the capability `follow`.
@@ -285,11 +294,10 @@ export type ClientRequest =
   | RecoverRequest
   | ClaimRequest
   | ReleaseRequest
-  | InvalidateRequest
+  | AnyInvalidateRequest
   | FollowRequest
   | AwaitRequest
   | QueueRequest
-  | InvalidateUpToRequest
   | Replicate
   | ConfirmRequest
   | UseRequest

@@ -154,6 +154,7 @@ export class ClientDispatcher {
         return;
       case "invalidateAll":
       case "invalidateUpTo":
+      case "invalidateTags":
         coordinator.removals.invalidate(request, replyTo, now);
         return;
       case "claim":

@@ -35,7 +35,7 @@ import { OperationTable } from "../replica/deduplication-table.ts";
 import { Acceptor } from "../replica/paxos-acceptor.ts";
 import { Promises } from "../replica/paxos-promises.ts";
 import { Replica } from "../replica/replica.ts";
-import { ORIGIN_MAX } from "../replica/write-intents.ts";
+import { ORIGIN_MAX, readPrepared } from "../replica/write-intents.ts";
 import { isPinned } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
 import { BATCH_SEQ_MIN, isPrepared } from "../store/entry.ts";
@@ -181,6 +181,7 @@ function createEviction(base: Base, log: PurgeLog, peers: SlotPeers): EvictionCo
     purged: (purged, tombstone) => purges.purged(purged, tombstone),
     used: (slot, hash) => uses.used(slot, hash),
     idle: (slot, hash) => uses.idle(slot, hash),
+    readPrepared,
   });
   return { notices, uses, quota };
 }
@@ -193,6 +194,7 @@ function createReplica(base: Base, earlier: EvictionComponents & LockComponents)
   const largeCollections = new LargeCollections();
   const onStored = (entry: Entry, at: Now) => {
     later().loads.stored(entry.key, entry.version, at);
+    later().invalidationSync.stored(entry);
     largeCollections.stored(entry, at.monoMs);
     legacyLockWaiters.stored(entry);
     lockQueues.stored(entry.key, at);
@@ -219,7 +221,6 @@ function createRepair(base: Base, earlier: ReplicaComponents): RepairComponents 
   const { shared, options, cluster, slots, loaded, warm, hooks, now, later } = base;
   const { replica, acceptor, promises, transactions } = earlier;
   const copied = noCopies();
-  const invalidationSync = new InvalidationSync(shared);
   const hints = new HintedHandoff({
     ...shared,
     options: options.replication,
@@ -228,6 +229,7 @@ function createRepair(base: Base, earlier: ReplicaComponents): RepairComponents 
     clearOwn: (message, at) => replica.clear(message, at),
     acceptor,
   });
+  const invalidationSync = new InvalidationSync({ ...shared, hints });
   const fill = new CopyScheduler({
     ...shared,
     leftGraceMs: options.membership.deadGraceMs,

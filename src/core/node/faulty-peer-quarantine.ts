@@ -109,6 +109,8 @@ function newestVersionIn(message: PeerMessage): number {
     case "forget":
     case "forgetSlots":
       return message.version;
+    case "invalidateRules":
+      return message.retiredVersion;
     case "clearReplicaReply":
       return Math.max(message.newest, message.known);
     case "pulled": {

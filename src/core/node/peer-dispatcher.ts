@@ -12,7 +12,6 @@ import type { AccessReports } from "../eviction/key-access-reports.ts";
 import type { PinnedQuota } from "../eviction/pinned-quota.ts";
 import type { Channels } from "../feeds/pub-sub-channels.ts";
 import type { SubscriberQueues } from "../feeds/subscriber-queues.ts";
-import { newestOf } from "../invalidation/invalidate-task.ts";
 import type { InvalidationSync } from "../invalidation/invalidation-sync.ts";
 import type { GossipMessage } from "../messages/members.ts";
 import type { PeerMessage } from "../messages/message.ts";
@@ -247,12 +246,10 @@ export class PeerDispatcher {
       case "forwarded":
         coordinator.forwardAnswered(from, message);
         return;
-      case "invalidate": {
-        const { store } = this.#parts;
-        store.invalidate(message);
-        outbox.peer(from, { kind: "invalidated", id: message.id, newest: newestOf(store) });
+      case "invalidate":
+      case "invalidateRules":
+        this.#parts.invalidationSync.received(from, message, now);
         return;
-      }
       case "invalidated":
         if (!this.#parts.invalidationSync.confirmed(from, message.id))
           coordinator.invalidated(from, message, now);

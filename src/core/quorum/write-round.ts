@@ -492,9 +492,10 @@ export class WriteRound implements Task {
     const { view, hints } = this.#context;
     if (member === view.self || this.#entry === undefined) return;
     if (member === this.#list[0]) this.#isFirstSkipped = true;
-    const { slot } = this.#plan;
-    if (this.#list.includes(view.self))
-      hints.add(member, { key: this.#entry.key, slot, version: this.#entry.version }, now);
+    const { slot, write } = this.#plan;
+    const { key, version } = this.#entry;
+    const asyncVersion = write === "async" ? version : undefined;
+    if (this.#list.includes(view.self)) hints.add(member, { key, slot, version, asyncVersion }, now);
     else hints.addSlot(member, slot, now);
   }
 }

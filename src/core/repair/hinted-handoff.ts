@@ -58,6 +58,8 @@ interface MissedWrite {
   readonly key: string;
   readonly slot: Slot;
   readonly version?: number;
+  /** The version of the last missed write in mode `async`. */
+  asyncVersion?: number | undefined;
 }
 
 interface Hint extends MissedWrite {
@@ -147,6 +149,7 @@ export class HintedHandoff {
     const known = target.hints.get(hint.key);
     if (known !== undefined) {
       known.version = Math.max(known.version, version);
+      known.asyncVersion = hint.asyncVersion ?? known.asyncVersion;
       return true;
     }
     const bytes = bytesOf(hint.key);
@@ -196,6 +199,19 @@ export class HintedHandoff {
   has(key: string): boolean {
     for (const { hints } of this.#targets.values()) if (hints.has(key)) return true;
     return false;
+  }
+
+  /** The stored values from `async` writes that no other replica has acknowledged. Visits every hint. */
+  unreplicatedWrites(): { readonly slot: Slot; readonly key: string; readonly version: number }[] {
+    const { store, view } = this.#parts;
+    const hints = [...this.#targets.values()].flatMap((target) => [...target.hints.values()]);
+    return hints.flatMap(({ slot, key, asyncVersion: version }) => {
+      const held = version === undefined ? undefined : store.head(slot, key);
+      if (held?.size === undefined || held.version !== version) return [];
+      const lacks = (id: MemberId): boolean =>
+        id === view.self || this.#targets.get(id)?.hints.get(key)?.asyncVersion === version;
+      return view.ring?.preferenceList(slot).every(lacks) ? [{ slot, key, version }] : [];
+    });
   }
 
   /** Stops reminding the member to pull these slots, because it has begun to pull them. */

@@ -40,6 +40,7 @@ import type { EntryHead } from "../store/store.ts";
 import { mayBeHeldUnseen } from "./clear-after-majority-loss.ts";
 import { rememberedOf } from "./compute-write-effect.ts";
 import { ABOVE_HELD, PLAIN } from "./deduplication-table.ts";
+import { addsTags } from "./outdated-load.ts";
 import { isDead, mayBeRepeated, type Replica, type ReplicaParts, wasStored } from "./replica.ts";
 import { isSettledFrom } from "./write-intents.ts";
 
@@ -209,7 +210,10 @@ export class Acceptor {
     );
     const isNewer = held === undefined || compareVersions(entry, held) > 0;
     const isCleared = message.hadValue && message.baseVersion <= cleared && !isBaseStillHeld(message, held);
-    const isFitting = !isCleared && (basis !== "held" || this.#isBase(message, held, now));
+    const isFitting =
+      !isCleared &&
+      !this.#mayMissRetiredRule(message, slot) &&
+      (basis !== "held" || this.#isBase(message, held, now));
     const isAbove = isNewer && entry.version > cleared;
     // With basis "again", the proposer re-proposes an earlier write that may have missed a majority. An
     // undecided transaction may have locked the key here since, unknown to the proposer. The proposal must
@@ -224,6 +228,13 @@ export class Acceptor {
     if (isKept) return reply("newer", held.version);
     const heldVersion = Math.max(held?.version ?? 0, cleared, promises.of(slot, entry.key));
     return reply("newer", heldVersion);
+  }
+
+  /** Whether the proposal stores a load that began before a rule which this replica can no longer check. */
+  #mayMissRetiredRule({ entry, basis, baseVersion }: Decide, slot: Slot): boolean {
+    const { store } = this.#parts;
+    if (basis === "again" || baseVersion > store.invalidations.retiredVersion) return false;
+    return isFromLoader(entry) && addsTags(entry, store.peek(slot, entry.key));
   }
 
   /**

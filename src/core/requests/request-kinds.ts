@@ -17,6 +17,7 @@ import {
   PURGES,
   RECOVERY,
   SNAPSHOTS,
+  TAG_CHECKSUMS,
   TURNS,
 } from "../messages/capabilities.ts";
 import type { ClientReply } from "../messages/replies.ts";
@@ -87,6 +88,7 @@ export const REQUEST_KINDS: { readonly [R in ClientRequest as R["kind"]]: Reques
   release: { ...NOTICE, permission: readKey, metric: "release", capability: LOADS, isWrite: true },
   invalidateAll: { ...INVALIDATION, capability: LOADS },
   invalidateUpTo: { ...INVALIDATION, reply: "written", capability: INVALIDATE_UP_TO },
+  invalidateTags: { ...INVALIDATION, reply: "written", capability: TAG_CHECKSUMS },
   follow: {
     reply: "followed",
     // The reply contains hashes of all changed keys.

@@ -220,6 +220,17 @@ export function tagHashesOf(value: Uint8Array): readonly number[] {
   return Array.from({ length: value[18]! }, (_, index) => uint32(value, HASHES_AT + 4 * index));
 }
 
+/**
+ * A second 32-bit hash (FNV-1a) of a tag's UTF-8. With one hash alone, every 4,300th invalidation would hit
+ * an unrelated tag among a million.
+ */
+export function tagChecksumOf(text: Uint8Array): number {
+  let checksum = 0x811c_9dc5;
+  for (let index = 0; index < text.length; index++)
+    checksum = Math.imul(checksum ^ text[index]!, 0x0100_0193);
+  return checksum >>> 0;
+}
+
 /** The tags of a value with metadata, as UTF-8. */
 export function tagsOf(value: Uint8Array): readonly Uint8Array[] {
   const texts: Uint8Array[] = [];

@@ -81,6 +81,17 @@ export function isFresh(entry: Pick<Entry, "value" | "expiresAt" | "format">, wa
   return !isExpired({ expiresAt: freshUntil(entry) }, wallMs);
 }
 
+/** Above the steps by which the end of a transaction raises an origin (`replica/write-intents.ts`). */
+const INVALIDATED_ORIGIN_STEP = 4;
+
+/**
+ * The tombstone that replaces an invalidated value. Every replica computes the same one. Its higher origin
+ * makes it newer than the value, so that repair spreads it, and older than every later write.
+ */
+export function invalidatedEntryOf(entry: Entry): Entry {
+  return { ...tombstoneOf(entry), origin: Math.min(0xffff_ffff, entry.origin + INVALIDATED_ORIGIN_STEP) };
+}
+
 /** Returns a tombstone with the entry's key and version. If it is a tombstone already, `format` is kept. */
 export function tombstoneOf(entry: Entry): Entry {
   return {

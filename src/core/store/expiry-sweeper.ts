@@ -8,8 +8,10 @@
 // CPU time in total. The delay only costs memory: readers see a miss from the instant of expiry.
 //
 // Invalidated entries have no due time. A full scan of all segments finds them, the same scan that reclaims
-// orphans.
+// orphans. Invalidation rules can be retired only after such a scan, so while rules pile up, each new one
+// adds to the scan's budget. That bounds their number however large the store is.
 
+import { type Invalidations, RULES_MAX } from "./invalidation-rules.ts";
 import { CHUNK, DEAD, sizeAt, TOMBSTONE } from "./record-layout.ts";
 import type { RecordTable } from "./record-table.ts";
 import { FIRST_OFFSET, type Log, NONE } from "./segment-log.ts";
@@ -18,6 +20,9 @@ import { FIRST_OFFSET, type Log, NONE } from "./segment-log.ts";
 const REST_MS_PER_RECORD = 0.0015;
 /** How many unexpired records can be visited for one unit of sweep budget. */
 const VISITS_PER_UNIT = 32;
+/** Beyond this many invalidation rules, a whole scan runs for every {@link RULES_PER_SCAN} new ones. */
+const RULES_BACKLOG = 2 * RULES_MAX;
+const RULES_PER_SCAN = RULES_MAX / 2;
 
 export interface SweeperHandlers {
   /**
@@ -49,8 +54,12 @@ export class Sweeper {
   #isInvalidationScanDue = false;
   #invalidationScanAtMs = 0;
   #isInvalidationScan = false;
+  readonly #rules: Invalidations;
+  /** {@link Invalidations.seq} at the last sweep. */
+  #rulesSeq = 0;
 
-  constructor(recordTable: RecordTable, handlers: SweeperHandlers) {
+  constructor(recordTable: RecordTable, rules: Invalidations, handlers: SweeperHandlers) {
+    this.#rules = rules;
     this.#recordTable = recordTable;
     this.#log = recordTable.log;
     this.#handlers = handlers;
@@ -70,18 +79,37 @@ export class Sweeper {
     return this.#isOrphanScanDue || this.#scanAt !== NONE;
   }
 
-  /** Does at most `budget` units of work. Expiring one record costs one unit. */
-  sweep(wallMs: number, budget: number): void {
+  /** Does at most `budget` units of work, unless rules pile up. Expiring one record costs one unit. */
+  sweep(wallMs: number, budget: number, versionMax: number): void {
     let units = budget;
-    if (this.#isInvalidationScanDue && wallMs >= this.#invalidationScanAtMs && !this.isScanning) {
-      this.#isInvalidationScanDue = false;
-      this.#isInvalidationScan = true;
-      this.#scanAt = 0;
-      this.#isOrphanScanDue = false;
-      this.#invalidationScanAtMs = wallMs + Math.floor(this.#recordTable.ledger.total * REST_MS_PER_RECORD);
-    }
-    while (units > 0 && this.isScanning) units -= this.scanNext();
+    this.#reduceRuleBacklog(wallMs, versionMax);
+    if (this.#isInvalidationScanDue && wallMs >= this.#invalidationScanAtMs && !this.isScanning)
+      this.#beginInvalidationScan(wallMs);
+    while (units > 0 && this.isScanning) units -= this.#scanNext(versionMax);
     while (units > 0 && (this.#isWalking() || this.#choose(wallMs))) units -= this.#walk(wallMs, units);
+  }
+
+  #reduceRuleBacklog(wallMs: number, versionMax: number): void {
+    // Two scans apply every rule: the rest of the current one, and a new one.
+    const scans = Math.min(2, (this.#rules.seq - this.#rulesSeq) / RULES_PER_SCAN);
+    this.#rulesSeq = this.#rules.seq;
+    for (
+      let left = scans * (this.#log.pool.numberEnd + 1);
+      left > 0 && this.#rules.size > RULES_BACKLOG;
+      left--
+    ) {
+      if (this.#scanAt === NONE) this.#beginInvalidationScan(wallMs);
+      this.#scanNext(versionMax);
+    }
+  }
+
+  #beginInvalidationScan(wallMs: number): void {
+    this.#isInvalidationScanDue = false;
+    this.#isInvalidationScan = true;
+    this.#scanAt = 0;
+    this.#isOrphanScanDue = false;
+    this.#invalidationScanAtMs = wallMs + Math.floor(this.#recordTable.ledger.total * REST_MS_PER_RECORD);
+    this.#rules.scanBegan();
   }
 
   /** The earliest time at which the sweeper may have work; `Infinity` for never. Visits every segment. */
@@ -97,7 +125,7 @@ export class Sweeper {
   }
 
   /** Scans the next segment for invalidated values and dropped slots' records. Returns the work done. */
-  scanNext(): number {
+  #scanNext(versionMax: number): number {
     if (this.#scanAt === NONE) {
       this.#scanAt = 0;
       this.#isOrphanScanDue = false;
@@ -106,6 +134,7 @@ export class Sweeper {
     while (this.#scanAt < pool.numberEnd && this.#log.queueOfSegment(this.#scanAt) === 0) this.#scanAt++;
     if (this.#scanAt >= pool.numberEnd) {
       this.#scanAt = NONE;
+      if (this.#isInvalidationScan) this.#rules.scanEnded(versionMax);
       this.#isInvalidationScan = false;
       if (!this.#isOrphanScanDue) this.#recordTable.ledger.orphansReclaimed();
       return 1;

@@ -33,7 +33,14 @@ import {
   isNegativeOrPlaceholder,
   mayBeEvictionExempt,
 } from "../shared/entry-metadata.ts";
-import { compareVersions, isExpired, isPrepared, isUnevictable, tombstoneOf } from "./entry.ts";
+import {
+  compareVersions,
+  invalidatedEntryOf,
+  isExpired,
+  isPrepared,
+  isUnevictable,
+  tombstoneOf,
+} from "./entry.ts";
 import { Sweeper } from "./expiry-sweeper.ts";
 import { GhostQueue } from "./ghost-queue.ts";
 import { type InvalidationRules, Invalidations } from "./invalidation-rules.ts";
@@ -275,16 +282,19 @@ export class SegmentStore implements Store {
       },
       dropTombstone: (ref) => this.#dropTombstone(ref),
       onMoving: (ref) => {
-        // A running scan for invalidated values may miss a record that moves. If the moving record is
-        // invalidated, schedule another scan, so that subscribers to key events still hear of its removal.
-        if (this.#observer === undefined || !this.#sweeper.isScanning) return;
-        if (this.#isRecordInvalidated(ref, this.#recordTable.keyOf(ref))) this.#sweeper.invalidated();
+        // A running scan for invalidated values may miss a record that moves.
+        if (!this.#sweeper.isScanning || this.invalidations.seq === 0) return;
+        const key = this.#recordTable.keyOf(ref);
+        if (this.#isRecordInvalidated(ref, key)) this.#holdRule(key, this.#recordTable.valuePrefixOf(ref));
+        else this.#holdRulesOfIntent(ref, key);
       },
     });
-    this.#sweeper = new Sweeper(this.#recordTable, {
+    this.#sweeper = new Sweeper(this.#recordTable, this.invalidations, {
       onDue: (ref) => this.#onDue(ref),
       checkInvalidated: (ref) => {
-        if (this.#isRecordInvalidated(ref, this.#recordTable.keyOf(ref))) this.#expire(ref, this.#wallMs);
+        const key = this.#recordTable.keyOf(ref);
+        if (this.#isRecordInvalidated(ref, key)) this.#expire(ref, this.#wallMs);
+        else this.#holdRulesOfIntent(ref, key);
       },
     });
   }
@@ -383,7 +393,9 @@ export class SegmentStore implements Store {
     const isExpiredNow = isExpired(entry, wallMs);
     if (entry.value === undefined || isExpiredNow || this.#isInvalidated(slot, entry)) {
       const dropAt = (isExpiredNow ? entry.expiresAt : wallMs) + this.#options.tombstoneTtlMs;
-      this.#storeTombstone({ slot, hash, entry: tombstoneOf(entry), held }, dropAt);
+      const tombstone =
+        entry.value === undefined || isExpiredNow ? tombstoneOf(entry) : invalidatedEntryOf(entry);
+      this.#storeTombstone({ slot, hash, entry: tombstone, held }, dropAt);
       if (this.#watch.watches(slot)) this.#watch.changed(slot, entry);
       return STORED;
     }
@@ -532,7 +544,7 @@ export class SegmentStore implements Store {
         const ref = refs[index]!;
         const key = this.#recordTable.keyOf(ref);
         yield this.#isRecordInvalidated(ref, key)
-          ? this.#recordTable.tombstoneOf(ref)
+          ? invalidatedEntryOf(this.#recordTable.tombstoneOf(ref))
           : this.#collections.entryOf(ref, key);
       }
     }
@@ -576,7 +588,7 @@ export class SegmentStore implements Store {
       for (const ref of refs) {
         const key = this.#recordTable.keyOf(ref);
         yield this.#isRecordInvalidated(ref, key)
-          ? headOf(this.#recordTable.tombstoneOf(ref))
+          ? headOf(invalidatedEntryOf(this.#recordTable.tombstoneOf(ref)))
           : this.#asRead(this.#recordTable.headOf(ref, key), ref);
       }
     }
@@ -628,11 +640,11 @@ export class SegmentStore implements Store {
     return true;
   }
 
-  sweep(wallMs: number, budget: number): number {
+  sweep(wallMs: number, budget: number, versionMax = Number.POSITIVE_INFINITY): number {
     this.#foundSlot = NO_SLOT;
     this.#wallMs = wallMs;
     if (++this.#sweeps % SWEEPS_PER_REFUSAL === 0) this.#pool.retry();
-    this.#sweeper.sweep(wallMs, budget);
+    this.#sweeper.sweep(wallMs, budget, versionMax);
     this.#collections.sweep(wallMs);
     if (budget > 0) {
       this.#largeWanted *= LARGE_DECAY;
@@ -697,6 +709,20 @@ export class SegmentStore implements Store {
     if (!this.invalidations.mayCover(key) || this.#recordTable.isTombstone(ref)) return false;
     const { format, value } = this.#recordTable.valuePrefixOf(ref);
     return this.invalidations.versionFor(key, format, value) >= this.#madeAt(ref);
+  }
+
+  /** A write intent hides the tags of its two values, so their rules must outlast its transaction. */
+  #holdRulesOfIntent(ref: number, key: string): void {
+    if (!isPrepared({ expiresAt: this.#recordTable.dueOf(ref) })) return;
+    const intent = this.#listener.readPrepared?.(this.#recordTable.entryOf(ref, key).value);
+    if (intent === undefined) return;
+    this.#holdRule(key, intent.before);
+    this.#holdRule(key, intent.after);
+  }
+
+  /** Leaves the value's invalidation to another scan. */
+  #holdRule(key: string, { format, value }: Pick<Entry, "format" | "value">): void {
+    if (this.invalidations.maybeHold(key, format, value)) this.#sweeper.invalidated();
   }
 
   #storeValue({ slot, hash, entry, held }: Arrival, isCold: boolean): MergeResult {
@@ -886,7 +912,7 @@ export class SegmentStore implements Store {
     else this.#expire(ref, this.#recordTable.removalDueOf(ref));
   }
 
-  /** Replaces a value that expired at `wallMs` with a tombstone. */
+  /** Replaces a value that expired or was invalidated at `wallMs` with a tombstone. */
   #expire(ref: number, wallMs: number): void {
     const recordTable = this.#recordTable;
     this.#expirationsTotal++;
@@ -895,7 +921,8 @@ export class SegmentStore implements Store {
     const words = this.#log.wordsOf(ref);
     const at = this.#log.wordOf(ref);
     const slot = slotAt(words, at) as Slot;
-    const entry = recordTable.tombstoneOf(ref);
+    const expired = recordTable.tombstoneOf(ref);
+    const entry = this.#isRecordInvalidated(ref, expired.key) ? invalidatedEntryOf(expired) : expired;
     this.#key.set(entry.key);
     const arrival = { slot, hash: hashAt(words, at), entry, held: ref };
     this.#storeTombstone(arrival, wallMs + this.#options.tombstoneTtlMs);

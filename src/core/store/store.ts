@@ -13,7 +13,7 @@
 // 4. A value reads as a miss from the moment it expires. It is kept as a tombstone, without its bytes, so
 //    that older writes of the key are still rejected.
 // 5. Bytes, tombstones included, stay within the budget; tombstones within their share of it.
-// 6. An invalidated entry (invalidation-rules.ts) is treated as expired, even if it arrives after the rule.
+// 6. An invalidated entry (invalidation-rules.ts) becomes a tombstone, even if it arrives after the rule.
 // 7. The store owns its bytes. It copies its input, and a value that it returns stays unchanged for as long
 //    as the caller holds it.
 
@@ -86,6 +86,8 @@ export interface StoreListener {
   used(slot: Slot, hash: number): void;
   /** An entry in the main S3-FIFO queue has a use count of 0, so it will be evicted unless it is read. */
   idle(slot: Slot, hash: number): void;
+  /** Decodes a write intent, so that the store keeps the invalidation rules of its values. */
+  readPrepared?(intent: Entry["value"]): Record<"before" | "after", Pick<Entry, "format" | "value">>;
 }
 
 /** The outcome of {@link Store.merge}. */
@@ -315,12 +317,13 @@ export interface Store {
   /**
    * Does at most `budget` units of maintenance: turns expired values into tombstones, drops old tombstones.
    *
+   * @param versionMax The highest version that a correct clock can have issued by now.
    * @returns When to call again, in wall-clock ms; `Infinity` for never. This may be later than the next
    * expiry, because the store limits the CPU time of its scans.
    */
-  sweep(wallMs: number, budget: number): number;
+  sweep(wallMs: number, budget: number, versionMax?: number): number;
   /** A read-only view of the invalidation rules; {@link Store.invalidate} adds to them. */
-  readonly invalidations: Pick<Invalidations, "versionFor" | "since" | "seq" | "hasDatabases">;
+  readonly invalidations: Omit<Invalidations, "add" | "scanBegan" | "maybeHold" | "scanEnded">;
   /** Adds invalidation rules, at a cost independent of the entries matched. Returns whether any was new. */
   invalidate(rules: InvalidationRules): boolean;
   /**

@@ -56,8 +56,8 @@ import { type WriteBasis, WriteRound, type WriteRoundOwner } from "../quorum/wri
 import { ReadTask } from "../read/quorum-read.ts";
 import { mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
 import { FOUND_NOTHING, needsCurrent, outcomeOf } from "../replica/compute-write-effect.ts";
+import { isLoadOutdated } from "../replica/outdated-load.ts";
 import { PROMISE_MS } from "../replica/paxos-promises.ts";
-import { isFromLoader } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
 import { isBatched, isPrepared, isSameVersion } from "../store/entry.ts";
 import { type AppliedBatch, applyBatch, type ChangeOutcome } from "./apply-write-batch.ts";
@@ -213,11 +213,7 @@ export class Proposer implements WriteRoundOwner {
       membersMax: this.#context.view.allSupport(PATCHES) ? COLLECTION_MEMBERS_MAX : LEGACY_MEMBERS_MAX,
       stored,
       alwaysWritesTombstone: this.#alwaysWritesTombstone,
-      isInvalidated: (change) => {
-        if (change.type !== "put" || change.condition !== "version" || !isFromLoader(change)) return false;
-        const { invalidations } = this.#context.store;
-        return invalidations.versionFor(this.#plan.key, change.format, change.value) >= change.ifVersion;
-      },
+      isInvalidated: (change) => isLoadOutdated(change, held, this.#context.store),
     });
   }
 

@@ -11,7 +11,7 @@ import {
 } from "../../../src/base/redis-key-encoding.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
-import { Invalidations } from "../../../src/core/store/invalidation-rules.ts";
+import { Invalidations, RULES_MAX } from "../../../src/core/store/invalidation-rules.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { storedKeyOf } from "../../../src/io/long-redis-keys.ts";
@@ -40,10 +40,13 @@ test("The stored forms of keys, which snapshots contain, do not change", () => {
 });
 
 test("Invalidations keep databases and transaction records out of other rules, also when the table is full", () => {
-  const rules = new Invalidations(2);
+  const rules = new Invalidations();
+  rules.add(rule("", 11));
   rules.add(rule(databasePrefix(1), 5));
 
-  for (let index = 0; index < 40; index++) rules.add(rule(String.fromCharCode(index), 10 + index));
+  for (let index = 0; index < RULES_MAX; index++) rules.add(rule(String.fromCharCode(index), 10 + index));
+  rules.scanBegan();
+  rules.scanEnded(1e9);
 
   expect(rules.versionFor("any", 0, undefined)).toBeGreaterThan(10);
   expect(rules.versionFor(`${databasePrefix(1)}a`, 0, undefined)).toBe(5);

@@ -1,7 +1,11 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
-import { type InvalidationRules, Invalidations } from "../../../src/core/store/invalidation-rules.ts";
+import { tagChecksumOf, withMetadata } from "../../../src/core/shared/entry-metadata.ts";
+import {
+  type InvalidationRules,
+  Invalidations,
+  RULES_MAX,
+} from "../../../src/core/store/invalidation-rules.ts";
 
 const tagged = (...hashes: readonly number[]) =>
   withMetadata(new Uint8Array(1), 2, {
@@ -24,14 +28,14 @@ describe("Invalidations", () => {
     ["the prefix as its whole key", "user:", new Uint8Array(1), 30],
     ["a prefix that its key only resembles", "user", new Uint8Array(1), 0],
     ["the newest of a tag and a prefix", "user:1", tagged(2), 30],
-  ])("end an entry by %s", (_, key, value, version) => {
+  ])("versionFor returns the version for an entry and %s", (_, key, value, version) => {
     const invalidations = new Invalidations();
     invalidations.add(rules({ tags: [[2, 20]], prefixes: [["user:", 30]] }));
 
     expect(invalidations.versionFor(key, 0, value)).toBe(version);
   });
 
-  test("keep the newest version of each rule, and return whether it changed", () => {
+  test("add keeps the newest version of each rule, and returns whether it changed", () => {
     const invalidations = new Invalidations();
 
     const news = [20, 10, 20, 21].map((version) => invalidations.add(rules({ tags: [[1, version]] })));
@@ -40,7 +44,7 @@ describe("Invalidations", () => {
     expect(invalidations.versionFor("k", 0, tagged(1))).toBe(21);
   });
 
-  test("tell others everything since a change, in batches, so that they know the same", () => {
+  test("since returns batches that bring another table up to date", () => {
     const change = fc.record({
       tags: fc.array(fc.tuple(fc.nat({ max: 9 }), fc.integer({ min: 1, max: 99 })), { maxLength: 4 }),
       prefixes: fc.array(fc.tuple(fc.constantFrom("", "a", "ab", "b"), fc.integer({ min: 1, max: 99 })), {
@@ -66,21 +70,41 @@ describe("Invalidations", () => {
     );
   });
 
-  test("past their bound end more than was asked for, and never less", () => {
-    fc.assert(
-      fc.property(fc.array(fc.tuple(fc.nat({ max: 30 }), fc.nat({ max: 30 })), { minLength: 9 }), (pairs) => {
-        const small = new Invalidations(8);
-        const large = new Invalidations();
-        for (const [index, [tag, name]] of pairs.entries()) {
-          const rule = rules({ tags: [[tag, index + 1]], prefixes: [[`p${name}`, index + 1]] });
-          for (const side of [small, large]) side.add(rule);
-        }
+  test.each([
+    ["its own checksum", tagChecksumOf(Uint8Array.of(1)), 20],
+    ["no checksum", 0, 20],
+    ["the checksum of another tag", 7, 0],
+  ])("versionFor tells tags of one hash apart, given a rule with %s", (_, checksum, version) => {
+    const invalidations = new Invalidations();
 
-        for (let tag = 0; tag <= 30; tag++) {
-          const entry = [`p${tag}`, 0, tagged(tag)] as const;
-          expect(small.versionFor(...entry)).toBeGreaterThanOrEqual(large.versionFor(...entry));
-        }
-      }),
-    );
+    invalidations.add(rules({ tags: [[1, 20]], checksums: [checksum] }));
+    invalidations.add(rules({ tags: [[1, 30]], checksums: [8] }));
+
+    expect(invalidations.versionFor("k", 0, tagged(1))).toBe(version);
+  });
+
+  const tooMany = rules({ tags: Array.from({ length: RULES_MAX + 1 }, (_, hash) => [hash, 10 + hash]) });
+
+  test("scanEnded retires nothing that arrived during the scan", () => {
+    const invalidations = new Invalidations();
+    invalidations.scanBegan();
+    invalidations.add(tooMany);
+
+    invalidations.scanEnded(1e9);
+
+    expect(invalidations.size).toBe(RULES_MAX + 1);
+  });
+
+  test("scanEnded retires the oldest rules except a flush, and since reports that only to a peer that lacks one", () => {
+    const invalidations = new Invalidations();
+    invalidations.add({ ...tooMany, prefixes: [["", 5]] });
+    invalidations.scanBegan();
+
+    invalidations.scanEnded(1e9);
+
+    expect(invalidations.size).toBe(24_577);
+    expect(invalidations.versionFor("k", 0, tagged(0))).toBe(5);
+    expect(invalidations.since(8_192, 1_000)[0]?.retiredVersion).toBe(8_202);
+    expect(invalidations.since(8_193, 1_000)[0]?.retiredVersion).toBe(0);
   });
 });

@@ -163,11 +163,14 @@ class Player {
   }
 }
 
-/** Normalizes an expired value to a tombstone, because stores notice expiry at different times. */
+/**
+ * Normalizes an expired value to a tombstone, because stores notice expiry at different times. A tombstone's
+ * origin shows whether they noticed an invalidation first.
+ */
 function seen(entry: Entry | undefined, wallMs: number): unknown {
   if (entry === undefined) return undefined;
-  const isOver = entry.expiresAt !== 0 && entry.expiresAt <= wallMs;
-  return isOver ? { ...entry, value: undefined, format: 0, expiresAt: 0 } : entry;
+  const isOver = entry.value === undefined || (entry.expiresAt !== 0 && entry.expiresAt <= wallMs);
+  return isOver ? { ...entry, value: undefined, format: 0, expiresAt: 0, origin: 0 } : entry;
 }
 
 function heldBy(store: BasicStore, slot: Slot, wallMs: number): unknown[] {

@@ -1,6 +1,7 @@
 // Checks that memory, hints and in-flight requests stay within their limits under every fault.
 
 import { SLOT_COUNT } from "../../../src/base/ids.ts";
+import { RULES_MAX } from "../../../src/core/store/invalidation-rules.ts";
 import { Violation } from "../violation.ts";
 import type { World } from "../world.ts";
 
@@ -19,6 +20,8 @@ export function checkBounds(world: World): void {
     over("hint bytes", hints.bytes, 4 * hintBytesPerTargetMax);
     // Besides the hints for keys, each cleared slot adds one handoff hint per unreachable replica.
     over("hints", hints.count, (hintsPerTargetMax + SLOT_COUNT) * world.nodes.size);
+    // Until its next sweep, a node may hold the rules of all its peers.
+    over("invalidation rules", node.store?.invalidations.size ?? 0, (3 + world.nodes.size) * RULES_MAX);
     over("requests", pending, pendingMax);
   }
 }

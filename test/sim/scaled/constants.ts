@@ -19,6 +19,7 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   "src/core/node/heartbeats.ts": { TURNS_MIN: 1 },
   // Limits that a short run would never reach at their real values.
   "src/core/coordinator/write-router.ts": { UNCERTAIN_KEYS_MAX: 4 },
+  "src/core/store/invalidation-rules.ts": { RULES_MAX: 16 },
   "src/core/read/reads.ts": { REPAIRS_MAX: 4 },
   "src/core/repair/hinted-handoff.ts": { CLEAR_SLOTS_MAX: 16 },
   "src/core/write/fast-path-handler.ts": { UNCONFIRMED_MAX: 16 },

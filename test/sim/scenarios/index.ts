@@ -12,6 +12,7 @@ import { eviction } from "./eviction.ts";
 import { formation } from "./formation.ts";
 import { gray } from "./gray.ts";
 import { hotKeys } from "./hot-keys.ts";
+import { INVALIDATION_SCENARIOS } from "./invalidation.ts";
 import { lateRetries } from "./late-retries.ts";
 import { LATE_SNAPSHOT_SCENARIOS } from "./late-snapshots.ts";
 import { joinAndLeave, stoppedTwin, twin } from "./membership.ts";
@@ -88,6 +89,7 @@ export const SCENARIOS: readonly Scenario[] = [
   collections,
   largeCollections,
   loading,
+  ...INVALIDATION_SCENARIOS,
   transfers,
   locks,
 ];

@@ -152,6 +152,8 @@ export class ClusterMerge {
       return slots.where(() => true);
     const apartMs = Math.min(ownAgeMs, otherAgeMs) + options.replication.clockSkewMsMax;
     const since = stampOf(now.wallMs - apartMs);
+    // A retired invalidation may have covered any of the winner's entries.
+    if (store.invalidations.retiredVersion > since) return slots.where(() => true);
     return slots.where((slot) => {
       const floor = store.floor(slot);
       const newest = Math.max(store.newest(slot), isForgettingVersion(floor) ? 0 : floor);

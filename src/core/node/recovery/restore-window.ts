@@ -4,12 +4,16 @@
 // open, a write that finds no entry stores a tombstone, which keeps the old value from appearing afterwards.
 // When the window closes, each node raises its slots' floors to the time of the restart. From then on
 // replicas refuse older entries that they do not hold (`purge/stale-value-check.ts`).
+//
+// The floors rise early if an invalidation from after the restart is retired, because its rule can then no
+// longer be applied to a late snapshot.
 
 import { isRestarted } from "../../../base/cluster-id.ts";
 import { stampOf } from "../../cluster/hybrid-clock.ts";
 import type { SlotStates } from "../../cluster/slot-states.ts";
 import type { PurgeHistory } from "../../purge/purge-history.ts";
 import type { Now } from "../../state-machine.ts";
+import type { Store } from "../../store/store.ts";
 import type { Bootstrap } from "../bootstrap.ts";
 
 /** Nodes may start ten minutes apart. The rest is time for the last to join and hand over its entries. */
@@ -17,6 +21,7 @@ const WINDOW_MS = 15 * 60_000;
 
 export interface RestoreWindowParts {
   readonly bootstrap: Bootstrap;
+  readonly store: Store;
   readonly slots: SlotStates;
   readonly purges: PurgeHistory;
   isTimeKnown(now: Now): boolean;
@@ -26,6 +31,8 @@ export class RestoreWindow {
   readonly #parts: RestoreWindowParts;
   /** The ID of the cluster whose window this node has closed. */
   #closedId = "";
+  /** The ID of the cluster for which this node has raised its floors early. */
+  #raisedId = "";
 
   constructor(parts: RestoreWindowParts) {
     this.#parts = parts;
@@ -38,11 +45,14 @@ export class RestoreWindow {
 
   /** Closes the window once its time is over and this node has copied its slots. */
   review(now: Now): void {
-    const { bootstrap, slots, purges, isTimeKnown } = this.#parts;
+    const { bootstrap, store, slots, purges, isTimeKnown } = this.#parts;
+    if (!this.isOpen || !isTimeKnown(now)) return;
     const ageMs = bootstrap.ageMs(now);
-    if (!this.isOpen || ageMs < WINDOW_MS || slots.warmingCount > 0 || !isTimeKnown(now)) return;
-    this.#closedId = bootstrap.id;
     const floor = stampOf(now.wallMs - ageMs);
+    if (ageMs < WINDOW_MS && store.invalidations.retiredVersion <= floor) return;
+    if (slots.warmingCount === 0) this.#closedId = bootstrap.id;
+    else if (ageMs >= WINDOW_MS || this.#raisedId === bootstrap.id) return;
+    this.#raisedId = bootstrap.id;
     for (const slot of slots.where((each) => slots.isCopySource(each))) purges.inherit(slot, floor);
   }
 }

@@ -30,6 +30,7 @@ import {
   outcomeOf,
   rememberedOf,
 } from "../../replica/compute-write-effect.ts";
+import { isLoadOutdated } from "../../replica/outdated-load.ts";
 import type { Now } from "../../state-machine.ts";
 import { compareVersions, isLive, isPrepared, isWrittenBy } from "../../store/entry.ts";
 import type { QuorumWrite, Recheck } from "../quorum-write.ts";
@@ -279,7 +280,8 @@ export class NoPaxosWrite {
   /** @param held The key's current entry, even if it is a tombstone or has expired. */
   #decide(held: Entry | undefined, now: Now): void {
     const { change, write } = this.#request;
-    const decision = decide(change, currentFor(change, held, now.wallMs), now.wallMs);
+    const base = isLoadOutdated(change, held, this.#context.store) ? undefined : held;
+    const decision = decide(change, currentFor(change, base, now.wallMs), now.wallMs);
     const isNoOp = decision.type !== "write";
     if (isNoOp && change.type === "delete" && this.#mayBeElsewhere(held)) {
       this.#base = undefined;

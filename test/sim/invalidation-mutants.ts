@@ -1,0 +1,115 @@
+// Mutants of the retirement of invalidation rules. `controls.ts` lists them.
+
+import type { Slot } from "../../src/base/ids.ts";
+import type { Entry } from "../../src/core/messages/values.ts";
+import type { InvalidationRules } from "../../src/core/store/invalidation-rules.ts";
+import type { MergeOptions, MergeResult } from "../../src/core/store/store.ts";
+import type { Control } from "./controls.ts";
+import { STAYS, STAYS_GONE } from "./invalidators.ts";
+import { ObservedStore } from "./observed-store.ts";
+import { changingMessages } from "./purge-mutants.ts";
+
+class WideningStore extends ObservedStore {
+  override invalidate(rules: InvalidationRules): boolean {
+    return super.invalidate({ ...rules, taggedVersion: this.invalidations.retiredVersion });
+  }
+}
+
+class HashOnlyStore extends ObservedStore {
+  override invalidate(rules: InvalidationRules): boolean {
+    return super.invalidate({ ...rules, checksums: [] });
+  }
+}
+
+class ValueKeepingStore extends ObservedStore {
+  override merge(slot: Slot, entry: Entry, wallMs: number, options?: MergeOptions): MergeResult {
+    const isSameVersion = this.head(slot, entry.key)?.version === entry.version;
+    return isSameVersion ? { status: "stored" } : super.merge(slot, entry, wallMs, options);
+  }
+}
+
+/** A store whose table of rules has one member replaced. */
+function withRules(member: "retiredVersion" | "scanEnded", value: unknown): typeof ObservedStore {
+  return class extends ObservedStore {
+    constructor(...given: ConstructorParameters<typeof ObservedStore>) {
+      super(...given);
+      Object.defineProperty(this.invalidations, member, { value });
+    }
+  };
+}
+
+const FORGETFUL = { Store: withRules("retiredVersion", 0) };
+
+export const INVALIDATION_MUTANTS: readonly Control[] = [
+  {
+    name: "widened-rules",
+    title: "a retired rule covers every tagged entry of its age, as in release 0.4.0",
+    overrides: { Store: WideningStore },
+    scenario: "missed-invalidations",
+    catches: [STAYS],
+  },
+  {
+    name: "hashed-tags",
+    title: "a rule covers every tag with its hash",
+    overrides: { Store: HashOnlyStore },
+    scenario: "missed-invalidations",
+    catches: [STAYS],
+  },
+  {
+    name: "kept-rules",
+    title: "no rule is ever retired",
+    overrides: { Store: withRules("scanEnded", () => {}) },
+    scenario: "invalidated-loads",
+    catches: ["bounds"],
+  },
+  {
+    name: "equal-tombstones",
+    title: "the tombstone of an invalidated value does not replace that value",
+    overrides: { Store: ValueKeepingStore },
+    scenario: "missed-invalidations",
+    catches: [STAYS_GONE],
+  },
+  {
+    name: "unrepaired-rules",
+    title: "a node that missed a retired rule is not told to run anti-entropy",
+    overrides: {
+      createNode: changingMessages((sent) =>
+        sent.kind === "catchUpReply" && sent.id === 0 ? undefined : sent,
+      ),
+    },
+    scenario: "missed-invalidations",
+    catches: [STAYS_GONE],
+  },
+  {
+    name: "kept-async-writes",
+    title: "a node that missed a retired rule keeps the `async` writes that only it holds",
+    overrides: {
+      createNode: changingMessages((sent) =>
+        sent.kind === "invalidateRules" ? { ...sent, retiredVersion: 0 } : sent,
+      ),
+    },
+    scenario: "missed-invalidations",
+    catches: [STAYS_GONE],
+  },
+  {
+    name: "unchecked-loads",
+    title: "a load that began before a retired rule is stored",
+    overrides: FORGETFUL,
+    scenario: "invalidated-loads",
+    catches: ["no load over what is newer"],
+  },
+  {
+    name: "unchecked-snapshots",
+    title: "a late snapshot is restored although it missed a retired rule",
+    overrides: FORGETFUL,
+    scenario: "invalidated-snapshots",
+    catches: [STAYS_GONE],
+  },
+  {
+    name: "unchecked-merges",
+    title: "the winner of a merge keeps its entries although the loser has retired rules",
+    overrides: FORGETFUL,
+    scenario: "invalidated-apart",
+    catches: [STAYS_GONE],
+  },
+];
