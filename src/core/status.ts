@@ -1,7 +1,7 @@
 // A node's status and its view of the cluster, as plain JSON: the body of /status, the table of members, and
 // the results of the health checks /readyz and /safez.
 
-import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../base/ids.ts";
+import { type MemberId, type RingId, SLOT_COUNT } from "../base/ids.ts";
 import type { SlotStates } from "./cluster/slot-states.ts";
 import type { LargeCollection } from "./collections/large-collections.ts";
 import { CLUSTER_CAPABILITIES } from "./messages/capabilities.ts";
@@ -10,6 +10,7 @@ import type { TopologyMember } from "./messages/replies.ts";
 import type { NodeCoreOptions, RecoverMode } from "./options.ts";
 import type { ChangeStatus } from "./rebalance/ring-change-status.ts";
 import type { CopyCounts } from "./repair/slot-copy-job.ts";
+import { countSlots } from "./ring/count-slots.ts";
 import type { Tolerance } from "./ring/fault-domains.ts";
 import type { Ring, RingMember } from "./ring/ring.ts";
 import type { StoreStats } from "./store/store.ts";
@@ -243,20 +244,11 @@ export function countUnderReplicated(
     if (ring.has(id) && id !== self && (liveness !== "alive" || settledRingId !== ring.id)) lacking.add(id);
   }
   if (lacking.size === 0) return slots.warmingCount;
-  // Hash slots with the same replicas share one array, so the result is cached per array.
-  const isLackingByList = new Map<readonly MemberId[], boolean>();
-  let count = 0;
-  for (let index = 0; index < SLOT_COUNT; index++) {
-    const slot = index as Slot;
-    const list = ring.preferenceList(slot);
-    let isLacking = isLackingByList.get(list);
-    if (isLacking === undefined) {
-      isLacking = list.some((member) => lacking.has(member));
-      isLackingByList.set(list, isLacking);
-    }
-    if (isLacking || slots.isWarming(slot)) count++;
-  }
-  return count;
+  const isLacking = (list: readonly MemberId[]): boolean => list.some((member) => lacking.has(member));
+  const count = countSlots(ring, isLacking);
+  if (slots.warmingCount === 0 || count === SLOT_COUNT) return count;
+  const healthy = new Set(ring.distinctLists.map(({ list }) => list).filter((list) => !isLacking(list)));
+  return count + slots.warming().filter((slot) => healthy.has(ring.preferenceList(slot))).length;
 }
 
 const TOLERANCE_TEXTS: Readonly<Record<Tolerance, string>> = {

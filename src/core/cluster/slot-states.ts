@@ -177,6 +177,32 @@ export class SlotStates {
     return slots;
   }
 
+  // The next three do the work of `where` without a call per slot, because a ring change waits for them.
+
+  warming(): readonly Slot[] {
+    const [states, slots]: [Uint8Array, Slot[]] = [this.#states, []];
+    for (let at = states.indexOf(WARMING); at !== -1; at = states.indexOf(WARMING, at + 1))
+      slots.push(at as Slot);
+    return slots;
+  }
+
+  /** The in-sync slots that need anti-entropy. */
+  repairable(): readonly Slot[] {
+    const [repairStates, slots]: [Uint8Array, Slot[]] = [this.#repairStates, []];
+    for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++)
+      if (repairStates[slot] !== 0 && this.#states[slot] === IN_SYNC) slots.push(slot);
+    return slots;
+  }
+
+  /** The slots of which this node would become a replica under `ring`. */
+  gainedUnder(ring: Ring, self: MemberId): readonly Slot[] {
+    const [states, places] = [this.#states, ring.placesOf(self)];
+    const slots: Slot[] = [];
+    for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++)
+      if (states[slot] !== IN_SYNC && states[slot] !== WARMING && places[slot] !== 0) slots.push(slot);
+    return slots;
+  }
+
   /**
    * Updates this node's replica state for every hash slot when a new ring takes effect.
    *
@@ -190,20 +216,19 @@ export class SlotStates {
     this.settledMs = Number.POSITIVE_INFINITY;
     this.#gainedCount = 0;
     this.#lostCount = 0;
+    const [states, places] = [this.#states, ring.placesOf(self)];
     for (let index = 0; index < SLOT_COUNT; index++) {
       const slot = index as Slot;
-      const state = this.#states[slot]!;
-      const isReplica = ring.isReplica(slot, self);
-      const isLost = state === IN_SYNC && !isReplica;
-      if (isReplica) {
-        this.#heldSinceMs[slot] = Number.POSITIVE_INFINITY;
+      const state = states[slot]!;
+      if (places[slot] !== 0) {
         if (state === IN_SYNC || state === WARMING) continue;
+        this.#heldSinceMs[slot] = Number.POSITIVE_INFINITY;
         this.#set(slot, isFounding ? IN_SYNC : WARMING);
         this.#gained[slot] = Number(isChange);
         if (isFounding) continue;
         this.#gainedCount++;
         if (state !== FORMER) added.push(slot);
-      } else if (isLost) {
+      } else if (state === IN_SYNC) {
         this.#heldSinceMs[slot] = this.#inSyncSinceMs[slot]!;
         this.#set(slot, FORMER);
         this.#lostCount++;
@@ -243,7 +268,7 @@ export class SlotStates {
    * become unreachable. That member may have acknowledged writes that this node lacks.
    */
   flagShared(ring: Ring, member: MemberId): void {
-    for (const slot of this.where((each) => ring.isReplica(each, member))) this.flagForRepair(slot);
+    for (const slot of ring.replicaSlots(member)) this.flagForRepair(slot);
   }
 
   /**
@@ -251,8 +276,9 @@ export class SlotStates {
    * answers reads alone, so it must fetch any writes that it missed before the ring change.
    */
   flagInherited(from: Ring, to: Ring, self: MemberId): void {
-    const inherited = this.where((slot) => to.ownerOf(slot) === self && from.ownerOf(slot) !== self);
-    for (const slot of inherited) this.flagForRepair(slot);
+    const [before, places] = [from.placesOf(self), to.placesOf(self)];
+    for (let slot = places.indexOf(1); slot !== -1; slot = places.indexOf(1, slot + 1))
+      if (before[slot] !== 1) this.flagForRepair(slot as Slot);
   }
 
   /** Flags all slots for anti-entropy, after a ring change that reduced the number of replicas. */
@@ -276,7 +302,7 @@ export class SlotStates {
     if (before === WARMING) this.#warmingCount--;
     if (state === WARMING) this.#warmingCount++;
     this.#states[slot] = state;
-    if (state !== IN_SYNC) this.#setRepairState(slot, 0);
+    if (state !== IN_SYNC && this.#repairStates[slot] !== 0) this.#setRepairState(slot, 0);
   }
 
   #setRepairState(slot: Slot, repairState: number): void {

@@ -3,14 +3,15 @@
 // arrays are not frozen: every write iterates over its list several times, which is up to eight times slower
 // when frozen.
 //
-// Equal rows are found with a hash table of slots, open addressing, at most half full. (A Map keyed by text
+// Equal rows are found with a hash table of lists, open addressing, at most half full. (A Map keyed by text
 // is shorter, and took half the time of building a whole ring.)
 
-import { mix32 } from "../../base/hash.ts";
 import { type MemberId, SLOT_COUNT } from "../../base/ids.ts";
 
 const BUCKET_MASK = 2 * SLOT_COUNT - 1;
 const EMPTY = -1;
+/** The multiplier of the hash: an odd number near the table size divided by the golden ratio. */
+const SPREAD = 20_251;
 
 /** A flat table with one row per slot. A row lists the slot's `copies` replicas as indexes into `ids`. */
 export interface ReplicaRows {
@@ -19,43 +20,40 @@ export interface ReplicaRows {
   readonly ids: readonly MemberId[];
 }
 
-/** Returns the preference list of each slot. Equal lists share one array. */
-export function internLists(rows: ReplicaRows): readonly (readonly MemberId[])[] {
-  const lists: (readonly MemberId[])[] = [];
-  const firstSlots = new Int32Array(BUCKET_MASK + 1).fill(EMPTY);
-  for (let slot = 0; slot < SLOT_COUNT; slot++) {
-    const bucket = findBucket(rows, slot, firstSlots);
-    if (firstSlots[bucket] === EMPTY) {
-      firstSlots[bucket] = slot;
-      lists.push(idsOf(rows, slot));
-    } else {
-      lists.push(lists[firstSlots[bucket]!]!);
+/** A preference list, and the number of slots that have it. */
+export interface ListCount {
+  readonly list: readonly MemberId[];
+  slots: number;
+}
+
+export interface InternedLists {
+  /** The preference list of each slot. Equal lists share one array. */
+  readonly bySlot: readonly (readonly MemberId[])[];
+  readonly distinct: readonly Readonly<ListCount>[];
+}
+
+export function internLists(rows: ReplicaRows): InternedLists {
+  const { table, copies, ids } = rows;
+  const bySlot: (readonly MemberId[])[] = [];
+  const distinct: ListCount[] = [];
+  const buckets = new Int32Array(BUCKET_MASK + 1).fill(EMPTY);
+  for (let slot = 0, row = 0; slot < SLOT_COUNT; slot++, row += copies) {
+    let bucket = 0;
+    for (let place = 0; place < copies; place++)
+      bucket = ((bucket + table[row + place]!) * SPREAD) & BUCKET_MASK;
+    for (; ; bucket = (bucket + 1) & BUCKET_MASK) {
+      if (buckets[bucket] === EMPTY)
+        buckets[bucket] = distinct.push({ list: idsOf(rows, slot), slots: 0 }) - 1;
+      const known = distinct[buckets[bucket]!]!;
+      let place = 0;
+      while (place < copies && known.list[place] === ids[table[row + place]!]) place++;
+      if (place < copies) continue;
+      known.slots++;
+      bySlot.push(known.list);
+      break;
     }
   }
-  return lists;
-}
-
-/** Finds the hash bucket of the first slot with the same replicas, or else the empty bucket to use. */
-function findBucket(rows: ReplicaRows, slot: number, firstSlots: Int32Array): number {
-  let bucket = hashRow(rows, slot) & BUCKET_MASK;
-  while (firstSlots[bucket] !== EMPTY && !areRowsEqual(rows, firstSlots[bucket]!, slot)) {
-    bucket = (bucket + 1) & BUCKET_MASK;
-  }
-  return bucket;
-}
-
-function hashRow({ table, copies }: ReplicaRows, slot: number): number {
-  let hash = 0;
-  for (let place = slot * copies; place < (slot + 1) * copies; place++)
-    hash = mix32(hash ^ (table[place]! + 1));
-  return hash;
-}
-
-function areRowsEqual({ table, copies }: ReplicaRows, slot: number, otherSlot: number): boolean {
-  for (let place = 0; place < copies; place++) {
-    if (table[slot * copies + place] !== table[otherSlot * copies + place]) return false;
-  }
-  return true;
+  return { bySlot, distinct };
 }
 
 function idsOf({ table, copies, ids }: ReplicaRows, slot: number): MemberId[] {

@@ -33,15 +33,7 @@ export function computeReplicaTable({ owners, members, copies }: WalkInput): Uin
   const zonesOwning = new Set(owning.map((owner) => zones[owner])).size;
   const wantedApart = computeZoneRule(members, copies) === "distinct" ? copies : 2;
   const placesApart = Math.min(copies, wantedApart, zonesOwning);
-  const table = new Uint16Array(SLOT_COUNT * copies);
-  // One buffer is reused for all slots: creating a typed-array view per slot took most of the time to build a
-  // ring.
-  const walked: Walk = { owners, zones, placesApart, row: new Uint16Array(copies) };
-  for (let slot = 0; slot < SLOT_COUNT; slot++) {
-    walk(walked, slot);
-    table.set(walked.row, slot * copies);
-  }
-  return table;
+  return walkSlots({ owners, zones, placesApart, copies });
 }
 
 /** Numbers the zones, and returns each member's zone number. */
@@ -58,29 +50,28 @@ interface Walk {
   readonly zones: Uint16Array;
   /** The first this many replicas of a slot must be in different zones. At most the number of zones. */
   readonly placesApart: number;
-  /** Output buffer for the member indexes of one slot's replicas. */
-  readonly row: Uint16Array;
+  readonly copies: number;
 }
 
-function walk({ owners, zones, placesApart, row }: Walk, slot: number): void {
-  row[0] = owners[slot]!;
-  let taken = 1;
-  for (let step = slot; taken < placesApart; step = (step + 1) % SLOT_COUNT) {
-    const candidate = owners[step]!;
-    if (!sharesZone(row, taken, candidate, zones)) row[taken++] = candidate;
+/** Makes no calls, because rings are built too rarely for the JIT compiler to inline them. */
+function walkSlots({ owners, zones, placesApart, copies }: Walk): Uint16Array {
+  const table = new Uint16Array(SLOT_COUNT * copies);
+  // The last slot for which each member, and each zone, was chosen.
+  const memberSlots = new Int32Array(zones.length).fill(-1);
+  const zoneSlots = memberSlots.slice();
+  let place = 0;
+  for (let slot = 0; slot < SLOT_COUNT; slot++) {
+    for (let taken = 0, step = slot; taken < copies; step++) {
+      const candidate = owners[step % SLOT_COUNT]!;
+      if (taken < placesApart) {
+        if (zoneSlots[zones[candidate]!] === slot) continue;
+        zoneSlots[zones[candidate]!] = slot;
+      } else if (memberSlots[candidate] === slot) continue;
+      memberSlots[candidate] = slot;
+      table[place++] = candidate;
+      // The remaining replicas may be members that were skipped for their zone.
+      if (++taken === placesApart) step = slot;
+    }
   }
-  for (let step = slot; taken < row.length; step = (step + 1) % SLOT_COUNT) {
-    const candidate = owners[step]!;
-    if (!includes(row, taken, candidate)) row[taken++] = candidate;
-  }
-}
-
-function includes(row: Uint16Array, taken: number, candidate: number): boolean {
-  for (let place = 0; place < taken; place++) if (row[place] === candidate) return true;
-  return false;
-}
-
-function sharesZone(row: Uint16Array, taken: number, candidate: number, zones: Uint16Array): boolean {
-  for (let place = 0; place < taken; place++) if (zones[row[place]!] === zones[candidate]) return true;
-  return false;
+  return table;
 }

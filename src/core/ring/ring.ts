@@ -17,9 +17,9 @@ import { type Hashes, mix32 } from "../../base/hash.ts";
 import { allSlots, compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { interned } from "../../base/string-interning.ts";
 import { computeZoneRule, type ZoneRule } from "../shared/zone-placement-rule.ts";
-import { internLists } from "./intern-preference-lists.ts";
+import { internLists, type ListCount } from "./intern-preference-lists.ts";
 import { computeReplicaTable } from "./preference-lists.ts";
-import { computeSlotTable, countByMember } from "./slot-owners.ts";
+import { computeSlotTable } from "./slot-owners.ts";
 import { computeCaps, computeShares, type Shares } from "./weighted-shares.ts";
 
 /** Version of the placement algorithm: raise it if placement changes. The handshake rejects a mismatch. */
@@ -63,6 +63,8 @@ export class Ring {
   readonly #shares: Shares;
   /** The actual number of replicas per slot: the replication factor, or the member count if lower. */
   readonly copies: number;
+  /** Each preference list once. A small cluster has a few dozen. */
+  readonly distinctLists: readonly Readonly<ListCount>[];
   readonly #indexes: ReadonlyMap<string, number>;
   /** A flat table of every slot's replicas, with `copies` indexes into `members` for each slot. */
   readonly #table: Uint16Array;
@@ -71,6 +73,7 @@ export class Ring {
   readonly #ownedCounts: Uint32Array;
   readonly #ownedSlots = new Map<MemberId, readonly Slot[]>();
   readonly #replicaCounts: Uint32Array;
+  #lastPlaces: { readonly id: MemberId; readonly places: Uint16Array } | undefined;
 
   /**
    * Builds the ring of these members, given in any order. Costs about 2 ms at 5 members of weight 1 and 7 ms
@@ -100,9 +103,13 @@ export class Ring {
     this.#ownedCounts = counts;
     this.zoneRule = computeZoneRule(this.members, this.copies);
     this.#table = computeReplicaTable({ owners, members: this.members, copies: this.copies });
-    this.#replicaCounts = countByMember(this.#table, this.members.length);
     const ids = this.members.map(({ id }) => id);
-    this.#lists = internLists({ table: this.#table, copies: this.copies, ids });
+    const { bySlot, distinct } = internLists({ table: this.#table, copies: this.copies, ids });
+    this.#lists = bySlot;
+    this.distinctLists = distinct;
+    this.#replicaCounts = new Uint32Array(ids.length);
+    for (const { list, slots } of distinct)
+      for (const id of list) this.#replicaCounts[this.#indexes.get(id)!]! += slots;
   }
 
   /** The configured replication factor. A slot has fewer replicas while there are fewer members. */
@@ -169,14 +176,25 @@ export class Ring {
     return index === undefined ? 0 : this.#shares.numerators[index]! / this.#shares.denominator;
   }
 
+  /**
+   * For each slot, the member's place in the preference list: 1 for the owner, 0 if it is no replica. Passes
+   * over all slots run in unoptimised code, where this is several times faster than {@link isReplica}.
+   */
+  placesOf(id: MemberId): Readonly<Uint16Array> {
+    if (this.#lastPlaces?.id === id) return this.#lastPlaces.places;
+    const [table, copies, member] = [this.#table, this.copies, this.#indexes.get(id) ?? -1];
+    const places = new Uint16Array(SLOT_COUNT);
+    for (let at = table.indexOf(member); at !== -1; at = table.indexOf(member, at + 1))
+      places[(at - (at % copies)) / copies] = 1 + (at % copies);
+    this.#lastPlaces = { id, places };
+    return places;
+  }
+
   /** The slots that `id` replicates, ascending; empty for non-members. Scans the whole table. */
   replicaSlots(id: MemberId): readonly Slot[] {
-    const member = this.#indexes.get(id);
+    const places = this.placesOf(id);
     const slots: Slot[] = [];
-    if (member === undefined) return slots;
-    for (let place = 0; place < this.#table.length; place++) {
-      if (this.#table[place] === member) slots.push(Math.floor(place / this.copies) as Slot);
-    }
+    for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++) if (places[slot] !== 0) slots.push(slot);
     return slots;
   }
 }
