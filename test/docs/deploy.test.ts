@@ -69,6 +69,7 @@ describe.runIf(await hasProgram("helm", ["version"]))("helm template", () => {
     "memoryMiB: 2048Mi",
     "memory: 2Gi",
     "nodes: three",
+    "image: { tag: 1234e56 }",
     'redis: { enabled: "false" }',
     "persistence: { size: 4 }",
   ])("refuses %s", async (values) => {
@@ -81,5 +82,14 @@ describe.runIf(await hasProgram("helm", ["version"]))("helm template", () => {
     ["env: { RINGHOLD_RECOVER: never }", '"never"'],
   ])("renders %s as %s", async (values, text) => {
     expect(await render(values)).toContain(`value: ${text}`);
+  });
+
+  test.each([
+    ["image: { tag: 20261227 }", '"image:20261227"'],
+    ["memoryMiB: 1024", 'storage: "4Gi"'],
+    ["memoryMiB: 8192", 'storage: "25Gi"'],
+    ["{ memoryMiB: 8192, persistence: { size: 40Gi } }", 'storage: "40Gi"'],
+  ])("renders %s with %s", async (values, text) => {
+    expect(await render(values)).toContain(text);
   });
 });

@@ -1,7 +1,7 @@
 image:
   # Required: the repository to which you pushed the image of cluster/deploy/Dockerfile.
   repository: ""
-  # The default is the chart's appVersion.
+  # The default is the chart's appVersion. Quote a tag such as 1.0 or 007, which YAML would read as a number.
   tag: ""
   pullSecrets: []
 
@@ -26,8 +26,9 @@ persistence:
   # Whether each node writes snapshots to a volume, so that entries survive a restart of all nodes.
   # Kubernetes does not allow changes to these three values after the installation.
   enabled: true
-  # The size of each volume. Allow three times memoryMiB, plus some headroom.
-  size: 4Gi
+  # The size of each volume. The default is the installed size, or else three times memoryMiB plus 1Gi,
+  # and at least 4Gi. Set it if you deploy with `helm template` or Argo CD, which cannot see the installed size.
+  size: ""
   # The default is the cluster's default storage class.
   storageClass: ""
 

@@ -16,3 +16,20 @@ in a hash. The name starts with a letter, as the name of a Service must.
 {{- define "ringhold.selector" -}}
 { app.kubernetes.io/name: ringhold, app.kubernetes.io/instance: {{ quote .Release.Name }} }
 {{- end -}}
+
+{{/* A value as text. Helm reads numbers as floats, and would print large ones with an exponent. */}}
+{{- define "ringhold.text" -}}
+{{- kindIs "float64" . | ternary (toJson .) . -}}
+{{- end -}}
+
+{{/* Room for two snapshots, a third that is being written, and 1Gi. */}}
+{{- define "ringhold.neededSize" -}}
+{{- max 4 (div (add (mul 3 .Values.memoryMiB) 2047) 1024) }}Gi
+{{- end -}}
+
+{{/* `helm upgrade` keeps the installed size, because Kubernetes refuses to change it. */}}
+{{- define "ringhold.volumeSize" -}}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "ringhold.name" .) -}}
+{{- $claim := dig "spec" "volumeClaimTemplates" (list dict) $installed | first -}}
+{{- .Values.persistence.size | default (dig "spec" "resources" "requests" "storage" (include "ringhold.neededSize" .) $claim) -}}
+{{- end -}}

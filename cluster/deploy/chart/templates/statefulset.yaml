@@ -34,7 +34,7 @@ spec:
             matchLabels: {{ include "ringhold.selector" . }}
       containers:
         - name: node
-          image: "{{ $repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: "{{ $repository }}:{{ .Values.image.tag | default .Chart.AppVersion | include "ringhold.text" }}"
           ports:
             - { name: ringhold, containerPort: 7400 }
             {{- if .Values.redis.enabled }}
@@ -62,7 +62,7 @@ spec:
             - { name: RINGHOLD_DATA, value: /data/snapshots }
             {{- end }}
             {{- range $variable, $value := .Values.env }}
-            - { name: {{ quote $variable }}, value: {{ kindIs "float64" $value | ternary (toJson $value) $value | quote }} }
+            - { name: {{ quote $variable }}, value: {{ include "ringhold.text" $value | quote }} }
             {{- end }}
           resources:
             requests: { cpu: {{ quote .Values.cpu }}, memory: {{ $memory }} }
@@ -105,5 +105,5 @@ spec:
         storageClassName: {{ quote . }}
         {{- end }}
         resources:
-          requests: { storage: {{ quote .Values.persistence.size }} }
+          requests: { storage: {{ include "ringhold.volumeSize" . | quote }} }
   {{- end }}
