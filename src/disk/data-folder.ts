@@ -6,6 +6,7 @@ import { constants } from "node:fs";
 import { access, type FileHandle, mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { CacheError } from "../base/errors.ts";
+import { openDurable } from "../io/durable-file.ts";
 import { giveToFolderOwner } from "./file-owner.ts";
 import { FolderLock, FolderTaken } from "./folder-lock.ts";
 import { DamagedSnapshot, NewerFormat } from "./snapshot-format.ts";
@@ -87,7 +88,7 @@ export class DataFolder {
     const file = join(this.path, `snapshot-${String(stamp).padStart(16, "0")}.ringhold`);
     const part = `${file}.part`;
     try {
-      const handle = await open(part, "wx", 0o600);
+      const handle = await openDurable(part, "wx", 0o600);
       try {
         await giveToFolderOwner(part);
         await write(handle);

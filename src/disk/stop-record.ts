@@ -4,9 +4,10 @@
 //
 // The file names the snapshot that it describes, so it does not apply to one that was added later.
 
-import { readFile, rm, writeFile } from "node:fs/promises";
+import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { StopKind } from "../core/shared/warm-start.ts";
+import { openDurable } from "../io/durable-file.ts";
 import { snapshotNames, syncFolder } from "./data-folder.ts";
 import { giveToFolderOwner } from "./file-owner.ts";
 
@@ -25,7 +26,15 @@ export async function writeStopRecord(folder: string, kind: StopKind | undefined
   const file = join(folder, FILE_NAME);
   const snapshot = (await snapshotNames(folder)).at(-1);
   if (kind === undefined || snapshot === undefined) await rm(file, { force: true });
-  else await writeFile(file, `${kind} ${snapshot}\n`, { flush: true });
+  else {
+    const handle = await openDurable(file, "w");
+    try {
+      await handle.writeFile(`${kind} ${snapshot}\n`);
+      await handle.sync();
+    } finally {
+      await handle.close();
+    }
+  }
   await giveToFolderOwner(file);
   await syncFolder(folder);
 }

@@ -1,10 +1,11 @@
 // Tests the snapshot folder: which files it keeps, what it rejects, and that it never overwrites a file.
 
-import { chmod, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
+import { chmod, open, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { DataFolder, folderError } from "../../src/disk/data-folder.ts";
 import { writeSnapshot } from "../../src/disk/snapshot-writer.ts";
+import { readStopRecord, writeStopRecord } from "../../src/disk/stop-record.ts";
 import { entry, fill, HEAD, newFolder, newStore, WALL_MS } from "./fixture.ts";
 
 const OWNER = { node: "node-1", cluster: "ringhold" };
@@ -38,6 +39,26 @@ test("the last two snapshots are kept, and the newest is read", async () => {
   await reader?.close();
   await folder.close();
   expect(await readdir(path)).toHaveLength(3);
+});
+
+test("DataFolder.add succeeds when the permission model forbids fsync", async () => {
+  const folder = await DataFolder.open(await newFolder(), OWNER);
+  const handle = await open(import.meta.filename);
+  await handle.close();
+  for (const name of ["sync", "datasync"])
+    vi.spyOn(Object.getPrototypeOf(handle), name).mockRejectedValue({ code: "ERR_ACCESS_DENIED" });
+  onTestFinished(() => {
+    vi.restoreAllMocks();
+    Reflect.deleteProperty(process, "permission");
+  });
+  await expect(add(folder, 1)).rejects.toMatchObject({ code: "ERR_ACCESS_DENIED" });
+  Object.assign(process, { permission: { has: () => true } });
+
+  await add(folder, 1);
+  await writeStopRecord(folder.path, "clean");
+
+  expect(await readStopRecord(folder.path)).toBe("clean");
+  await folder.close();
 });
 
 test("a damaged snapshot is passed over for the one before it, and named", async () => {

@@ -6,6 +6,7 @@ import { once } from "node:events";
 import { existsSync, linkSync, lstatSync, renameSync, rmSync, statSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { openDurable } from "../../io/durable-file.ts";
 import { UsageError } from "../errors.ts";
 import { withCleanUp } from "../process/signals.ts";
 
@@ -35,7 +36,7 @@ export async function writeExport(file: string, produce: (write: Write) => Promi
   const part = join(dirname(file), `.ringhold-export-${randomBytes(6).toString("hex")}.part`);
   const removePart = (): void => rmSync(part, { force: true });
   await withCleanUp(async () => {
-    await writeTo(await open(part, "wx", 0o600).catch(onError), true);
+    await writeTo(await openDurable(part, "wx", 0o600).catch(onError), true);
     publish(part, file);
   }, removePart);
   removePart();
