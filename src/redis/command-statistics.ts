@@ -1,13 +1,14 @@
 // Per-command counters for INFO commandstats, and the log of slow commands for SLOWLOG. A command's time
 // runs from its start to its result, so it includes waiting for other nodes.
 
+import { type Grants, mayUseAllKeys, mayUseKey, PREFIX_BYTES_MAX } from "../base/acl-grants.ts";
 import type { Call } from "./command-call.ts";
-import type { CommandSpec } from "./protocol/command-table.ts";
+import { type CommandSpec, keyIndexes } from "./protocol/command-table.ts";
 import { ErrorReply, RawReply, type Reply } from "./protocol/reply.ts";
 import type { Request } from "./protocol/request.ts";
 import type { Session } from "./session.ts";
 
-/** The largest `slowlog-max-len`. An entry takes up to 10 KiB. */
+/** The largest `slowlog-max-len`. An entry takes up to 20 KiB. */
 export const SLOW_ENTRIES_MAX = 1_024;
 /** As in Redis, a logged command is cut to this many arguments of this many bytes. */
 const EXCERPT_ARGUMENTS_MAX = 32;
@@ -21,6 +22,12 @@ interface Counts {
   failed: number;
 }
 
+interface SlowEntry {
+  readonly reply: Reply;
+  /** The starts of the keys that `reply` shows. Empty if its arguments can be about any key. */
+  readonly keys: readonly string[];
+}
+
 /** Counts the commands that this node's Redis clients send. */
 export class CommandStatistics {
   /** `slowlog-log-slower-than`; negative to log nothing. */
@@ -28,7 +35,7 @@ export class CommandStatistics {
   /** `slowlog-max-len`. The oldest entry is dropped first. */
   slowEntriesMax = 128;
   /** The entries of SLOWLOG GET, newest first. */
-  readonly slowLog: Reply[] = [];
+  readonly slowLog: SlowEntry[] = [];
   readonly #counts = new Map<CommandSpec, Counts>();
   #nextId = 0;
 
@@ -39,8 +46,16 @@ export class CommandStatistics {
     if (1_000 * ms < this.slowMicros || this.slowMicros < 0 || spec.flags.includes("no_auth")) return;
     const times = [Math.floor(session.lastMs / 1_000), Math.round(1_000 * ms)];
     const name = session.name.slice(0, ARGUMENT_BYTES_MAX);
-    this.slowLog.unshift([this.#nextId++, ...times, excerptOf(request), session.address, name]);
+    const entry = [this.#nextId++, ...times, excerptOf(request), session.address, name];
+    this.slowLog.unshift({ reply: entry, keys: keysOf(spec, request) });
     if (this.slowLog.length > this.slowEntriesMax) this.slowLog.pop();
+  }
+
+  /** The slow log without the commands whose keys and values the user may not read. */
+  slowLogFor(grants: Grants | undefined): readonly Reply[] {
+    const isReadable = ({ keys }: SlowEntry): boolean =>
+      keys.length === 0 ? mayUseAllKeys(grants, "read") : keys.every((key) => mayUseKey(grants, "read", key));
+    return this.slowLog.filter(isReadable).map(({ reply }) => reply);
   }
 
   /** Counts a command without logging it. */
@@ -77,6 +92,14 @@ export class CommandStatistics {
     }
     return counts;
   }
+}
+
+function keysOf(spec: CommandSpec, request: Request): readonly string[] {
+  // A script can use keys that it does not declare.
+  if (spec.group === "scripting") return [];
+  return keyIndexes(spec, request)
+    .slice(0, EXCERPT_ARGUMENTS_MAX)
+    .map((index) => request.at(index).toString("utf8", 0, PREFIX_BYTES_MAX));
 }
 
 /** Copies the start of a request, so that the log does not keep its input buffer. */

@@ -11,6 +11,7 @@ type Words = readonly string[];
 const EACH = "local n = 0 for _, key in ipairs";
 const DELETE = "n = n + redis.call('del', key)";
 const MEMBERS = `${EACH}(redis.call('smembers', KEYS[1])) do`;
+const DRAIN = `${EACH}(KEYS) do n = n + #(redis.call('get', key) or '') redis.call('del', key) end return n`;
 const SCAN = `local n, at = 0, '0'
 repeat
   local page = redis.call('scan', at, 'match', ARGV[1])
@@ -106,6 +107,42 @@ describe("With free memory", () => {
     expect(await redis.ask(`keys ${group}:*`)).toBe("*0\r\n");
   });
 
+  test("A script flushes a group, and keeps the new members, when a writer never stops adding", async () => {
+    const [redis, writer] = [await dial(nodes[0]!), await dial(nodes[1]!)];
+    const [group, keys] = await storeGroup(redis, 1_000);
+    let reply: string | undefined;
+    let added = 0;
+
+    void send(redis, ...FLUSHES["A script on SMEMBERS"]!(group, keys)).then((text) => {
+      reply = text;
+    });
+    for (; reply === undefined; added++)
+      await send(writer, ["set", `${group}:new${added}`, "new"], ["sadd", group, `${group}:new${added}`]);
+
+    expect(reply).toMatch(/^:/);
+    expect(await send(redis, ["exists", ...keys])).toBe(":0\r\n");
+    expect(await redis.ask(`scard ${group}`)).toBe(`:${1_000 + added - Number(reply.slice(1))}\r\n`);
+  });
+
+  test("Two scripts that read and delete 150 values return each value once", async () => {
+    const clients = [await dial(nodes[0]!), await dial(nodes[1]!)];
+    for (let round = 0; round < 3; round++) {
+      const [, keys] = await storeGroup(clients[0]!, 150);
+
+      const replies = await Promise.all(clients.map((redis) => send(redis, ["eval", DRAIN, "150", ...keys])));
+
+      expect(replies.sort()).toEqual([":0\r\n", ":450\r\n"]);
+    }
+  });
+
+  test("A script deletes nothing, and names the limit, when it reads and deletes 1,025 values", async () => {
+    const redis = await dial(nodes[0]!);
+    const [, keys] = await storeGroup(redis, 1_025);
+
+    expect(await send(redis, ["eval", DRAIN, "1025", ...keys])).toMatch(/^-ERR .*over 1024/);
+    expect(await send(redis, ["exists", ...keys])).toBe(":1025\r\n");
+  });
+
   test("MULTI sees a script's deletes, and keeps a key that it sets after them", async () => {
     const redis = await dial(nodes[0]!);
     const [group, [first = "", second = ""]] = await storeGroup(redis, 200);
@@ -167,6 +204,18 @@ describe("With full memory", () => {
     expect(await staleAfterFlush("volatile", 100_000)).toBe(":0\r\n");
   });
 
+  test("MULTI writes values of twice the size limit in total, and names the limit beyond that", async () => {
+    nodes = await startThree({ valueBytesMax: 10_000 });
+    const redis = await dial(nodes[0]!);
+    const addToThree = async (member: string): Promise<string> => {
+      await send(redis, ["multi"], ...["a", "b", "c"].map((key) => ["sadd", key, member.repeat(4_000)]));
+      return redis.ask("exec");
+    };
+
+    expect(await addToThree("x")).toBe("*3\r\n:1\r\n:1\r\n:1\r\n");
+    expect(await addToThree("y")).toMatch(/^-ERR The values of the transaction .* 20000 allowed/);
+  });
+
   test("Writes without a TTL fail with OOM, and no such key is lost, with eviction volatile", async () => {
     nodes = await startThree({ eviction: "volatile", memory: "4mb" });
     const [redis, cache] = [await dial(nodes[0]!), await connect(nodes[0]!.url)];
@@ -192,6 +241,7 @@ describe("With full memory", () => {
     ])
       expect(await redis.ask(line)).toMatch(/^-OOM command not allowed when used memory > 'maxmemory'/);
     await expect(cache.set("a", large)).rejects.toMatchObject({ code: "ERR_FULL", applied: "no" });
+    expect(await send(redis, ["rename", "k1", "moved"], ["rename", "moved", "k1"])).toBe("+OK\r\n+OK\r\n");
     expect(await redis.ask("info memory")).toContain("maxmemory_policy:volatile-lru");
     await send(redis, ["del", ...stored]);
     await expect.poll(() => redis.ask("persist t"), { timeout: 20_000 }).toBe(":1\r\n");

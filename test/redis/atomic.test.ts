@@ -101,7 +101,13 @@ function run<T>(
   action: (view: KeyView) => Promise<T>,
   options: Partial<AtomicRun<T>> = {},
 ) {
-  const services = { keyspace, edits: new EditQueue(), valueBytesMax: 2 ** 28, wallMs: () => NOW_MS };
+  const services = {
+    keyspace,
+    edits: new EditQueue(),
+    valueBytesMax: 2 ** 28,
+    store: () => undefined,
+    wallMs: () => NOW_MS,
+  };
   const context = { services } as unknown as Context;
   return runAtomically({ keyspace, context, watched: new Map(), writes: [], run: action, ...options });
 }

@@ -38,7 +38,7 @@ import { pinnedEditGrowth } from "../eviction/pinned-collection-size.ts";
 import { isPinning, pinnedGrowth } from "../eviction/pinned-write-size.ts";
 import { COLLECTIONS, EXACT, PATCHES, PURGES, TRANSACTIONS, TURNS } from "../messages/capabilities.ts";
 import type { WriteRequest } from "../messages/requests.ts";
-import { isTaggedIncrement, type TransactionItem } from "../messages/values.ts";
+import { type Change, isTaggedIncrement } from "../messages/values.ts";
 import { isFromAhead, isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
@@ -70,6 +70,9 @@ const ACTIVE_WRITER_MS = 100;
 
 /** The most client retries that may wait for the result of one in-flight write. More are rejected. */
 const REPEATS_MAX = 64;
+
+/** A local commit may be as large as this many values. Its write intents must fit a peer's send buffer. */
+const LOCAL_COMMIT_VALUES_MAX = 2;
 
 const NO_REPLICA = "No replica of the key can be reached from here";
 const TOO_FEW_REPLICAS = "Too few replicas of the key can be reached";
@@ -157,7 +160,8 @@ export class WriteRouter {
     if (isTooLate(request.notAfter, now) || isFromAhead(request.begunAt, now)) return TOO_LATE;
     const { change } = request;
     const size = changeBytes(change);
-    const { valueBytesMax } = this.#requestContext.state;
+    const valueBytesMax =
+      this.#requestContext.state.valueBytesMax * (isLocalCommit(request) ? LOCAL_COMMIT_VALUES_MAX : 1);
     if (size > valueBytesMax) {
       const what = change.type === "commit" ? "The values of the transaction have" : "The value has";
       const message = `${what} ${size} bytes, more than the ${valueBytesMax} allowed`;
@@ -201,6 +205,7 @@ export class WriteRouter {
   /** The member that should coordinate the write; `undefined` when no eligible one is reachable. */
   #coordinatorFor(request: WriteRequest, slot: Slot, isForwarded: boolean, now: Now): MemberId | undefined {
     const { view, slots } = this.#context;
+    if (isLocalCommit(request)) return view.self;
     const list = view.ring?.preferenceList(slot) ?? [];
     const isReplica = list.includes(view.self);
     const writer = isReplica && !isForwarded ? this.#activeWriter(request, slot, now) : undefined;
@@ -312,7 +317,7 @@ export class WriteRouter {
   /** Runs the write as a transaction, through Paxos, or without Paxos. */
   #dispatch(running: OwnWrite, now: Now): void {
     const { change, key, write, attempt } = running.request;
-    if (change.type === "commit") this.#commit(running, change.items, now);
+    if (change.type === "commit") this.#commit(running, change, now);
     else if (change.type === "reserve") this.#queues.reserve(running, change.holdMs, now);
     // Such a retry would wait for witnesses in vain, and so would the other retries in its batch.
     else if (attempt > 1 && this.#context.replica.mayHaveForgotten(running.request))
@@ -322,11 +327,18 @@ export class WriteRouter {
     else this.#begin(running, write === "quorum" ? this.#queues.holdForBlindWrite(key) : undefined, now);
   }
 
-  #commit(running: OwnWrite, items: readonly TransactionItem[], now: Now): void {
+  #commit(running: OwnWrite, { items, isQuotaExempt }: Extract<Change, { type: "commit" }>, now: Now): void {
     const { request, deadlineMs } = running;
     const untilMs = Math.min(deadlineMs, request.notAfter || Number.POSITIVE_INFINITY);
     const begunAt = knownBegunAt(request.begunAt, now);
-    const plan = { record: request.key, items, isRepeat: request.attempt > 1, begunAt, untilMs };
+    const plan = {
+      record: request.key,
+      items,
+      isQuotaExempt,
+      isRepeat: request.attempt > 1,
+      begunAt,
+      untilMs,
+    };
     new CommitCoordinator(this.#parts.transactions, this.#parts.call, plan, running.answer).start(now);
   }
 
@@ -483,6 +495,10 @@ export class WriteRouter {
     if (result.code === "ERR_NO_QUORUM") this.#context.outbox.event({ type: "noQuorum", write: true });
     replies.fail(replyTo, result.code, result.message, result);
   }
+}
+
+function isLocalCommit({ change }: WriteRequest): boolean {
+  return change.type === "commit" && change.isLocal === true;
 }
 
 /**

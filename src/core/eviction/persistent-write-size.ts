@@ -2,7 +2,7 @@
 // Computes how many bytes a write adds to them, for `pinned-quota.ts`.
 
 import type { Change } from "../messages/values.ts";
-import { readPrepared } from "../replica/write-intents.ts";
+import { isQuotaExempt, readPrepared } from "../replica/write-intents.ts";
 import { isExpired, isPrepared } from "../store/entry.ts";
 import type { EntryHead } from "../store/store.ts";
 import { editGrowth } from "./pinned-collection-size.ts";
@@ -25,6 +25,7 @@ export function persistentGrowth(
     case "set":
       return change.ttlMs === 0 ? growthTo(change.value.length) : 0;
     case "put": {
+      if (isPrepared(change) && isQuotaExempt(change.value)) return 0;
       const { value, expiresAt } = isPrepared(change) ? readPrepared(change.value).after : change;
       return expiresAt === 0 ? growthTo(value?.length) : 0;
     }

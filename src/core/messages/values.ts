@@ -84,7 +84,14 @@ export type Change =
    */
   | { readonly type: "reserve"; readonly holdMs: number }
   /** Commits a transaction: changes all its keys or none. The request's key stores whether it committed. */
-  | { readonly type: "commit"; readonly items: readonly TransactionItem[] };
+  | {
+      readonly type: "commit";
+      readonly items: readonly TransactionItem[];
+      /** Set by a node's own Redis server. The commit is never forwarded, so it need not fit in a message. */
+      readonly isLocal?: true;
+      /** For a local commit: it frees as much of the quota for entries without a TTL as it takes. */
+      readonly isQuotaExempt?: boolean;
+    };
 
 /** A change of a collection (`write/collection-edits.ts`). */
 export interface CollectionEdit {

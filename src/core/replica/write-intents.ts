@@ -47,7 +47,7 @@ export function recordKeyOf(id: string): string {
 
 // A write intent's bytes are a msgpack extension that no caller's value uses, as in `entry-metadata.ts`:
 //   0 to 6     0xc9 (ext 32), the length from byte 6 on, 0x54, layout 2
-//   7          old and new format (2 bits each), then the flags HAD_VALUE, HAS_VALUE and IS_READ
+//   7          old and new format (2 bits each), then the flags HAD_VALUE, HAS_VALUE, IS_READ, QUOTA_EXEMPT
 //   8 to 39    old version, old expiry, new expiry, time of the prepare (8 bytes each)
 //   40 to 47   lengths of the transaction record's key and of the old value (4 bytes each)
 //   48 on      the transaction record's key, the old value, the new value
@@ -55,11 +55,13 @@ export function recordKeyOf(id: string): string {
 const HEAD_BYTES = 48;
 const LAYOUT = 2;
 const [HAD_VALUE, HAS_VALUE, IS_READ] = [16, 32, 64];
+/** Set only in a prepare request. Releases up to 0.4.0 ignore it. */
+const QUOTA_EXEMPT = 128;
 const NOTHING: Content = Object.freeze({ value: undefined, format: 0, expiresAt: 0 });
 
 /** Builds the write that prepares a key for two-phase commit. {@link preparedOver} adds the old value. */
 export function prepareChange(
-  item: TransactionItem,
+  item: TransactionItem & { readonly isQuotaExempt?: boolean | undefined },
   record: string,
   wallMs: number,
 ): Extract<Change, { type: "put" }> {
@@ -67,8 +69,14 @@ export function prepareChange(
   const after = isRead ? NOTHING : { value, format, expiresAt };
   const before = { ...NOTHING, version: 0 };
   const bytes = pack({ record, preparedMs: Math.floor(wallMs), before, after }, isRead);
+  if (item.isQuotaExempt === true) bytes[7]! |= QUOTA_EXEMPT;
   const content = { value: bytes, format: VALUE_FORMAT.msgpack, expiresAt: PREPARED_UNTIL };
   return { type: "put", ...content, condition, ifVersion };
+}
+
+/** Whether a prepare request needs no room in the quota for entries without a TTL. */
+export function isQuotaExempt(prepared: Uint8Array | undefined): boolean {
+  return ((prepared?.[7] ?? 0) & QUOTA_EXEMPT) !== 0;
 }
 
 /** Adds the key's current value to a transaction's write intent, so that an abort can restore the value. */

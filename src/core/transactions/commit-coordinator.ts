@@ -18,6 +18,7 @@ export interface TransactionPlan {
   /** The key of the transaction record, which stores the commit or abort decision. */
   readonly record: string;
   readonly items: readonly TransactionItem[];
+  readonly isQuotaExempt?: boolean | undefined;
   /** Whether this is a retry, so that an earlier attempt may already have run the transaction. */
   readonly isRepeat: boolean;
   /** When the client first sent the commit; 1 if that was before this process started. */
@@ -50,7 +51,7 @@ export class CommitCoordinator {
   }
 
   start(now: Now): void {
-    const { record, items, isRepeat, begunAt, untilMs } = this.#plan;
+    const { record, items, isQuotaExempt, isRepeat, begunAt, untilMs } = this.#plan;
     if (isRepeat && (begunAt === 1 || this.#transactions.mayBeRemoved(record, now.monoMs - begunAt, now))) {
       this.#lookUp(now);
       return;
@@ -60,7 +61,7 @@ export class CommitCoordinator {
       return;
     }
     for (const item of items) {
-      const change = prepareChange(item, record, now.wallMs);
+      const change = prepareChange(isQuotaExempt ? { ...item, isQuotaExempt } : item, record, now.wallMs);
       const prepared = (reply: OwnReply, at: Now) => this.#prepared(reply, at);
       this.#call({ kind: "write", key: item.key, change, notAfter: untilMs }, prepared, now);
     }

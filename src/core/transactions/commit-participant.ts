@@ -65,6 +65,8 @@ const RESTART_GRACE_MS = 600_000;
 const OUTCOMES_MAX = 20_000;
 /** The most undecided transactions tracked. Further ones are resolved only when their keys are accessed. */
 const OPEN_MAX = 20_000;
+/** The most keys in a `settle` message. A longer list is split. */
+const SETTLED_KEYS_MAX = 100;
 
 const COMMITTED = Uint8Array.of(1);
 const ABORTED = Uint8Array.of(0);
@@ -256,8 +258,16 @@ export class CommitParticipant implements PreparedValues {
         else theirs.push(key);
       }
     }
-    for (const [member, theirs] of byMember)
-      if (member !== view.self) outbox.peer(member, { kind: "settle", record, isCommitted, keys: theirs });
+    for (const [member, theirs] of byMember) {
+      if (member === view.self) continue;
+      for (let from = 0; from < theirs.length; from += SETTLED_KEYS_MAX)
+        outbox.peer(member, {
+          kind: "settle",
+          record,
+          isCommitted,
+          keys: theirs.slice(from, from + SETTLED_KEYS_MAX),
+        });
+    }
     this.settle({ record, isCommitted, keys: byMember.get(view.self) ?? [] }, now);
   }
 

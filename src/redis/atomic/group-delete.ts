@@ -2,8 +2,9 @@
 // This is not atomic. Its steps are ordered so that readers may miss early, but no entry outlives the index
 // (such as a set of keys) that names it:
 //
-// 1. Delete the entries. After a failure here the index is intact, so the flush can be repeated.
-// 2. Commit the other writes, which include the index, if their keys are unchanged.
+// 1. Delete the entries: the keys whose values the script has not read. After a failure here the index is
+//    intact, so the flush can be repeated.
+// 2. Commit the other writes, which include the index, if their keys are unchanged (`index-rebase.ts`).
 // 3. Delete the entries again. One that was rewritten during step 1 may have left the index unchanged,
 //    because it was already a member, and step 2 has now removed it from there.
 
@@ -18,6 +19,13 @@ import type { KeyView, PendingWrite } from "./transaction-view.ts";
 
 /** Attempts at step 2. Each runs the whole script again, so there are fewer than for a small script. */
 const COMMITS_MAX = 5;
+
+/**
+ * The most keys in step 2, and the size of their old values if they are more than a transaction holds. All
+ * must be prepared in the second after which replicas abort a commit. Beyond these the script is refused.
+ */
+const CHECKED_KEYS_MAX = 1_024;
+const CHECKED_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Unlike a `delete`, this does not report whether the key existed, so it needs no Paxos round. */
 const TOMBSTONE = {
@@ -45,25 +53,35 @@ export interface GroupDeletePlan {
   readonly indexes: readonly (readonly [key: string, version: number])[];
   /** The writes to commit atomically. */
   readonly rest: ReadonlyMap<string, PendingWrite>;
-  /** Whether step 1 deletes no value that the script has read, so that the script can run again. */
+  /** Whether step 1 deletes no entry that the script has fetched, so that the script can run again. */
   readonly isRepeatable: boolean;
 }
 
-/** Divides the writes of a view. If they fit in a transaction, `rest` has them all. */
-export function planGroupDelete(view: KeyView): GroupDeletePlan {
-  const { writeSet } = view;
+/** Divides the writes of a view; `undefined` if too many need to be atomic. */
+export function planGroupDelete(
+  view: KeyView,
+  writeSet: GroupDeletePlan["rest"],
+): GroupDeletePlan | undefined {
   const entries = [...view.dropped];
   if (writeSet.size <= TRANSACTION_KEYS_MAX)
     return { entries, indexes: [], rest: writeSet, isRepeatable: true };
+  const deletes = [...writeSet].filter(([, { value }]) => value === undefined).map(([key]) => key);
+  if (writeSet.size - deletes.length > TRANSACTION_KEYS_MAX) return undefined;
+  const rest = new Map(writeSet);
+  for (const key of deletes) if (view.blindDeletes.has(key) && rest.delete(key)) entries.push(key);
   const indexes: [string, number][] = [];
-  const rest = new Map<string, PendingWrite>();
-  for (const [key, write] of writeSet) {
-    const read = view.asRead(key);
-    if (write.value !== undefined) rest.set(key, write);
-    else if (read !== undefined && collectionKindOf(read) !== undefined) indexes.push([key, read.version]);
-    else entries.push(key);
+  for (const key of fitsCommit(view, rest) ? [] : deletes) {
+    const read = view.asRead(key)!; // a key is read before it is written
+    if (collectionKindOf(read) !== undefined && rest.delete(key)) indexes.push([key, read.version]);
   }
-  return { entries, indexes, rest, isRepeatable: false };
+  const isRepeatable = entries.length === view.dropped.size;
+  return fitsCommit(view, rest) ? { entries, indexes, rest, isRepeatable } : undefined;
+}
+
+function fitsCommit(view: KeyView, writes: GroupDeletePlan["rest"]): boolean {
+  if (writes.size <= TRANSACTION_KEYS_MAX) return true;
+  const bytes = [...writes.keys()].reduce((sum, key) => sum + (view.asRead(key)?.value?.length ?? 0), 0);
+  return writes.size <= CHECKED_KEYS_MAX && bytes <= CHECKED_BYTES_MAX;
 }
 
 /** Runs the steps, and remembers what is deleted across the attempts of one script. */

@@ -9,19 +9,19 @@
 // A read-only transaction reads the versions of its keys a second time. If no version has changed, the values
 // are a consistent snapshot.
 
-import { randomUUID } from "node:crypto";
 import { OUTLINE } from "../../core/collections/selection.ts";
 import { TRANSACTIONS } from "../../core/messages/capabilities.ts";
 import type { Failure } from "../../core/messages/replies.ts";
-import type { Change, TransactionItem } from "../../core/messages/values.ts";
-import { recordKeyOf } from "../../core/replica/write-intents.ts";
+import type { TransactionItem } from "../../core/messages/values.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
-import { ask, askAll } from "../command-call.ts";
+import { askAll } from "../command-call.ts";
 import type { Context, Services } from "../command-context.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { NO_BYTES } from "../protocol/values.ts";
+import { commitWrites, itemOf } from "./commit-writes.ts";
 import { confirmAbsence } from "./confirm-absence.ts";
 import { type GroupDelete, planGroupDelete } from "./group-delete.ts";
+import { commitRebasing } from "./index-rebase.ts";
 import { KeyView, type PendingWrite } from "./transaction-view.ts";
 
 /**
@@ -91,11 +91,17 @@ export async function attempt<T>(
     if (typeof confirmed === "object") return { kind: "failed", failure: confirmed };
     if (!confirmed) return undefined;
   }
-  if (view.dropped.size > 0 || writeSet.size > TRANSACTION_KEYS_MAX) {
-    const plan = planGroupDelete(view);
-    const group = watched.size === 0 && canWriteSeveral(services, plan.rest.size) ? groupDelete() : undefined;
+  const ports = { keyspace, services, view };
+  const itemsOf = (writes: ReadonlyMap<string, PendingWrite>): readonly TransactionItem[] =>
+    [...writes].map(([key, write]) => itemOf(key, versions.get(key)!, write)); // a written key was read
+  const isGroup = view.dropped.size > 0 || writeSet.size > TRANSACTION_KEYS_MAX;
+  const plan = planGroupDelete(view, writeSet);
+  if (plan === undefined || (isGroup && (watched.size > 0 || !canWriteSeveral(services, 0))))
+    return { kind: "several" };
+  if (plan.entries.length + plan.indexes.length > 0) {
+    const group = groupDelete();
     if (group === undefined) return { kind: "several" };
-    const ended = await group.run(plan, () => commitRest(keyspace, plan.rest, versions));
+    const ended = await group.run(plan, () => commitRebasing(ports, itemsOf(plan.rest)));
     if (ended !== "written") return ended === "changed" ? undefined : { kind: "failed", failure: ended };
     view.done();
     return { kind: "done", result };
@@ -110,14 +116,14 @@ export async function attempt<T>(
   const isMultiKey =
     writeSet.size > 0 &&
     writeSet.size + onlyWatched.length > 1 &&
-    canWriteSeveral(services, writeSet.size + onlyWatched.length);
+    (isGroup || canWriteSeveral(services, writeSet.size + onlyWatched.length));
   const now = await versionsOf(services.keyspace, [...onlyWatched, ...toValidate]);
   if (!(now instanceof Map)) return { kind: "failed", failure: now };
   if (onlyWatched.some((key) => now.get(key) !== watched.get(key))) return { kind: "changed" };
   if (toValidate.some((key) => now.get(key) !== versions.get(key))) return undefined;
-  const committed = isMultiKey
-    ? await commitAll(keyspace, itemsOf(writeSet, onlyWatched, new Map([...versions, ...watched])))
-    : await commit(keyspace, writeSet, versions);
+  if (!isMultiKey && writeSet.size > 1) return { kind: "several" };
+  const checks = isMultiKey ? onlyWatched.map((key) => itemOf(key, watched.get(key)!)) : [];
+  const committed = await commitWrites(ports, [...itemsOf(writeSet), ...checks]);
   if (committed === "written") {
     view.done();
     return { kind: "done", result };
@@ -128,66 +134,12 @@ export async function attempt<T>(
     return !isMultiKey && [...writeSet.keys()].some((key) => watched.has(key))
       ? { kind: "changed" }
       : undefined;
-  return committed === "several" ? { kind: "several" } : { kind: "failed", failure: committed };
+  return { kind: "failed", failure: committed };
 }
 
 /** Whether this many keys fit in one atomic transaction, and all nodes support transactions. */
 export function canWriteSeveral({ keyspace }: Pick<Services, "keyspace">, keys: number): boolean {
   return keys <= TRANSACTION_KEYS_MAX && keyspace.view.allSupport(TRANSACTIONS);
-}
-
-/** Builds the items of a commit: a conditional write per written key, and a version check per WATCH key. */
-function itemsOf(
-  writeSet: ReadonlyMap<string, PendingWrite>,
-  watched: readonly string[],
-  versions: ReadonlyMap<string, number>,
-): readonly TransactionItem[] {
-  return [...writeSet.keys(), ...watched].map((key) => {
-    const ifVersion = versions.get(key)!; // it was read, or is watched
-    const condition = ifVersion === 0 ? "absent" : "version";
-    return { key, condition, ifVersion, isRead: !writeSet.has(key), ...(writeSet.get(key) ?? NOTHING) };
-  });
-}
-
-const NOTHING: PendingWrite = Object.freeze({ value: undefined, format: 0, expiresAt: 0 });
-
-/** Commits a multi-key transaction: all items are written if every version condition holds, else none. */
-async function commitAll(
-  keyspace: Keyspace,
-  items: readonly TransactionItem[],
-): Promise<"written" | "changed" | Failure> {
-  const change: Change = { type: "commit", items };
-  const answer = await ask((waiter) => keyspace.write(recordKeyOf(randomUUID()), change, waiter));
-  if (answer.kind === "failed") return answer;
-  return answer.kind === "written" && answer.outcome === true ? "written" : "changed";
-}
-
-/** Commits a write set that fits in a transaction, by compare-and-set if it has one key. */
-async function commitRest(
-  keyspace: Keyspace,
-  writeSet: ReadonlyMap<string, PendingWrite>,
-  versions: ReadonlyMap<string, number>,
-): Promise<"written" | "changed" | Failure> {
-  const committed = await commit(keyspace, writeSet, versions);
-  return committed === "several" ? commitAll(keyspace, itemsOf(writeSet, [], versions)) : committed;
-}
-
-/** Commits a write set of at most one key by compare-and-set. */
-async function commit(
-  keyspace: Keyspace,
-  writeSet: ReadonlyMap<string, PendingWrite>,
-  versions: ReadonlyMap<string, number>,
-): Promise<"written" | "changed" | "several" | Failure> {
-  const [first, ...others] = writeSet;
-  if (first === undefined) return "written";
-  if (others.length > 0) return "several";
-  const [key, value] = first;
-  const ifVersion = versions.get(key)!;
-  const condition = ifVersion === 0 ? "absent" : "version";
-  const change: Change = { type: "put", ...value, condition, ifVersion };
-  const answer = await ask((waiter) => keyspace.write(key, change, waiter));
-  if (answer.kind === "failed") return answer;
-  return answer.kind === "written" && answer.outcome !== false ? "written" : "changed";
 }
 
 /** Reads the current version of each key from a quorum of its replicas. An absent key has version 0. */

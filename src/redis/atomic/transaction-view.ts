@@ -37,6 +37,8 @@ export class KeyView implements Keyspace {
   readonly drafts = new CollectionDrafts();
   /** Keys that a script deleted without reading them. They are not in the write set (`group-delete.ts`). */
   readonly dropped = new Set<string>();
+  /** Deletes in the write set of which a large script saw no value, but at most the type and the TTL. */
+  readonly blindDeletes = new Set<string>();
   readonly #ports: KeyViewPorts;
   /** The entries read so far. `value` is `undefined` if caching it would have exceeded `heldBytesMax`. */
   readonly #read = new Map<string, Omit<GetReply, "value"> & { readonly value: Uint8Array | undefined }>();
@@ -64,8 +66,19 @@ export class KeyView implements Keyspace {
   }
 
   /** The entry that was read under the key, before any write; `undefined` if the key was not read. */
-  asRead(key: string): Pick<Entry, "value" | "format" | "version"> | undefined {
+  asRead(key: string): (PendingWrite & Pick<Entry, "version">) | undefined {
     return this.#read.get(key);
+  }
+
+  get readCount(): number {
+    return this.#read.size;
+  }
+
+  /** Adds to `blindDeletes`, except for the first `readCount` keys that were read. */
+  addBlindDeletes(keys: readonly string[], readCount: number): void {
+    if (keys.length === 0) return;
+    const earlier = new Set([...this.#read.keys()].slice(0, readCount));
+    for (const key of keys) if (!earlier.has(key)) this.blindDeletes.add(key);
   }
 
   /** Registers `action` to run after the commit. It never runs if the attempt is abandoned. */

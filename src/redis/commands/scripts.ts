@@ -95,6 +95,8 @@ async function runOn(view: KeyView, context: Context, evaluation: Evaluation): P
   const { script, isReadOnly, inputs } = evaluation;
   const { entries, existing, pages } = inputs;
   const receivers = new Map<string, number>();
+  // An earlier command of the same MULTI may have returned these values.
+  const readBefore = view.readCount;
   const problem = await inputs.begin(view);
   if (problem !== undefined) return problem;
   const run: ScriptRun = {
@@ -118,6 +120,7 @@ async function runOn(view: KeyView, context: Context, evaluation: Evaluation): P
         await ask((waiter) => view.write(key, put, waiter));
       }
       for (const key of result.dropped) view.dropped.add(key);
+      view.addBlindDeletes(result.blindDeletes, readBefore);
       for (const { channel, payload, isSharded } of result.published)
         view.whenDone(() => services.pubSub.publish(channel, payload, isSharded));
       return new RawReply(result.reply);

@@ -176,12 +176,14 @@ const configSet: Handler = (call, { services }) => {
   return OK;
 };
 
-const slowLogGet: Handler = (call, { services }) => {
+const slowLogGet: Handler = (call, { services, session }) => {
   if (call.count > 3) throw new CommandError(SYNTAX_ERROR);
   const count = call.count === 3 ? parseInt64(call.word(2)) : 10n;
   if (count === undefined || count < -1n)
     throw new CommandError("ERR count should be greater than or equal to -1");
-  return services.statistics.slowLog.slice(0, count < 0n ? undefined : Number(count));
+  return services.statistics
+    .slowLogFor(session.access?.grants)
+    .slice(0, count < 0n ? undefined : Number(count));
 };
 
 const slowLogReset: Handler = (_call, { services }) => {

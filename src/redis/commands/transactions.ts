@@ -38,14 +38,17 @@ const SIDE_EFFECT_COMMANDS: ReadonlySet<string> = new Set([
   "select",
 ]);
 
-/** The error that replaces EXEC's remaining replies once their total is too large. The commands still run. */
+/** The error that replaces EXEC's remaining replies once their total is too large. Only reads are skipped. */
 const TOO_LARGE = new ErrorReply(
   `ERR the command has run, but the replies are over ${REPLY_BYTES_MAX} bytes`,
+);
+const NOT_READ = new ErrorReply(
+  `ERR the command has not run, because the replies are over ${REPLY_BYTES_MAX} bytes`,
 );
 
 /** The error for a script whose writes cannot be committed. */
 export const TOO_MANY_WRITES = new ErrorReply(
-  "ERR the script writes too many keys, or some nodes must be upgraded to support multi-key writes",
+  "ERR the script writes too many keys (over 100, or over 1024 or 16 MiB with deletes of values that it has read), or some nodes must be upgraded to support multi-key writes",
 );
 
 const multi: Handler = (_call, { session }) => {
@@ -237,6 +240,10 @@ async function runWhere(
   for (let index = 0, count = 1; index < queue.length; index += count) {
     count = keyspace.isPrivateView ? 1 : Math.max(1, countDeletes(queue, index));
     if (!isMatch(queue[index]!)) continue;
+    if (replies.isFull && queue[index]!.spec.isReadOnly) {
+      replies.items[index] = NOT_READ;
+      continue;
+    }
     if (readNow().monoMs - sinceMs > BLOCKING_MS_MAX) {
       await new Promise((resolve) => setImmediate(resolve));
       sinceMs = readNow().monoMs;
@@ -271,9 +278,13 @@ class Replies {
   readonly items: Reply[] = [];
   #bytes = 0;
 
+  get isFull(): boolean {
+    return this.#bytes > REPLY_BYTES_MAX;
+  }
+
   set(index: number, reply: Reply): void {
-    if (this.#bytes <= REPLY_BYTES_MAX) this.#bytes += bytesOf(reply);
-    this.items[index] = this.#bytes > REPLY_BYTES_MAX ? TOO_LARGE : reply;
+    if (!this.isFull) this.#bytes += bytesOf(reply);
+    this.items[index] = this.isFull ? TOO_LARGE : reply;
   }
 }
 

@@ -70,7 +70,10 @@ export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
     case "ERR_OVERLOADED":
       return new ErrorReply(`BUSY ${failure.message}${appliedNote}`);
     case "ERR_TOO_LARGE":
-      return new ErrorReply(`${TOO_LONG}${appliedNote}`);
+      // Redis has no limit for a transaction's values, and so no wording.
+      return new ErrorReply(
+        `${failure.message.includes("transaction") ? `ERR ${failure.message}` : TOO_LONG}${appliedNote}`,
+      );
     case "ERR_FULL":
       return new ErrorReply(
         `OOM command not allowed when used memory > 'maxmemory'. ${failure.message}${appliedNote}`,

@@ -1,6 +1,7 @@
 // Executes the `redis.call` commands of one Lua script run, with the same handlers as clients' commands. The
 // handlers work on cache entries that the main thread fetched before the run.
 
+import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { KeyView } from "../atomic/transaction-view.ts";
 import { checkAccess } from "../authorization.ts";
 import { COLLECTION_COMMANDS } from "../collections/collection-command-registry.ts";
@@ -12,7 +13,14 @@ import { KEY_COMMANDS } from "../commands/keys.ts";
 import { EditQueue } from "../commands/read-modify-write.ts";
 import { STRING_COMMANDS } from "../commands/strings.ts";
 import type { Answer } from "../keyspace.ts";
-import { COMMANDS, type CommandSpec, fitsArity, isWrite, specOf } from "../protocol/command-table.ts";
+import {
+  COMMANDS,
+  type CommandSpec,
+  fitsArity,
+  isWrite,
+  keyIndexes,
+  specOf,
+} from "../protocol/command-table.ts";
 import { NOT_AN_INTEGER, replyToError, selectError } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { ErrorReply, OK, PONG, partsOf, type Reply, ReplyWriter, timeReply } from "../protocol/reply.ts";
@@ -39,6 +47,11 @@ const HANDLERS: Readonly<Record<string, KeyHandler>> = {
     Object.entries(COLLECTION_COMMANDS).map(([name, each]) => [name, keyHandlerOf(each)]),
   ),
 };
+/** Commands that neither return nor copy any part of a value. */
+const METADATA_COMMANDS: ReadonlySet<string> = new Set([
+  ...["exists", "touch", "type", "ttl", "pttl", "expiretime", "pexpiretime"],
+  ...["expire", "pexpire", "expireat", "pexpireat"],
+]);
 const WRONG_ARGUMENT = "ERR Lua redis lib command arguments must be strings or integers";
 /** The error for a command that scripts may not call. */
 const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
@@ -55,6 +68,8 @@ export class RedisCallExecutor {
   readonly #missingListings = new Map<string, Listing>();
   /** The deleted keys whose entries were not fetched. */
   readonly #dropped = new Set<string>();
+  /** The keys of all commands that can see a value. Only a script with many entries records them. */
+  readonly #valuesRead: Set<string> | undefined;
   readonly #size: Int32Array;
   readonly #missingChannels = new Set<string>();
   readonly #published: Published[] = [];
@@ -67,6 +82,7 @@ export class RedisCallExecutor {
     this.#run = run;
     this.#database = run.database;
     const { nowMs, valueBytesMax, entries } = run;
+    this.#valuesRead = entries.size > TRANSACTION_KEYS_MAX ? new Set() : undefined;
     this.#view = new KeyView({
       ...{ nowMs, valueBytesMax, isSynchronous: true },
       fetch: (key, waiter) => {
@@ -99,6 +115,9 @@ export class RedisCallExecutor {
       reply: copyBytes(writer.take()),
       writeSet: new Map(writes),
       dropped: [...this.#dropped],
+      blindDeletes: writes
+        .filter(([key, { value }]) => value === undefined && this.#valuesRead?.has(key) === false)
+        .map(([key]) => key),
       published: this.#published,
     };
   }
@@ -213,6 +232,8 @@ export class RedisCallExecutor {
     try {
       if (spec.name === "del" || spec.name === "unlink")
         return call.keys(1).filter((key) => this.#delete(key)).length;
+      if (this.#valuesRead !== undefined && !METADATA_COMMANDS.has(spec.name))
+        for (const index of keyIndexes(spec, request)) this.#valuesRead.add(request.key(index));
       const result = HANDLERS[spec.name]!(call, { services });
       if (result !== undefined) call.done(result);
     } catch (error) {

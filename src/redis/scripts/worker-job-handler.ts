@@ -133,7 +133,13 @@ export class WorkerJobHandler {
   }
 }
 
-const NOTHING = { reply: new Uint8Array(0), writeSet: new Map(), dropped: [], published: [] };
+const NOTHING = {
+  reply: new Uint8Array(0),
+  writeSet: new Map(),
+  dropped: [],
+  blindDeletes: [],
+  published: [],
+};
 
 /** Removes a script's `#!` line, which is not valid Lua. Keeps the newline, so line numbers do not shift. */
 function withoutShebang(source: string): string {

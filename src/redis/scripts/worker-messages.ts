@@ -97,6 +97,8 @@ export type ScriptResult = { readonly id: number; readonly logged?: Logged } & (
       readonly writeSet: ReadonlyMap<string, PendingWrite>;
       /** The keys that were deleted without being read. */
       readonly dropped: readonly string[];
+      /** For a script with many entries: the deletes in `writeSet` whose values no command has read. */
+      readonly blindDeletes: readonly string[];
       readonly published: readonly Published[];
     }
   | ({ readonly kind: "missing" } & Missing)

@@ -1,0 +1,78 @@
+// Stores the write set of a transaction or script if its keys are unchanged: one key by compare-and-set, and
+// several by two-phase commit. This node coordinates a commit that no message could carry to another.
+
+import { randomUUID } from "node:crypto";
+import { slotOfKey } from "../../base/hash.ts";
+import type { ClusterView } from "../../core/cluster/cluster-view.ts";
+import type { Failure } from "../../core/messages/replies.ts";
+import type { Change, TransactionItem } from "../../core/messages/values.ts";
+import { changeBytes } from "../../core/replica/compute-write-effect.ts";
+import { recordKeyOf } from "../../core/replica/write-intents.ts";
+import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
+import { ask } from "../command-call.ts";
+import type { Services } from "../command-context.ts";
+import type { Keyspace } from "../keyspace.ts";
+import type { KeyView, PendingWrite } from "./transaction-view.ts";
+
+/** Random names to try for a commit record that this node owns. A node outside the ring finds none. */
+const RECORD_NAMES_MAX = 1_000;
+
+const NOTHING: PendingWrite = Object.freeze({ value: undefined, format: 0, expiresAt: 0 });
+
+export type Committed = "written" | "changed" | Failure;
+
+export interface CommitPorts {
+  readonly keyspace: Keyspace;
+  readonly services: Pick<Services, "keyspace" | "store" | "valueBytesMax">;
+  readonly view: Pick<KeyView, "asRead">;
+}
+
+/** A write that needs the key to have `ifVersion`, or to be absent for 0. Without `write`, only the check. */
+export function itemOf(key: string, ifVersion: number, write?: PendingWrite): TransactionItem {
+  const condition = ifVersion === 0 ? "absent" : "version";
+  return { key, condition, ifVersion, isRead: write === undefined, ...(write ?? NOTHING) };
+}
+
+/** Writes all items if every condition holds, and otherwise none. */
+export async function commitWrites(
+  { keyspace, services, view }: CommitPorts,
+  items: readonly TransactionItem[],
+): Promise<Committed> {
+  const [first] = items;
+  if (first === undefined) return "written";
+  if (items.length === 1) {
+    const { key, value, format, expiresAt, condition, ifVersion } = first;
+    return write(keyspace, key, { type: "put", value, format, expiresAt, condition, ifVersion });
+  }
+  const change = { type: "commit", items } as const;
+  const isQuotaExempt = !addsPersistentData(items, view) && services.store()?.eviction === "volatile";
+  const fitsMessage = items.length <= TRANSACTION_KEYS_MAX && changeBytes(change) <= services.valueBytesMax;
+  if (fitsMessage && !isQuotaExempt) return write(keyspace, recordKeyOf(randomUUID()), change);
+  return write(keyspace, ownRecordKey(services.keyspace.view), { ...change, isLocal: true, isQuotaExempt });
+}
+
+async function write(keyspace: Keyspace, key: string, change: Change): Promise<Committed> {
+  const answer = await ask((waiter) => keyspace.write(key, change, waiter));
+  if (answer.kind === "failed") return answer;
+  return answer.kind === "written" && answer.outcome !== false ? "written" : "changed";
+}
+
+/** Whether the values without a TTL grow in number or in total size. With RENAME, for one, they do not. */
+function addsPersistentData(items: readonly TransactionItem[], view: CommitPorts["view"]): boolean {
+  const sizesOf = (entries: readonly (PendingWrite | undefined)[]): readonly number[] =>
+    entries.flatMap((entry) =>
+      entry?.value !== undefined && entry.expiresAt === 0 ? [entry.value.length] : [],
+    );
+  const sum = (sizes: readonly number[]): number => sizes.reduce((total, size) => total + size, 0);
+  const replaced = items.filter(({ isRead, ifVersion }) => !isRead && ifVersion > 0);
+  const [before, after] = [sizesOf(replaced.map(({ key }) => view.asRead(key))), sizesOf(items)];
+  return after.length > before.length || sum(after) > sum(before);
+}
+
+/** Participants take the record's owner for the coordinator, and abort early if it is unreachable. */
+function ownRecordKey({ ring, self }: ClusterView): string {
+  for (let count = 1; ; count++) {
+    const key = recordKeyOf(randomUUID());
+    if (ring?.ownerOf(slotOfKey(key)) === self || count === RECORD_NAMES_MAX) return key;
+  }
+}

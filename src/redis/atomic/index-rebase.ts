@@ -1,0 +1,82 @@
+// Commits the index of a large group (`group-delete.ts`) while other clients keep adding to it. Running the
+// script again would take so long that the index would have changed again. Instead the script is ordered
+// before the additions, which are applied to its result. Any other change of the index is a conflict.
+
+import { Collection } from "../../core/collections/collection.ts";
+import { compareBytes } from "../../core/collections/collection-format.ts";
+import type { TransactionItem } from "../../core/messages/values.ts";
+import { askAll, failureOf } from "../command-call.ts";
+import { NOT_FOUND } from "../protocol/values.ts";
+import { type CommitPorts, type Committed, commitWrites, itemOf } from "./commit-writes.ts";
+import { release, reserve } from "./key-reservations.ts";
+import type { PendingWrite } from "./transaction-view.ts";
+
+/** A round fails only if it outlasts its reservation. After this many, the script runs again. */
+const ROUNDS_MAX = 8;
+
+export async function commitRebasing(
+  ports: CommitPorts,
+  items: readonly TransactionItem[],
+): Promise<Committed> {
+  const { keyspace } = ports.services;
+  let committed = await commitWrites(ports, items);
+  for (let round = 0; committed === "changed" && round < ROUNDS_MAX; round++) {
+    const reserved = await reserve(
+      keyspace,
+      items.map(({ key }) => key),
+    );
+    const rebased = await rebaseAll(ports, items);
+    committed = Array.isArray(rebased) ? await commitWrites(ports, rebased) : rebased;
+    if (committed !== "written") release(keyspace, reserved);
+    if (rebased === "changed") break;
+  }
+  return committed;
+}
+
+async function rebaseAll(
+  { services, view }: CommitPorts,
+  items: readonly TransactionItem[],
+): Promise<TransactionItem[] | Exclude<Committed, "written">> {
+  const rebased: TransactionItem[] = [];
+  const answers = await askAll(items, (item, waiter) => {
+    const settle: typeof waiter.settle = (answer) => {
+      if (answer.kind === "got" && answer.found === item.ifVersion > 0) {
+        const { key, value, format, expiresAt } = item;
+        const read = view.asRead(key)!; // a key is read before it is written
+        const write = rebase({ value, format, expiresAt }, { read, current: answer });
+        if (write !== undefined) rebased.push(itemOf(key, answer.found ? answer.version : 0, write));
+      }
+      waiter.settle(answer.kind === "got" ? NOT_FOUND : answer);
+    };
+    services.keyspace.get(item.key, "entry", { settle }, "quorum");
+  });
+  return failureOf(answers) ?? (rebased.length === items.length ? rebased : "changed");
+}
+
+/** Returns `write` plus the members that were added since `read`; `undefined` after any other change. */
+export function rebase(
+  write: PendingWrite,
+  { read, current }: Record<"read" | "current", PendingWrite>,
+): PendingWrite | undefined {
+  const isSameExpiry = current.expiresAt === read.expiresAt;
+  if (read.value === undefined || current.value === undefined) return undefined;
+  // An aborted commit changes the versions of its keys, but not their values.
+  if (isSameExpiry && current.format === read.format && Buffer.compare(current.value, read.value) === 0)
+    return write;
+  const [before, after] = [Collection.open(read), Collection.open(current)];
+  if (before === undefined || after?.kind !== before.kind || before.kind === "list") return undefined;
+  const result = write.value === undefined ? Collection.empty(before.kind) : Collection.open(write);
+  if (result?.kind !== before.kind) return undefined;
+  // Additions keep the order of the other members.
+  let kept = 0;
+  for (let rank = 0; rank < after.size; rank++) {
+    const [member, payload] = [after.member(rank), after.payload(rank)];
+    if (kept < before.size && before.hasAt(kept, member)) {
+      if (compareBytes(before.payload(kept++), payload) !== 0) return undefined;
+    } else if (!result.put(member, payload)) return undefined;
+  }
+  if (kept < before.size) return undefined;
+  return result.size === 0
+    ? write
+    : { ...result.encode(), expiresAt: (isSameExpiry ? write : current).expiresAt };
+}
