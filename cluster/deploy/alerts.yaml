@@ -36,3 +36,8 @@ groups:
         for: 15m
         annotations:
           summary: The node {{ $labels.instance }} cannot write snapshots; `ringhold doctor` says why.
+      - alert: RingholdCertificateExpires
+        expr: ringhold_certificate_expiring == 1
+        for: 5m
+        annotations:
+          summary: A certificate of {{ $labels.instance }} expires soon or has expired; its log names it.

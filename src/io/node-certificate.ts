@@ -37,7 +37,7 @@ export function nodeCertificateFault(socket: Duplex, ca: string | Uint8Array): C
   if (!authorized && problem !== NOT_FOR_CLIENTS)
     return /EXPIRED|NOT_YET/.test(problem) ? "date" : "untrusted";
   if (!isForServers(leaf)) return "usage";
-  return authorized || isTrusted(chain, authoritiesIn(ca)) ? undefined : "untrusted";
+  return authorized || isTrusted(chain, certificatesIn(ca)) ? undefined : "untrusted";
 }
 
 /** Whether the peer's certificate is valid for the host of this `host:port`. */
@@ -60,9 +60,16 @@ function chainOf(socket: TLSSocket): readonly X509Certificate[] {
   return chain;
 }
 
-function authoritiesIn(ca: string | Uint8Array): readonly X509Certificate[] {
-  const text = typeof ca === "string" ? ca : Buffer.from(ca).toString("latin1");
-  return (text.match(PEM) ?? []).map((pem) => new X509Certificate(pem));
+/** Parses the certificates of a PEM text, in order. Like OpenSSL, it tolerates a damaged one. */
+export function certificatesIn(pem: string | Uint8Array): readonly X509Certificate[] {
+  const text = typeof pem === "string" ? pem : Buffer.from(pem).toString("latin1");
+  return (text.match(PEM) ?? []).flatMap((block) => {
+    try {
+      return [new X509Certificate(block)];
+    } catch {
+      return [];
+    }
+  });
 }
 
 /** Whether the leaf is itself a trusted CA, or chains to one directly or through intermediates. */

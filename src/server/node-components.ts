@@ -297,6 +297,7 @@ export class NodeComponents {
       refusalsTotal: this.#endpoint.refusals,
       deniedTotal: this.#denials.total,
       redis: this.#redis?.counts,
+      certificate: this.#rotation.certificateExpiry,
       loopLateMsMax,
     });
   }

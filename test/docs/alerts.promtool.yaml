@@ -35,3 +35,12 @@ tests:
           - exp_labels: { severity: critical }
             exp_annotations:
               summary: "Writes fail for 16384 of 16384 slots because nodes are missing; `ringhold status` says what happens next."
+  - interval: 1m
+    input_series:
+      - { series: 'ringhold_certificate_expiring{instance="a"}', values: "0 1x10" }
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: RingholdCertificateExpires
+        exp_alerts:
+          - exp_labels: { instance: a }
+            exp_annotations: { summary: "A certificate of a expires soon or has expired; its log names it." }

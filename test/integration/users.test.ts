@@ -552,3 +552,37 @@ describe("A users file that changes", () => {
     expect(failures).toEqual([]);
   });
 });
+
+test("SLOWLOG GET, /metrics and the dashboard show a user only the keys that it is granted", async () => {
+  writeUsers([...USERS, { name: "auditor", classes: ["read", "admin"], prefixes: ["a:"] }]);
+  const auditor = await vi.waitFor(() => redisAs("auditor"), { timeout: TIMEOUT_MS, interval: 2_000 });
+  const [app, operator] = [await redisAs("app"), await redisAs("admin-a")];
+  await operator.ask("config set slowlog-log-slower-than 0");
+
+  for (const line of [
+    "set a:1 visible",
+    "set b:1 hidden",
+    "mset a:1 1 b:1 hidden",
+    "publish b:1 hidden",
+    "eval return 1 a:1 hidden",
+  ])
+    await app.ask(line);
+  await app.ask(`exists ${"b:hidden ".repeat(2_000)}`);
+
+  const log = await auditor.ask("slowlog get -1");
+  expect(log).toContain("visible");
+  expect(log).not.toContain("hidden");
+  expect(await operator.ask("slowlog get -1")).toBe("*0\r\n");
+  for (const path of ["/metrics", "/page/cluster"]) {
+    const pageOf = async (user: string): Promise<string> =>
+      (
+        await httpGet(new URL(nodes[1]!.url).host, path, {
+          user,
+          secret: secretOf(user),
+          timeoutMs: TIMEOUT_MS,
+        })
+      ).body;
+    expect(await pageOf("admin-all")).toContain("b:hidden");
+    expect(await pageOf("admin-a")).not.toContain("b:hidden");
+  }
+});

@@ -16,6 +16,7 @@ export function fullMetricsPage(options: MetricsOptions = {}): string {
   const shell = {
     ...{ clients: 1, peerLinks: 2, messagesDroppedTotal: 0, deniedTotal: 0, loopLateMsMax: 0 },
     refusalsTotal: new Map([["ERR_UNAUTHORIZED", 1]]),
+    certificate: { subject: "CN=node", expiresAt: 2_000, warnsAt: 1_000 },
     redis: { connections: 1, commandsTotal: 1 },
   };
   const snapshots = { writtenTotal: 1, failuresTotal: 0 };

@@ -1,7 +1,7 @@
 // The dashboard's HTTP routes: the page at `/`, and its API under `/page/`. All are read-only, so cross-site
 // request forgery (CSRF) through a logged-in browser can change nothing.
 
-import { type Grants, mayUseKey } from "../../base/acl-grants.ts";
+import { type Grants, hasGrantedPrefix, mayUseKey } from "../../base/acl-grants.ts";
 import type { KeyReport, SearchReport } from "../../dashboard/node-and-cluster-reports.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
 import type { Answer, PageRequest } from "../observability/http.ts";
@@ -46,9 +46,22 @@ export async function pageAnswer(
       body: "Cross-site requests are not allowed: use this node's dashboard\n",
     };
   const asked = new URLSearchParams(query);
-  if (path === "/page/cluster") return json(await sources.cluster(Number(asked.get("since")) || 0));
+  if (path === "/page/cluster")
+    return json(withGrantedKeys(await sources.cluster(Number(asked.get("since")) || 0), access.grants));
   if (path === "/page/search") return await searchAnswer(asked.get("prefix") ?? "", access.grants, sources);
   return await keyAnswer(asked.get("key") ?? "", access.grants, sources);
+}
+
+/** Removes the keys and prefixes of other users from a `ClusterReport` in JSON. */
+function withGrantedKeys(report: string, grants: Grants | undefined): string {
+  if (hasGrantedPrefix(grants, "")) return report;
+  const isGranted = (item: readonly [key: string, amount: number] | { readonly prefix: string }): boolean =>
+    hasGrantedPrefix(grants, "prefix" in item ? item.prefix : item[0]);
+  return JSON.stringify(JSON.parse(report), (name, value: unknown) =>
+    ["busiest", "largest", "prefixes"].includes(name) && Array.isArray(value)
+      ? value.filter(isGranted)
+      : value,
+  );
 }
 
 async function searchAnswer(

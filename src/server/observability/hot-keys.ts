@@ -4,6 +4,7 @@
 // with the lowest count, and inherits that count. So counts can only be overestimates, and a key with more
 // than 1/k of the samples is always tracked.
 
+import { type Grants, hasGrantedPrefix } from "../../base/acl-grants.ts";
 import { describeKey } from "../../base/redis-key-encoding.ts";
 import type { MetricWriter } from "./metric-writer.ts";
 
@@ -50,9 +51,10 @@ export class HotKeys {
       .slice(0, SHOWN);
   }
 
-  write(writer: MetricWriter): void {
+  write(writer: MetricWriter, grants?: Grants): void {
     const help = "Estimated share of this node's reads that go to its most read keys";
     writer.metric("ringhold_hot_key_share", "gauge", help);
-    for (const [key, share] of this.top()) writer.sample("ringhold_hot_key_share", { key }, share);
+    for (const [key, share] of this.top())
+      if (hasGrantedPrefix(grants, key)) writer.sample("ringhold_hot_key_share", { key }, share);
   }
 }

@@ -199,7 +199,11 @@ function answerTo(
   const query = url.includes("?") ? url.slice(url.indexOf("?") + 1) : "";
   if (path === "/metrics") {
     const hasDeprecated = new URLSearchParams(query).get("deprecated") !== "false";
-    return { status: 200, type: METRICS_CONTENT_TYPE, body: pages.metrics({ hasDeprecated }) };
+    return {
+      status: 200,
+      type: METRICS_CONTENT_TYPE,
+      body: pages.metrics({ hasDeprecated, grants: access.grants }),
+    };
   }
   return pages.browser?.({ path, query, headers, access }).then((answer) => answer ?? NOT_FOUND) ?? NOT_FOUND;
 }

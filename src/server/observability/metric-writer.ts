@@ -1,11 +1,15 @@
 // Writes metrics in the Prometheus text format, version 0.0.4
 // (https://prometheus.io/docs/instrumenting/exposition_formats). This is too simple to need a client library.
 
+import type { Grants } from "../../base/acl-grants.ts";
+
 export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 export interface MetricsOptions {
   /** Whether to include the earlier names of metrics that were renamed. @default true */
   readonly hasDeprecated?: boolean;
+  /** The reader's permissions. Keys outside its prefixes are left out. */
+  readonly grants?: Grants | undefined;
 }
 
 /** Builds a Prometheus exposition: each metric's HELP and TYPE lines, followed by its samples. */

@@ -2,6 +2,8 @@
 
 import type { Liveness } from "../../core/messages/members.ts";
 import type { CpuStatus, NodeStatus, SnapshotsStatus } from "../../core/status.ts";
+import { readNow } from "../../io/clock.ts";
+import type { CertificateExpiry } from "../security/certificate-expiry.ts";
 import type { EventRecorder } from "./events.ts";
 import { type MetricsOptions, MetricWriter } from "./metric-writer.ts";
 import type { RequestMetrics } from "./request-metrics.ts";
@@ -18,6 +20,8 @@ export interface ShellCounts {
   readonly deniedTotal: number;
   /** The Redis server's open connections and received commands; `undefined` when it is disabled. */
   readonly redis?: { readonly connections: number; readonly commandsTotal: number } | undefined;
+  /** `undefined` without TLS. */
+  readonly certificate?: CertificateExpiry | undefined;
   /** The maximum event loop lag since the last scrape. */
   readonly loopLateMsMax: number;
 }
@@ -33,9 +37,10 @@ export function metricsPage(
   writeStatus(writer, status);
   if (status.snapshots !== undefined) writeSnapshots(writer, status.snapshots);
   if (status.cpu !== undefined) writeCpu(writer, status.cpu);
+  if (shell.certificate !== undefined) writeCertificate(writer, shell.certificate);
   writeShell(writer, shell);
   writeProcess(writer);
-  parts.requests.write(writer);
+  parts.requests.write(writer, parts.grants);
   parts.events.write(writer, parts);
   return writer.toString();
 }
@@ -101,6 +106,13 @@ function writeSnapshots(writer: MetricWriter, snapshots: SnapshotsStatus): void 
   writer.counter("ringhold_snapshot_failures_total", "Snapshots that failed", failuresTotal);
   const help = "1 when the last snapshot failed, or another node has taken the data folder";
   writer.gauge("ringhold_snapshot_failing", help, Number(problem !== undefined));
+}
+
+function writeCertificate(writer: MetricWriter, { expiresAt, warnsAt }: CertificateExpiry): void {
+  const help = "Unix time at which this node's certificate or one of its issuers expires";
+  writer.gauge("ringhold_certificate_expiry_timestamp_seconds", help, expiresAt / 1000);
+  const soonHelp = "1 when this node's certificate or one of its issuers expires soon or has expired";
+  writer.gauge("ringhold_certificate_expiring", soonHelp, Number(readNow().wallMs >= warnsAt));
 }
 
 function writeCpu(writer: MetricWriter, cpu: CpuStatus): void {

@@ -11,6 +11,7 @@ import type { RedisServerHandle } from "../../redis/redis-server.ts";
 import type { ClientLinks } from "../links/client-links.ts";
 import type { PeerLinks } from "../links/peer-links.ts";
 import type { NodeLogger } from "../observability/logger.ts";
+import type { CertificateExpiry } from "./certificate-expiry.ts";
 import type { CredentialPart, Credentials } from "./credentials.ts";
 import { SecretRotationTracker } from "./secret-rotation-tracker.ts";
 import { secureContext } from "./tls.ts";
@@ -44,6 +45,10 @@ export class CredentialRotation {
 
   stop(): void {
     this.#credentials.stop();
+  }
+
+  get certificateExpiry(): CertificateExpiry | undefined {
+    return this.#credentials.certificateExpiry;
   }
 
   /** The state of secret rotation; `undefined` when the node is not secured. */

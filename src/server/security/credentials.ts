@@ -11,12 +11,18 @@ import {
   type User,
   userKeyOf,
 } from "../../io/auth-proofs.ts";
+import { readNow } from "../../io/clock.ts";
 import type { Access } from "../../io/link.ts";
+import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import type { NodeLogger } from "../observability/logger.ts";
+import { type CertificateExpiry, firstExpiry } from "./certificate-expiry.ts";
 import { FileWatch } from "./file-watch.ts";
 import { readSecretFile, type Secret } from "./secret.ts";
 import { checkTls, isTlsFiles, type NodeTls, type NodeTlsFiles, readTlsFiles } from "./tls.ts";
 import { DEFAULT_USER, readUsersFile, type Users } from "./users.ts";
+
+/** The interval between warnings of a certificate that expires soon. */
+const EXPIRY_WARNING_MS = 3_600_000;
 
 export interface CredentialOptions {
   readonly secret: Secret | undefined;
@@ -35,6 +41,8 @@ export class Credentials {
   #secret: Secret | undefined;
   #users: Users;
   #tls: NodeTls | undefined;
+  #expiry: CertificateExpiry | undefined;
+  #expiryTimer: NodeJS.Timeout | undefined;
   /** The last reload error for the secrets, the users and the certificates, so that each is logged once. */
   readonly #errors = new Map<CredentialPart, string>();
   #onChange: (part: CredentialPart) => void = () => {};
@@ -54,16 +62,19 @@ export class Credentials {
     this.#secret = secretFile === undefined ? secret : readSecretFile(secretFile);
     this.#users = usersFile === undefined ? new Map() : readUsersFile(usersFile);
     this.#tls = tls === undefined ? undefined : isTlsFiles(tls) ? readTlsFiles(tls) : checkTls(tls);
+    this.#expiry = this.#tls && firstExpiry(this.#tls);
   }
 
   /** Starts watching the files, and calls `onChange` for each kind of credential that changes. */
   start(onChange: (part: CredentialPart) => void): void {
     this.#onChange = onChange;
     this.#watch.start();
+    this.#watchExpiry();
   }
 
   stop(): void {
     this.#watch.stop();
+    clearTimeout(this.#expiryTimer);
     this.#onChange = () => {};
   }
 
@@ -83,6 +94,10 @@ export class Credentials {
 
   get tls(): NodeTls | undefined {
     return this.#tls;
+  }
+
+  get certificateExpiry(): CertificateExpiry | undefined {
+    return this.#expiry;
   }
 
   readonly findUser = (name: string): User | undefined => this.#users.get(name);
@@ -142,9 +157,28 @@ export class Credentials {
 
   #takeCertificates(tls: NodeTls): boolean {
     const { cert, key, ca } = this.#tls!;
-    const isSame = tls.cert === cert && tls.key === key && tls.ca === ca;
+    if (tls.cert === cert && tls.key === key && tls.ca === ca) return false;
+    const expiry = firstExpiry(tls);
+    if (expiry !== undefined && expiry.expiresAt < readNow().wallMs) {
+      const message = `Option tls: the certificate ${expiry.subject} expired at ${new Date(expiry.expiresAt).toISOString()}`;
+      throw new CacheError("ERR_INVALID_OPTION", message, { details: { option: "tls" } });
+    }
     this.#tls = tls;
-    return !isSame;
+    this.#expiry = expiry;
+    this.#watchExpiry();
+    return true;
+  }
+
+  #watchExpiry(): void {
+    clearTimeout(this.#expiryTimer);
+    if (this.#expiry === undefined) return;
+    const { subject, expiresAt, warnsAt } = this.#expiry;
+    const fields = { subject, expiresAt: new Date(expiresAt).toISOString() };
+    const nowMs = readNow().wallMs;
+    if (nowMs > expiresAt) this.#logger.error(fields, "a certificate has expired: new connections fail");
+    else if (nowMs >= warnsAt) this.#logger.warn(fields, "a certificate expires soon: replace it");
+    const waitMs = nowMs < warnsAt ? Math.min(warnsAt - nowMs, EXPIRY_WARNING_MS) : EXPIRY_WARNING_MS;
+    this.#expiryTimer = setTimeout(() => this.#watchExpiry(), waitMs).unref();
   }
 
   /** Reloads one kind of credential with `take`, and logs any error. Returns false after an I/O error. */
