@@ -86,6 +86,8 @@ export type NodeEvent =
    * the slots for which it certainly holds every acknowledged write. `slotsKept` is their number.
    */
   | { readonly type: "majorityRecovered"; readonly missing: readonly MemberId[]; readonly slotsKept: number }
+  /** The majority is lost, and nothing shows that the `missing` members are gone. `command` ends the wait. */
+  | { readonly type: "recoveryBlocked"; readonly missing: readonly MemberId[]; readonly command: string }
   /** This node is about to discard entries that may be stale. `what` says which and why. */
   | {
       readonly type: "discarding";

@@ -152,6 +152,8 @@ export interface DiscoveryResult {
   readonly isRefused?: boolean;
   /** The addresses behind `at`, of one IP version; `undefined` if the DNS lookup failed. */
   readonly listed?: readonly ListedAddress[] | undefined;
+  /** Whether the addresses come from several answers (`recovery/seed-answers.ts`). @default false */
+  readonly isCombined?: boolean;
 }
 
 /** Identifies one client connection to this node. Unique for the life of the process. */

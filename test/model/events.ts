@@ -84,10 +84,12 @@ function* clusterEvents(group: Group, rules: Rules): Generator<Event> {
       `recover at ${at}`,
       (next) => {
         passLease(next, rules);
-        // An exception of the manual: the platform has stopped listing nodes that have a majority.
+        // An exception of the manual: the platform has unlisted and replaced nodes that have a majority.
+        const isReplacedUnseen = state.seedKind === "sided" && group.nodes.some((node) => node.isReplacement);
         next.isSplit = Group.all(next).some(
           ({ hasMajority, members }) =>
-            hasMajority && members.every(({ machine }) => next.unlisted.includes(machine)),
+            hasMajority &&
+            (isReplacedUnseen || members.every(({ machine }) => next.unlisted.includes(machine))),
         );
         recover(inNext(next));
       },
@@ -108,6 +110,8 @@ function* nodeEvents(state: State, node: Node, rules: Rules): Generator<Event> {
     `crash ${name}`,
     on((own, next) => {
       next.isCalm &&= own.isOnProbation;
+      if (own.view?.ring.includes(own.index))
+        for (const other of new Group(next, own).nodes) other.isReplacement = false;
       crash(own);
     }),
   ];
@@ -160,7 +164,13 @@ function* platformEvents(state: State): Generator<Event> {
   // The first machine always stays on the near side, because the sides are symmetric.
   for (let bits = 2; state.cut.length === 0 && bits < 2 ** machines.length; bits += 2) {
     const cut = machines.filter((_, place) => (bits >> place) & 1);
-    yield [`partition ${cut.map(nameOf).join("")}`, (next) => Object.assign(next, { cut, isCalm: false })];
+    yield [
+      `partition ${cut.map(nameOf).join("")}`,
+      (next) => {
+        Object.assign(next, { cut, isCalm: false });
+        for (const node of next.nodes) node.isReplacement = false;
+      },
+    ];
   }
   if (state.seeds !== undefined) return;
   for (const machine of listedMachines(state))
@@ -180,12 +190,14 @@ function change(group: Group, changed: Partial<Copy>): void {
 
 function start(state: State, machine: number): void {
   const node = newNode(state.nodes.length, machine);
+  node.isReplacement = state.seeds === undefined;
   state.nodes.push(node);
   maybeJoin(state, node);
 }
 
 function restart(state: State, node: Node, hasDisk: boolean): void {
   node.isUp = true;
+  node.isReplacement = state.seeds === undefined;
   node.loaded = hasDisk ? node.disk : undefined;
   node.disk = node.loaded?.stop === "clean" ? { ...node.loaded, stop: undefined } : node.loaded;
   state.unlisted = state.unlisted.filter((machine) => machine !== node.machine);

@@ -1,5 +1,5 @@
-// The decisions that the model delegates. `CURRENT` calls the product's own functions. `RELEASE_0_3` restates
-// the rules of that release, to show that the search finds their faults.
+// The decisions that the model delegates. `CURRENT` calls the product's own functions. The others restate
+// the rules of earlier releases, to show that the search finds their faults.
 
 import { sourcesNeeded } from "../../src/core/cluster/cluster-view.ts";
 import { probationersAdmitted } from "../../src/core/rebalance/probation.ts";
@@ -7,6 +7,7 @@ import { canOthersGoOn, canVouch, isSnapshotTrusted } from "../../src/core/recov
 import { hasSeedMajority } from "../../src/core/recovery/founding-rules.ts";
 import { type Evidence, recoveryDelayMs } from "../../src/core/recovery/majority-loss-rules.ts";
 import { mustYield } from "../../src/core/recovery/merge-rules.ts";
+import { SeedAnswers } from "../../src/core/recovery/seed-answers.ts";
 import { SeedListing } from "../../src/core/recovery/seed-listing.ts";
 import type { DiscoveryResult, ListedAddress } from "../../src/core/state-machine.ts";
 import { canReach, type Group, listedMachines, type Node, type State } from "./state.ts";
@@ -25,15 +26,14 @@ export interface Rules {
 
 export const CURRENT: Rules = {
   mayRecover(group) {
-    const { state, first, joiners } = group;
-    const listing = new SeedListing();
-    listing.looked(look({ ...state, unlisted: [] }, first));
-    listing.looked(look(state, first));
-    const missing = group.missing.map((node): Evidence => {
-      if (group.isRefusing(node) && joiners.some(({ machine }) => machine === node.machine)) return "ended";
-      return listing.isUnlisted(addressOf(node.machine)) ? "unlisted" : "none";
-    });
-    return Number.isFinite(recoveryDelayMs({ survivors: group.members.length, missing }, "replaced", 1));
+    const addresses = (nodes: readonly Node[]): string[] => nodes.map(({ machine }) => addressOf(machine));
+    const ring = { survivors: addresses(group.members), missing: addresses(group.missing) };
+    const unlisted = listingOf(group).unlisted(ring);
+    return mayRecoverWith(
+      group,
+      unlisted,
+      group.nodes.some(({ isReplacement }) => isReplacement),
+    );
   },
   mayFound: (state, node) => hasSeedMajority(look(state, node)),
   mustYield: (own, other) => mustYield(contenderOf(own), contenderOf(other)),
@@ -46,6 +46,23 @@ export const CURRENT: Rules = {
     return canVouch({ trusted: holders.length + snapshots.length, replicas }, isRestoring);
   },
   asksSeeds: true,
+};
+
+/** One answer without a member was evidence enough. */
+export const RELEASE_0_4: Rules = {
+  ...CURRENT,
+  mayRecover(group) {
+    const { state, first, missing } = group;
+    const answer = worstAnswer(state, first);
+    const isVoid =
+      state.seeds !== undefined || answer.some((machine) => !canReach(state, first, { machine }));
+    const absent = isVoid ? [] : missing.filter(({ machine }) => !answer.includes(machine));
+    return mayRecoverWith(
+      group,
+      absent.map(({ machine }) => addressOf(machine)),
+      true,
+    );
+  },
 };
 
 export const RELEASE_0_3: Rules = {
@@ -65,9 +82,56 @@ export const RELEASE_0_3: Rules = {
   asksSeeds: false,
 };
 
+function mayRecoverWith(group: Group, unlisted: readonly string[], hasReplacement: boolean): boolean {
+  const missing = group.missing.map((node): Evidence => {
+    const isUnlisted = unlisted.includes(addressOf(node.machine));
+    const hasSuccessor = group.joiners.some(({ machine }) => machine === node.machine);
+    if (group.isRefusing(node) && (isUnlisted || hasSuccessor)) return "ended";
+    return isUnlisted ? "unlisted" : "none";
+  });
+  return Number.isFinite(
+    recoveryDelayMs({ survivors: group.members.length, missing, hasReplacement }, "replaced", 1),
+  );
+}
+
+/**
+ * What the group has seen of the name: every machine, and lately the worst answer. A resolver repeats that
+ * for long, unless the sample is as large as the ring: then a lasting answer is the same as `unlist`.
+ */
+function listingOf({ state, first, members, missing }: Group): SeedListing {
+  const [listing, answers] = [new SeedListing(), new SeedAnswers()];
+  const all = listedMachines({ ...state, unlisted: [] });
+  const size = Math.min(all.length, sampleSizeOf(state));
+  const samples =
+    size === all.length
+      ? [all]
+      : [...all, ...all].map((_, at) => [...all, ...all, ...all].slice(at, at + size));
+  const repeats = size < members.length + missing.length ? 60 : 5;
+  for (const answer of [...samples, ...Array<readonly number[]>(repeats).fill(worstAnswer(state, first))]) {
+    const { addresses, isCombined } = answers.add(answer.map(String));
+    listing.looked(look(state, first, addresses.map(Number)).map((result) => ({ ...result, isCombined })));
+  }
+  return listing;
+}
+
+function sampleSizeOf({ seedKind }: State): number {
+  return seedKind === "one-of" ? 1 : seedKind === "three-of" ? 3 : Number.POSITIVE_INFINITY;
+}
+
+/** The answer that shows least of the other side of a partition. */
+function worstAnswer(state: State, node: Node): readonly number[] {
+  const listed = listedMachines(state);
+  const near = listed.filter((machine) => canReach(state, node, { machine }));
+  return state.seedKind === "sided" ? near : [...new Set([...near, ...listed])].slice(0, sampleSizeOf(state));
+}
+
 /** What a discovery round of this node finds. The first node of a machine has the seed port. */
-export function look(state: State, node: Node): DiscoveryResult[] {
-  const listed = listedMachines(state).map((machine): ListedAddress => {
+export function look(
+  state: State,
+  node: Node,
+  machines = state.seedKind === "sided" ? worstAnswer(state, node) : listedMachines(state),
+): DiscoveryResult[] {
+  const listed = machines.map((machine): ListedAddress => {
     const seed = state.nodes.find((each) => each.machine === machine)!;
     const isRival = seed.view !== undefined && seed.view.cluster !== node.view?.cluster;
     const answer = !canReach(state, seed, node) || isRival ? "silent" : seed.isUp ? "node" : "refused";

@@ -1,14 +1,14 @@
-// `npm run model -- DEPTH [0.3.0]`: searches the recovery model from rings of one to five nodes.
+// `npm run model -- DEPTH [0.3.0|0.4.0]`: searches the recovery model from rings of one to five nodes.
 
-import { CURRENT, RELEASE_0_3 } from "./rules.ts";
+import { CURRENT, RELEASE_0_3, RELEASE_0_4 } from "./rules.ts";
 import { search } from "./search.ts";
-import { initialState, NODES_MAX } from "./state.ts";
+import { initialState, NODES_MAX, SEED_KINDS } from "./state.ts";
 
 const depth = Number(process.argv[2] ?? 6);
-const rules = process.argv[3] === "0.3.0" ? RELEASE_0_3 : CURRENT;
+const rules = { "0.3.0": RELEASE_0_3, "0.4.0": RELEASE_0_4 }[process.argv[3] ?? ""] ?? CURRENT;
 
 for (let size = 1; size <= NODES_MAX; size++) {
-  for (const seeds of ["list", "name"] as const) {
+  for (const seeds of SEED_KINDS) {
     const { states, violations } = search(initialState(size, seeds), { rules, depth });
     console.log(`ring of ${size}, seeds by ${seeds}, depth ${depth}: ${states} states expanded`);
     for (const [invariant, history] of Object.entries(violations)) {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { CURRENT, RELEASE_0_3 } from "./rules.ts";
+import { CURRENT, RELEASE_0_3, RELEASE_0_4 } from "./rules.ts";
 import { search } from "./search.ts";
 import { initialState } from "./state.ts";
 
@@ -14,6 +14,23 @@ test.each(starts)(
 
     expect(violations).toEqual({});
     expect(states).toBeGreaterThan(100);
+  },
+);
+
+test.each([
+  { seeds: "sided", size: 2 },
+  { seeds: "sided", size: 3 },
+  { seeds: "one-of", size: 3 },
+  { seeds: "three-of", size: 3 },
+  { seeds: "three-of", size: 4 },
+] as const)(
+  "search finds that two sides serve with the rules of 0.4.0 only, from $size nodes whose name answers $seeds",
+  ({ size, seeds }) => {
+    const violationsWith = (rules: typeof CURRENT) =>
+      search(initialState(size, seeds), { rules, depth: 4, only: /^(partition|start|recover)/ }).violations;
+
+    expect(violationsWith(RELEASE_0_4)).toHaveProperty(["two sides serve"]);
+    expect(violationsWith(CURRENT)).toEqual({});
   },
 );
 

@@ -46,6 +46,8 @@ export interface Node {
   /** Whether the node has been in sync since it started or joined. */
   isActive: boolean;
   isOnProbation: boolean;
+  /** Whether the platform started this process after its side last lost contact with a member. */
+  isReplacement: boolean;
   /** While the node doubts its copy: the members that were cut off with it. */
   companions: readonly number[] | undefined;
   disk: Snapshot | undefined;
@@ -55,7 +57,16 @@ export interface Node {
   wroteAt: number;
 }
 
+/**
+ * What the seeds are: a fixed list, or a name. A name answers with all listed machines (`name`), with those
+ * on the caller's side of a partition (`sided`), or with a sample of one or three. A machine that is down
+ * stays listed until the event `unlist`, which may never come.
+ */
+export const SEED_KINDS = ["list", "name", "sided", "one-of", "three-of"] as const;
+export type SeedKind = (typeof SEED_KINDS)[number];
+
 export interface State {
+  readonly seedKind: SeedKind;
   /** The machines of a fixed seed list; `undefined` if a platform's name lists all machines. */
   readonly seeds: readonly number[] | undefined;
   nodes: Node[];
@@ -73,7 +84,7 @@ export interface State {
   isSplit: boolean;
 }
 
-export function initialState(size: number, seeds: "list" | "name"): State {
+export function initialState(size: number, seeds: SeedKind): State {
   const ring = Array.from({ length: size }, (_, index) => index);
   const view = { cluster: 1, family: 1, epoch: 0, ring, goodbyes: [], isRestoring: false };
   const nodes = ring.map((index) => {
@@ -90,7 +101,14 @@ export function initialState(size: number, seeds: "list" | "name"): State {
     };
   });
   const facts = { clusters: 1, version: 1, written: 1, isLockHeld: false, isCalm: true, isSplit: false };
-  return { seeds: seeds === "list" ? ring : undefined, nodes, cut: [], unlisted: [], ...facts };
+  return {
+    seedKind: seeds,
+    seeds: seeds === "list" ? ring : undefined,
+    nodes,
+    cut: [],
+    unlisted: [],
+    ...facts,
+  };
 }
 
 export function newNode(index: number, machine: number): Node {
@@ -102,6 +120,7 @@ export function newNode(index: number, machine: number): Node {
     copy: undefined,
     isActive: false,
     isOnProbation: true,
+    isReplacement: false,
     companions: undefined,
     disk: undefined,
     loaded: undefined,

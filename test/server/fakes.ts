@@ -198,6 +198,11 @@ export const ONE_EVENT_OF_EACH_TYPE: {
   filledFromFew: { type: "filledFromFew", slots: 3 },
   hintStored: { type: "hintStored", target: member },
   hintsReplayed: { type: "hintsReplayed", target: member, count: 7 },
+  recoveryBlocked: {
+    type: "recoveryBlocked",
+    missing: [member],
+    command: "ringhold member remove a --force",
+  },
   hintsDropped: { type: "hintsDropped", target: member, count: 4, reason: "overflow" },
   caughtUp: { type: "caughtUp", ms: 5 },
   readRepaired: { type: "readRepaired", replicas: 2 },

@@ -15,6 +15,7 @@ import type { NodeCore } from "../../src/core/node-core.ts";
 import type { NodeCoreInput, NodeCoreOptions } from "../../src/core/options.ts";
 import { resolveNodeCoreOptions } from "../../src/core/options.ts";
 import { canMerge } from "../../src/core/recovery/merge-rules.ts";
+import { SeedAnswers } from "../../src/core/recovery/seed-answers.ts";
 import type { StopKind, WarmStart } from "../../src/core/shared/warm-start.ts";
 import type {
   ClientHandle,
@@ -89,7 +90,7 @@ export interface NodeEnvironment {
   /** How often nodes write snapshots; 0 for never. */
   readonly snapshotEveryMs: number;
   /** Simulated DNS: returns the current addresses of a name. A plain address resolves to itself. */
-  resolve(address: string): readonly string[];
+  resolve(address: string, host: string): readonly string[];
 }
 
 /** Wall clocks that are kept by a time daemon differ by up to this from the true time. */
@@ -111,6 +112,7 @@ export class NodeProcess implements Endpoint {
   /** The last start's options; `undefined` before the first. */
   options: NodeCoreOptions | undefined;
   store: Store | undefined;
+  readonly #seedAnswers = new Map<string, SeedAnswers>();
   /** When the running process started (virtual ms). */
   startedAtMs = 0;
   /** When the node last crashed, was paused or left (virtual ms); -Infinity for never. */
@@ -267,6 +269,7 @@ export class NodeProcess implements Endpoint {
     this.#env.connections.abandon(this, isSilent);
     this.#core = undefined;
     this.store = undefined;
+    this.#seedAnswers.clear();
     this.#forgetConnections();
   }
 
@@ -561,14 +564,24 @@ export class NodeProcess implements Endpoint {
     const { connections, queue, resolve } = this.#env;
     const sights = at.map((each) => {
       const listed = undefined as ListedAddress[] | undefined;
-      return { at: each, met: [] as NodeIdentity[], hasSelf: false, isWhole: this.founds, listed };
+      return {
+        at: each,
+        met: [] as NodeIdentity[],
+        hasSelf: false,
+        isWhole: this.founds,
+        listed,
+        isCombined: false,
+      };
     });
     let left = 1;
     const ended = () => {
       if (--left === 0) this.loop.accept(() => this.#step({ kind: "looked", sights }));
     };
     for (const sight of sights) {
-      const addresses = resolve(sight.at);
+      const answers = this.#seedAnswers.get(sight.at) ?? new SeedAnswers();
+      this.#seedAnswers.set(sight.at, answers);
+      const { addresses, isCombined } = answers.add(resolve(sight.at, this.host));
+      sight.isCombined = isCombined;
       if (addresses.length === 0) sight.isWhole = false;
       for (const address of addresses) {
         left++;

@@ -3,6 +3,7 @@
 // or the seeds are a fixed list of machines. A machine may run several instances.
 
 import type { ClientProcess } from "./client-process.ts";
+import { prngFor } from "./randomness.ts";
 import type { Workload } from "./workload.ts";
 import type { World } from "./world.ts";
 
@@ -23,6 +24,10 @@ const STARTS_MAX = 30;
 export interface PlatformOptions {
   /** The machines that are the seeds. @default the platform's DNS name is the seed */
   readonly seedMachines?: readonly string[];
+  /** Whether the name lists only the caller's side of a partition. @default false */
+  readonly isNameSided?: boolean;
+  /** How many random addresses the name answers with. @default all */
+  readonly sampleSize?: number;
   /** The pause between an application's calls. */
   readonly pauseMs?: number;
   /** Whether applications make no calls of their own. @default false */
@@ -42,7 +47,13 @@ export class Platform {
   constructor(world: World, options: PlatformOptions = {}) {
     this.#world = world;
     this.#options = options;
-    world.names.set(NAME, () => [...new Set(this.instances.map((id) => `${this.machineOf(id)}:7400`))]);
+    const chance = prngFor(world.seed, "dns");
+    world.names.set(NAME, (host) => {
+      const { isNameSided = false, sampleSize } = options;
+      const listed = this.instances.filter((id) => !isNameSided || world.network.isConnected(host, id));
+      const addresses = [...new Set(listed.map((id) => `${this.machineOf(id)}:7400`))];
+      return sampleSize === undefined ? addresses : chance.shuffled(addresses).slice(0, sampleSize);
+    });
     this.#poll();
   }
 

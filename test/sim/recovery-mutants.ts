@@ -71,6 +71,21 @@ class NewerWins extends WrappedNode {
   }
 }
 
+/** A broken node that takes an address that is silent or absent for one that the platform has removed. */
+class NameTruster extends WrappedNode {
+  override step(input: Input, now: Now): readonly Effect[] {
+    if (input.kind !== "looked" || this.genesisId === "") return super.step(input, now);
+    const sights = input.sights.map((sight) => {
+      return {
+        ...sight,
+        isCombined: false,
+        listed: sight.listed?.filter(({ answer }) => answer !== "silent"),
+      };
+    });
+    return super.step({ ...input, sights }, now);
+  }
+}
+
 /** A broken node that ignores other clusters. */
 class NeverMerges extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
@@ -107,6 +122,13 @@ function recordsIn(value: unknown): Record<string, unknown>[] {
 }
 
 export const RECOVERY_MUTANTS: readonly Control[] = [
+  {
+    name: "trusts-samples",
+    title: "a sample of the seed name's addresses counts as the whole list",
+    overrides: { createNode: (...made) => new NameTruster(...made) },
+    scenario: "sampled-name-3",
+    catches: ["never two clusters", "a lock has one holder"],
+  },
   {
     name: "newer-wins",
     title: "the cluster that a minority founded wins against the one that kept its majority",

@@ -120,8 +120,8 @@ export class World implements NodeObserver {
   onSent: (message: Message) => void = () => {};
   /** The release that new nodes start on; `undefined` for the current build. */
   release: Release | undefined;
-  /** Simulated DNS: for each `name:port`, a function that returns its current addresses. */
-  readonly names = new Map<string, () => readonly string[]>();
+  /** Simulated DNS: for each `name:port`, a function that returns its answer to a host. */
+  readonly names = new Map<string, (host: string) => readonly string[]>();
   /** When a network cut that involves each host last began or ended (virtual ms). */
   readonly lastCutMs = new Map<string, number>();
   /** The values that stores have evicted for lack of memory. */
@@ -168,7 +168,7 @@ export class World implements NodeObserver {
       createStore: (watch, node) => this.#createStore(watch, node),
       observer: this,
       snapshotEveryMs: options.snapshotEveryMs ?? 0,
-      resolve: (address) => this.names.get(address)?.() ?? [address],
+      resolve: (address, host) => this.names.get(address)?.(host) ?? [address],
     };
   }
 

@@ -37,6 +37,6 @@ function cureOf(census: RingCensus, statuses: readonly NodeStatus[]): string {
   const continues = "the cache continues without them, possibly empty,";
   if (modes.includes("always")) return `${continues} within seconds (--recover always)`;
   if (!modes.includes("replaced")) return `${waits} (--recover never): restart them; ${force}`;
-  const evidence = "new nodes take their addresses, or the seed name stops listing them";
+  const evidence = "new nodes take their addresses, or their places under the seed name";
   return `restart them; ${continues} only once ${evidence} (--recover replaced); ${force}`;
 }

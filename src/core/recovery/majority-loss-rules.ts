@@ -2,7 +2,7 @@
 //
 // A missing member has either died or is behind a partition, and silence does not tell which. The `recover`
 // option says what the survivors need:
-// - `replaced`: evidence that each missing member is gone. New nodes elsewhere are no evidence.
+// - `replaced`: evidence that each missing member is gone. New nodes alone are no evidence.
 // - `always`: nothing but silence.
 // - `never`: an operator's order.
 //
@@ -18,7 +18,8 @@ const PAIR_WAIT_LEASES = 0.6;
 /**
  * What a survivor knows about a missing member.
  * - `ended`: its machine is reachable and its process is gone (`membership/member-table.ts`).
- * - `unlisted`: a seed name listed its address and no longer does (`seed-listing.ts`).
+ * - `unlisted`: a seed name listed its address and no longer does (`seed-listing.ts`). That counts only
+ *   with a replacement, because in a partition a name may list just the side that asks.
  */
 export type Evidence = "ended" | "unlisted" | "none";
 
@@ -28,14 +29,24 @@ export interface Census {
   readonly survivors: number;
   /** One item for each ring member that does not answer. */
   readonly missing: readonly Evidence[];
+  /** Whether a node has appeared on a machine of its own since a missing member last answered. */
+  readonly hasReplacement?: boolean;
 }
 
-export function isMajorityLost({ survivors, missing }: Census): boolean {
+export function isMajorityLost({
+  survivors,
+  missing,
+}: Pick<Census, "survivors"> & { readonly missing: readonly unknown[] }): boolean {
   return missing.length > 0 && survivors <= missing.length;
 }
 
 /** How long after losing the majority the survivors recover; `Infinity` if they keep waiting. */
-export function recoveryDelayMs({ missing }: Census, mode: RecoverMode, leaseMs: number): number {
-  if (mode === "never" || (mode === "replaced" && missing.includes("none"))) return Number.POSITIVE_INFINITY;
+export function recoveryDelayMs(
+  { missing, hasReplacement }: Census,
+  mode: RecoverMode,
+  leaseMs: number,
+): number {
+  const areGone = missing.every((each) => each === "ended" || (each === "unlisted" && hasReplacement));
+  if (mode === "never" || (mode === "replaced" && !areGone)) return Number.POSITIVE_INFINITY;
   return (missing.length === 1 && missing[0] === "ended" ? PAIR_WAIT_LEASES : WAIT_LEASES) * leaseMs;
 }

@@ -2,13 +2,22 @@
 //
 // A platform (Kubernetes, ECS, Compose) removes an instance's address from its DNS name when the instance
 // ends. Only a removal is evidence: a member that was never listed may simply have joined through another
-// machine's name. A failed lookup is none either.
+// machine's name. A failed lookup is none either. Nor is absence from one answer, because a name may return
+// only a sample of its addresses (`seed-answers.ts`), and a resolver may repeat that sample for a while.
 
 import { hostOf } from "../../base/address.ts";
 import type { DiscoveryResult, ListedAddress } from "../state-machine.ts";
 
 /** The most machines to remember, twice the largest ring. Those listed longest ago are dropped. */
 const MACHINES_MAX = 2_048;
+/** A machine counts as removed after this many discovery rounds without it. */
+const ABSENT_ROUNDS_MIN = 3;
+
+/** The advertised addresses of a ring's members. */
+export interface RingAddresses {
+  readonly survivors: readonly string[];
+  readonly missing: readonly string[];
+}
 
 /** Remembers what seed discovery has found behind the DNS names among the seeds. */
 export class SeedListing {
@@ -16,11 +25,15 @@ export class SeedListing {
   readonly #latest = new Map<string, readonly ListedAddress[] | undefined>();
   /** For the advertised host of each machine that was ever listed, the IP address that listed it. */
   readonly #listedAs = new Map<string, string>();
+  /** The IP addresses of the latest rounds; `undefined` for a round in which a lookup failed. */
+  #rounds: readonly (ReadonlySet<string> | undefined)[] = [];
+  /** The most addresses that the names have returned in one round. */
+  #listedMax = 0;
 
   /** Records the results of a discovery round for the configured seeds. */
   looked(results: readonly DiscoveryResult[]): void {
-    for (const { at, listed } of results) {
-      if (listed?.[0]?.address === at) continue;
+    const ofNames = results.filter(({ at, listed }) => listed?.[0]?.address !== at);
+    for (const { at, listed } of ofNames) {
       this.#latest.set(at, listed);
       for (const { address, advertised = address } of listed ?? []) {
         this.#listedAs.delete(hostOf(advertised));
@@ -28,6 +41,10 @@ export class SeedListing {
         if (this.#listedAs.size > MACHINES_MAX) this.#listedAs.delete(this.#listedAs.keys().next().value!);
       }
     }
+    const ips = new Set(ofNames.flatMap(({ listed = [] }) => listed.map(({ address }) => hostOf(address))));
+    const hasFailed = ofNames.some(({ listed }) => listed === undefined);
+    this.#rounds = [...this.#rounds, hasFailed ? undefined : ips].slice(-ABSENT_ROUNDS_MIN);
+    if (!ofNames.some(({ isCombined }) => isCombined)) this.#listedMax = Math.max(this.#listedMax, ips.size);
   }
 
   /** Discards the latest results, after a pause of this process in which they may have changed. */
@@ -45,13 +62,20 @@ export class SeedListing {
   }
 
   /**
-   * Whether the platform has removed the machine, and runs its nodes on this node's side. A listed address
-   * that is silent voids the evidence, because the cluster may have moved there.
+   * The missing members whose machines the platform has removed. There are none unless the names can list
+   * the whole ring at once, and still list the survivors. A listed address that is silent also voids the
+   * evidence, because the cluster may have moved there.
    */
-  isUnlisted(advertised: string): boolean {
+  unlisted({ survivors, missing }: RingAddresses): readonly string[] {
     const answers = [...this.#latest.values()].flatMap(
       (listed) => listed?.map(({ answer }) => answer) ?? "silent",
     );
-    return answers.includes("node") && !answers.includes("silent") && this.mayBeUnlisted(advertised);
+    if (!answers.includes("node") || answers.includes("silent")) return [];
+    const machines = new Set([...survivors, ...missing].map(hostOf));
+    if (this.#listedMax < machines.size || survivors.some((each) => this.mayBeUnlisted(each))) return [];
+    return missing.filter((advertised) => {
+      const ip = this.#listedAs.get(hostOf(advertised));
+      return ip !== undefined && this.#rounds.every((round) => round?.has(ip) === false);
+    });
   }
 }

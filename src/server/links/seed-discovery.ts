@@ -16,6 +16,7 @@ import {
 } from "../../base/address.ts";
 import { CacheError } from "../../base/errors.ts";
 import { isOut } from "../../core/membership/record-merge.ts";
+import { SeedAnswers } from "../../core/recovery/seed-answers.ts";
 import type { DiscoveryResult, Input, ListedAddress, NodeIdentity } from "../../core/state-machine.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import { localAddresses } from "../../io/local-addresses.ts";
@@ -55,6 +56,8 @@ interface Round {
   readonly hadCluster: boolean;
   /** This round's dials by IP address and port, so that an address behind several names is dialled once. */
   readonly calls: Map<string, Promise<Answer>>;
+  /** The seeds whose addresses were combined from several DNS answers. */
+  readonly combined: Set<string>;
 }
 
 interface SeedResult extends DiscoveryResult {
@@ -66,6 +69,7 @@ export class SeedDiscovery {
   readonly #ports: SeedDiscoveryPorts;
   readonly #lookUp: (host: string) => Promise<readonly string[]>;
   readonly #waiting: (() => void)[] = [];
+  readonly #answers = new Map<string, SeedAnswers>();
   #dialsInFlight = 0;
   #problems: ReadonlyMap<string, Error> = new Map();
 
@@ -88,7 +92,13 @@ export class SeedDiscovery {
   /** Dials each seed address once, and then tells the node's state machine which nodes answered. */
   async look(at: readonly string[]): Promise<void> {
     const ports = this.#ports;
-    const look: Round = { live: ports.liveMembers(), hadCluster: ports.hasCluster(), calls: new Map() };
+    const look: Round = {
+      live: ports.liveMembers(),
+      hadCluster: ports.hasCluster(),
+      calls: new Map(),
+      combined: new Set(),
+    };
+    for (const seed of this.#answers.keys()) if (!at.includes(seed)) this.#answers.delete(seed);
     const results = await Promise.all(at.map((each) => this.#probeSeed(each, look)));
     this.#problems = new Map(
       results.flatMap(({ at: each, problem }) => (problem === undefined ? [] : [[each, problem]])),
@@ -118,6 +128,7 @@ export class SeedDiscovery {
       problem,
       isRefused: refusal !== undefined,
       listed: this.#listedAt(at, answers),
+      isCombined: look.combined.has(at),
     };
   }
 
@@ -141,7 +152,7 @@ export class SeedDiscovery {
     const address = parseAddress(at);
     if (address === undefined || at === this.#ports.ownAddress) return [{ ip: "", who: undefined }];
     const { host, port } = address;
-    const ips = isIpAddress(host) ? [host] : await this.#lookUp(host);
+    const ips = isIpAddress(host) ? [host] : this.#combine(at, await this.#lookUp(host), look);
     if (this.#isOwnName(address, ips)) return [{ ip: "", who: undefined }];
     return Promise.all(
       ips.map((ip) => {
@@ -153,6 +164,14 @@ export class SeedDiscovery {
         return call;
       }),
     );
+  }
+
+  #combine(at: string, answer: readonly string[], look: Round): readonly string[] {
+    const answers = this.#answers.get(at) ?? new SeedAnswers();
+    this.#answers.set(at, answers);
+    const { addresses, isCombined } = answers.add(answer);
+    if (isCombined) look.combined.add(at);
+    return addresses;
   }
 
   async #dial(at: string, ip: string, look: Round): Promise<Answer> {

@@ -59,6 +59,10 @@ const LOG_LINES: Record<NodeEvent["type"], readonly [level: EventDescription["le
   evicting: ["warn", "evicting a dead member from the cluster"],
   availability: ["error", "the cache is unavailable: too many nodes are missing, see ringhold status"],
   discarding: ["warn", "discarding entries that may be stale"],
+  recoveryBlocked: [
+    "error",
+    "the majority is missing: if those nodes have stopped for good, run the command, which can empty the cache",
+  ],
   majorityRecovered: ["warn", "the majority is lost: continuing in a new cluster without the missing nodes"],
   clusterSuperseded: ["warn", "another cluster takes precedence: discarding all data and joining it"],
   leaving: ["info", "leaving"],
@@ -107,6 +111,7 @@ const COUNTERS: Record<NodeEvent["type"], readonly [counter: string, help: strin
   evicting: ["members_evicted_total", "Members this node took out of the ring"],
   availability: ["availability_changes_total", "Times an outage began or ended in this node's view"],
   discarding: ["discards_total", "Times this node discarded entries that may have been stale"],
+  recoveryBlocked: ["recovery_waits_total", "Times this node logged that it cannot recover by itself"],
   majorityRecovered: ["recoveries_total", "Times this node founded a new cluster after a lost majority"],
   clusterSuperseded: [
     "clusters_superseded_total",

@@ -23,5 +23,12 @@ test.each([
   [8_000, "always", ["none", "none"]],
   [NEVER, "never", ["ended"]],
 ] as const)("recoveryDelayMs returns %d in mode %s with the evidence %j", (delayMs, mode, missing) => {
-  expect(recoveryDelayMs({ survivors: 1, missing }, mode, 5_000)).toBe(delayMs);
+  expect(recoveryDelayMs({ survivors: 1, missing, hasReplacement: true }, mode, 5_000)).toBe(delayMs);
+});
+
+test.each([
+  [NEVER, "unlisted"],
+  [3_000, "ended"],
+] as const)("recoveryDelayMs returns %d for an %s member without a replacement", (delayMs, evidence) => {
+  expect(recoveryDelayMs({ survivors: 1, missing: [evidence] }, "replaced", 5_000)).toBe(delayMs);
 });

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { hasSeedMajority } from "../../../src/core/recovery/founding-rules.ts";
+import { SeedAnswers } from "../../../src/core/recovery/seed-answers.ts";
 import { SeedListing } from "../../../src/core/recovery/seed-listing.ts";
 import type { DiscoveryResult, ListedAddress } from "../../../src/core/state-machine.ts";
 
@@ -32,12 +33,30 @@ test.each<[boolean, string, string, Answers | undefined]>([
   [false, "was never listed", "z:1", { "a:1": "node" }],
   [false, "is still listed", "b:1", { "a:1": "node", "b:1": "refused" }],
   [false, "may have handed over to a silent address", "b:1", { "a:1": "node", "c:1": "silent" }],
+  [false, "is absent together with the survivor", "b:1", { "c:1": "node" }],
   [false, "cannot be looked up", "b:1", undefined],
-])("isUnlisted is %s for a member that %s", (expected, _, address, answers) => {
+])("it is %s that SeedListing.unlisted names a member that %s", (expected, _, address, answers) => {
   const listing = new SeedListing();
   listing.looked([seed("cache:1", { "a:1": "node", "b:1": "node" })]);
 
-  listing.looked([seed("cache:1", answers)]);
+  const rounds = [1, 2, 3].map(() => {
+    listing.looked([seed("cache:1", answers)]);
+    return listing.unlisted({ survivors: ["a:1"], missing: [address] }).includes(address);
+  });
 
-  expect(listing.isUnlisted(address)).toBe(expected);
+  expect(rounds).toEqual([false, false, expected]);
+});
+
+test.each([
+  ["bcd", "a deploy replaces an address", "abc abcd bcd"],
+  ["ab", "an instance restarts again and again", "abc ab abc ab abc ab"],
+  ["abc", "an address is reused", "abc abd abc"],
+  ["abc", "the answers are samples", "a b c a b"],
+  ["ab", "samples have long lacked an address", `c${" a b".repeat(16)}`],
+])("SeedAnswers.add returns %s when %s", (expected, _, history) => {
+  const answers = new SeedAnswers();
+
+  const results = history.split(" ").map((answer) => answers.add([...answer]));
+
+  expect([...results.at(-1)!.addresses].sort().join("")).toBe(expected);
 });

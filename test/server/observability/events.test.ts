@@ -52,6 +52,7 @@ describe("describe", () => {
 
     expect(errors.map(({ type }) => type)).toEqual([
       "duplicateId",
+      "recoveryBlocked",
       "availability",
       "clockOff",
       "quarantined",

@@ -322,7 +322,52 @@ const eagerMinority = incident(
   },
 );
 
+const sidedName = incident(
+  {
+    name: "sided-name",
+    title:
+      "In a partition the seed name lists only each side: a minority waits, even with a node on probation.",
+    isNameSided: true,
+  },
+  (it) => {
+    const { platform, chance } = it;
+    platform.start(3);
+    const [alone] = it.begin();
+    const newcomers = platform.start(chance.below(3));
+    platform.awaitReady(newcomers);
+    it.pass(4_000);
+    waitOutPartition(it, [alone!, ...newcomers]);
+  },
+);
+
+const sampledNames = [1, 3].map((sampleSize) =>
+  incident(
+    {
+      name: `sampled-name-${sampleSize}`,
+      title: `The seed name answers with ${sampleSize} of its addresses: a cluster forms, and a minority with new nodes waits.`,
+      sampleSize,
+    },
+    (it) => {
+      it.platform.start(sampleSize + 2);
+      const [alone] = it.begin();
+      waitOutPartition(it, [alone!, ...it.platform.start(2)]);
+    },
+  ),
+);
+
+function waitOutPartition(it: Incident, minority: readonly string[]): void {
+  const { platform, world } = it;
+  platform.partition(minority);
+  world.run(36_000);
+  if (world.eventCounts.has("majorityRecovered")) throw new Violation("never two clusters", world.describe());
+  if (!world.eventCounts.has("recoveryBlocked"))
+    throw new Violation("liveness", "no node logged how to recover");
+  it.end({ keepsSessions: true });
+}
+
 export const RECOVERY_SCENARIOS: readonly Scenario[] = [
+  sidedName,
+  ...sampledNames,
   crowdedMinority,
   zombie,
   badDeploy,

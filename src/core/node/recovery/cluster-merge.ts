@@ -19,14 +19,12 @@ import {
   isForgettingVersion,
 } from "../../replica/clear-after-majority-loss.ts";
 import type { ClusterStanding, NodeIdentity, Now } from "../../state-machine.ts";
-import type { Heartbeats } from "../heartbeats.ts";
 import type { Recovery, RecoveryParts } from "./majority-loss-recovery.ts";
 
 const FORGET_RESEND_MS = 200;
 
 export interface ClusterMergeParts extends RecoveryParts {
   readonly recovery: Recovery;
-  readonly heartbeats: Heartbeats;
   isTimeKnown(now: Now): boolean;
 }
 

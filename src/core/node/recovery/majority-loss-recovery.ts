@@ -13,7 +13,7 @@ import { type MemberId, SLOT_COUNT, type Slot } from "../../../base/ids.ts";
 import type { Outbox } from "../../cluster/outbox.ts";
 import type { SlotStates } from "../../cluster/slot-states.ts";
 import { RECOVERY } from "../../messages/capabilities.ts";
-import { isInRing } from "../../messages/members.ts";
+import { isInRing, type MemberRecord } from "../../messages/members.ts";
 import type { NodeCoreOptions } from "../../options.ts";
 import { canVouch } from "../../recovery/copy-trust-rules.ts";
 import {
@@ -22,12 +22,14 @@ import {
   isMajorityLost,
   recoveryDelayMs,
 } from "../../recovery/majority-loss-rules.ts";
+import { ProcessArrivals } from "../../recovery/process-arrivals.ts";
 import type { SeedListing } from "../../recovery/seed-listing.ts";
 import { forgetSlot, forgettingVersion } from "../../replica/clear-after-majority-loss.ts";
 import type { DiscoveryResult, Now } from "../../state-machine.ts";
 import type { Store } from "../../store/store.ts";
 import type { Bootstrap } from "../bootstrap.ts";
 import type { Cluster } from "../cluster.ts";
+import type { Heartbeats } from "../heartbeats.ts";
 import type { IsolationGuard } from "./isolation-guard.ts";
 
 /** The surviving nodes attempt recovery in ID order, each this long after the one before. */
@@ -36,11 +38,14 @@ const TAKEOVER_MS = 3_000;
 const STALL_MS = 1_000;
 /** The pause between discovery rounds while the majority is lost. It delays new evidence by as much. */
 const LOOK_MS = 1_000;
+/** How often a node reports that it lacks the evidence for a recovery. Replacements usually come sooner. */
+const REPORT_MS = 30_000;
 
 export interface RecoveryParts {
   readonly options: NodeCoreOptions;
   readonly cluster: Cluster;
   readonly bootstrap: Bootstrap;
+  readonly heartbeats: Heartbeats;
   readonly listing: SeedListing;
   readonly isolation: IsolationGuard;
   readonly slots: SlotStates;
@@ -58,7 +63,13 @@ export class Recovery {
   #allowedSinceMs = Number.POSITIVE_INFINITY;
   #reviewedMs = Number.POSITIVE_INFINITY;
   #lookedMs = Number.NEGATIVE_INFINITY;
+  #reportedMs = Number.NEGATIVE_INFINITY;
+  /** While the majority is lost: when a missing member last answered. */
+  #contactMs = 0;
   #isForced = false;
+  readonly #arrivals = new ProcessArrivals();
+  /** The version of the member table that `#arrivals` has seen. */
+  #viewVersion = -1;
 
   constructor(parts: RecoveryParts) {
     this.#parts = parts;
@@ -67,7 +78,7 @@ export class Recovery {
   /** Whether at least half of the ring is missing, and all members run a release that can recover. */
   get isMajorityLost(): boolean {
     const { bootstrap, cluster } = this.#parts;
-    return !bootstrap.isRestoring && isMajorityLost(this.#census()) && cluster.allSupport(RECOVERY);
+    return !bootstrap.isRestoring && isMajorityLost(this.#headcount()) && cluster.allSupport(RECOVERY);
   }
 
   /** Whether a recovery by this node would keep the entries that it holds. */
@@ -101,6 +112,9 @@ export class Recovery {
       cluster.membership.hurryDiscovery(now);
     }
     isolation.review(now);
+    if (cluster.viewVersion !== this.#viewVersion)
+      this.#arrivals.update(cluster.membership.records(), monoMs);
+    this.#viewVersion = cluster.viewVersion;
     const isForced = this.#isForced;
     this.#isForced = false;
     if (!isInRing(cluster.own.ringState) || !this.isMajorityLost) {
@@ -108,9 +122,27 @@ export class Recovery {
       this.#allowedSinceMs = Number.POSITIVE_INFINITY;
       return;
     }
+    if (this.#lostSinceMs === Number.POSITIVE_INFINITY) this.#noteLoss(monoMs);
     this.#lostSinceMs = Math.min(this.#lostSinceMs, monoMs);
     if (monoMs - this.#lookedMs >= LOOK_MS) cluster.membership.hurryDiscovery(now);
     if (isForced || this.#isDue(monoMs)) this.#recover(now);
+    else this.#maybeReport(monoMs);
+  }
+
+  #noteLoss(monoMs: number): void {
+    const answeredMs = Math.max(
+      ...this.#headcount().missing.map((id) => this.#parts.heartbeats.answeredMs(id)),
+    );
+    this.#contactMs = Number.isFinite(answeredMs) ? answeredMs : monoMs;
+  }
+
+  #maybeReport(monoMs: number): void {
+    const isAllowed = this.#allowedSinceMs <= monoMs;
+    if (isAllowed || monoMs - Math.max(this.#lostSinceMs, this.#reportedMs) < REPORT_MS) return;
+    this.#reportedMs = monoMs;
+    const { missing } = this.#headcount();
+    const command = `ringhold member remove ${missing[0]} --force`;
+    this.#parts.outbox.event({ type: "recoveryBlocked", missing, command });
   }
 
   #isDue(monoMs: number): boolean {
@@ -123,23 +155,41 @@ export class Recovery {
     return monoMs - this.#allowedSinceMs >= survivors.indexOf(cluster.self) * TAKEOVER_MS;
   }
 
-  #census(): Census {
+  #headcount(): { readonly survivors: number; readonly missing: readonly MemberId[] } {
     const { cluster } = this.#parts;
     const ring = cluster.ringMemberIds();
     const absent = ring.filter((id) => cluster.isMissing(id));
     const missing = absent.filter((id) => !cluster.membership.hasSaidGoodbye(id));
-    return { survivors: ring.length - absent.length, missing: missing.map((id) => this.#evidenceOf(id)) };
+    return { survivors: ring.length - absent.length, missing };
   }
 
-  #evidenceOf(member: MemberId): Evidence {
+  #census(): Census {
     const { cluster, listing } = this.#parts;
+    const { missing } = this.#headcount();
+    const survivors = cluster.ringMemberIds().filter((id) => !cluster.isMissing(id));
+    const recordsOf = (ids: readonly MemberId[]): MemberRecord[] =>
+      ids.flatMap((id) => cluster.membership.get(id) ?? []);
+    const addressesOf = (ids: readonly MemberId[]): string[] => recordsOf(ids).map(({ address }) => address);
+    const unlisted = listing.unlisted({ survivors: addressesOf(survivors), missing: addressesOf(missing) });
+    return {
+      survivors: survivors.length,
+      missing: missing.map((id) => this.#evidenceOf(id, unlisted)),
+      hasReplacement: this.#arrivals.hasReplacement(
+        recordsOf([...survivors, ...cluster.newcomerIds()]),
+        this.#contactMs,
+      ),
+    };
+  }
+
+  #evidenceOf(member: MemberId, unlisted: readonly string[]): Evidence {
+    const { cluster } = this.#parts;
     const { membership, own, ring } = cluster;
     const address = membership.get(member)?.address ?? "";
     // A firewall can refuse connections too, but not between two processes of one machine. A larger ring
     // waits for a replacement all the same, because its recovery would empty the cache.
     const isLocalPair = ring?.members.length === 2 && isSameMachine(own.address, address);
     if (membership.isReplaced(member) || (isLocalPair && membership.isRefusing(member))) return "ended";
-    if (!listing.isUnlisted(address)) return "none";
+    if (!unlisted.includes(address)) return "none";
     return membership.isRefusing(member) ? "ended" : "unlisted";
   }
 
