@@ -118,6 +118,11 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#parts.loaded.isKept ? this.#parts.loaded.stop : undefined;
   }
 
+  /** Grants no free lock until its lease has passed since `lostMs`, when earlier locks were lost. */
+  withholdLocks(lostMs: number): void {
+    this.#parts.coordinator.withholdLocks(lostMs);
+  }
+
   /** Whether the graceful shutdown has finished, so that the process may exit. */
   get mayExit(): boolean {
     return this.#parts.stop.isDone;
