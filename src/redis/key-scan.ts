@@ -1,18 +1,18 @@
 // Cluster-wide key iteration for SCAN, KEYS, RANDOMKEY, DBSIZE and FLUSHALL. The cursor is a single number
 // that is valid on any node.
 //
-// A cursor encodes a slot and the hash of the last key returned. Slots and their keys are scanned in order,
-// so everything up to that key is done. A key that exists throughout the scan is therefore returned,
-// whichever node serves the next page and however membership changes. A key may be returned twice. Each node
-// caches the keys of its recent cursors. On a cache miss, it searches the slot for a key with that hash.
+// A cursor encodes a slot and a key hash. Slots are scanned in order, and their keys in hash order, so
+// everything before that hash is done. A key that exists throughout the scan is therefore returned, whichever
+// node serves the next page and however membership changes. A key may be returned twice.
 //
-// If several keys of a slot share a hash, the cursor refers to the first of them, so that no key is skipped.
-// A page must not end at any of the others: the next page would restart at the first, and the scan would
-// loop.
+// Beside nodes up to 0.4.0, a slot is scanned in key order, and the cursor has the hash of the last key
+// returned. Each node caches the keys of its recent cursors. On a cache miss, it searches the slot for the
+// first key with that hash. A page must not end at a later key with the same hash, or the scan would loop.
 
 import { type Hashes, slotOfKey } from "../base/hash.ts";
 import { allSlots, SLOT_COUNT, type Slot } from "../base/ids.ts";
-import { PATCHES } from "../core/messages/capabilities.ts";
+import { HASH_ORDER, PATCHES } from "../core/messages/capabilities.ts";
+import { hashCursor, hashOfCursor, inKeyOrder, isHashCursor } from "../core/read/hash-cursor.ts";
 import { SCAN_HEADS_MAX } from "../core/read/key-scan.ts";
 import { nodeRouting, type ScanBatch, ScanPlanner } from "../core/read/scan-planner.ts";
 import type { Ring } from "../core/ring/ring.ts";
@@ -42,6 +42,8 @@ interface ScanRange {
   readonly prefix: string;
   /** Shared by the steps of one page, so that they avoid a member that has failed. */
   readonly planner?: ScanPlanner;
+  /** @default the order of the position's cursor; at the start of a slot, whether all members can */
+  readonly isByHash?: boolean;
 }
 
 interface BatchReply {
@@ -188,7 +190,10 @@ export class KeyScan {
   }
 
   #numberOf({ slot, after }: Position): number {
-    return slot * 2 * HASHES + (after === "" ? 0 : HASHES + this.#hashes.hash32(after));
+    const start = slot * 2 * HASHES;
+    if (inKeyOrder(after) !== "") return start + HASHES + this.#hashes.hash32(after);
+    const hash = hashOfCursor(after);
+    return start + (hash < HASHES ? hash : 2 * HASHES);
   }
 
   /** Whether an earlier key has the same hash as this position's key, so that both get the same cursor. */
@@ -200,7 +205,7 @@ export class KeyScan {
   #cursorOf(position: Position): number {
     const cursor = this.#numberOf(position);
     const { after } = position;
-    if (after === "") return cursor;
+    if (inKeyOrder(after) === "") return cursor;
     const known = this.#positions.get(cursor);
     // If two keys give the same cursor, remember the one that sorts first. Keys may repeat, but none is lost.
     if (known === undefined || after < known) {
@@ -214,7 +219,8 @@ export class KeyScan {
   async #positionOf(cursor: number): Promise<Position> {
     const slot = Math.floor(cursor / (2 * HASHES));
     const rest = cursor - slot * 2 * HASHES;
-    if (slot >= SLOT_COUNT || rest < HASHES) return { slot, after: "" };
+    if (slot >= SLOT_COUNT || rest === 0) return { slot, after: "" };
+    if (rest < HASHES) return { slot, after: hashCursor(rest) };
     return { slot, after: this.#positions.get(cursor) ?? (await this.#findHash(slot, rest - HASHES)) };
   }
 
@@ -223,7 +229,7 @@ export class KeyScan {
     let position: Position = { slot, after: "" };
     while (position.slot === slot) {
       const keys: string[] = [];
-      const part = { slots: [slot as Slot], limit: SCAN_KEYS_MAX, prefix: "" };
+      const part = { slots: [slot as Slot], limit: SCAN_KEYS_MAX, prefix: "", isByHash: false };
       position = await this.#advance(position, part, keys);
       const found = keys.find((key) => this.#hashes.hash32(key) === hash);
       if (found !== undefined) return found;
@@ -232,17 +238,18 @@ export class KeyScan {
   }
 
   /** Scans up to `span` slots from `position`, appends their keys, and returns the new position. */
-  async #advance(
-    position: Position,
-    { slots, span = 1, limit, prefix, planner = this.#planner("scan") }: ScanRange,
-    keys: string[],
-  ): Promise<Position> {
+  async #advance(position: Position, range: ScanRange, keys: string[]): Promise<Position> {
+    const { slots, span = 1, limit, prefix, planner = this.#planner("scan") } = range;
+    const isByHash =
+      range.isByHash ??
+      (position.after === "" ? this.#keyspace.view.allSupport(HASH_ORDER) : isHashCursor(position.after));
+    const start = isByHash ? hashCursor(0) : "";
     const from = slots.findIndex((slot) => slot >= position.slot);
     if (from === -1) return { slot: SLOT_COUNT, after: "" };
     const part = from === 0 && span >= slots.length ? slots : slots.slice(from, from + span);
     const end = slots[from + span] ?? SLOT_COUNT;
     const pages = await this.#askReplicas(planner, part, ({ member, ...batch }, waiter) => {
-      const after = batch.slots[0] === position.slot ? position.after : "";
+      const after = batch.slots[0] === position.slot ? position.after || start : start;
       this.#keyspace.scan(member, { ...batch, after, prefix, limit }, waiter);
     });
     // End the page where the first reply was cut short. The next page continues from there.
@@ -250,16 +257,20 @@ export class KeyScan {
     const found = new Set<string>();
     for (const { batch, reply } of pages) {
       if (reply.kind !== "scanned") continue;
+      if (isByHash && inKeyOrder(reply.after) !== "")
+        return this.#advance({ slot: position.slot, after: "" }, { ...range, isByHash: false }, keys);
       for (const key of reply.keys) found.add(key);
       const reached = { slot: batch.slots[reply.slotsDone] ?? end, after: reply.after };
       if (comparePositions(reached, next) < 0) next = reached;
     }
+    const cursorAfter = (key: string): string => (isByHash ? hashCursor(this.#hashes.hash32(key) + 1) : key);
     const listed = [...found]
-      .map((after): Position => ({ slot: slotOfKey(after), after }))
-      .filter((each) => comparePositions(each, next) <= 0)
+      .map((key) => ({ key, slot: slotOfKey(key), after: cursorAfter(key) }))
+      .filter((each) => comparePositions(position, each) < 0 && comparePositions(each, next) <= 0)
       .sort(comparePositions);
-    for (const { after } of listed.slice(0, limit)) keys.push(after);
-    return listed.length > limit ? listed[limit - 1]! : next;
+    if (listed.length > limit) next = listed[limit - 1]!;
+    for (const each of listed) if (comparePositions(each, next) <= 0) keys.push(each.key);
+    return next;
   }
 
   #divide(planner: ScanPlanner, slots: readonly Slot[]): readonly ScanBatch[] {

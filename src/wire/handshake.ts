@@ -38,6 +38,7 @@ import {
   EVENTS,
   EXACT,
   FOLLOW,
+  HASH_ORDER,
   INVALIDATE_UP_TO,
   LOADS,
   LOCK_QUEUES,
@@ -141,6 +142,7 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   PROXY,
   EVENTS,
   PATCHES,
+  HASH_ORDER,
   ZONE_GROUPS,
 ]);
 

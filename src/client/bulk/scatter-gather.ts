@@ -4,6 +4,7 @@
 import { CacheError } from "../../base/errors.ts";
 import { allSlots, type MemberId, type Slot } from "../../base/ids.ts";
 import { PROXY } from "../../core/messages/capabilities.ts";
+import { inKeyOrder, isHashCursor } from "../../core/read/hash-cursor.ts";
 import { ScanCursor, type ScanStep } from "../../core/read/scan-cursor.ts";
 import { type ScanBatch, ScanPlanner } from "../../core/read/scan-planner.ts";
 import { sleep } from "../../io/real-timers.ts";
@@ -190,6 +191,7 @@ async function scanPage(
     { deadlineMs, signal: options.signal },
   );
   const isPage = reply.kind === "scanned" && reply.slotsDone <= slots.length;
-  if (isPage && (reply.slotsDone > 0 || reply.after > after)) return reply;
+  const from = isPage && isHashCursor(reply.after) ? after : inKeyOrder(after);
+  if (isPage && (reply.slotsDone > 0 || reply.after > from)) return reply;
   throw new CacheError("ERR_PROTOCOL", `Node ${member} answered a key scan without advancing its cursor`);
 }

@@ -14,7 +14,7 @@
 
 import type { IdTable } from "../../base/id-table.ts";
 import type { TimerWheel } from "../../base/timer-wheel.ts";
-import { PATCHES } from "../../core/messages/capabilities.ts";
+import { HASH_ORDER, PATCHES } from "../../core/messages/capabilities.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { ReadScope } from "../../core/messages/values.ts";
 import { needsCurrent } from "../../core/replica/compute-write-effect.ts";
@@ -118,6 +118,7 @@ export class Attempts {
       write: view.defaultWrite,
       isDecidedThere: this.#isDecidedThere(call, link),
       canSelect: request.kind === "get" && link.can(PATCHES),
+      canScanByHash: request.kind === "scan" && link.can(HASH_ORDER),
     });
     out.push({ kind: "send", address: link.address, message });
     if (isHedge) return;

@@ -17,6 +17,7 @@ import { LOADS } from "../../core/messages/capabilities.ts";
 import type { ClientReply, Failure } from "../../core/messages/replies.ts";
 import type { ClientRequest, ProxyRequest } from "../../core/messages/requests.ts";
 import type { ReadMode, ReadScope } from "../../core/messages/values.ts";
+import { inKeyOrder } from "../../core/read/hash-cursor.ts";
 import { capabilityOfChange } from "../../core/requests/capability-required-by-write.ts";
 import { REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
 import { hasMetadata } from "../../core/shared/entry-metadata.ts";
@@ -290,6 +291,7 @@ export function buildRequest(
     readonly isDecidedThere: boolean;
     /** Whether the receiving node can return part of a collection. If not, it is asked for all of it. */
     readonly canSelect: boolean;
+    readonly canScanByHash: boolean;
   },
 ): ClientRequest {
   const { request, opSeq, attemptCount: attempt } = call;
@@ -305,7 +307,8 @@ export function buildRequest(
       return { kind, id, key, change, write, opClient, opSeq, attempt, isDecidedHere, notAfter, begunAt };
     }
     case "scan": {
-      const { slots, after, prefix, limit, isAlone } = request;
+      const { slots, prefix, limit, isAlone } = request;
+      const after = context.canScanByHash ? request.after : inKeyOrder(request.after);
       return askedOf(request.member, { kind: "scan", id, slots, after, prefix, limit, isAlone });
     }
     case "clear":

@@ -84,6 +84,9 @@ export const EVENTS = "events";
 /** Capability: the node passes a client's key scan or count on to a member that the client cannot reach. */
 export const PROXY = "proxy";
 
+/** The node lists a slot's keys in hash order if a scan's cursor asks for that (`read/hash-cursor.ts`). */
+export const HASH_ORDER = "hash-order";
+
 /** The node groups uneven zones when it plans a ring (`ring/zone-groups.ts`). */
 export const ZONE_GROUPS = "zone-groups";
 

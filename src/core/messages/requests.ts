@@ -47,6 +47,7 @@ export interface ScanRequest {
   readonly id: number;
   /** The slots to scan: at most 1,024, strictly ascending. */
   readonly slots: readonly Slot[];
+  /** With the capability `hash-order`, this may be a cursor of `read/hash-cursor.ts` instead of a key. */
   readonly after: string;
   readonly prefix: string;
   /** The most keys to return, from 1 to 1,000. */

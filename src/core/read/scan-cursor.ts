@@ -3,12 +3,13 @@
 
 import { allSlots } from "../../base/ids.ts";
 import type { ScanReply } from "../messages/replies.ts";
+import { hashCursor } from "./hash-cursor.ts";
 import type { ScanBatch, ScanPlanner } from "./scan-planner.ts";
 
 /** The most keys remembered to drop duplicates between replicas. Beyond it, a scan may repeat a key. */
 const SEEN_MAX = 1_000_000;
 
-/** A request of a key scan. In the first slot, it lists only the keys that sort after `after`. */
+/** A request of a key scan. In the first slot, it lists only the keys beyond the cursor `after`. */
 export interface ScanStep extends ScanBatch {
   readonly after: string;
 }
@@ -33,7 +34,7 @@ export class ScanCursor {
   /** The next scan request; `undefined` when the scan is complete. */
   get question(): ScanStep | undefined {
     const batch = this.#batches[0];
-    return batch === undefined ? undefined : { ...batch, after: this.#after };
+    return batch === undefined ? undefined : { ...batch, after: this.#after || hashCursor(0) };
   }
 
   /** Advances the cursor past a reply, and returns those of its keys that were not returned before. */

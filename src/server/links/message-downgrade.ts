@@ -1,11 +1,12 @@
 // Backward compatibility: strips entry metadata (such as tags) from messages to older nodes and clients,
-// which would take it for part of the value.
+// which would take it for part of the value, and adapts key scans to them.
 
 import { isReservedKey } from "../../base/redis-key-encoding.ts";
-import { DATABASES, LOADS } from "../../core/messages/capabilities.ts";
+import { DATABASES, HASH_ORDER, LOADS } from "../../core/messages/capabilities.ts";
 import type { Message } from "../../core/messages/message.ts";
 import type { GetReply, ScanReply } from "../../core/messages/replies.ts";
 import type { Entry } from "../../core/messages/values.ts";
+import { inKeyOrder } from "../../core/read/hash-cursor.ts";
 import {
   asHeldWithoutMetadata,
   bareValue,
@@ -16,6 +17,12 @@ import type { Link } from "../../io/link.ts";
 
 /** Downgrades the message for the peer if needed; otherwise returns the same object. */
 export function downgradeFor<M extends Message>({ remote }: Link, message: M): M {
+  if (
+    message.kind === "forward" &&
+    message.request.kind === "scan" &&
+    !remote.capabilities.includes(HASH_ORDER)
+  )
+    return { ...message, request: { ...message.request, after: inKeyOrder(message.request.after) } };
   if (!carriesMetadata(message) || remote.capabilities.includes(LOADS)) return message;
   return withoutMetadata(message) as M;
 }
