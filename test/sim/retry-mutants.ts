@@ -21,6 +21,19 @@ function ignoringAge(type: Change["type"]): NodeFactory {
   return (...made) => new Mutant(...made);
 }
 
+/** A broken node that lets the client retry after every failure. */
+class NeverFinal extends WrappedNode {
+  override step(input: Input, now: Now): readonly Effect[] {
+    return super
+      .step(input, now)
+      .map((effect) =>
+        effect.kind === "reply" && effect.message.kind === "failed"
+          ? { ...effect, message: { ...effect.message, elsewhere: true } }
+          : effect,
+      );
+  }
+}
+
 const withoutFailover: ClientFactory = (spec) => {
   const client = createCoreClient(spec);
   return {
@@ -44,6 +57,13 @@ export const RETRY_MUTANTS: readonly Control[] = [
     scenario: `serving-${fault}`,
     catches: ["availability"],
   })),
+  {
+    name: "futile-retries",
+    title: "a write whose outcome died with a replica is retried until its timeout",
+    overrides: { createNode: (...made) => new NeverFinal(...made) },
+    scenario: "contended-kill",
+    catches: ["availability"],
+  },
   {
     name: "ageless-increments",
     title: "a retried increment is applied although replicas may have dropped its record",

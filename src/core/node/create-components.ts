@@ -293,6 +293,7 @@ function createCoordinator(
       isBusy: (at) => later().clients.isBusy(at),
       originOf,
       isSilentSince: (member, sinceMs) => later().heartbeats.isSilentSince(member, sinceMs),
+      isRefusing: (member) => later().cluster.membership.isRefusing(member),
       nextOperation: operationNames(origin, options.generation),
     },
     {

@@ -85,6 +85,8 @@ export interface TaskContext {
   isBusy?(now: Now): boolean;
   /** Whether this node has certainly received no data from the member since `sinceMs`. @default never */
   isSilentSince?(member: MemberId, sinceMs: number): boolean;
+  /** Whether the member's port refuses connections, so that its process has ended. @default never */
+  isRefusing?(member: MemberId): boolean;
   /** Starts a background read repair of the key. If too many are running, anti-entropy repairs it later. */
   repair(key: string, now: Now): void;
   /** Returns a new message ID whose replies go to `task`. Replies to its earlier ID are ignored. */

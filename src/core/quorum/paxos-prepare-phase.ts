@@ -109,6 +109,8 @@ export type PrepareResult =
       readonly cleared: number;
       /** Whether a replica has stored one of the `unasked` writes for another coordinator. */
       readonly isRetriedElsewhere: boolean;
+      /** Whether an outcome "cannotTell" will stay so, because the missing records died with a process. */
+      readonly isWitnessLost: boolean;
     }
   | { readonly status: "noQuorum" };
 
@@ -130,6 +132,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
   readonly #done: (result: PrepareResult, now: Now) => void;
   #cleared = 0;
   #isRetriedElsewhere = false;
+  #isWitnessLost = false;
   /** The newest version that any replica was found to hold or to have promised. */
   #newest: number;
   #tries = 0;
@@ -250,6 +253,10 @@ export class PrepareRound implements Task, WriteRoundOwner {
     const isDivided = isForgotten || retryOutcomes.includes("cannotTell");
     const open =
       asked?.isPlain === true && retryOutcomes[0] === "cannotTell" ? asked.operations[0] : undefined;
+    // A later write can still settle a plain write whose version a coordinator chose (`isReplaced`).
+    const mayBeReplaced =
+      open !== undefined && answers.some(({ reply }) => reply.kind === "promised" && reply.wasAboveHeld);
+    this.#isWitnessLost = isDivided && isOfThisRing && !mayBeReplaced && this.#haveOthersEnded(list, answers);
     const isAnyToAsk = !isComplete && list.filter((member) => view.isUsable(member)).length > answers.length;
     const needsNewVersion = this.#needsNewVersion || newest?.version === this.#plan.rejectedVersion;
     if (isDivided && isAnyToAsk && !askedAll) this.#promise(now, true);
@@ -282,6 +289,16 @@ export class PrepareRound implements Task, WriteRoundOwner {
     // An unreachable replica fetches its hints before it answers alone.
     if (mayLack) hints.add(first, { key, slot, version: found.entry.version }, now);
     this.#agreed(found, now);
+  }
+
+  /** Whether some replicas could not say what they stored, and the processes of all those have ended. */
+  #haveOthersEnded(list: readonly MemberId[], answers: readonly Answer[]): boolean {
+    const { view, isRefusing } = this.#context;
+    const replyOf = (id: MemberId) => answers.find(({ member }) => member === id)?.reply;
+    const others = list.filter((id) => replyOf(id)?.counts !== true);
+    const hasEnded = (id: MemberId): boolean =>
+      (replyOf(id) === undefined ? isRefusing?.(id) : view.hasRestarted?.(id)) === true;
+    return others.length > 0 && others.every(hasEnded);
   }
 
   /** The other members that may have sent data since `begunAt`. Up to 1, that time is unknown. */
@@ -330,9 +347,15 @@ export class PrepareRound implements Task, WriteRoundOwner {
     this.#succeed({ entry, operations, retryOutcomes, version: 0, untilMs: 0 }, now);
   }
 
-  #succeed(found: Omit<PrepareSuccess, "status" | "cleared" | "isRetriedElsewhere">, now: Now): void {
+  #succeed(
+    found: Omit<PrepareSuccess, "status" | "cleared" | "isRetriedElsewhere" | "isWitnessLost">,
+    now: Now,
+  ): void {
     const [cleared, isRetriedElsewhere] = [this.#cleared, this.#isRetriedElsewhere];
-    this.#finish({ status: "ok", ...found, cleared, isRetriedElsewhere }, now);
+    this.#finish(
+      { status: "ok", ...found, cleared, isRetriedElsewhere, isWitnessLost: this.#isWitnessLost },
+      now,
+    );
   }
 
   overtaken(heldVersion: number, now: Now): void {

@@ -331,7 +331,7 @@ export class Proposer implements WriteRoundOwner {
       const version = promised.entry?.version ?? Number.POSITIVE_INFINITY;
       this.#context.keyChanges.acknowledged(slot, { key, version });
     }
-    if (this.#batchOperation === undefined) this.#settleFound(promised.retryOutcomes, now);
+    if (this.#batchOperation === undefined) this.#settleFound(promised, now);
     else this.#settleSent(promised.retryOutcomes[0], now);
     if (this.#changes.length === 0) {
       this.#finish([], now);
@@ -359,7 +359,7 @@ export class Proposer implements WriteRoundOwner {
   }
 
   /** Replies to the retried writes that were already applied, using the results that replicas recorded. */
-  #settleFound(retryOutcomes: readonly RetryOutcome[], now: Now): void {
+  #settleFound({ retryOutcomes, isWitnessLost }: PrepareSuccess, now: Now): void {
     const asked = this.#changes;
     const left: Change[] = [];
     for (const [index, change] of asked.entries()) {
@@ -369,7 +369,7 @@ export class Proposer implements WriteRoundOwner {
       // The write's outcome is unknown, so look it up again on its own. After a ring change only the key's
       // previous replicas may know the write, and they can be asked about just one write per request.
       else if (asked.length > 1) this.#alone.push([change]);
-      else change.answer(CANNOT_TELL, now);
+      else change.answer({ ...CANNOT_TELL, elsewhere: !isWitnessLost }, now);
     }
     this.#changes = left;
   }

@@ -41,6 +41,39 @@ export const AVAILABILITY_SCENARIOS: readonly Scenario[] = [
       world.run(chance.below(3_000));
     }
   }),
+  {
+    name: "contended-kill",
+    title: "A node is killed while three clients set the same keys: no call waits for its timeout.",
+    run(make, seed) {
+      const chance = prngFor(seed, "scenario");
+      const world = make();
+      world.bootCluster(3);
+      for (const name of ["c1", "c2", "c3"]) world.startClient(name);
+      world.run(1_000);
+      // As on a busy machine, the replicas receive the writes in different orders.
+      world.network.profile = { ...world.network.profile, delayMs: 5 };
+      world.startWorkload({
+        callers: 12,
+        keys: 3,
+        pauseMs: 1,
+        timeoutMs: TIMEOUT_MS,
+        weights: { get: 1, set: 5 },
+      });
+      world.run(chance.below(4));
+
+      const [id] = chance.shuffled([...world.nodes.keys()]);
+      world.crash(id!);
+      world.run(200);
+      world.drainWorkloads();
+
+      const late = world.history.operations.find(
+        ({ type, callMs, returnMs }) => type !== "ok" && returnMs - callMs >= TIMEOUT_MS,
+      );
+      if (late !== undefined) throw new Violation("availability", describeRecorded(late));
+      world.restart(id!);
+      finish(world);
+    },
+  },
 ];
 
 function serving(name: string, title: string, fault: Fault): Scenario {
