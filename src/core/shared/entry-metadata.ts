@@ -217,7 +217,9 @@ function sinceOf(value: Uint8Array): number {
 
 /** The tag hashes of a value with metadata. */
 export function tagHashesOf(value: Uint8Array): readonly number[] {
-  return Array.from({ length: value[18]! }, (_, index) => uint32(value, HASHES_AT + 4 * index));
+  const hashes: number[] = [];
+  for (let index = 0; index < value[18]!; index++) hashes.push(uint32(value, HASHES_AT + 4 * index));
+  return hashes;
 }
 
 /**

@@ -35,6 +35,8 @@ export interface PollState {
 export class ChangeLog implements StoreWatch {
   readonly #hashes: Hashes;
   #term: number;
+  /** Whether a client has been told the current term. */
+  #isTermKnown = false;
   /** Circular buffer of key hashes; empty while no client polls. */
   #changes = new Uint32Array(0);
   /** The total number of changes logged, which is also the position of the next change. */
@@ -52,6 +54,7 @@ export class ChangeLog implements StoreWatch {
     if (this.#changes.length === 0) this.#changes = new Uint32Array(CHANGES_MAX);
     this.#isFirst = standing.isFirst;
     this.#polledAt = this.#count;
+    this.#isTermKnown = true;
     const missed = this.#count - next;
     const { unsettled } = standing;
     const reply = { kind: "followed", id, term: this.#term, next: this.#count } as const;
@@ -70,7 +73,9 @@ export class ChangeLog implements StoreWatch {
 
   /** Starts a new term (epoch) of the log, so that clients discard their near caches. */
   restart(): void {
-    this.#term++;
+    // An invalidation calls this once for each slot, and a term has 32 bits on the wire. 0 means none.
+    if (this.#isTermKnown) this.#term = (this.#term % 0xffff_ffff) + 1;
+    this.#isTermKnown = false;
   }
 
   watches(slot: Slot): boolean {

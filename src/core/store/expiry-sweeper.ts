@@ -18,6 +18,8 @@ import { FIRST_OFFSET, type Log, NONE } from "./segment-log.ts";
 
 /** The pause between scans is this times the store's record count. It keeps scans near 1 % of CPU time. */
 const REST_MS_PER_RECORD = 0.0015;
+/** The same for invalidation scans, which read every key: near 10 % while invalidations keep coming. */
+const RULES_REST_MS_PER_RECORD = 0.01;
 /** How many unexpired records can be visited for one unit of sweep budget. */
 const VISITS_PER_UNIT = 32;
 /** Beyond this many invalidation rules, a whole scan runs for every {@link RULES_PER_SCAN} new ones. */
@@ -108,7 +110,8 @@ export class Sweeper {
     this.#isInvalidationScan = true;
     this.#scanAt = 0;
     this.#isOrphanScanDue = false;
-    this.#invalidationScanAtMs = wallMs + Math.floor(this.#recordTable.ledger.total * REST_MS_PER_RECORD);
+    this.#invalidationScanAtMs =
+      wallMs + Math.floor(this.#recordTable.ledger.total * RULES_REST_MS_PER_RECORD);
     this.#rules.scanBegan();
   }
 
