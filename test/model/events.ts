@@ -91,6 +91,8 @@ function* clusterEvents(group: Group, rules: Rules): Generator<Event> {
             hasMajority &&
             (isReplacedUnseen || members.every(({ machine }) => next.unlisted.includes(machine))),
         );
+        // Another: such a name does not tell the other of two members that it was replaced.
+        next.isSplit ||= isReplacedUnseen && missing.length === 1 && missing[0]!.isUp;
         recover(inNext(next));
       },
     ];

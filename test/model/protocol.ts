@@ -53,11 +53,13 @@ export function changeRing(group: Group, going: readonly number[], rules: Rules)
 export function passLease(state: State, rules: Rules): void {
   for (const group of Group.all(state)) {
     const { members, missing } = group;
-    const silent = missing.filter((node) => !group.isRefusing(node)).length;
+    const silent = missing.filter((node) => !group.isRefusing(node));
     for (const node of members) {
       const contact = {
         members: members.length + missing.length,
-        silent,
+        silent: silent.length,
+        areOthersUnlisted:
+          state.seedKind === "sided" || silent.every(({ machine }) => state.unlisted.includes(machine)),
         mayBeUnlisted: state.unlisted.includes(node.machine),
       };
       if (node.isActive && rules.canOthersGoOn(contact))

@@ -51,6 +51,7 @@ export const CURRENT: Rules = {
 /** One answer without a member was evidence enough. */
 export const RELEASE_0_4: Rules = {
   ...CURRENT,
+  canOthersGoOn: (contact) => canOthersGoOn({ ...contact, areOthersUnlisted: false }),
   mayRecover(group) {
     const { state, first, missing } = group;
     const answer = worstAnswer(state, first);

@@ -20,6 +20,7 @@ test.each(starts)(
 test.each([
   { seeds: "sided", size: 2 },
   { seeds: "sided", size: 3 },
+  { seeds: "sided", size: 4 },
   { seeds: "one-of", size: 3 },
   { seeds: "three-of", size: 3 },
   { seeds: "three-of", size: 4 },

@@ -29,9 +29,13 @@ export interface Contact {
   readonly silent: number;
   /** Whether the platform may have removed this node from the seed name. */
   readonly mayBeUnlisted: boolean;
+  /** Whether the seed name omits the silent members. It may then omit this node when they ask. */
+  readonly areOthersUnlisted: boolean;
 }
 
 /** Whether the silent members can go on without this node: by evicting it, or by a recovery. */
-export function canOthersGoOn({ members, silent, mayBeUnlisted }: Contact): boolean {
-  return 2 * silent > members || (2 * silent === members && mayBeUnlisted);
+export function canOthersGoOn({ members, silent, mayBeUnlisted, areOthersUnlisted }: Contact): boolean {
+  // One of two has no quorum to serve with, and doubting its copy would lose the data after every crash.
+  const mayBeReplaced = mayBeUnlisted || (areOthersUnlisted && members > 2);
+  return 2 * silent > members || (2 * silent === members && mayBeReplaced);
 }

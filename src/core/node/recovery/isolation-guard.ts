@@ -70,10 +70,14 @@ export class IsolationGuard {
       id === self || (!cluster.isMissing(id) && monoMs - heartbeats.answeredMs(id) < leaseMs);
     const silent = members.filter(
       (id) => !isInTouch(id) && cluster.mayBeInSync(id) && !membership.isRefusing(id),
-    ).length;
-    const mayBeUnlisted = silent > 0 && listing.mayBeUnlisted(own.address);
-    if (!cluster.mayBeInSync(self) || !canOthersGoOn({ members: members.length, silent, mayBeUnlisted }))
-      this.#neededMs = monoMs;
+    );
+    const contact = {
+      members: members.length,
+      silent: silent.length,
+      mayBeUnlisted: silent.length > 0 && listing.mayBeUnlisted(own.address),
+      areOthersUnlisted: silent.every((id) => listing.mayBeUnlisted(membership.get(id)?.address ?? "")),
+    };
+    if (!cluster.mayBeInSync(self) || !canOthersGoOn(contact)) this.#neededMs = monoMs;
     else if (monoMs - this.#neededMs >= leaseMs && cluster.allSupport(RECOVERY))
       this.#isolation = {
         sinceMs: monoMs,
