@@ -22,11 +22,15 @@ export interface NodeProcess {
  * this process's standard error, unless `flags` say otherwise.
  *
  * @param flags Further flags, such as `["--memory", "64mb"]`.
+ * @param command The program to run, such as that of an earlier release.
  * @throws {LocalClusterError} when the command has not been built, or the node ends before it is ready
  */
-export async function startNodeProcess(flags: readonly string[] = []): Promise<NodeProcess> {
+export async function startNodeProcess(
+  flags: readonly string[] = [],
+  command: string = commandFile(),
+): Promise<NodeProcess> {
   const all = ["node", "--listen", "127.0.0.1:0", "--json", "--log-level", "error", ...flags];
-  const child = spawn(process.execPath, [commandFile(), ...all], { stdio: ["ignore", "pipe", "inherit"] });
+  const child = spawn(process.execPath, [command, ...all], { stdio: ["ignore", "pipe", "inherit"] });
   const gone = new Promise<void>((resolve) => child.once("exit", () => resolve()));
   const line = await new Promise<string>((resolve, reject) => {
     let output = "";

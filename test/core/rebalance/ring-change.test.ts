@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
+import { initialRecord } from "../../../src/core/membership/initial-member-records.ts";
 import type { MemberRecord } from "../../../src/core/messages/members.ts";
 import { ON_PROBATION } from "../../../src/core/rebalance/probation.ts";
 import {
@@ -11,6 +12,8 @@ import {
   planOf,
   type RingChangeView,
 } from "../../../src/core/rebalance/ring-change.ts";
+import { formerMemberOf } from "../../../src/core/shared/warm-start.ts";
+import { parseHead } from "../../../src/disk/snapshot-metadata.ts";
 
 const NOW = "0000000000000001" as RingId;
 const NEXT = "0000000000000002" as RingId;
@@ -321,5 +324,42 @@ describe("a gradual shrink", () => {
 
   test("keeps a dead member in the minority", () => {
     expect(kept([member("a"), member("b", { liveness: "dead" }), ...leavers])).toEqual(["a", "b", "c"]);
+  });
+});
+
+describe("planOf with zone groups", () => {
+  const ring = [..."aaabbbccc"].map((zone, index) => member(`n${index}`, { zone }));
+  const joining = member("new", { zone: "d", ringState: "joining" });
+  const plan = (records: readonly MemberRecord[], hasZoneGroups = true) =>
+    planOf(records, 3, NOW, { hasZoneGroups, hasProbation: true });
+  const grouped = { ...plan([...ring, joining])!.members.at(-1)!, ringState: "active" } as const;
+
+  test("admits a node of a small zone and groups it in one change", () => {
+    expect(plan([...ring, joining])?.changes).toMatchObject([
+      { id: "new", ringState: "warming", place: { zone: "c" } },
+    ]);
+  });
+
+  test("lets a node on probation pre-copy for the grouped ring", () => {
+    const held = plan([...ring, { ...joining, settledRingId: ON_PROBATION }]);
+
+    expect([held?.isHeld, held?.members.at(-1)?.zone]).toEqual([true, "c"]);
+  });
+
+  test("groups nothing while a member is dead or of an older release", () => {
+    const active = { ...joining, ringState: "active" } as const;
+
+    expect(plan([...ring, active], false)).toBeUndefined();
+    expect(plan([...ring, { ...active, liveness: "dead" }])).toBeUndefined();
+  });
+
+  test.each([true, false])("keeps a group after a restart from a snapshot, with zone groups %s", (isOn) => {
+    const head = { cluster: "", genesisId: "", node: "new", wallMs: 1, members: [formerMemberOf(grouped)] };
+    const formerMembers = parseHead(JSON.parse(JSON.stringify(head))).members;
+
+    const restarted = initialRecord({ self: member("new"), startsInRing: true, formerMembers });
+
+    expect(restarted).toMatchObject({ zone: "c", wanted: { zone: "d" } });
+    expect(plan([...ring, restarted], isOn)).toBeUndefined();
   });
 });
