@@ -17,7 +17,7 @@ import { PURGES } from "./messages/capabilities.ts";
 import { configuredPlace, type Gossip } from "./messages/members.ts";
 import type { PeerMessage } from "./messages/message.ts";
 import type { Entry, ReadScope } from "./messages/values.ts";
-import type { ClusterListener } from "./node/cluster.ts";
+import type { ClusterListener, PlannedChange } from "./node/cluster.ts";
 import type { NodeComponents, NodeCorePorts } from "./node/components.ts";
 import { type CoreHooks, createComponents } from "./node/create-components.ts";
 import { HEARTBEAT_MS } from "./node/heartbeats.ts";
@@ -154,6 +154,10 @@ export class NodeCore implements Machine<Input, Effect> {
   /** The SDK clients' channel subscriptions on this node. */
   get subscribers(): Subscribers {
     return this.#parts.channels;
+  }
+
+  get plannedChange(): PlannedChange | undefined {
+    return this.#parts.cluster.plannedChange;
   }
 
   get view(): ClusterView {

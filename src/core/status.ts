@@ -12,7 +12,9 @@ import type { ChangeStatus } from "./rebalance/ring-change-status.ts";
 import type { CopyCounts } from "./repair/slot-copy-job.ts";
 import { countSlots } from "./ring/count-slots.ts";
 import type { Tolerance } from "./ring/fault-domains.ts";
+import type { LayoutMember } from "./ring/layout.ts";
 import type { Ring, RingMember } from "./ring/ring.ts";
+import type { UsableCapacity } from "./ring/usable-capacity.ts";
 import type { StoreStats } from "./store/store.ts";
 
 export interface MemberStatus extends TopologyMember {
@@ -30,6 +32,8 @@ export interface MemberStatus extends TopologyMember {
   readonly shareIdeal: number;
   /** The member's software build. Missing if the member is unreachable or runs release 0.1.0. */
   readonly build?: string;
+  /** The member's memory budget. Missing if the member is unreachable or runs a release up to 0.4.0. */
+  readonly memoryBytes?: number;
 }
 
 export interface NodeStatus {
@@ -67,6 +71,10 @@ export interface NodeStatus {
   readonly slotsUnavailable?: number;
   /** The largest single failure (zone, machine, process) that leaves all keys writable. Added after 0.2.0. */
   readonly tolerates?: Tolerance;
+  /** What the cluster holds before it evicts, by the members whose memory is known. Added after 0.4.0. */
+  readonly capacity?: UsableCapacity;
+  /** This node's largest slot, if it unbalances the cluster. Added after 0.4.0. */
+  readonly largeSlot?: LargeSlot;
   /** This node's `recover` option. Added after 0.2.0. */
   readonly recover?: RecoverMode;
   /** What this node last discarded because it may have been stale, and why. Missing if nothing was. */
@@ -90,6 +98,14 @@ export interface NodeStatus {
   readonly cpu?: CpuStatus;
   /** The mean event loop lag of an in-process node, while its application is busy. Added after 0.3.0. */
   readonly busyLoopDelayMs?: number;
+}
+
+/** A slot with a tenth or more of a node's entries. */
+export interface LargeSlot {
+  readonly slot: number;
+  readonly entries: number;
+  /** The start of one of its keys, up to the end of the hash tag. */
+  readonly keyPrefix: string;
 }
 
 /** The CPU quota of the node's cgroup (container), and the kernel's counters of its enforcement. */
@@ -229,7 +245,7 @@ function memberStatus(
 }
 
 /** The member as its cluster's ring was built with it. */
-export function ringMemberOf({ id, weight, zone, placementZone = zone }: MemberStatus): RingMember {
+export function ringMemberOf({ id, weight, zone, placementZone = zone }: LayoutMember): RingMember {
   return { id, weight, zone: placementZone };
 }
 

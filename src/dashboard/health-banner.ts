@@ -2,6 +2,7 @@
 
 import { isInRing } from "../core/messages/members.ts";
 import type { Tolerance } from "../core/ring/fault-domains.ts";
+import { describeCapacity, usableCapacity } from "../core/ring/usable-capacity.ts";
 import type { ClusterReport } from "./node-and-cluster-reports.ts";
 
 export interface Verdict {
@@ -34,7 +35,9 @@ export function verdictOf(report: ClusterReport): Verdict | undefined {
   if (worst === undefined) {
     const degree = tolerates === "nothing" ? "fragile" : "safe";
     const sinceMs = Math.max(...nodes.map(({ safeSinceMs }) => safeSinceMs));
-    return { degree, sentence: own.verdict, sinceMs, advice: TOLERANCE_ADVICE[tolerates] };
+    const capacity = usableCapacity(report.members);
+    const advice = TOLERANCE_ADVICE[tolerates] + (capacity ? ` Usable ${describeCapacity(capacity)}.` : "");
+    return { degree, sentence: own.verdict, sinceMs, advice };
   }
   const sinceMs = Math.min(...witnesses.map(({ safeSinceMs }) => safeSinceMs));
   const by = worst === own ? "" : ` (as ${worst.id} sees it)`;

@@ -31,9 +31,12 @@ export interface NodeMachine extends Machine<Input, Effect> {
   safety: NodeCore["safety"];
   giveBack?(value: Uint8Array): void;
   readonly lineage?: NodeCore["lineage"];
+  readonly plannedChange?: NodeCore["plannedChange"];
   readonly subscribers?: NodeCore["subscribers"];
   readonly mayExit?: boolean;
   readonly stopKind?: NodeCore["stopKind"];
+  readonly linkGeneration?: number;
+  noticeIfSuperseded?: NodeCore["noticeIfSuperseded"];
   standing?: NodeCore["standing"];
   wouldJoin?(genesisId: string, now: Now): boolean;
   withholdLocks?(lostMs: number): void;

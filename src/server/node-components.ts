@@ -5,6 +5,7 @@ import type { Server } from "node:http";
 import type { CacheError } from "../base/errors.ts";
 import type { SafetyVerdict } from "../core/node/safe-to-stop-check.ts";
 import type { NodeCore } from "../core/node-core.ts";
+import { usableCapacity } from "../core/ring/usable-capacity.ts";
 import type { NodeStatus } from "../core/status.ts";
 import type { Store } from "../core/store/store.ts";
 import { monotonicMs, readNow } from "../io/clock.ts";
@@ -27,6 +28,8 @@ import { nodeStopping } from "./links/rejection-replies.ts";
 import { liveMembers, SeedDiscovery } from "./links/seed-discovery.ts";
 import type { FinalState, NodeHosting } from "./node-hosting.ts";
 import { EventRecorder } from "./observability/events.ts";
+import { LargeSlotMonitor } from "./observability/large-slot-monitor.ts";
+import { LayoutMonitor } from "./observability/layout-monitor.ts";
 import type { NodeLogger } from "./observability/logger.ts";
 import type { MetricsOptions } from "./observability/metric-writer.ts";
 import { metricsPage } from "./observability/metrics.ts";
@@ -89,6 +92,8 @@ export class NodeComponents {
   readonly #busyLoop: BusyLoopMonitor | undefined;
   /** `undefined` with a test double for the core. */
   readonly #store: Store | undefined;
+  readonly #largeSlots: LargeSlotMonitor | undefined;
+  readonly #layout: LayoutMonitor;
   #messagesDropped = 0;
   #loopLateMsMax = 0;
 
@@ -114,11 +119,16 @@ export class NodeComponents {
       });
     this.#core = createCore(coreOptions(options, setup.address, generation), now);
     this.#store = store;
+    this.#largeSlots =
+      this.#store && new LargeSlotMonitor({ store: this.#store, view: this.#core.view, logger });
+    this.#layout = new LayoutMonitor(() => this.#core.plannedChange, logger);
+    this.#layout.noteMemory(options.name, options.memoryBytes);
     this.#dashboard = this.#newDashboard(() => store);
-    this.#endpoint = this.#newEndpoint(setup, generation);
+    const linkGeneration = (): number => this.#core.linkGeneration ?? generation;
+    this.#endpoint = this.#newEndpoint(setup, linkGeneration);
     this.#denials = new Denials(logger, monotonicMs);
     this.#clients = this.#newClientLinks(setup);
-    this.#peers = this.#newPeerLinks(setup, generation);
+    this.#peers = this.#newPeerLinks(setup, linkGeneration);
     this.#seedDiscovery = this.#newSeedDiscovery(setup);
     this.#driver = this.#newDriver(logger, listener);
     this.inProcessReads = new InProcessReads(this.#core, this.#driver, this.#requests);
@@ -131,7 +141,12 @@ export class NodeComponents {
     this.#rotation = rotation;
     this.#clientRouter = new ClientRouter({ driver, clients, dashboard, snapshots, redis });
     const peerPorts = { driver, peers, dashboard, rotation, watchers, redis };
-    this.#peerRouter = new PeerRouter(options.name, { ...peerPorts, subscribers: this.#core.subscribers });
+    this.#peerRouter = new PeerRouter(options.name, {
+      ...peerPorts,
+      layout: this.#layout,
+      memoryBytes: options.memoryBytes,
+      subscribers: this.#core.subscribers,
+    });
     this.#redis = this.#newRedisServer(setup, () => store);
   }
 
@@ -186,12 +201,22 @@ export class NodeComponents {
 
   status(): NodeStatus {
     const core = this.#core.status(readNow());
-    const members = this.#peerRouter.withBuilds(core.members);
+    const members = this.#layout.withMemory(this.#peerRouter.withBuilds(core.members));
+    const [capacity, largeSlot] = [usableCapacity(members), this.#largeSlots?.largeSlot];
+    const balance = { ...(capacity && { capacity }), ...(largeSlot && { largeSlot }) };
     const disk = this.#snapshots === undefined ? {} : { snapshots: this.#snapshots.status };
     const cpu = this.#throttling === undefined ? {} : { cpu: this.#throttling.status };
     const busyLoopDelayMs = this.#busyLoop?.delayMs;
     const loop = busyLoopDelayMs === undefined ? {} : { busyLoopDelayMs };
-    const status = { ...core, members, traffic: this.#dashboard.own.traffic, ...disk, ...cpu, ...loop };
+    const status = {
+      ...core,
+      members,
+      traffic: this.#dashboard.own.traffic,
+      ...disk,
+      ...cpu,
+      ...loop,
+      ...balance,
+    };
     const secrets = this.#rotation.status(members);
     return secrets === undefined ? status : { ...status, secrets };
   }
@@ -316,20 +341,20 @@ export class NodeComponents {
     });
   }
 
-  #newEndpoint(setup: ShellSetup, generation: number): LinkEndpoint {
+  #newEndpoint(setup: ShellSetup, generation: () => number): LinkEndpoint {
     const { options } = setup;
     return new LinkEndpoint(setup, {
       identity: {
         role: "node",
         clusterName: options.cluster,
         id: options.name,
-        generation,
         address: setup.address,
         clientId: 0,
         replicas: options.replicas,
         needsAdmission: options.eviction === "volatile",
         isWarm: (setup.restored?.warm.genesisId ?? "") !== "",
       },
+      generation,
       genesisId: () => this.#core.genesisId,
       standing: () => this.#core.standing?.(readNow()),
       barrier: this.#barrier,
@@ -350,12 +375,13 @@ export class NodeComponents {
     });
   }
 
-  #newPeerLinks({ options, logger }: ShellSetup, generation: number): PeerLinks {
+  #newPeerLinks({ options, logger }: ShellSetup, generation: () => number): PeerLinks {
     return new PeerLinks({
       feed: (input) => this.#peerRouter.feed(input),
       nowMs: monotonicMs,
       refusal: (id) => nodeStopping(options.name, id),
-      self: () => ({ id: options.name, generation, genesisId: this.#core.genesisId }),
+      self: () => ({ id: options.name, generation: generation(), genesisId: this.#core.genesisId }),
+      noticeIfSuperseded: (peer) => this.#core.noticeIfSuperseded?.(peer),
       standing: () => this.#core.standing?.(readNow()),
       wouldJoin: (genesisId) => this.#core.wouldJoin?.(genesisId, readNow()) ?? true,
       dial: (address, path, onLink, ip) => this.#endpoint.dial({ address, path, onLink, ip }),
@@ -399,6 +425,7 @@ export class NodeComponents {
       onEvent: (event) => {
         this.#events.record(event, event.type === "waitingForSeeds" ? this.#seedReasons() : undefined);
         this.#dashboard.own.note(event);
+        this.#layout.review();
         listener.onChange();
       },
       onReleased: () => listener.onReleased(),
@@ -407,6 +434,8 @@ export class NodeComponents {
         this.#dashboard.own.beat(lateMsMax);
         if (this.#peers.openCount > 0) this.#busyLoop?.sample({ lateMs, nowMs: monotonicMs() });
         this.#checkThrottling();
+        this.#layout.review();
+        this.#largeSlots?.sample(monotonicMs());
         listener.onChange();
       },
       onFatal: (error, inputKind) => {

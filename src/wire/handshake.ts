@@ -151,6 +151,7 @@ const KINDS_BY_CAPABILITY: Readonly<Record<string, readonly Message["kind"][]>> 
   [REDIS_SERVER]: ["redisAddress", "publish", "trackSlots", "trackingSlots", "trackedChanges"],
   [LISTENERS]: ["listeners", "listening"],
   [SECRETS]: ["secrets"],
+  [ZONE_GROUPS]: ["memoryInfo"],
   [ABOUT]: ["buildInfo"],
   [REPORTS]: ["askReport", "report"],
   [LOADS]: ["invalidate", "invalidated"],

@@ -419,6 +419,7 @@ const PEER: Schemas<PeerMessage> = {
     items: list(changedKey, CHANGED_KEYS_MAX),
   }),
   buildInfo: schema("buildInfo", 120, { build: buildName }),
+  memoryInfo: schema("memoryInfo", 122, { bytes: positive }),
   secrets: schema("secrets", 43, { fingerprints: list(shortName, FINGERPRINTS_MAX) }),
   invalidate: schema("invalidate", 55, rules),
   invalidateRules: schema("invalidateRules", 59, { ...rules, checksums, retiredVersion: count }),

@@ -508,6 +508,7 @@ export const MESSAGE_ARBITRARIES = {
     isCleared: fc.boolean(),
     items: fc.array(fc.record({ key, version: count, opClient: count, opSeq: count }), { maxLength: 20 }),
   }),
+  memoryInfo: fc.record({ kind: kind("memoryInfo"), bytes: positive }),
   buildInfo: fc.record({ kind: kind("buildInfo"), build: fc.stringMatching(/^[A-Za-z0-9.+_-]{1,64}$/) }),
   secrets: fc.record({
     kind: kind("secrets"),
@@ -785,6 +786,7 @@ export const peerMessageArbitrary: fc.Arbitrary<PeerMessage> = fc.oneof(
   all.trackedChanges,
   all.secrets,
   all.buildInfo,
+  all.memoryInfo,
   all.askReport,
   all.report,
   all.ping,

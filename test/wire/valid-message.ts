@@ -396,6 +396,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   overloaded: { ids: listOf(uint32, 4096), retryAfterMs: millis },
   trackSlots: { id: uint32, round: count, isAll: boolean, slots: slots(1024) },
   trackingSlots: { id: uint32, round: count, seq: count },
+  memoryInfo: { bytes: positive },
   buildInfo: { build: matches(/^[A-Za-z0-9.+_-]{1,64}$/) },
   secrets: { fingerprints: listOf(shortName, 4) },
   askReport: { sinceMs: millis },

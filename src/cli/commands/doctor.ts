@@ -8,7 +8,7 @@ import type { NodeHttpOptions } from "../../local/node-http.ts";
 import { type ConnectionOptions, connectionArguments, httpOptions } from "../connection.ts";
 import { diagnose, type Sample } from "../doctor/health-checks.ts";
 import { option, timeout, withOptions } from "../options.ts";
-import { collectView } from "../output/fetch-cluster-status.ts";
+import { type ClusterView, collectView, ringMembersOf } from "../output/fetch-cluster-status.ts";
 import { paintFor, printJson, printLine } from "../output/output.ts";
 import { clientCommand } from "./client-command.ts";
 
@@ -31,7 +31,12 @@ async function examine(options: DoctorOptions, command: Command): Promise<void> 
   const before = await takeSample(options, http);
   await sleep(options.for);
   const now = await takeSample(options, http);
-  const findings = diagnose(before, now);
+  const [{ checkLayout }, { loadHashes }] = await Promise.all([
+    import("../doctor/layout-checks.ts"),
+    import("../../io/hashes.ts"),
+  ]);
+  const layout = checkLayout(ringMembersOf(now), now.asked.replicas, await loadHashes());
+  const findings = [...diagnose(before, now), ...layout];
   if (findings.some(({ degree }) => degree === "wrong")) process.exitCode = 1;
   if (options.json === true) {
     printJson({ nodes: now.answers.size, findings });
@@ -47,12 +52,12 @@ async function examine(options: DoctorOptions, command: Command): Promise<void> 
     printLine(`${paint("green", "WELL")}   nothing is wrong with ${now.answers.size} nodes`);
 }
 
-async function takeSample({ server }: DoctorOptions, http: NodeHttpOptions): Promise<Sample> {
-  const { answers } = await collectView(server.seeds, http);
+async function takeSample({ server }: DoctorOptions, http: NodeHttpOptions): Promise<Sample & ClusterView> {
+  const { asked, answers } = await collectView(server.seeds, http);
   const lags = await Promise.all(
     [...answers.values()].map(async ({ id, address }) => [id, await eventLoopLagMs(address, http)] as const),
   );
-  return { atMs: monotonicMs(), answers, lagMs: new Map(lags) };
+  return { atMs: monotonicMs(), asked, answers, lagMs: new Map(lags) };
 }
 
 /** Returns the node's worst event loop lag in ms since its metrics were last read; 0 if unavailable. */

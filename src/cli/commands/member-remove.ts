@@ -8,13 +8,13 @@ import { waitFor } from "../../local/wait.ts";
 import { type ConnectionOptions, commandOptions, httpOptions } from "../connection.ts";
 import { namesOf, ringCensus } from "../count-unreachable-members.ts";
 import { option, withOptions } from "../options.ts";
-import { type ClusterView, collectView } from "../output/fetch-cluster-status.ts";
+import { type ClusterView, collectView, ringMembersOf } from "../output/fetch-cluster-status.ts";
 import { printMessage, printNote, printResult } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import { changeLine } from "../output/rebalance-progress.ts";
 import { renderPlan } from "../output/ring-table.ts";
 import type { RemovalPlan } from "../planning/removal-plan.ts";
-import { checkPresence, ringMembersOf, simulate } from "../planning/simulate-ring-change.ts";
+import { checkPresence, simulate } from "../planning/simulate-ring-change.ts";
 import { clientCommand } from "./client-command.ts";
 
 /** How long to wait for failure detection to decide whether an unreachable node is dead or alive. */
@@ -39,20 +39,21 @@ export function memberRemoveCommand(): Command {
 
 async function remove(name: string, options: RemoveOptions): Promise<void> {
   const view = await decidedView(name, options);
-  const [{ planRemoval }, { loadHashes }] = await Promise.all([
+  const [{ planRemoval, withShortfall }, { loadHashes }] = await Promise.all([
     import("../planning/removal-plan.ts"),
     import("../../io/hashes.ts"),
   ]);
   // `simulate` throws if this is the only member, because no other node could take its keys.
   const moves = await simulate(view, { verb: "remove", name });
-  const plan = planRemoval(view.asked, name, await loadHashes());
+  const plan = withShortfall(planRemoval(view.asked, name, await loadHashes()), moves.shortfall);
   if (options.dryRun) {
     const lines = plan.needsForce
       ? [`${forceWarning(plan)}. Nothing was changed.`]
-      : [...renderPlan(moves), `loss   ${plan.loss}`];
+      : [...renderPlan({ ...moves, shortfall: undefined }), `loss   ${plan.loss}`];
     return printResult(options, { ...summaryOf(plan), ...(plan.needsForce ? {} : { moves }) }, ...lines);
   }
   if (plan.needsForce && !options.force) throw new Error(`Cannot remove ${name}. ${forceWarning(plan)}`);
+  if (!plan.needsForce && moves.shortfall !== undefined) printNote(moves.shortfall);
   const done = await send(plan, name, options);
   await untilRemoved(done, view.asked, options);
   const text = `removed ${namesOf(done.removed)}: ${done.loss}`;

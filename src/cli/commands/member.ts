@@ -10,8 +10,8 @@ import { type ConnectionOptions, commandOptions, httpOptions, withConnectionOpti
 import { UsageError } from "../errors.ts";
 import { integer, option, withOptions } from "../options.ts";
 import { collectView } from "../output/fetch-cluster-status.ts";
-import { printResult } from "../output/output.ts";
-import { renderPlan } from "../output/ring-table.ts";
+import { printNote, printResult } from "../output/output.ts";
+import { renderPlan, risksOf } from "../output/ring-table.ts";
 import { namedCommand } from "../parse-command-signature.ts";
 import { simulate } from "../planning/simulate-ring-change.ts";
 import { memberRemoveCommand } from "./member-remove.ts";
@@ -43,15 +43,14 @@ async function setPlace(name: string, options: SetOptions): Promise<void> {
   if (zone !== undefined && !isZone(zone))
     throw new UsageError(`--zone takes only the characters A-Z a-z 0-9 . _ -, received ${zone}`);
   const view = await collectView(options.server.seeds, httpOptions(options));
-  if (options.dryRun) {
-    const plan = await simulate(view, { verb: "set", name, zone, weight });
-    return printResult(options, plan, ...renderPlan(plan));
-  }
   const member = view.asked.members.find(({ id, ringState }) => id === name && isInRing(ringState));
   if (member === undefined) {
     const names = view.asked.members.map(({ id }) => id).join(", ");
     throw new UsageError(`${name} is not in the ring: the members are ${names}`);
   }
+  const plan = await simulate(view, { verb: "set", name, zone, weight });
+  if (options.dryRun) return printResult(options, plan, ...renderPlan(plan));
+  for (const risk of risksOf(plan)) printNote(risk);
   const { sendCommand } = await import("../../local/admin-command.ts");
   await sendCommand(member.address, { command: "place", zone, weight, ...commandOptions(options) });
   const place = { weight: weight ?? member.weight, zone: zone ?? member.zone };

@@ -4,11 +4,12 @@
 import { Command } from "commander";
 import { formatCount } from "../../base/text-table.ts";
 import { formatBytes } from "../../base/units.ts";
+import { describeCapacity } from "../../core/ring/usable-capacity.ts";
 import { MEMORY_BYTES_MAX } from "../../server/options.ts";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { UsageError } from "../errors.ts";
 import { amount, integer, option, size, withOptions } from "../options.ts";
-import { collectView } from "../output/fetch-cluster-status.ts";
+import { collectView, ringMembersOf } from "../output/fetch-cluster-status.ts";
 import { printJson, printLine, printMessage, printResult } from "../output/output.ts";
 import { type CallCosts, type Capacity, estimateFreeCapacity, planCapacity } from "../planning/capacity.ts";
 import { untilInterrupted } from "../process/signals.ts";
@@ -49,10 +50,12 @@ export function planCommand(): Command {
 }
 
 async function showRoom(options: PlanOptions): Promise<void> {
-  const { asked, answers } = await collectView(options.server.seeds, httpOptions(options));
+  const view = await collectView(options.server.seeds, httpOptions(options));
   const room = estimateFreeCapacity(
-    [...answers.values()].map(({ store }) => store),
-    asked.replicas,
+    ringMembersOf(view).flatMap((member) => {
+      const store = view.answers.get(member.id)?.store;
+      return store === undefined ? [] : { ...member, ...store };
+    }),
   );
   if (options.json) printJson(room ?? null);
   else if (room === undefined)
@@ -60,6 +63,7 @@ async function showRoom(options: PlanOptions): Promise<void> {
   else {
     printLine(`${formatCount(room.keys)} keys take ${(100 * room.usedShare).toFixed(0)} % of the memory.`);
     printLine(`There is room for ${formatCount(room.moreKeys)} more like them; then entries are evicted.`);
+    printLine(`Usable ${describeCapacity(room.capacity)}.`);
   }
 }
 

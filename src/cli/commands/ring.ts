@@ -2,12 +2,14 @@
 // estimates how much data that change would move and how long it would take, without applying it.
 
 import type { Command } from "commander";
+import { SLOT_COUNT } from "../../base/ids.ts";
+import { usableCapacity } from "../../core/ring/usable-capacity.ts";
 import { type ConnectionOptions, httpOptions } from "../connection.ts";
 import { option, withOptions } from "../options.ts";
-import { type ClusterView, collectView } from "../output/fetch-cluster-status.ts";
+import { type ClusterView, collectView, ringMembersOf } from "../output/fetch-cluster-status.ts";
 import { printResult } from "../output/output.ts";
-import { type RingRow, renderPlan, renderRing } from "../output/ring-table.ts";
-import { parseSimulated, ringMembersOf, simulate } from "../planning/simulate-ring-change.ts";
+import { type RingReport, renderPlan, renderRing } from "../output/ring-table.ts";
+import { parseSimulated, simulate } from "../planning/simulate-ring-change.ts";
 import { clientCommand } from "./client-command.ts";
 
 interface RingOptions extends ConnectionOptions {
@@ -35,15 +37,20 @@ async function showRing(options: RingOptions): Promise<void> {
   printResult(options, ring, ...renderRing(ring));
 }
 
-function currentRing(view: ClusterView): { ringId: string; replicas: number; members: readonly RingRow[] } {
+function currentRing(view: ClusterView): RingReport {
   const { ringId, replicas } = view.asked;
-  const members = ringMembersOf(view).map((member) => {
-    const { id, zone, weight, slotsOwned, slotsReplicated, share, shareIdeal } = member;
+  const inRing = ringMembersOf(view);
+  const copies = Math.min(replicas, inRing.length);
+  // Nodes up to 0.2.0 do not say what they tolerate.
+  const { tolerates = copies > 2 ? "process" : "nothing" } = view.asked;
+  const members = inRing.map((member) => {
+    const { id, zone, placementZone, weight, slotsOwned, slotsReplicated, share, shareIdeal } = member;
     const own = view.answers.get(id)?.store;
+    const load = shareIdeal === 0 ? 0 : slotsReplicated / (shareIdeal * copies * SLOT_COUNT);
     return {
-      ...{ id, zone, weight, slotsOwned, slotsReplicated, share, shareIdeal },
+      ...{ id, zone, placementZone, weight, slotsOwned, slotsReplicated, share, shareIdeal, load },
       ...{ entries: own?.entries, bytes: own?.bytes },
     };
   });
-  return { ringId, replicas, members };
+  return { ringId, replicas, members, tolerates, capacity: usableCapacity(inRing) };
 }

@@ -13,6 +13,7 @@ import { hasLeftRing } from "../output/members-table.ts";
 import { checkEviction } from "./eviction-checks.ts";
 import type { Finding } from "./finding.ts";
 import { checkCollections } from "./large-collection-check.ts";
+import { checkLargeSlots } from "./large-slot-check.ts";
 import { checkOutage } from "./outage-check.ts";
 import { checkPlacement } from "./placement-checks.ts";
 
@@ -48,6 +49,7 @@ export function diagnose(before: Sample, now: Sample): readonly Finding[] {
       statuses,
       members.filter(({ ringState }) => isInRing(ringState)),
     ),
+    ...checkLargeSlots(statuses),
     ...checkSettings(statuses),
     ...checkEviction(statuses),
     ...checkCollections(before.answers, now.answers, now.atMs - before.atMs),

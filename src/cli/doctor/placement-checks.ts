@@ -55,7 +55,9 @@ function checkZones(ring: readonly MemberStatus[], copies: number): readonly Fin
     zones.size === 1
       ? `all nodes are ${at} one ${domain}, ${[...zones][0]}: when it fails, everything is gone`
       : `${copies} copies ${at} ${zones.size} ${domain}s: one ${domain} holds most copies of some keys, so writes to those keys stop if it fails`;
-  return [{ degree: "risk", what, cure }];
+  const isGrouped = ring.some(({ placementZone }) => placementZone !== undefined);
+  const note = isGrouped ? `; the ${domain}s are so uneven that separation was given up for balance` : "";
+  return [{ degree: "risk", what: what + note, cure }];
 }
 
 function machineOf({ address }: MemberStatus): string {

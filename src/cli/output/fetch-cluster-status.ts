@@ -1,7 +1,8 @@
 // Collects a `ClusterView`: one node's view of the cluster, and every member's own status.
 
 import { CacheError } from "../../base/errors.ts";
-import type { NodeStatus } from "../../core/status.ts";
+import { isInRing } from "../../core/messages/members.ts";
+import type { MemberStatus, NodeStatus } from "../../core/status.ts";
 import type { LocalCluster } from "../../local/local-cluster.ts";
 import type { NodeHttpOptions } from "../../local/node-http.ts";
 
@@ -56,6 +57,16 @@ export async function fetchFirstStatus(
     }
   }
   throw new CacheError("ERR_UNREACHABLE", `No node answered: ${failures.join("; ")}`);
+}
+
+/** Returns the ring's members according to the queried node, with the memory of those that answered. */
+export function ringMembersOf({ asked, answers }: ClusterView): readonly MemberStatus[] {
+  return asked.members
+    .filter(({ ringState }) => isInRing(ringState))
+    .map((member) => {
+      const memoryBytes = answers.get(member.id)?.store.bytesMax;
+      return memoryBytes === undefined ? member : { ...member, memoryBytes };
+    });
 }
 
 /** Returns the status that reports the worst cluster health. On a tie, prefers the node queried first. */

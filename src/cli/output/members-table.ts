@@ -5,9 +5,17 @@
 
 import { formatCount, formatPercent, type Paint, plainPaint, renderTable } from "../../base/text-table.ts";
 import { formatBytes, formatDuration } from "../../base/units.ts";
+import { describeCapacity, usableCapacity } from "../../core/ring/usable-capacity.ts";
 import type { MemberStatus, TrafficStatus } from "../../core/status.ts";
-import { type ClusterView, isUnavailable, type MemberProcess, worstStatus } from "./fetch-cluster-status.ts";
+import {
+  type ClusterView,
+  isUnavailable,
+  type MemberProcess,
+  ringMembersOf,
+  worstStatus,
+} from "./fetch-cluster-status.ts";
 import { changeLine } from "./rebalance-progress.ts";
+import { formatCopyShare } from "./ring-table.ts";
 
 const UNKNOWN = "-";
 
@@ -37,9 +45,11 @@ export function renderMembers(view: ClusterView, paint: Paint = plainPaint): str
     look: (row, column) => (column === 1 ? colorOfState(rows[row]?.[1] ?? "") : undefined),
   });
   const change = changeLine(view);
+  const capacity = usableCapacity(ringMembersOf(view));
   return [
     ...table,
     "",
+    ...(capacity === undefined ? [] : [describeCapacity(capacity)]),
     ...(change === undefined ? [] : [paint("yellow", change)]),
     ...[...buildLines(view), ...secretLines(view)].map((line) => paint("yellow", line)),
     renderVerdict(view, paint),
@@ -120,7 +130,7 @@ function memberRow(member: MemberStatus, view: ClusterView): string[] {
     member.zone === "" ? UNKNOWN : member.zone,
     formatCount(member.slotsOwned),
     formatCount(member.slotsReplicated),
-    formatPercent(member.share),
+    formatCopyShare(member, view.asked.members),
     own === undefined ? UNKNOWN : formatCount(own.store.entries),
     own === undefined ? UNKNOWN : `${formatBytes(own.store.bytes)} / ${formatBytes(own.store.bytesMax)}`,
     ...trafficCells(own?.traffic),

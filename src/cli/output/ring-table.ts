@@ -2,9 +2,13 @@
 
 import { type Column, formatCount, formatPercent, renderTable } from "../../base/text-table.ts";
 import { formatBytes, formatDuration } from "../../base/units.ts";
+import { type Layout, lostCapacity, lostTolerance } from "../../core/ring/layout.ts";
+import { describeCapacity } from "../../core/ring/usable-capacity.ts";
 import type { ChangePlan, MemberPlan, RingShare } from "../planning/ring-plan.ts";
 
 const ABSENT = "-";
+
+type Copies = Pick<RingShare, "slotsReplicated">;
 
 /** Renders a plan: a summary, a row per member, the data to move and the estimated time. */
 export function renderPlan(plan: ChangePlan): string[] {
@@ -21,21 +25,50 @@ export function renderPlan(plan: ChangePlan): string[] {
   return [
     `${words.join(", ")}: ring ${plan.ringIdBefore} to ${plan.ringIdAfter}, ${plan.replicas} copies of each key. Nothing was changed.`,
     "",
-    ...renderTable(columns, plan.members.map(planRow)),
+    ...renderTable(
+      columns,
+      plan.members.map((member) => planRow(member, plan)),
+    ),
     "",
     movesLine(plan),
     timeLine(plan),
+    `then   ${layoutText(plan.layout.after)}`,
+    ...risksOf(plan).map((risk) => `risk   ${risk}`),
   ];
 }
 
-function planRow({ id, before, after, slotsGained, entriesReceived, bytesReceived }: MemberPlan): string[] {
-  const change = (show: (place: RingShare) => string): string =>
-    [before, after].map((place) => (place === undefined ? ABSENT : show(place))).join(" → ");
+/** Lists the ways in which a change makes the cluster less safe or smaller. */
+export function risksOf({ layout, shortfall }: ChangePlan): string[] {
+  return [lostTolerance(layout), lostCapacity(layout), shortfall].filter((risk) => risk !== undefined);
+}
+
+/** Formats a member's part of all copies of slots. */
+export function formatCopyShare(member: Copies, members: readonly (Copies | undefined)[]): string {
+  const all = members.reduce((sum, each) => sum + (each?.slotsReplicated ?? 0), 0);
+  return formatPercent(member.slotsReplicated / Math.max(1, all));
+}
+
+function layoutText({ capacity, tolerates }: Layout): string {
+  const failures = `tolerates ${tolerates === "nothing" ? "no failure" : `the failure of a ${tolerates}`}`;
+  return capacity === undefined ? failures : `${describeCapacity(capacity)}; ${failures}`;
+}
+
+function planRow(member: MemberPlan, { members }: ChangePlan): string[] {
+  const { id, slotsGained, entriesReceived, bytesReceived } = member;
+  const change = (show: (place: RingShare, side: "before" | "after") => string): string =>
+    (["before", "after"] as const)
+      .map((side) => (member[side] ? show(member[side], side) : ABSENT))
+      .join(" → ");
   return [
     id,
     change(({ slotsOwned }) => formatCount(slotsOwned)),
     change(({ slotsReplicated }) => formatCount(slotsReplicated)),
-    change(({ share }) => formatPercent(share)),
+    change((place, side) =>
+      formatCopyShare(
+        place,
+        members.map((each) => each[side]),
+      ),
+    ),
     change(({ bytes }) => formatBytes(bytes)),
     slotsGained === 0
       ? ABSENT
@@ -64,22 +97,28 @@ function timeLine({ seconds, rate, entriesMoved }: ChangePlan): string {
 export interface RingRow {
   readonly id: string;
   readonly zone: string;
+  readonly placementZone: string | undefined;
   readonly weight: number;
   readonly slotsOwned: number;
   readonly slotsReplicated: number;
   readonly share: number;
   readonly shareIdeal: number;
+  /** The member's copies over its fair share of copies by weight. */
+  readonly load: number;
   /** `entries` and `bytes` are what the member stores; `undefined` if it did not answer `/status`. */
   readonly entries: number | undefined;
   readonly bytes: number | undefined;
 }
 
-/** Renders the current ring: its ID, a row per member, and its imbalance. */
-export function renderRing(ring: {
+/** The result of `ringhold ring`. */
+export interface RingReport extends Layout {
   readonly ringId: string;
   readonly replicas: number;
   readonly members: readonly RingRow[];
-}): string[] {
+}
+
+/** Renders the current ring: its ID, a row per member, its imbalance and its layout. */
+export function renderRing(ring: RingReport): string[] {
   const columns = [
     { title: "node" },
     { title: "zone" },
@@ -91,16 +130,19 @@ export function renderRing(ring: {
     String(member.weight),
     formatCount(member.slotsOwned),
     formatCount(member.slotsReplicated),
-    formatPercent(member.share),
+    formatCopyShare(member, ring.members),
     formatPercent(member.shareIdeal),
     member.entries === undefined ? ABSENT : formatCount(member.entries),
     member.bytes === undefined ? ABSENT : formatBytes(member.bytes),
   ]);
   const slots = ring.members.reduce((sum, { slotsOwned }) => sum + slotsOwned, 0);
-  const ratios = ring.members.map(({ share, shareIdeal }) => (shareIdeal === 0 ? 0 : share / shareIdeal));
+  const ratios = ring.members.map(({ load }) => load);
   const name = `ring ${ring.ringId}: ${formatCount(slots)} slots on ${ring.members.length} nodes, ${Math.min(ring.replicas, ring.members.length)} copies of each`;
-  const imbalance = `the fullest node owns ${Math.max(0, ...ratios).toFixed(3)} times its fair share`;
-  return [name, "", ...renderTable(columns, rows), "", imbalance];
+  const imbalance = `the fullest node owns ${Math.max(0, ...ratios).toFixed(3)} times its fair share of copies`;
+  const groups = ring.members.flatMap(({ zone, placementZone }) =>
+    placementZone === undefined ? [] : `zone "${zone}" counts as "${placementZone}" when copies are placed`,
+  );
+  return [name, "", ...renderTable(columns, rows), "", ...new Set(groups), layoutText(ring), imbalance];
 }
 
 function rightAligned(...titles: string[]): Column[] {

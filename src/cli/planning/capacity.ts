@@ -1,8 +1,10 @@
 // Capacity planning: computes the number and size of nodes from the memory per entry and the CPU time per
 // call. Pure.
 
+import { SLOT_COUNT } from "../../base/ids.ts";
 import { type Entry, VALUE_FORMAT } from "../../core/messages/values.ts";
 import { RING_MEMBERS_MAX } from "../../core/ring/ring.ts";
+import { type MemberMemory, type UsableCapacity, usableCapacity } from "../../core/ring/usable-capacity.ts";
 import { entrySize, INLINE_BYTES_MAX } from "../../core/store/record-layout.ts";
 import type { StoreStats } from "../../core/store/store.ts";
 
@@ -98,7 +100,7 @@ export function planCapacity(demand: Demand): Capacity | undefined {
   };
 }
 
-export type MemoryUsage = Pick<StoreStats, "entries" | "bytes" | "bytesMax">;
+export type MemoryUsage = MemberMemory & Pick<StoreStats, "entries" | "bytes">;
 
 export interface FreeCapacity {
   /** Fraction of the cluster's total memory budget that is in use, 0 to 1. */
@@ -107,27 +109,22 @@ export interface FreeCapacity {
   readonly keys: number;
   /** How many more keys of the same average size fit without eviction. */
   readonly moreKeys: number;
+  readonly capacity: UsableCapacity;
 }
 
 /** Free capacity is estimated only above this memory usage. Below it, fixed overhead distorts the result. */
 const USED_SHARE_MIN = 0.01;
 
 /** Estimates a cluster's free capacity; `undefined` if it has no entries or uses under 1 % of its memory. */
-export function estimateFreeCapacity(
-  nodes: readonly MemoryUsage[],
-  replicas: number,
-): FreeCapacity | undefined {
+export function estimateFreeCapacity(nodes: readonly MemoryUsage[]): FreeCapacity | undefined {
   const total = (read: (node: MemoryUsage) => number) => nodes.reduce((sum, node) => sum + read(node), 0);
   const copies = total(({ entries }) => entries);
-  const [bytes, bytesMax] = [total((node) => node.bytes), total((node) => node.bytesMax)];
-  if (copies === 0 || bytes < bytesMax * USED_SHARE_MIN) return undefined;
-  const each = Math.min(replicas, nodes.length);
-  const moreCopies = Math.max(0, bytesMax - bytes) / (bytes / copies);
-  return {
-    usedShare: bytes / bytesMax,
-    keys: Math.round(copies / each),
-    moreKeys: Math.floor(moreCopies / each),
-  };
+  const [bytes, bytesMax] = [total((node) => node.bytes), total((node) => node.memoryBytes ?? 0)];
+  const capacity = usableCapacity(nodes);
+  if (capacity === undefined || copies === 0 || bytes < bytesMax * USED_SHARE_MIN) return undefined;
+  const keys = Math.round((copies * SLOT_COUNT) / total((node) => node.slotsReplicated));
+  const moreKeys = Math.max(0, Math.floor((capacity.bytes * copies) / bytes) - keys);
+  return { usedShare: bytes / bytesMax, keys, moreKeys, capacity };
 }
 
 /** Returns the bytes of memory that a node needs to store one entry that has a TTL. */

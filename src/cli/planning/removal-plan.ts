@@ -51,6 +51,15 @@ export function planRemoval(status: NodeStatus, name: string, hashes: Hashes): R
   return { action: "evict", removed, via, needsForce, loss: evictionLoss(ring, { removed, missing }) };
 }
 
+/** Adds to the plan's loss what will not fit on the remaining nodes (`memory-shortfall.ts`). */
+export function withShortfall(plan: RemovalPlan, shortfall: string | undefined): RemovalPlan {
+  if (shortfall === undefined || plan.needsForce) return plan;
+  return {
+    ...plan,
+    loss: plan.action === "leave" ? shortfall : `${shortfall}; apart from that, ${plan.loss}`,
+  };
+}
+
 /** Describes which data is lost if node `founder` forms a new cluster after most nodes have failed. */
 function recoveryLoss(ring: Ring, founder: MemberId): string {
   if (ring.copies > 2)

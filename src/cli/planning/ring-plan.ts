@@ -4,23 +4,29 @@
 import type { Hashes } from "../../base/hash.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
 import type { CopyPace } from "../../core/repair/slot-copy-job.ts";
+import { type LayoutChange, type LayoutMember, layoutOf, plannedRingOf } from "../../core/ring/layout.ts";
 import { Ring, type RingMember, ringParameters } from "../../core/ring/ring.ts";
 import { idealMovedCopiesShare, movedCopiesShare, ringDiff } from "../../core/ring/ring-diff.ts";
+import { ringMemberOf } from "../../core/status.ts";
+import { memoryShortfall, type ProjectedLoad } from "./memory-shortfall.ts";
 
 /** The amount of data that a member stores, from its `/status`. */
 export interface MemberLoad {
   readonly entries: number;
   /** Memory for keys, values and metadata. */
   readonly bytes: number;
+  readonly pinnedBytes?: number;
   /** Size and duration of the member's largest completed slot transfer; zeros if it has had none. */
   readonly pace: CopyPace;
 }
 
 export interface RingPlanInput {
-  readonly members: readonly RingMember[];
+  readonly members: readonly LayoutMember[];
   readonly replicas: number;
+  /** Whether the nodes group uneven zones. @default true */
+  readonly hasZoneGroups?: boolean;
   /** To change a member's weight or zone, list it both here and in `remove`. */
-  readonly add: readonly RingMember[];
+  readonly add: readonly LayoutMember[];
   readonly remove: readonly MemberId[];
   readonly loads: ReadonlyMap<MemberId, MemberLoad>;
 }
@@ -76,6 +82,9 @@ export interface ChangePlan {
   readonly bytesMoved: number;
   readonly rate: CopyRate;
   readonly seconds: number;
+  readonly layout: LayoutChange;
+  /** What would not fit in memory; `undefined` if everything would. */
+  readonly shortfall: string | undefined;
 }
 
 /** A transfer must have this many entries to be used for a speed estimate. Set-up time skews smaller ones. */
@@ -85,15 +94,16 @@ const PACE_DEFAULT: CopyPace = Object.freeze({ entries: 20_000, bytes: 2_200_000
 
 /** Computes how much data a ring change would move. The new ring must have at least one member. */
 export function planChange(input: RingPlanInput, hashes: Hashes): ChangePlan {
-  const { members, replicas, add, remove, loads } = input;
+  const { members, replicas, add, remove, loads, hasZoneGroups = true } = input;
   const parameters = ringParameters(replicas);
-  const from = Ring.build(members, parameters, hashes);
-  const to = Ring.build([...members.filter(({ id }) => !remove.includes(id)), ...add], parameters, hashes);
+  const from = Ring.build(members.map(ringMemberOf), parameters, hashes);
+  const next = [...members.filter(({ id }) => !remove.includes(id)), ...add];
+  const to = hasZoneGroups ? plannedRingOf(from, next, hashes) : Ring.build(next, parameters, hashes);
   const ids = [...new Set([...from.members, ...to.members].map(({ id }) => id))].sort(compareIds);
   const perSlot = meansPerSlot(from, loads);
   const plans = ids.map((id) => planMember(id, { from, to, perSlot, loads }));
   const copies = Math.min(replicas, to.members.length);
-  const moved = add.filter(({ id }) => from.has(id));
+  const moved = add.filter(({ id }) => from.has(id)).map(({ id, weight, zone }) => ({ id, weight, zone }));
   const slotCopies = plans.reduce((sum, { after }) => sum + (after?.slotsReplicated ?? 0), 0);
   const rate = rateOf(loads);
   return {
@@ -106,7 +116,20 @@ export function planChange(input: RingPlanInput, hashes: Hashes): ChangePlan {
     rate,
     // Nodes copy in parallel, so the node that receives the most entries determines the duration.
     seconds: Math.max(0, ...plans.map(({ entriesReceived }) => entriesReceived)) / rate.entriesPerSecond,
+    layout: { before: layoutOf(from, members), after: layoutOf(to, next) },
+    shortfall: memoryShortfall(
+      plans.flatMap((plan) => growingLoad(plan, input) ?? []),
+      copies,
+    ),
   };
+}
+
+/** The load of a member after the change; `undefined` if it does not grow or its memory is unknown. */
+function growingLoad({ id, before, after }: MemberPlan, input: RingPlanInput): ProjectedLoad | undefined {
+  const memoryBytes = input.members.find((member) => member.id === id)?.memoryBytes;
+  if (!before || !after || memoryBytes === undefined || after.bytes <= before.bytes) return undefined;
+  const growth = after.slotsReplicated / before.slotsReplicated;
+  return { id, ...after, memoryBytes, pinnedBytes: growth * (input.loads.get(id)?.pinnedBytes ?? 0) };
 }
 
 interface PerSlot {

@@ -2,12 +2,13 @@
 // --simulate` and by `--dry-run` of `ringhold cluster add`, `ringhold cluster remove` and `ringhold member`.
 
 import type { MemberId } from "../../base/ids.ts";
-import { isInRing } from "../../core/messages/members.ts";
 import type { CopyPace } from "../../core/repair/slot-copy-job.ts";
-import type { RingMember } from "../../core/ring/ring.ts";
+import { isMachineZone, machineZoneOf } from "../../core/ring/fault-domains.ts";
+import type { LayoutMember } from "../../core/ring/layout.ts";
+import { weighZones } from "../../core/shared/zone-placement-rule.ts";
 import type { MemberStatus } from "../../core/status.ts";
 import { UsageError } from "../errors.ts";
-import type { ClusterView } from "../output/fetch-cluster-status.ts";
+import { type ClusterView, ringMembersOf } from "../output/fetch-cluster-status.ts";
 import type { ChangePlan, MemberLoad } from "./ring-plan.ts";
 
 export const SIMULATED_NODES_MAX = 256;
@@ -37,13 +38,8 @@ export function parseSimulated(words: readonly string[]): SimulatedChange {
   );
 }
 
-/** Returns the members that are in the ring, according to the queried node. */
-export function ringMembersOf(view: ClusterView): readonly MemberStatus[] {
-  return view.asked.members.filter(({ ringState }) => isInRing(ringState));
-}
-
 /**
- * Computes how much data a ring change would move. New nodes have weight 1 and no zone.
+ * Computes how much data a ring change would move.
  *
  * @throws {UsageError} if the named node is not in the ring, or the change would remove the only node
  */
@@ -61,7 +57,9 @@ export async function simulate(view: ClusterView, change: SimulatedChange): Prom
   ]);
   return planChange(
     {
-      members: members.map(({ id, weight, zone }) => ({ id, weight, zone })),
+      members,
+      // Nodes up to 0.4.0 report no capacity, and do not group zones.
+      hasZoneGroups: members.every(({ id }) => (view.answers.get(id) ?? view.asked).capacity !== undefined),
       replicas: view.asked.replicas,
       add: membersToAdd(view, change),
       remove: change.verb === "add" ? [] : [change.name as MemberId],
@@ -79,12 +77,29 @@ export function checkPresence(members: readonly MemberStatus[], name: string): v
 }
 
 /** Returns the members to add: new nodes, or the changed node with its new weight and zone. */
-function membersToAdd(view: ClusterView, change: SimulatedChange): readonly RingMember[] {
+function membersToAdd(view: ClusterView, change: SimulatedChange): readonly LayoutMember[] {
   if (change.verb === "remove") return [];
-  if (change.verb === "add") return newNames(view, change).map((id) => ({ id, weight: 1, zone: "" }));
+  if (change.verb === "add") return newMembers(ringMembersOf(view), newNames(view, change));
   return ringMembersOf(view)
     .filter(({ id }) => id === change.name)
-    .map(({ id, weight, zone }) => ({ id, weight: change.weight ?? weight, zone: change.zone ?? zone }));
+    .map((member) => ({
+      ...member,
+      weight: change.weight ?? member.weight,
+      zone: change.zone ?? member.zone,
+    }));
+}
+
+/** New nodes have weight 1. Each has its own machine, unless the cluster is local, in the lightest zone. */
+function newMembers(members: readonly LayoutMember[], ids: readonly MemberId[]): readonly LayoutMember[] {
+  const isLocal = members.every(({ address }) => machineZoneOf(address) === "");
+  const hasZones = members.every(({ zone }) => zone !== "");
+  const added: LayoutMember[] = [];
+  for (const id of ids) {
+    const address = `${isLocal ? "localhost" : id}:7400`;
+    const zone = hasZones ? weighZones([...members, ...added]).at(-1)!.zone : "";
+    added.push({ id, address, weight: 1, zone: isMachineZone(zone) ? machineZoneOf(address) : zone });
+  }
+  return added;
 }
 
 /** Returns the given names, or else the next names that a local cluster would use: `node-4`, `node-5`, ... */
@@ -103,7 +118,7 @@ function newNames(
 function loadsOf(view: ClusterView, unknown: CopyPace): Map<MemberId, MemberLoad> {
   const loads = new Map<MemberId, MemberLoad>();
   for (const { id, store, copied } of view.answers.values()) {
-    loads.set(id, { entries: store.entries, bytes: store.bytes, pace: copied?.largest ?? unknown });
+    loads.set(id, { ...store, pace: copied?.largest ?? unknown });
   }
   return loads;
 }

@@ -9,6 +9,7 @@ import type {
   BuildInfo,
   Forget,
   ForgetSlots,
+  MemoryInfo,
   ReportMessage,
   SafetyQuery,
   SafetyReply,
@@ -39,6 +40,7 @@ export type PeerMessage =
   | RedisServerMessage
   | Secrets
   | BuildInfo
+  | MemoryInfo
   | ReportMessage
   | Ping
   | Pong;

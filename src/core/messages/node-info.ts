@@ -17,6 +17,12 @@ export interface BuildInfo {
   readonly build: string;
 }
 
+/** Announces the sender's memory budget, once per connection. */
+export interface MemoryInfo {
+  readonly kind: "memoryInfo";
+  readonly bytes: number;
+}
+
 /** Requests the receiver's report for the dashboard. */
 export interface AskReport {
   readonly kind: "askReport";

@@ -73,6 +73,13 @@ export interface MemberChange {
   readonly ringBefore: Ring | undefined;
 }
 
+/** The current and the planned ring, and the records of all members. */
+export interface PlannedChange {
+  readonly from: Ring;
+  readonly to: Ring;
+  readonly records: readonly MemberRecord[];
+}
+
 interface Boot {
   readonly generation: number;
   readonly seeds: readonly string[];
@@ -156,6 +163,11 @@ export class Cluster implements ClusterView {
   /** The pending ring change, for which members are copying slots in advance. */
   get plan(): RingPlan | undefined {
     return this.#plan;
+  }
+
+  get plannedChange(): PlannedChange | undefined {
+    const [from, to] = [this.#ring, this.#plannedRing];
+    return from && to && { from, to, records: this.#membership.records() };
   }
 
   /** The id of the ring that the pending change will produce; "" if no change is pending. */

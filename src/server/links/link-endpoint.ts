@@ -35,10 +35,11 @@ export interface LinkEndpointSetup {
 }
 
 export interface LinkEndpointPorts {
-  readonly identity: Omit<LocalIdentity, "genesisId">;
+  readonly identity: Omit<LocalIdentity, "genesisId" | "generation">;
   readonly barrier: ReadBarrier;
   /** The cluster ID; "" while unknown. */
   genesisId(): string;
+  generation(): number;
   standing(): LocalIdentity["standing"];
   /** Called with each authenticated incoming connection. Returns the handlers for its messages. */
   accept(link: Link): LinkHandlers;
@@ -151,7 +152,12 @@ export class LinkEndpoint {
   }
 
   #localIdentity(): LocalIdentity {
-    return { ...this.#ports.identity, genesisId: this.#ports.genesisId(), standing: this.#ports.standing() };
+    return {
+      ...this.#ports.identity,
+      generation: this.#ports.generation(),
+      genesisId: this.#ports.genesisId(),
+      standing: this.#ports.standing(),
+    };
   }
 
   #limits(): LinkLimits {

@@ -23,7 +23,7 @@ import type { NodeEvent } from "../../core/events.ts";
 import { IS_WARM } from "../../core/messages/capabilities.ts";
 import { type Gossip, isGossip } from "../../core/messages/members.ts";
 import type { Message, PeerMessage } from "../../core/messages/message.ts";
-import type { BuildInfo, ReportMessage, Secrets } from "../../core/messages/node-info.ts";
+import type { BuildInfo, MemoryInfo, ReportMessage, Secrets } from "../../core/messages/node-info.ts";
 import type { RedisServerMessage } from "../../core/messages/redis-server.ts";
 import type { Failure } from "../../core/messages/replies.ts";
 import type { PollRequest } from "../../core/messages/subscriptions.ts";
@@ -106,7 +106,7 @@ export class PeerLinks {
   /** Sends over an open connection. Returns false if there is none or the member cannot decode `message`. */
   tell(
     member: MemberId,
-    message: RedisServerMessage | PollRequest | ReportMessage | Secrets | BuildInfo,
+    message: RedisServerMessage | PollRequest | ReportMessage | Secrets | BuildInfo | MemoryInfo,
   ): boolean {
     const link = this.#members.peer.get(member)?.link;
     if (this.#isClosed || link === undefined || !mayReceive(link, message)) return false;
@@ -403,7 +403,7 @@ export class PeerLinks {
 /** Whether a received message is kept out of batches: gossip, and messages not for the state machine. */
 function isUnbatched(message: Message): boolean {
   const { kind } = message;
-  const isForShell = kind === "secrets" || kind === "buildInfo" || isReport(message);
+  const isForShell = kind === "secrets" || kind === "buildInfo" || kind === "memoryInfo" || isReport(message);
   return isGossip(message) || isForShell || isForRedisServer(message);
 }
 

@@ -13,6 +13,7 @@ import { REDIS_CLIENT_HANDLE } from "../../redis/internal-client-id.ts";
 import type { RedisServerHandle } from "../../redis/redis-server.ts";
 import type { DashboardApi } from "../dashboard/dashboard-api.ts";
 import { BUILD } from "../observability/build-version.ts";
+import type { LayoutMonitor } from "../observability/layout-monitor.ts";
 import type { CredentialRotation } from "../security/credential-rotation.ts";
 import type { SlotWatchers } from "../slot-change-notifications.ts";
 import type { Driver } from "../state-machine-driver.ts";
@@ -23,6 +24,9 @@ export interface PeerRouterPorts {
   readonly peers: PeerLinks;
   readonly dashboard: DashboardApi;
   readonly rotation: CredentialRotation;
+  readonly layout: LayoutMonitor;
+  /** This node's memory budget. */
+  readonly memoryBytes: number;
   readonly watchers: SlotWatchers;
   readonly subscribers: Subscribers | undefined;
   /** `undefined` when the Redis server is disabled. */
@@ -50,6 +54,7 @@ export class PeerRouter {
       if (isForRedisServer(message)) this.#onRedisMessage(from, message);
       else if (message.kind === "secrets") rotation.noteSecrets(from, message.fingerprints);
       else if (message.kind === "buildInfo") this.#builds.set(from, message.build);
+      else if (message.kind === "memoryInfo") this.#ports.layout.noteMemory(from, message.bytes);
       else if (isReport(message)) dashboard.reports.onPeerMessage(from, message);
       else driver.feed(input);
       return;
@@ -79,12 +84,14 @@ export class PeerRouter {
 
   #onLinkUp(member: MemberId): void {
     this.#ports.peers.tell(member, { kind: "buildInfo", build: BUILD });
+    this.#ports.peers.tell(member, { kind: "memoryInfo", bytes: this.#ports.memoryBytes });
     this.#ports.rotation.linkUp(member);
     this.#ports.redis()?.linkUp(member);
   }
 
   #onLinkDown(member: MemberId): void {
     this.#builds.delete(member);
+    this.#ports.layout.forget(member);
     this.#ports.watchers.forget(member);
     this.#ports.redis()?.linkDown(member);
   }

@@ -82,6 +82,7 @@ describe("renderMembers", () => {
       "node-1  active  a     8,192  16,384  50.0 %  12,345  1.5 KiB / 256.0 MiB    1,234  87.5 %  2.3 ms   4.2 s  127.0.0.1:7401",
       "node-2  dead    -     8,192  16,384  50.0 %       -                    -        -       -       -       -  127.0.0.1:7402",
       "",
+      "capacity 256.0 MiB",
       "DEGRADED: 16384 slots lack a copy",
     ]);
   });
@@ -127,8 +128,8 @@ describe("renderMembers", () => {
       lacking: {},
     });
 
-    expect(renderMembers(viewOf(same))).toHaveLength(5);
-    expect(renderMembers(viewOf(status("node-1", [member("node-1"), member("node-2")])))).toHaveLength(5);
+    expect(renderMembers(viewOf(same))).toHaveLength(6);
+    expect(renderMembers(viewOf(status("node-1", [member("node-1"), member("node-2")])))).toHaveLength(6);
   });
 
   test("leaves out members that left or were evicted", () => {

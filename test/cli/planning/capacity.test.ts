@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { slotOfKey } from "../../../src/base/hash.ts";
+import { type MemberId, SLOT_COUNT } from "../../../src/base/ids.ts";
 import { amount } from "../../../src/cli/options.ts";
 import { type Demand, estimateFreeCapacity, planCapacity } from "../../../src/cli/planning/capacity.ts";
 import { VALUE_FORMAT } from "../../../src/core/messages/values.ts";
@@ -12,17 +13,29 @@ const DEMAND: Demand = {
   ...{ survive: 1, memoryBytesMax: 16 * GIB, costs: { readMicros: 10, writeMicros: 100 } },
 };
 
-test("estimateFreeCapacity says how many more keys like those that are there a running cluster holds", () => {
-  const node = { entries: 1_000, bytes: 250_000, bytesMax: 1_000_000 };
+describe("estimateFreeCapacity", () => {
+  const node = {
+    id: "n1" as MemberId,
+    slotsReplicated: SLOT_COUNT,
+    entries: 1_000,
+    bytes: 250_000,
+    memoryBytes: 1e6,
+  };
 
-  expect(estimateFreeCapacity([node, node, node], 3)).toEqual({
-    usedShare: 0.25,
-    keys: 1_000,
-    moreKeys: 3_000,
+  test("returns how many more keys of the average size fit", () => {
+    expect(estimateFreeCapacity([node, node, node])).toMatchObject({
+      usedShare: 0.25,
+      keys: 1_000,
+      moreKeys: 3_000,
+    });
+    expect(estimateFreeCapacity([node])).toMatchObject({ keys: 1_000, moreKeys: 3_000 });
+    expect(estimateFreeCapacity([{ ...node, bytes: 1_100_000 }])?.moreKeys).toBe(0);
+    expect(estimateFreeCapacity([{ ...node, entries: 0 }])).toBeUndefined();
   });
-  expect(estimateFreeCapacity([node], 3)).toMatchObject({ keys: 1_000, moreKeys: 3_000 });
-  expect(estimateFreeCapacity([{ ...node, bytes: 1_100_000 }], 1)?.moreKeys).toBe(0);
-  expect(estimateFreeCapacity([{ ...node, entries: 0 }], 1)).toBeUndefined();
+
+  test("counts only until the first node is full when memory is uneven", () => {
+    expect(estimateFreeCapacity([node, node, { ...node, memoryBytes: 300_000 }])?.moreKeys).toBe(200);
+  });
 });
 
 describe("planCapacity", () => {

@@ -6,7 +6,8 @@ import { type MemberId, SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";
 import { renderPlan } from "../../../src/cli/output/ring-table.ts";
 import { type MemberLoad, planChange, type RingPlanInput } from "../../../src/cli/planning/ring-plan.ts";
 import { parseSimulated } from "../../../src/cli/planning/simulate-ring-change.ts";
-import { Ring, type RingMember, ringParameters } from "../../../src/core/ring/ring.ts";
+import type { LayoutMember } from "../../../src/core/ring/layout.ts";
+import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 
 let hashes: Hashes;
@@ -15,8 +16,8 @@ beforeAll(async () => {
   hashes = await loadHashes();
 });
 
-function member(number: number): RingMember {
-  return { id: `node-${number}` as MemberId, weight: 1, zone: "" };
+function member(number: number): LayoutMember {
+  return { id: `node-${number}` as MemberId, weight: 1, zone: "", address: `host-${number}:7400` };
 }
 
 function loads(entries: number, pace = { entries: 0, bytes: 0, ms: 0 }): Map<MemberId, MemberLoad> {
@@ -44,6 +45,21 @@ describe("planChange", () => {
     expect(others.every(({ after }) => after!.entries === after!.slotsReplicated)).toBe(true);
   });
 
+  test("says which entries and pinned entries do not fit after a removal", () => {
+    const members = [1, 2, 3, 4].map((number) => ({ ...member(number), memoryBytes: 1_600 }));
+    const shortfallOf = (bytes: number, pinnedBytes: number) => {
+      const load = { entries: bytes, bytes, pinnedBytes, pace: { entries: 0, bytes: 0, ms: 0 } };
+      return planOf({ members, remove: [member(4).id], loads: new Map(members.map(({ id }) => [id, load])) })
+        .shortfall;
+    };
+
+    expect(shortfallOf(1_000, 500)).toBeUndefined();
+    expect(shortfallOf(1_500, 500)).toMatch(/^about 4\d\d keys do not fit[^;]*$/);
+    expect(shortfallOf(1_000, 700)).toMatch(
+      /^pinned entries do not fit their quota on node-1, node-2, node-3/,
+    );
+  });
+
   test("reports the member and the moved slots when a weight changes", () => {
     const heavier = { ...member(2), weight: 2, zone: "b" };
     const members = [1, 2, 3, 4].map(member);
@@ -52,7 +68,11 @@ describe("planChange", () => {
     const [from, to] = [members, [...members.filter(({ id }) => id !== heavier.id), heavier]].map((list) =>
       Ring.build(list, ringParameters(3), hashes),
     );
-    expect(plan).toMatchObject({ ringIdBefore: from!.id, ringIdAfter: to!.id, moved: [heavier] });
+    expect(plan).toMatchObject({
+      ringIdBefore: from!.id,
+      ringIdAfter: to!.id,
+      moved: [{ id: "node-2", weight: 2, zone: "b" }],
+    });
     expect(plan.members).toHaveLength(4);
     expect(plan.slotsMoved).toBe(plan.members.reduce((sum, { slotsGained }) => sum + slotsGained, 0));
     expect(renderPlan(plan)[0]).toContain("node-2 would have weight 2 in zone b: ring");

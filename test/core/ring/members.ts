@@ -2,6 +2,7 @@
 
 import fc from "fast-check";
 import type { MemberId } from "../../../src/base/ids.ts";
+import type { LayoutMember } from "../../../src/core/ring/layout.ts";
 import type { RingMember } from "../../../src/core/ring/ring.ts";
 
 export function member(id: string, weight = 1, zone = ""): RingMember {
@@ -11,6 +12,20 @@ export function member(id: string, weight = 1, zone = ""): RingMember {
 /** `count` members of weight 1 in one zone: `<prefix>1` and so on. */
 export function plainMembers(count: number, prefix = "node-"): RingMember[] {
   return Array.from({ length: count }, (_, index) => member(`${prefix}${index + 1}`));
+}
+
+export const MIB = 2 ** 20;
+
+/** One member of 64 MiB on its own machine for each letter, which is its zone: `n0` and so on. */
+export function zonedMembers(
+  zones: string,
+  changesOf: (index: number) => Partial<LayoutMember> = () => ({}),
+): LayoutMember[] {
+  return [...zones].map((zone, index) => ({
+    ...member(`n${index}`, 1, zone),
+    ...{ address: `host-${index}:7400`, memoryBytes: 64 * MIB },
+    ...changesOf(index),
+  }));
 }
 
 /** Several ways in which people name nodes; balance must not depend on which. */

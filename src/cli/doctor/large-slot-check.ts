@@ -1,0 +1,20 @@
+// The `ringhold doctor` check for slots that unbalance the cluster. Pure.
+
+import { formatCount } from "../../base/text-table.ts";
+import type { NodeStatus } from "../../core/status.ts";
+import type { Finding } from "./finding.ts";
+
+/** Reports each large slot once, with the nodes that it burdens. */
+export function checkLargeSlots(statuses: readonly NodeStatus[]): readonly Finding[] {
+  const bySlot = new Map(
+    statuses.flatMap(({ largeSlot }) => (largeSlot ? [[largeSlot.slot, largeSlot]] : [])),
+  );
+  return [...bySlot.values()].map(({ slot, entries, keyPrefix }) => {
+    const nodes = statuses.filter(({ largeSlot }) => largeSlot?.slot === slot).map(({ id }) => id);
+    return {
+      degree: "risk",
+      what: `slot ${slot} unbalances the cluster with ${formatCount(entries)} keys on ${nodes.sort().join(", ")}: they share a hash tag, as in ${JSON.stringify(keyPrefix)}`,
+      cure: 'unless they must share a slot, put {} before their first brace, as in cache.view("products{}:")',
+    };
+  });
+}
