@@ -57,6 +57,7 @@ export function passLease(state: State, rules: Rules): void {
     for (const node of members) {
       const contact = {
         members: members.length + missing.length,
+        missing: missing.length,
         silent: silent.length,
         areOthersUnlisted:
           state.seedKind === "sided" || silent.every(({ machine }) => state.unlisted.includes(machine)),

@@ -28,7 +28,8 @@ test.each([
   "search finds that two sides serve with the rules of 0.4.0 only, from $size nodes whose name answers $seeds",
   ({ size, seeds }) => {
     const violationsWith = (rules: typeof CURRENT) =>
-      search(initialState(size, seeds), { rules, depth: 4, only: /^(partition|start|recover)/ }).violations;
+      search(initialState(size, seeds), { rules, depth: 4, only: /^(crash A|partition|start|recover)/ })
+        .violations;
 
     expect(violationsWith(RELEASE_0_4)).toHaveProperty(["two sides serve"]);
     expect(violationsWith(CURRENT)).toEqual({});

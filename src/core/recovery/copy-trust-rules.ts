@@ -25,7 +25,9 @@ export function isSnapshotTrusted(stop: StopKind | undefined, isFullRestart: boo
 /** A node's contact with its ring. Members that said goodbye are left out. */
 export interface Contact {
   readonly members: number;
-  /** In-sync members that neither answer nor refuse connections, and so may be running. */
+  /** In-sync members that do not answer. */
+  readonly missing: number;
+  /** Those of them that do not refuse connections, and so may be running. */
   readonly silent: number;
   /** Whether the platform may have removed this node from the seed name. */
   readonly mayBeUnlisted: boolean;
@@ -34,8 +36,14 @@ export interface Contact {
 }
 
 /** Whether the silent members can go on without this node: by evicting it, or by a recovery. */
-export function canOthersGoOn({ members, silent, mayBeUnlisted, areOthersUnlisted }: Contact): boolean {
+export function canOthersGoOn({
+  members,
+  missing,
+  silent,
+  mayBeUnlisted,
+  areOthersUnlisted,
+}: Contact): boolean {
   // One of two has no quorum to serve with, and doubting its copy would lose the data after every crash.
   const mayBeReplaced = mayBeUnlisted || (areOthersUnlisted && members > 2);
-  return 2 * silent > members || (2 * silent === members && mayBeReplaced);
+  return 2 * silent > members || (silent > 0 && 2 * missing >= members && mayBeReplaced);
 }

@@ -68,11 +68,11 @@ export class IsolationGuard {
     const members = cluster.ringMemberIds().filter((id) => !membership.hasSaidGoodbye(id));
     const isInTouch = (id: MemberId): boolean =>
       id === self || (!cluster.isMissing(id) && monoMs - heartbeats.answeredMs(id) < leaseMs);
-    const silent = members.filter(
-      (id) => !isInTouch(id) && cluster.mayBeInSync(id) && !membership.isRefusing(id),
-    );
+    const missing = members.filter((id) => !isInTouch(id) && cluster.mayBeInSync(id));
+    const silent = missing.filter((id) => !membership.isRefusing(id));
     const contact = {
       members: members.length,
+      missing: missing.length,
       silent: silent.length,
       mayBeUnlisted: silent.length > 0 && listing.mayBeUnlisted(own.address),
       areOthersUnlisted: silent.every((id) => listing.mayBeUnlisted(membership.get(id)?.address ?? "")),
