@@ -13,6 +13,28 @@ export type DiscardReason =
   | "changedElsewhere"
   | "missedInvalidations";
 
+/** A table of fixed size. The manual's list of limits says what happens when one is full. */
+export type BoundedTable =
+  | "invalidationRules"
+  | "evictionLog"
+  | "readRepairs"
+  | "operations"
+  | "uncertainKeys"
+  | "unconfirmedWrites"
+  | "promises"
+  | "transactions"
+  | "loads"
+  | "loadWaiters"
+  | "lockWaiters"
+  | "publishedMessages"
+  | "subscriberQueues"
+  | "changeLog"
+  | "members"
+  | "departedMembers"
+  | "earlierRings"
+  | "trackedReads"
+  | "scripts";
+
 export type NodeEvent =
   /** A member's liveness changed in this node's view. `by` is the member that first suspected it. */
   | {
@@ -61,6 +83,8 @@ export type NodeEvent =
       readonly count: number;
       readonly reason: "overflow" | "expired" | "gone";
     }
+  /** A full table dropped or refused `count` items. Emitted at most once a minute per table. */
+  | { readonly type: "tableOverflow"; readonly table: BoundedTable; readonly count: number }
   | { readonly type: "caughtUp"; readonly ms: number }
   | { readonly type: "readRepaired"; readonly replicas: number }
   | { readonly type: "writeReissued" }

@@ -11,6 +11,7 @@
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { ClusterView } from "./cluster/cluster-view.ts";
+import type { BoundedTable } from "./events.ts";
 import type { Subscribers } from "./feeds/pub-sub-channels.ts";
 import { type NodeBoot, supersedes } from "./membership/namesake.ts";
 import { PURGES } from "./messages/capabilities.ts";
@@ -183,6 +184,11 @@ export class NodeCore implements Machine<Input, Effect> {
   /** Returns a value's buffer to the store's pool once the reply is sent. Nothing else may refer to it. */
   giveBack(value: Uint8Array): void {
     this.#store.giveBack?.(value);
+  }
+
+  /** Counts an item that a table outside the core has dropped. */
+  noteOverflow(table: BoundedTable): void {
+    this.#parts.outbox.overflows.add(table);
   }
 
   /** The wall time that the nodes agree on, in Unix ms. It decides when entries expire. */
@@ -458,6 +464,19 @@ export class NodeCore implements Machine<Input, Effect> {
     const isFillIdle = parts.fill.deadline() === Number.POSITIVE_INFINITY;
     if (isFillIdle && parts.slots.repairCount + parts.slots.warmingCount > 0) parts.fill.wake(now);
     parts.clients.publishIfStale();
+    this.#reportOverflows(now);
+  }
+
+  #reportOverflows(now: Now): void {
+    const { cluster, outbox, promises } = this.#parts;
+    const { overflows } = outbox;
+    const { recordsIgnored, departedDropped } = cluster.membership.counters;
+    overflows.setTotal("invalidationRules", this.#store.invalidations.retiredTotal);
+    overflows.setTotal("changeLog", this.#changes?.overflowsTotal ?? 0);
+    overflows.setTotal("promises", promises.widenedTotal);
+    overflows.setTotal("members", recordsIgnored);
+    overflows.setTotal("departedMembers", departedDropped);
+    for (const event of overflows.take(now.monoMs)) outbox.event(event);
   }
 
   #listener(): ClusterListener {
@@ -504,6 +523,7 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#changes?.restart();
     parts.feeds.ringChanged();
     parts.notices.ringChanged();
+    parts.invalidationSync.ringChanged();
     parts.snapshotHandoff.ringChanged();
     parts.foreignSlots.restart();
     parts.fill.restart(previous, now);

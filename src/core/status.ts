@@ -276,7 +276,7 @@ const TOLERANCE_TEXTS: Readonly<Record<Tolerance, string>> = {
 
 const RECOVERY_TEXTS: Readonly<Record<RecoverMode, string>> = {
   replaced:
-    "the cache continues when they return, or seconds after new nodes have taken their addresses or the seed name stops listing them",
+    "the cache continues when they return, seconds after new nodes have taken their addresses or their places under the seed name, or after `ringhold member remove NAME --force`",
   always: "the cache continues without them in a few seconds",
   never: "the cache continues when they return, or after `ringhold member remove NAME --force`",
 };

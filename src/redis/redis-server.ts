@@ -19,6 +19,7 @@ import { type Address, formatAddress } from "../base/address.ts";
 import { type Hashes, slotOfKey } from "../base/hash.ts";
 import type { MemberId } from "../base/ids.ts";
 import { type ClusterView, majorityOf, reachableNodes } from "../core/cluster/cluster-view.ts";
+import type { BoundedTable } from "../core/events.ts";
 import type { Subscribers } from "../core/feeds/pub-sub-channels.ts";
 import { TRANSACTIONS } from "../core/messages/capabilities.ts";
 import type { Publish, RedisServerMessage, ShardPublish } from "../core/messages/redis-server.ts";
@@ -118,6 +119,7 @@ export interface RedisServerPorts
   readonly hashes: Hashes;
   readonly metrics: RequestMetrics;
   readonly logger: Logger;
+  onOverflow(table: BoundedTable): void;
   /** Reports a request that the user is not authorized to make. */
   onDenied(user: string, remoteAddress: string, reason: string): void;
 }
@@ -182,7 +184,12 @@ export class RedisServerHandle {
     });
     this.#scripts = new ScriptRunner(nowMs);
     this.#tracker = new Tracker(
-      { keyspace: this.#keyspace, session: (id) => this.#connections.get(id), clientId },
+      {
+        keyspace: this.#keyspace,
+        session: (id) => this.#connections.get(id),
+        clientId,
+        onOverflow: () => ports.onOverflow("trackedReads"),
+      },
       (listener) => new SlotWatch({ view, send: ports.tell, nowMs, firstRound, ...listener }),
     );
     this.#map = new ClusterMap(view, address);
@@ -420,7 +427,7 @@ export class RedisServerHandle {
       listeners: this.#listeners,
       notifications: this.#notifications,
       scripts: this.#scripts,
-      scriptCache: new ScriptCache(),
+      scriptCache: new ScriptCache(() => this.#ports.onOverflow("scripts")),
       scriptLog: new ScriptLog(logger, this.#ports.nowMs),
       tracker: this.#tracker,
       sweep,

@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import type { Hashes } from "../base/hash.ts";
 import { Prng } from "../base/prng.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
+import type { BoundedTable } from "../core/events.ts";
 import { NodeCore } from "../core/node-core.ts";
 import { type NodeCoreOptions, resolveNodeCoreOptions } from "../core/options.ts";
 import { machineZoneOf } from "../core/ring/fault-domains.ts";
@@ -29,6 +30,7 @@ export interface NodeMachine extends Machine<Input, Effect> {
   wallMs(now: Now): number;
   getAlone: NodeCore["getAlone"];
   safety: NodeCore["safety"];
+  noteOverflow?(table: BoundedTable): void;
   giveBack?(value: Uint8Array): void;
   readonly lineage?: NodeCore["lineage"];
   readonly plannedChange?: NodeCore["plannedChange"];

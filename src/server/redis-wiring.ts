@@ -58,6 +58,7 @@ export function newRedisServer(
     nowMs: () => readNow().monoMs,
     wallMs: () => core.wallMs(readNow()),
     view: core.view,
+    onOverflow: (table) => core.noteOverflow?.(table),
     hasDatabases: () => store()?.invalidations.hasDatabases ?? false,
     store,
     subscribers: core.subscribers,

@@ -203,6 +203,7 @@ export const ONE_EVENT_OF_EACH_TYPE: {
     missing: [member],
     command: "ringhold member remove a --force",
   },
+  tableOverflow: { type: "tableOverflow", table: "loads", count: 3 },
   hintsDropped: { type: "hintsDropped", target: member, count: 4, reason: "overflow" },
   caughtUp: { type: "caughtUp", ms: 5 },
   readRepaired: { type: "readRepaired", replicas: 2 },

@@ -65,6 +65,7 @@ export class Invalidators extends Callers {
   /** Invalidates the rows, and then so much else that the nodes within reach retire those rules. */
   invalidateAndRetire(rows: readonly Row[], client = this.clients[0]!): void {
     this.invalidate([...rows, ...Array<undefined>(Math.ceil((2 * RULES_MAX) / EXTRA_RULES))], client);
+    this.world.await("a report of retired rules", () => this.world.eventCounts.has("tableOverflow"), 1_000);
   }
 
   /** Invalidates the rows one after the other. `undefined` stands for a row that does not exist. */

@@ -98,6 +98,7 @@ const CLOCK_COMPARED_MS = 1_000;
 
 const ROUTINE_EVENTS: ReadonlySet<NodeEvent["type"]> = new Set([
   "readRepaired",
+  "tableOverflow",
   "writeReissued",
   "writeDeduplicated",
 ]);

@@ -8,6 +8,7 @@ import type { PeerMessage } from "../messages/message.ts";
 import type { ClientReply } from "../messages/replies.ts";
 import type { ClientHandle, Effect } from "../state-machine.ts";
 import { type Discard, describeDiscard } from "./discards.ts";
+import { TableOverflows } from "./table-overflows.ts";
 
 export class Outbox {
   /** Members that were sent a message other than a heartbeat while {@link notesReceivers} was set. */
@@ -15,6 +16,7 @@ export class Outbox {
   notesReceivers = false;
   /** What this node last discarded and why, for its status. */
   lastDiscard: string | undefined;
+  readonly overflows = new TableOverflows();
   #effects: Effect[] = [];
   readonly #addressOf: (member: MemberId) => string | undefined;
 

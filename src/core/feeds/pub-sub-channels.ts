@@ -70,7 +70,10 @@ export class Channels implements Subscribers {
   relayed(relay: Relay): void {
     const name = `${relay.opClient}:${relay.opSeq}`;
     if (this.#recent.has(name) || this.#older.has(name)) return;
-    if (this.#recent.size >= RECENT_MAX) [this.#older, this.#recent] = [this.#recent, new Set()];
+    if (this.#recent.size >= RECENT_MAX) {
+      this.#parts.outbox.overflows.add("publishedMessages", this.#older.size);
+      [this.#older, this.#recent] = [this.#recent, new Set()];
+    }
     this.#recent.add(name);
     this.deliver(relay);
     this.#parts.outbox.effects.push({ kind: "message", channel: relay.channel, payload: relay.payload });

@@ -217,6 +217,7 @@ export class SubscriberQueues {
   }
 
   #overflow(feed: Feed): void {
+    this.#parts.outbox.overflows.add("subscriberQueues");
     this.#take(feed, feed.queue.length);
     this.#append(feed, queuedOf(GAP));
   }

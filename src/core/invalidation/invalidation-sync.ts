@@ -113,6 +113,13 @@ export class InvalidationSync {
     this.#confirmed.delete(member);
   }
 
+  /** Forgets the members that have left. */
+  ringChanged(): void {
+    const { view } = this.#parts;
+    for (const member of this.#confirmed.keys())
+      if (!view.isMember(member) && !view.isUsable(member)) this.restarted(member);
+  }
+
   #forget(member: MemberId): void {
     for (const [id, told] of this.#unconfirmed) if (told.member === member) this.#unconfirmed.delete(id);
   }

@@ -114,7 +114,10 @@ export class LoadLeases {
       this.#answer(client, request, "taken", undefined);
     } else if ((isFree && !isBackingOff) || isTakeover) {
       this.#grant(client, request, entry, now);
-    } else if (entry !== undefined || request.waitMs === 0 || this.#waiterCount >= WAITERS_MAX) {
+    } else if (entry !== undefined || request.waitMs === 0) {
+      this.#answer(client, request, "taken", entry);
+    } else if (this.#waiterCount >= WAITERS_MAX) {
+      this.#parts.outbox.overflows.add("loadWaiters");
       this.#answer(client, request, "taken", entry);
     } else {
       const untilMs = now.monoMs + Math.min(request.waitMs, WAIT_MS_MAX);
@@ -141,7 +144,10 @@ export class LoadLeases {
     load.version = entry?.version ?? (load.isRefresh ? 0 : load.version);
     load.isRefresh = entry !== undefined;
     this.#loads.set(key, load);
-    if (this.#loads.size > LOADS_MAX) this.#end(...this.#loads.entries().next().value!, now); // the oldest
+    if (this.#loads.size > LOADS_MAX) {
+      this.#parts.outbox.overflows.add("loads");
+      this.#end(...this.#loads.entries().next().value!, now); // the oldest
+    }
     if (load.version > 0) {
       this.#answer(client, request, "yours", entry, load.version);
       return;

@@ -40,6 +40,7 @@ export class LegacyLockWaiters {
     const { key, tag, waitMs } = request;
     const entry = this.#store.peek(slotOfKey(key), key);
     if (entry?.value === undefined || isTagged(entry, tag) || this.#count >= WAITS_MAX) {
+      if (this.#count >= WAITS_MAX) this.#outbox.overflows.add("lockWaiters");
       this.#answer(client, request, entry);
       return;
     }

@@ -44,6 +44,7 @@ export class LockQueues {
   request(client: ClientHandle, { id, key, tag, arrivedAt, waitMs }: QueueRequest, now: Now): void {
     this.#remove(key, (waiter) => waiter.client === client && waiter.tag === tag);
     if (waitMs === 0 || this.#count >= WAITERS_MAX) {
+      if (waitMs > 0) this.#outbox.overflows.add("lockWaiters");
       this.#outbox.reply(client, { kind: "queued", id, status: "behind" });
     } else {
       const untilMs = now.monoMs + Math.min(waitMs, WAIT_MS_MAX);

@@ -21,12 +21,16 @@ interface Boot {
 
 /** Remembers the last generation (boot number) of each departed member that the member table dropped. */
 export class DepartedMembers {
+  /** How many members were forgotten early because the table was full. */
+  droppedTotal = 0;
   readonly #boots = new Map<MemberId, Boot>();
 
   add({ id, address, generation }: Pick<MemberRecord, "id" | "address" | "generation">, outSinceMs: number) {
     if ((this.#boots.get(id)?.generation ?? 0) > generation) return;
     this.#boots.set(id, { address, generation, outSinceMs });
-    if (this.#boots.size > DEPARTED_MAX) this.#boots.delete(this.#boots.keys().next().value!);
+    if (this.#boots.size <= DEPARTED_MAX) return;
+    this.droppedTotal++;
+    this.#boots.delete(this.#boots.keys().next().value!);
   }
 
   /** Whether the record describes a process that is known to have left the ring. */

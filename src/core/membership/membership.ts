@@ -102,6 +102,8 @@ export interface MembershipCounters {
   readonly recordsForged: number;
   /** How many of `recordsIgnored` were ignored because too many new members appeared within 10 s. */
   readonly membersExcess: number;
+  /** How many departed members were forgotten early. */
+  readonly departedDropped: number;
 }
 
 /** The membership state machine. Methods append outgoing messages and events to `out`. */
@@ -236,7 +238,7 @@ export class Membership {
   }
 
   get counters(): MembershipCounters {
-    return { ...this.#view.counters };
+    return { ...this.#view.counters, departedDropped: this.#table.departed.droppedTotal };
   }
 
   /** Whether the member's process has certainly ended, as opposed to being partitioned. */

@@ -56,7 +56,12 @@ export class PurgeNotices {
   tick(now: Now): void {
     const { log, view, mayBeStale } = this.#parts;
     if (log.end === 1) return;
-    for (const [peer, slots] of log.takeOverflowed()) for (const slot of slots) mayBeStale(peer, slot, now);
+    for (const [peer, slots] of log.takeOverflowed()) {
+      for (const slot of slots) {
+        this.#parts.outbox.overflows.add("evictionLog");
+        mayBeStale(peer, slot, now);
+      }
+    }
     if (!view.allSupport(PURGES)) return;
     const formers = view.isSettled ? [] : (view.previousRing?.members ?? []);
     for (const { id } of [...(view.ring?.members ?? []), ...formers])

@@ -33,6 +33,8 @@ interface Promised extends EntryVersion {
 
 /** One replica's Paxos promises. All times are from the monotonic clock. */
 export class Promises {
+  /** How many promises were widened to their slot because the table was full. */
+  widenedTotal = 0;
   /** Paxos promises by key and, in the next map, by hash slot. Both maps are ordered oldest first. */
   readonly #byKey = new Map<string, Promised>();
   readonly #bySlot = new Map<Slot, { readonly version: number; readonly untilMs: number }>();
@@ -57,6 +59,7 @@ export class Promises {
     if (this.#byKey.size <= PROMISES_MAX) return;
     const [oldest, promised] = this.#byKey.entries().next().value!; // there is one: it was just added
     this.#byKey.delete(oldest);
+    this.widenedTotal++;
     const before = this.#bySlot.get(promised.slot)?.version ?? 0;
     const widened = { version: Math.max(promised.version, before), untilMs: nowMs + PROMISE_MS };
     this.#bySlot.delete(promised.slot);

@@ -33,6 +33,8 @@ export interface PollState {
 
 /** Records the hashes of changed keys in a circular buffer and answers the polls of near caches. */
 export class ChangeLog implements StoreWatch {
+  /** How many polls found more changes than fit in a reply. */
+  overflowsTotal = 0;
   readonly #hashes: Hashes;
   #term: number;
   /** Whether a client has been told the current term. */
@@ -58,7 +60,9 @@ export class ChangeLog implements StoreWatch {
     const missed = this.#count - next;
     const { unsettled } = standing;
     const reply = { kind: "followed", id, term: this.#term, next: this.#count } as const;
-    if (term !== this.#term || missed < 0 || missed + unsettled.length > REPLY_CHANGES_MAX)
+    const isOverflow = term === this.#term && missed + unsettled.length > REPLY_CHANGES_MAX;
+    if (isOverflow) this.overflowsTotal++;
+    if (term !== this.#term || missed < 0 || isOverflow)
       return { status: "lost", ageMs: 0, changed: [], ...reply };
     const changed = Array.from(
       { length: missed },

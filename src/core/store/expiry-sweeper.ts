@@ -18,7 +18,7 @@ import { FIRST_OFFSET, type Log, NONE } from "./segment-log.ts";
 
 /** The pause between scans is this times the store's record count. It keeps scans near 1 % of CPU time. */
 const REST_MS_PER_RECORD = 0.0015;
-/** The same for invalidation scans, which read every key: near 10 % while invalidations keep coming. */
+/** The same for invalidation scans, which take ten times as long because they read every key. */
 const RULES_REST_MS_PER_RECORD = 0.01;
 /** How many unexpired records can be visited for one unit of sweep budget. */
 const VISITS_PER_UNIT = 32;

@@ -138,6 +138,7 @@ export class CommitParticipant implements PreparedValues {
     if (outcome !== undefined) this.#settle(record, outcome, entry.key, now);
     else if (this.#open.size < OPEN_MAX || this.#open.has(record))
       this.#openFor({ record, preparedMs }, now).keys.add(entry.key);
+    else this.#parts.outbox.overflows.add("transactions");
   }
 
   /** Tracks the undecided transactions of keys from a snapshot or another replica. Empties `keys`. */

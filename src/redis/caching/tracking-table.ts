@@ -39,11 +39,13 @@ export class ReadTable {
   /** Maps the shortened form of each key over 1,024 bytes to the full key (`io/long-redis-keys.ts`). */
   readonly #longKeys = new Map<string, string>();
   readonly #onStale: OnStale;
+  readonly #onOverflow: (() => void) | undefined;
   readonly #readsMax: number;
   #reads = 0;
   #keyUnits = 0;
 
-  constructor(onStale: OnStale, readsMax: number = READS_MAX) {
+  constructor(onStale: OnStale, readsMax: number = READS_MAX, onOverflow?: () => void) {
+    this.#onOverflow = onOverflow;
     this.#onStale = onStale;
     this.#readsMax = readsMax;
   }
@@ -129,6 +131,7 @@ export class ReadTable {
   }
 
   #dropOldest(): void {
+    this.#onOverflow?.();
     const [key, readers] = this.#byKey.entries().next().value!; // a limit is exceeded, so there is a key
     for (const reader of [...readers.keys()]) this.#onStale(reader, this.#remove(key, reader));
   }

@@ -21,7 +21,7 @@ import { PushReply, type Reply } from "../protocol/reply.ts";
 import { byteText, keyBytes } from "../protocol/values.ts";
 import { isSubscriber, type Session, type Tracking } from "../session.ts";
 import type { SlotWatch } from "./slot-subscriptions.ts";
-import { ReadTable } from "./tracking-table.ts";
+import { READS_MAX, ReadTable } from "./tracking-table.ts";
 
 /** Limit on the BCAST prefixes of one tracking connection; more are refused. */
 export const PREFIXES_MAX = 1_000;
@@ -44,6 +44,8 @@ export interface TrackerPorts {
   session(id: number): Session | undefined;
   /** The client ID that this Redis server puts on its writes. Used to recognize them in notifications. */
   readonly clientId: number;
+  /** Called for each key that the full table of reads drops. */
+  onOverflow(): void;
 }
 
 /** Keeps the tracking connections and sends them invalidation messages. */
@@ -67,7 +69,7 @@ export class Tracker {
     watchWith: (listener: { onChanged(items: readonly ChangedKey[]): void; onLost(): void }) => SlotWatch,
   ) {
     this.#ports = ports;
-    this.#table = new ReadTable((reader, key) => this.#note(reader, key));
+    this.#table = new ReadTable((reader, key) => this.#note(reader, key), READS_MAX, ports.onOverflow);
     this.watch = watchWith({ onChanged: (items) => this.#onChanged(items), onLost: () => this.#onLost() });
   }
 

@@ -21,7 +21,15 @@ export class ScriptCache {
     max: SOURCES_MAX,
     maxSize: SOURCES_BYTES_MAX,
     sizeCalculation: ({ source }) => Math.max(1, source.length),
+    dispose: (_script, _sha, reason) => {
+      if (reason === "evict") this.#onOverflow();
+    },
   });
+  readonly #onOverflow: () => void;
+
+  constructor(onOverflow: () => void) {
+    this.#onOverflow = onOverflow;
+  }
 
   get size(): number {
     return this.#scripts.size;

@@ -4,11 +4,18 @@
 // Levels: `error` needs an operator, `warn` is a fault that heals by itself, `info` is membership and
 // lifecycle, and `debug` is the rest, including everything that can happen per request.
 
-import type { NodeEvent } from "../../core/events.ts";
+import type { BoundedTable, NodeEvent } from "../../core/events.ts";
 import type { NodeLogger } from "./logger.ts";
 import type { MetricsOptions, MetricWriter } from "./metric-writer.ts";
 
 const STALLED_MS = "stalled_milliseconds_total";
+/** The tables that drop their oldest items in ordinary use. */
+const ROLLING_TABLES: readonly BoundedTable[] = [
+  "invalidationRules",
+  "publishedMessages",
+  "trackedReads",
+  "scripts",
+];
 
 export interface EventDescription {
   readonly level: "error" | "warn" | "info" | "debug";
@@ -49,6 +56,7 @@ const LOG_LINES: Record<NodeEvent["type"], readonly [level: EventDescription["le
   hintStored: ["debug", "hint stored: an unreachable replica missed a write"],
   hintsReplayed: ["info", "hints replayed: sent a replica the writes that it had missed"],
   hintsDropped: ["warn", "hints dropped, their slots will be synced instead"],
+  tableOverflow: ["warn", "a table has reached its limit"],
   caughtUp: ["info", "caught up with missed writes"],
   readRepaired: ["debug", "read repaired"],
   writeReissued: ["debug", "write re-issued with a newer version"],
@@ -98,6 +106,7 @@ const COUNTERS: Record<NodeEvent["type"], readonly [counter: string, help: strin
   hintStored: ["hints_stored_total", "Writes recorded for an unreachable replica (hinted handoff)"],
   hintsReplayed: ["hints_replayed_total", "Missed writes delivered to a replica by hinted handoff"],
   hintsDropped: ["hints_dropped_total", "Hints dropped, by reason"],
+  tableOverflow: ["table_overflows_total", "Items that a full table dropped or refused"],
   caughtUp: ["catch_ups_total", "Times this node fetched the writes that it had missed"],
   readRepaired: ["read_repairs_total", "Replicas brought up to date by a read"],
   writeReissued: [
@@ -167,6 +176,12 @@ function detailsOf(event: NodeEvent): Partial<EventDescription> | undefined {
       return { by: event.count };
     case "hintsDropped":
       return { by: event.count, label: ["reason", event.reason] };
+    case "tableOverflow":
+      return {
+        by: event.count,
+        label: ["table", event.table],
+        ...(ROLLING_TABLES.includes(event.table) && { level: "debug" }),
+      };
     case "readRepaired":
       return { by: event.replicas };
     case "noQuorum":
