@@ -506,4 +506,9 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 4,
     cause: "a node saw the switch in several steps, took it for a full restart, and emptied its slots",
   },
+  {
+    scenario: "contended-kill",
+    seed: 27,
+    cause: "a set of unknown outcome waited until its timeout for a later write to settle it",
+  },
 ];

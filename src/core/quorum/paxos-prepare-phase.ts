@@ -51,6 +51,8 @@ import { WriteRound, type WriteRoundOwner } from "./write-round.ts";
  */
 const PAUSE_MS = 2;
 const PAUSE_TRIES_MAX = 8;
+/** How long a write of unknown outcome is retried in case a later write settles it: a few client rounds. */
+const LATER_WRITE_MS_MAX = 300;
 
 /** The retried writes to look up in the prepare phase. Replicas then reject their earlier attempts. */
 export interface RetriedOperations {
@@ -255,7 +257,9 @@ export class PrepareRound implements Task, WriteRoundOwner {
       asked?.isPlain === true && retryOutcomes[0] === "cannotTell" ? asked.operations[0] : undefined;
     // A later write can still settle a plain write whose version a coordinator chose (`isReplaced`).
     const mayBeReplaced =
-      open !== undefined && answers.some(({ reply }) => reply.kind === "promised" && reply.wasAboveHeld);
+      open !== undefined &&
+      now.monoMs - (asked?.begunAt ?? 0) < LATER_WRITE_MS_MAX &&
+      answers.some(({ reply }) => reply.kind === "promised" && reply.wasAboveHeld);
     this.#isWitnessLost = isDivided && isOfThisRing && !mayBeReplaced && this.#haveOthersEnded(list, answers);
     const isAnyToAsk = !isComplete && list.filter((member) => view.isUsable(member)).length > answers.length;
     const needsNewVersion = this.#needsNewVersion || newest?.version === this.#plan.rejectedVersion;
