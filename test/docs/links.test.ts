@@ -73,7 +73,7 @@ describe("The manual", () => {
   });
 
   test("names no source file or benchmark that does not exist", () => {
-    const text = pages.flatMap((page) => (page.path === "CHANGELOG.md" ? [] : page.text)).join("\n");
+    const text = pages.flatMap((page) => (/changelog/i.test(page.path) ? [] : page.text)).join("\n");
     const paths = text.match(/(?<=`)(?:src|test|cluster|bench|docs)\/[\w./-]+(?=`)/g)!;
     const files = readdirSync(join(ROOT, "bench"), { recursive: true, encoding: "utf8" });
     const known = ["list", "load", "failover", "rebalance", ...files.map((file) => basename(file, ".ts"))];

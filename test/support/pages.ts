@@ -38,7 +38,12 @@ export function allPages(): readonly Page[] {
 /** Returns the pages in subfolders. The README need not list them, and their examples are not run. */
 export function nestedPages(): readonly Page[] {
   const reference = readdirSync(join(ROOT, "docs/api")).map((name) => `docs/api/${name}`);
-  return ["cluster/deploy/README.md", "docs/examples/README.md", ...reference].map(readPage);
+  return [
+    "cluster/deploy/README.md",
+    "docs/examples/README.md",
+    "docs/changelog/0.1-0.3.md",
+    ...reference,
+  ].map(readPage);
 }
 
 export function readPage(path: string): Page {
