@@ -19,7 +19,7 @@ export type {
 } from "./client/api/arguments.ts";
 export type { Cache, KeyLocation } from "./client/api/cache.ts";
 export type { CacheEntry } from "./client/api/cache-reads.ts";
-export type { ManyEntries } from "./client/api/cache-writes.ts";
+export type { Counter, ManyEntries } from "./client/api/cache-writes.ts";
 export type { ClusterMember, ClusterTopology } from "./client/api/cluster-topology.ts";
 export { connect } from "./client/api/connect.ts";
 export type { CacheOptions, ClientSecret, ConnectTarget } from "./client/api/options.ts";

@@ -16,7 +16,6 @@ import { IdTable } from "../base/id-table.ts";
 import type { MemberId } from "../base/ids.ts";
 import { databaseOf, databasePrefix, SHORTENED_LENGTH_MIN } from "../base/redis-key-encoding.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
-import { OUTLINE } from "../core/collections/selection.ts";
 import { DATABASES } from "../core/messages/capabilities.ts";
 import type { ClientReply, Failure, GetReply } from "../core/messages/replies.ts";
 import type {
@@ -33,6 +32,7 @@ import { REQUEST_KINDS } from "../core/requests/request-kinds.ts";
 import { bareValue, freshUntil } from "../core/shared/entry-metadata.ts";
 import type { Input } from "../core/state-machine.ts";
 import { IN_USE_VERSION } from "../core/store/invalidation-rules.ts";
+import { HEAD } from "../core/store/value-head.ts";
 import { isLongKey, storedChangeOf, storedKeyOf } from "../io/long-redis-keys.ts";
 import { clearTimeout, setTimeout } from "../io/real-timers.ts";
 import type { CollectionDrafts } from "./atomic/collection-drafts.ts";
@@ -181,7 +181,7 @@ export class CoreKeyspace implements Keyspace {
     this.#ports.metrics.hotKeys.read(key);
     const want = typeof wanted === "string" ? wanted : "entry";
     const select = typeof wanted === "string" ? undefined : wanted;
-    const alone = this.#ports.getAlone(key, read, want === "exists" ? OUTLINE : select);
+    const alone = this.#ports.getAlone(key, read, want === "exists" ? HEAD : select);
     if (alone === NOT_ALONE) {
       this.#start({ kind: "get", id: 0, key, read, want, select, notAfter: 0 }, waiter);
       return;

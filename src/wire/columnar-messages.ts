@@ -225,7 +225,7 @@ const writeColumns: Columns<WriteRequest> = {
 const OUTCOME = below(3);
 
 const written: Columns<WriteReply> = {
-  takes: always,
+  takes: ({ expiresAt }) => expiresAt === undefined,
   write(run, out) {
     writeIds(run, out);
     write(run, out, ({ outcome }) => (typeof outcome === "number" ? 2 : outcome ? 1 : 0));

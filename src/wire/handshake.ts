@@ -32,6 +32,7 @@ import { SLOT_COUNT } from "../base/ids.ts";
 import {
   ABOUT,
   COLLECTIONS,
+  COUNTER_EXPIRY,
   DATABASES,
   DEPARTED,
   DIRECT,
@@ -39,6 +40,7 @@ import {
   EXACT,
   FOLLOW,
   HASH_ORDER,
+  HEADS,
   INVALIDATE_UP_TO,
   LOADS,
   LOCK_QUEUES,
@@ -56,6 +58,7 @@ import {
   ZONE_GROUPS,
 } from "../core/messages/capabilities.ts";
 import type { Message, Path } from "../core/messages/message.ts";
+import { wantsExpiry } from "../core/messages/values.ts";
 import { canMerge } from "../core/recovery/merge-rules.ts";
 import { capabilityOfChange } from "../core/requests/capability-required-by-write.ts";
 import { REQUEST_KINDS } from "../core/requests/request-kinds.ts";
@@ -144,6 +147,8 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   PATCHES,
   HASH_ORDER,
   ZONE_GROUPS,
+  COUNTER_EXPIRY,
+  HEADS,
 ]);
 
 /** The kinds that a receiver understands only with the capability, apart from client requests. */
@@ -182,6 +187,7 @@ export function capabilityFor(message: Message): string | undefined {
   if (partOf(message.kind === "forward" ? message.request : message) !== undefined) return PATCHES;
   if (message.kind !== "forward") return CAPABILITY_BY_KIND.get(message.kind);
   if (message.request.kind !== "write") return CAPABILITY_BY_KIND.get(message.request.kind);
+  if (wantsExpiry(message.request.change)) return COUNTER_EXPIRY;
   const { change } = message.request;
   const isRedisOnly = change.type === "put" || (change.type === "increment" && change.integersOnly === true);
   return capabilityOfChange(change) ?? (isRedisOnly ? REDIS_SERVER : undefined);

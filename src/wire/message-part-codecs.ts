@@ -160,6 +160,19 @@ function parseIncrement(raw: unknown): Extract<Change, { type: "increment" }> {
   return { type: "increment", by: finite.parse(raw[0]), ttlMs: millis.parse(raw[1]) };
 }
 
+/** Decodes an increment that asks for the expiry, `[by, ttlMs, isPinned, terms]`. */
+function parseExpiryIncrement(raw: unknown): Change {
+  check(Array.isArray(raw) && raw.length >= 4, "an array of at least 4 fields");
+  const [isPinned, terms] = [bool.parse(raw[2]), value.parse(raw[3])];
+  const plain = {
+    type: "increment",
+    by: finite.parse(raw[0]),
+    ttlMs: millis.parse(raw[1]),
+    wantsExpiry: true,
+  } as const;
+  return isPinned || terms ? { ...plain, ...(isPinned && { isPinned }), ...(terms && { terms }) } : plain;
+}
+
 const changeTaggedIncrement = struct<{ by: number; ttlMs: number; isPinned: boolean; terms: Uint8Array }>({
   by: finite,
   ttlMs: millis,
@@ -200,6 +213,7 @@ export const change: Field<Change> = {
     if (value.type === "commit") return [6, transactionItems.pack(value.items)];
     if (value.type === "edit") return [10, changeEdit.pack(value)];
     if (value.type === "reserve") return [11, changeReserve.pack(value)];
+    if (value.wantsExpiry) return [13, [value.by, value.ttlMs, value.isPinned === true, value.terms ?? null]];
     const { terms } = value;
     if (terms !== undefined)
       return [9, changeTaggedIncrement.pack({ ...value, isPinned: value.isPinned === true, terms })];
@@ -219,6 +233,7 @@ export const change: Field<Change> = {
       const { isPinned, ...rest } = changeTaggedIncrement.parse(raw[1]);
       return { type: "increment", ...rest, ...(isPinned ? { isPinned } : {}) };
     }
+    if (raw[0] === 13) return parseExpiryIncrement(raw[1]);
     if (raw[0] === 6) return { type: "commit", items: transactionItems.parse(raw[1]) };
     if (raw[0] === 10) return { type: "edit", ...changeEdit.parse(raw[1]) };
     if (raw[0] === 11) return { type: "reserve", ...changeReserve.parse(raw[1]) };

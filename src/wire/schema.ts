@@ -137,7 +137,9 @@ type MessageOf<K extends Message["kind"]> = Extract<Message, { kind: K }>;
 function schema<K extends Message["kind"]>(
   kind: K,
   code: number,
-  fields: Fields<Omit<MessageOf<K>, "kind" | "select" | "patch">>,
+  fields: Fields<
+    Omit<MessageOf<K>, "kind" | "select" | "patch" | (K extends "written" ? "expiresAt" : never)>
+  >,
   isConsistent: (message: MessageOf<K>) => boolean = () => true,
 ): Schema<MessageOf<K>> {
   const all = Object.entries<Field<unknown>>(fields);
@@ -489,18 +491,23 @@ const GOSSIP: Schemas<GossipMessage> = {
 };
 
 const BY_KIND: Readonly<Record<string, Schema<Message>>> = { ...REQUESTS, ...REPLIES, ...PEER, ...GOSSIP };
-/** Messages about part of a collection. Each has its own wire number, and one more field than its kind. */
-const PARTIAL: Readonly<Record<string, Schema<Message>>> = {
-  get: extended(REQUESTS.get, 104, "select"),
-  read: extended(PEER.read, 105, "select"),
-  decide: extended(PEER.decide, 106, "patch"),
-  promise: extended(PEER.promise, 107, "select"),
+/** Messages with a field that earlier releases lack. Each has its own wire number. */
+const EXTENDED: Readonly<Record<string, Schema<Message>>> = {
+  get: extended(REQUESTS.get, 104, ["select", bytes]),
+  read: extended(PEER.read, 105, ["select", bytes]),
+  decide: extended(PEER.decide, 106, ["patch", bytes]),
+  promise: extended(PEER.promise, 107, ["select", bytes]),
+  written: extended(REPLIES.written, 108, ["expiresAt", millis]),
 };
 const BY_CODE: (Schema<Message> | undefined)[] = [];
-for (const each of [...Object.values(BY_KIND), ...Object.values(PARTIAL)]) BY_CODE[each.code] = each;
+for (const each of [...Object.values(BY_KIND), ...Object.values(EXTENDED)]) BY_CODE[each.code] = each;
 
-function extended(base: Schema<Message>, code: number, name: string): Schema<Message> {
-  return { ...base, code, fields: [...base.fields, [name, bytes]] };
+function extended(
+  base: Schema<Message>,
+  code: number,
+  field: Schema<Message>["fields"][number],
+): Schema<Message> {
+  return { ...base, code, fields: [...base.fields, field] };
 }
 
 /** The message's selection or patch, if it is about part of a collection. */
@@ -524,7 +531,8 @@ export function kindOf(code: number): Message["kind"] | undefined {
 /** Converts a message to the array `[wire number, ...fields]`. */
 export function packMessage(message: Message): unknown[] {
   if (message.kind === "write") return packWrite(message);
-  const { code, fields } = (partOf(message) === undefined ? BY_KIND : PARTIAL)[message.kind]!;
+  const added = message.kind === "written" ? message.expiresAt : partOf(message);
+  const { code, fields } = (added === undefined ? BY_KIND : EXTENDED)[message.kind]!;
   const packed: unknown[] = [code];
   const values = message as unknown as Readonly<Record<string, unknown>>;
   for (const [name, field] of fields) packed.push(field.pack(values[name]));

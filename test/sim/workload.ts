@@ -43,6 +43,8 @@ export interface WorkloadOptions {
   readonly write: WriteMode;
   readonly read: ReadMode;
   readonly readFrom?: "nearest";
+  /** Whether `change` writes values that are long enough to have a head, and touches instead of adding. */
+  readonly hasLargeValues?: boolean;
   /** Relative frequencies. */
   readonly weights: {
     readonly get?: number;
@@ -239,15 +241,18 @@ export class Workload {
    * Draws a random operation. Set values are unique numbers, far enough apart that increments cannot collide.
    */
   #drawChange(caller: Caller, key: string): Operation {
-    const { read, write } = this.#options;
+    const { read, write, hasLargeValues = false } = this.#options;
     const { prng, seen } = caller;
-    const value = String((1 + caller.index) * 1e12 + caller.operations * 1e6);
+    const value = String((1 + caller.index) * 1e12 + caller.operations * 1e6).padEnd(
+      hasLargeValues ? 48 : 0,
+      ".",
+    );
     const set = { f: "set", key, value, write, ttlMs: 0 } as const;
     const kind = prng.below(10);
     if (kind < 2) return { f: "get", key, read, wantsVersion: true };
     if (kind < 4 && seen?.key === key)
       return { ...set, condition: "version", ifVersion: seen.version, expected: seen.value };
-    if (kind < 7) return { f: "increment", key, by: 1, write };
+    if (kind < 7 && !hasLargeValues) return { f: "increment", key, by: 1, write };
     if (kind === 7) return { ...set, condition: prng.pick(["absent", "present", "none"])! };
     if (kind === 8) return { f: "delete", key, write };
     return { f: "touch", key, ttlMs: 0, write };

@@ -59,6 +59,15 @@ export async function expectOn(cache: Cache): Promise<void> {
 
 /** Expects the newer features that need no support from the nodes to work, even during an upgrade. */
 async function expectUsable(cache: Cache): Promise<void> {
+  // Several keys, so that old and new nodes coordinate.
+  for (let index = 0; index < 8; index++) {
+    const { expiresAt } = await cache.increment(`window ${index}`, 1, { ttl: "1h", withExpiry: true });
+    expect(expiresAt).toBeGreaterThan(Date.now() + 1_800_000);
+    const [key, value] = [`large ${index}`, "x".repeat(5_000)];
+    await cache.set(key, value);
+    await cache.touch(key, "1h");
+    expect(await cache.get(key, { read: "quorum" })).toBe(value);
+  }
   const key = `loaded/${performance.now()}`;
   // Retried, because a loaded value is not guaranteed to be cached on the first attempt.
   const keep = async () => {

@@ -466,3 +466,20 @@ test("messages about part of a collection have their own numbers, and need a cap
     expect(decodeFrame(encodeFrame([message]), source)).toEqual({ ok: true, messages: [message] });
   }
 });
+
+test.each([{}, { isPinned: true, terms: Uint8Array.of(1) } as const])(
+  "an increment with wantsExpiry and its reply survive forwarding, behind a capability (%#)",
+  (more) => {
+    const change = { type: "increment", by: 1, ttlMs: 2, wantsExpiry: true, ...more } as const;
+    const attempt = { opClient: 1, opSeq: 1, attempt: 1, isDecidedHere: false, notAfter: 0, begunAt: 0 };
+    const request = { kind: "write", id: 1, key: "k", change, write: "quorum", ...attempt } as const;
+    const reply = { kind: "written", id: 1, outcome: 3, expiresAt: 0 } as const;
+    const messages: Message[] = [
+      { kind: "forward", id: 1, request },
+      { kind: "forwarded", id: 1, reply },
+    ];
+
+    expect([capabilityFor(messages[0]!), packMessage(reply)]).toEqual(["counter-expiry", [108, 1, 3, 0]]);
+    expect(decodeFrame(encodeFrame(messages), FROM_PEER)).toEqual({ ok: true, messages });
+  },
+);

@@ -31,14 +31,11 @@ export class Counters {
   /** Increments the counter, and starts a new window if none is active. */
   async add(key: Key, { by, windowMs }: { readonly by: number; readonly windowMs: number }): Promise<Window> {
     const name = this.#nameOf(key);
-    // Send the increment and the read of the expiry time together, to save a round trip. If the read runs
-    // first and finds no window, the increment starts one, which ends about `windowMs` from now.
-    const [count, entry] = await Promise.all([
-      this.#cache.increment(name, by, { ttl: ttlOf(windowMs) }),
-      this.#cache.getEntry<number>(name),
-    ]);
-    const isNew = entry === undefined || (entry.expiresAt ?? Number.POSITIVE_INFINITY) <= Date.now();
-    return { count, endsAt: isNew ? newEnd(windowMs) : (entry.expiresAt ?? 0) };
+    const { value, expiresAt = 0 } = await this.#cache.increment(name, by, {
+      ttl: ttlOf(windowMs),
+      withExpiry: true,
+    });
+    return { count: value, endsAt: expiresAt };
   }
 
   /** Starts a new window with this count. */

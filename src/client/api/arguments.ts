@@ -166,7 +166,7 @@ export const OPTION_NAMES = {
   write: WRITE_NAMES,
   set: [...WRITE_NAMES, ...KEEP_NAMES, "keepTtl", "ifAbsent", "ifPresent", "ifVersion"],
   delete: [...WRITE_NAMES, "ifVersion"],
-  increment: [...WRITE_NAMES, "ttl", "pinned"],
+  increment: [...WRITE_NAMES, "ttl", "pinned", "withExpiry"],
   setMany: [...WRITE_NAMES, ...KEEP_NAMES],
   getOrSet: [...CALL_NAMES, ...KEEP_NAMES, "loadTimeout", "emptyFor", "near", "onError"],
   view: [...KEEP_NAMES, "near"],

@@ -3,16 +3,18 @@
 import { CacheError } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Change, Outcome } from "../../core/messages/values.ts";
+import { freshUntil } from "../../core/shared/entry-metadata.ts";
 import { RULES_MAX } from "../../wire/limits.ts";
 import { clearAll, writeMany } from "../bulk/bulk-operations.ts";
+import { amended } from "../driver/call-errors.ts";
 import type { ClientDriver } from "../driver.ts";
 import { counterMetadata, encodeKept } from "../load/encode-with-metadata.ts";
 import { checkTags, type KeepPlan, resolveKeep } from "../load/options.ts";
 import type { ReadThrough } from "../load/read-through.ts";
-import type { CallRequest } from "../state-machine-types.ts";
+import type { CallReply, CallRequest } from "../state-machine-types.ts";
 import { type RunPorts, runTransaction } from "../transactions/run-transaction.ts";
 import type { Transaction } from "../transactions/transaction.ts";
-import { decodedValue, OutcomeWaiter, outcomeIn } from "../waiters.ts";
+import { decodedValue, OutcomeWaiter, outcomeIn, SingleWaiter } from "../waiters.ts";
 import { checkMany } from "./acl-checks.ts";
 import {
   type CallOptions,
@@ -47,6 +49,13 @@ const DELETE: Change = Object.freeze({ type: "delete" });
 export type ManyEntries =
   | Iterable<readonly [string, unknown] | ManyEntry>
   | Readonly<Record<string, unknown>>;
+
+/** The result of `increment` with `withExpiry`. */
+export interface Counter {
+  readonly value: number;
+  /** When the counter expires, as a Unix time in milliseconds; omitted if it never does. */
+  readonly expiresAt?: number;
+}
 
 export class CacheWrites {
   readonly #context: CallContext;
@@ -103,32 +112,49 @@ export class CacheWrites {
     return (await this.write(name, { type: "touch", ttlMs }, given)) === true;
   }
 
-  increment(key: string, by: number, options?: IncrementOptions | Ttl): Promise<number> {
-    return new Promise<number>((resolve, reject) => {
+  increment(key: string, by: number, options?: IncrementOptions | Ttl): Promise<number | Counter> {
+    return new Promise((resolve, reject) => {
       const name = this.#context.fullKey(key);
       const amount = checkIncrement(by);
-      const given = checkTtlOptions<IncrementOptions>(options, OPTION_NAMES.increment);
-      const change = this.#incrementChange(amount, given);
+      const given = checkTtlOptions<IncrementOptions & { withExpiry?: unknown }>(
+        options,
+        OPTION_NAMES.increment,
+      );
+      const change = this.#incrementChange(amount, given, given.withExpiry === true);
+      const done = (reply: CallReply): void =>
+        resolve(change.wantsExpiry ? this.#counterOf(name, reply, given) : Number(outcomeIn(reply)));
       const orUntagged = (error: unknown): void => {
         const { terms, ...untagged } = change;
         // During a rolling upgrade the cluster cannot tag counters: retry without the tags.
         const isUnsupported = error instanceof CacheError && error.code === "ERR_UNSUPPORTED";
-        if (terms !== undefined && isUnsupported)
-          resolve(this.write(name, untagged, given) as Promise<number>);
+        if (terms !== undefined && isUnsupported) this.#send(name, untagged, given).then(done, reject);
         else reject(error);
       };
-      const done = (outcome: Outcome): void => resolve(Number(outcome));
       if (given.signal !== undefined) {
-        this.write(name, change, given).then(done, orUntagged);
+        this.#send(name, change, given).then(done, orUntagged);
         return;
       }
       const request = this.#writeRequest(name, change, given);
       this.#driver.batchIncrement(
         request,
         this.#context.timeoutOf(given),
-        new OutcomeWaiter(done, orUntagged),
+        new SingleWaiter(done, orUntagged),
       );
     });
+  }
+
+  /** Takes the expiry from the increment's reply, or else reads it: nodes up to 0.4.0 do not return it. */
+  #counterOf(key: string, reply: CallReply, given: WriteOptions): Counter | Promise<Counter> {
+    const value = Number(outcomeIn(reply));
+    const until = (expiresAt: number): Counter => (expiresAt > 0 ? { value, expiresAt } : { value });
+    if (reply.kind === "written" && reply.expiresAt !== undefined) return until(reply.expiresAt);
+    return this.#readThenWrite(key, given)
+      .read(undefined)
+      .then(
+        (entry) => until(entry.found ? freshUntil(entry) : Math.floor(this.#driver.wallMs())),
+        (error: unknown) =>
+          Promise.reject(error instanceof CacheError ? amended(error, { applied: "maybe" }) : error),
+      );
   }
 
   async setMany(entries: ManyEntries, options?: SetManyOptions | Ttl): Promise<void> {
@@ -206,11 +232,11 @@ export class CacheWrites {
   }
 
   async write(key: string, change: Change, given: WriteOptions): Promise<Outcome> {
-    const reply = await this.#driver.call(
-      this.#writeRequest(key, change, given),
-      this.#context.limits(given),
-    );
-    return outcomeIn(reply);
+    return outcomeIn(await this.#send(key, change, given));
+  }
+
+  async #send(key: string, change: Change, given: WriteOptions): Promise<CallReply> {
+    return this.#driver.call(this.#writeRequest(key, change, given), this.#context.limits(given));
   }
 
   #readThenWrite(key: string, given: WriteOptions): ReadThenWritePorts {
@@ -239,11 +265,21 @@ export class CacheWrites {
     return { ...this.#unconditional(value, resolveKeep(given, this.#context.keep)), ...condition };
   }
 
-  #incrementChange(by: number, { ttl, pinned }: IncrementOptions): Extract<Change, { type: "increment" }> {
+  #incrementChange(
+    by: number,
+    { ttl, pinned }: IncrementOptions,
+    wantsExpiry = false,
+  ): Extract<Change, { type: "increment" }> {
     const keep = resolveKeep({ ttl, pinned }, this.#context.keep);
     this.#counterMetadata ??= counterMetadata(this.#context.keep, this.#driver.hashes);
     const terms = this.#counterMetadata;
-    const change = { type: "increment", by, ttlMs: keep.ttlMs, ...(terms && { terms }) } as const;
+    const change = {
+      type: "increment",
+      by,
+      ttlMs: keep.ttlMs,
+      ...(terms && { terms }),
+      ...(wantsExpiry && { wantsExpiry }),
+    } as const;
     return keep.isPinned ? { ...change, isPinned: true } : change;
   }
 

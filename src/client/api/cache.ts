@@ -45,7 +45,7 @@ import {
   type WriteOptions,
 } from "./arguments.ts";
 import { type CacheEntry, CacheReads } from "./cache-reads.ts";
-import { CacheWrites, type ManyEntries } from "./cache-writes.ts";
+import { CacheWrites, type Counter, type ManyEntries } from "./cache-writes.ts";
 import { CallContext } from "./call-context.ts";
 import { type ClusterTopology, topologyOf } from "./cluster-topology.ts";
 import { traceCalls } from "./diagnostics.ts";
@@ -286,6 +286,12 @@ export class Cache {
     return this.#writes.touch(key, ttl, options);
   }
 
+  /** Like the call below, and also returns when the counter expires, which a rate limiter reports. */
+  increment(
+    key: string,
+    by: number,
+    options: IncrementOptions & { readonly withExpiry: true },
+  ): Promise<Counter>;
   /**
    * Atomically adds to a number, starting from 0 when the key is absent, and returns the result. Each call is
    * applied only once, even if the client has to resend it.
@@ -298,7 +304,8 @@ export class Cache {
    * const calls = await cache.increment("rate:ada", 1, "1m");
    * ```
    */
-  increment(key: string, by = 1, options?: IncrementOptions | Ttl): Promise<number> {
+  increment(key: string, by?: number, options?: IncrementOptions | Ttl): Promise<number>;
+  increment(key: string, by = 1, options?: IncrementOptions | Ttl): Promise<number | Counter> {
     return this.#writes.increment(key, by, options);
   }
 

@@ -66,6 +66,7 @@ class Group implements Waiter {
     const isAlike =
       change.ttlMs === own.ttlMs &&
       change.isPinned === own.isPinned &&
+      change.wantsExpiry === own.wantsExpiry &&
       change.terms === own.terms &&
       write === ownWrite &&
       timeoutMs === this.#timeoutMs;
@@ -88,7 +89,8 @@ class Group implements Waiter {
 
   #startOne(by: number, waiter: Waiter): void {
     const { change } = this.#request;
-    this.#start({ ...this.#request, change: { ...change, by } }, this.#timeoutMs, waiter);
+    const request = by === change.by ? this.#request : { ...this.#request, change: { ...change, by } };
+    this.#start(request, this.#timeoutMs, waiter);
   }
 
   settle(result: CallResult): void {
@@ -100,7 +102,7 @@ class Group implements Waiter {
     let later = this.#sum;
     for (const { by, waiter } of this.#parts) {
       later -= by;
-      waiter.settle({ kind: "written", id: 0, outcome: withoutNoise(total - later) });
+      waiter.settle({ ...result, kind: "written", id: 0, outcome: withoutNoise(total - later) });
     }
   }
 

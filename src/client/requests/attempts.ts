@@ -14,9 +14,10 @@
 
 import type { IdTable } from "../../base/id-table.ts";
 import type { TimerWheel } from "../../base/timer-wheel.ts";
-import { HASH_ORDER, PATCHES } from "../../core/messages/capabilities.ts";
+import { COUNTER_EXPIRY, HASH_ORDER, PATCHES } from "../../core/messages/capabilities.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { ReadScope } from "../../core/messages/values.ts";
+import { wantsExpiry } from "../../core/messages/values.ts";
 import { needsCurrent } from "../../core/replica/compute-write-effect.ts";
 import type { Now } from "../../core/state-machine.ts";
 import type { ConnectionPool } from "../connections/connection-pool.ts";
@@ -117,6 +118,8 @@ export class Attempts {
       read: view.defaultRead,
       write: view.defaultWrite,
       isDecidedThere: this.#isDecidedThere(call, link),
+      lacksCounterExpiry:
+        request.kind === "write" && wantsExpiry(request.change) && !link.can(COUNTER_EXPIRY),
       canSelect: request.kind === "get" && link.can(PATCHES),
       canScanByHash: request.kind === "scan" && link.can(HASH_ORDER),
     });

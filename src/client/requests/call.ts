@@ -17,6 +17,7 @@ import { LOADS } from "../../core/messages/capabilities.ts";
 import type { ClientReply, Failure } from "../../core/messages/replies.ts";
 import type { ClientRequest, ProxyRequest } from "../../core/messages/requests.ts";
 import type { ReadMode, ReadScope } from "../../core/messages/values.ts";
+import { withoutWantsExpiry } from "../../core/messages/values.ts";
 import { inKeyOrder } from "../../core/read/hash-cursor.ts";
 import { capabilityOfChange } from "../../core/requests/capability-required-by-write.ts";
 import { REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
@@ -291,6 +292,8 @@ export function buildRequest(
     readonly isDecidedThere: boolean;
     /** Whether the receiving node can return part of a collection. If not, it is asked for all of it. */
     readonly canSelect: boolean;
+    /** Whether the receiving node cannot return the expiry that an increment asks for. */
+    readonly lacksCounterExpiry?: boolean;
     readonly canScanByHash: boolean;
   },
 ): ClientRequest {
@@ -303,7 +306,8 @@ export function buildRequest(
       return select !== undefined && context.canSelect ? { ...get, select } : get;
     }
     case "write": {
-      const { kind, key, change, write = context.write } = request;
+      const { kind, key, write = context.write } = request;
+      const change = context.lacksCounterExpiry ? withoutWantsExpiry(request.change) : request.change;
       return { kind, id, key, change, write, opClient, opSeq, attempt, isDecidedHere, notAfter, begunAt };
     }
     case "scan": {

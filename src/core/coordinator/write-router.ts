@@ -38,7 +38,7 @@ import { pinnedEditGrowth } from "../eviction/pinned-collection-size.ts";
 import { isPinning, pinnedGrowth } from "../eviction/pinned-write-size.ts";
 import { COLLECTIONS, EXACT, PATCHES, PURGES, TRANSACTIONS, TURNS } from "../messages/capabilities.ts";
 import type { WriteRequest } from "../messages/requests.ts";
-import { type Change, isTaggedIncrement } from "../messages/values.ts";
+import { type Change, isTaggedIncrement, wantsExpiry } from "../messages/values.ts";
 import { isFromAhead, isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
@@ -46,9 +46,10 @@ import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/reques
 import type { RequestForwarding } from "../quorum/request-forwarding.ts";
 import { forgettingVersion, mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
 import { changeBytes, decide, needsCurrent } from "../replica/compute-write-effect.ts";
-import { hasMetadata } from "../shared/entry-metadata.ts";
+import { freshUntil, hasMetadata } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
-import { isPrepared, isRecordKey } from "../store/entry.ts";
+import { isLive, isPrepared, isRecordKey } from "../store/entry.ts";
+import { HEAD } from "../store/value-head.ts";
 import { CommitCoordinator } from "../transactions/commit-coordinator.ts";
 import type { CommitParticipant, TransactionsParts } from "../transactions/commit-participant.ts";
 import { maybeWriteBlind } from "../write/blind-write.ts";
@@ -437,7 +438,7 @@ export class WriteRouter {
     const result = needsLease && !this.#requestContext.state.hasLease(now) ? LEASE_OUTLIVED : written;
     this.#requestContext.pending--;
     this.#running.delete(running);
-    this.#sendResult(running.replyTo, result);
+    this.#sendResult(running, result, now);
     const { repeats, slot } = running;
     if (result.status === "ok") this.#context.slots.noteCoordinated(slot, now.monoMs);
     if (repeats === undefined) return;
@@ -448,7 +449,7 @@ export class WriteRouter {
     const isNothingDone =
       result.status === "ok" ? result.outcome === false : result.applied === "no" && !result.elsewhere;
     const isOpen = isNothingDone && latest.request.attempt > running.request.attempt;
-    for (const repeat of repeats) if (!isOpen || repeat !== latest) this.#sendResult(repeat.replyTo, result);
+    for (const repeat of repeats) if (!isOpen || repeat !== latest) this.#sendResult(repeat, result, now);
     if (isOpen) this.#coordinate(latest.request, slot, latest.replyTo, now);
   }
 
@@ -486,10 +487,28 @@ export class WriteRouter {
     else if (result.applied === "maybe") this.#isAllUncertain = true;
   }
 
-  #sendResult(replyTo: ReplyTo, result: WriteResult): void {
+  /** When the local copy of a counter expires; `undefined` if it is not live. */
+  #expiryOf(key: string, now: Now): number | undefined {
+    const held = this.#context.store.peek(slotOfKey(key), key, HEAD);
+    return held !== undefined && !isPrepared(held) && isLive(held, now.wallMs) ? freshUntil(held) : undefined;
+  }
+
+  #sendResult(
+    { request, replyTo }: Pick<RunningWrite, "request" | "replyTo">,
+    result: WriteResult,
+    now: Now,
+  ): void {
     const { replies } = this.#requestContext;
     if (result.status === "ok") {
-      replies.send(replyTo, { kind: "written", id: replyTo.id, outcome: result.outcome });
+      const { id } = replyTo;
+      const { outcome } = result;
+      const expiresAt = wantsExpiry(request.change) ? this.#expiryOf(request.key, now) : undefined;
+      replies.send(
+        replyTo,
+        expiresAt === undefined
+          ? { kind: "written", id, outcome }
+          : { kind: "written", id, outcome, expiresAt },
+      );
       return;
     }
     if (result.code === "ERR_NO_QUORUM") this.#context.outbox.event({ type: "noQuorum", write: true });

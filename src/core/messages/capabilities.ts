@@ -90,6 +90,12 @@ export const HASH_ORDER = "hash-order";
 /** The node groups uneven zones when it plans a ring (`ring/zone-groups.ts`). */
 export const ZONE_GROUPS = "zone-groups";
 
+/** The node can return a counter's expiry with the result of an increment. */
+export const COUNTER_EXPIRY = "counter-expiry";
+
+/** The node compares and touches a large value by its head alone (`store/value-head.ts`). */
+export const HEADS = "heads";
+
 /**
  * A node announces this capability if it loaded a snapshot at startup. Such a node has priority when nodes
  * choose which of them founds a cluster. Other capabilities depend only on the software release.

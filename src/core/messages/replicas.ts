@@ -171,7 +171,8 @@ export interface Decide {
   readonly hadValue: boolean;
   /**
    * Delta replication: the change to the collection at the base version. The entry's value is then only the
-   * new outline (`collections/collection-format.ts`). Needs the capability `patches`.
+   * new outline (`collections/collection-format.ts`). Needs the capability `patches`. With `heads`, an empty
+   * patch and a head as the value (`store/value-head.ts`) keep any value of the base version.
    */
   readonly patch?: Uint8Array | undefined;
   /**

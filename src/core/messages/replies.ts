@@ -23,6 +23,8 @@ export interface WriteReply {
   readonly kind: "written";
   readonly id: number;
   readonly outcome: Outcome;
+  /** For an increment with `wantsExpiry`: when the counter expires, or 0, if the coordinator knows that. */
+  readonly expiresAt?: number;
 }
 
 export interface ScanReply {

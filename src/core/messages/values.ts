@@ -68,6 +68,8 @@ export type Change =
       readonly isPinned?: true;
       /** The tags to attach if the increment creates the counter, encoded as an entry metadata header. */
       readonly terms?: Uint8Array;
+      /** Asks for `expiresAt` in the reply. Needs the capability `counter-expiry`, and is dropped without. */
+      readonly wantsExpiry?: true;
     }
   | {
       readonly type: "put";
@@ -137,6 +139,17 @@ export type Condition = "none" | "absent" | "present" | "version";
 
 /** The result of a write: whether a set, put, delete or touch applied, or the counter's new value. */
 export type Outcome = boolean | number;
+
+export function wantsExpiry(change: Change): boolean {
+  return change.type === "increment" && change.wantsExpiry === true;
+}
+
+/** Returns the change for a node without the capability `counter-expiry`. */
+export function withoutWantsExpiry(change: Change): Change {
+  if (change.type !== "increment") return change;
+  const { wantsExpiry: _, ...rest } = change;
+  return rest;
+}
 
 /** Whether the change is an increment that attaches tags to a newly created counter. */
 export function isTaggedIncrement(change: Change): boolean {

@@ -3,7 +3,9 @@
 import type { MemberId } from "../../base/ids.ts";
 import { type ClusterView, toPeerBegunAt } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
+import { COUNTER_EXPIRY } from "../messages/capabilities.ts";
 import type { Forwarded, ForwardedRequest } from "../messages/forwarding.ts";
+import { withoutWantsExpiry } from "../messages/values.ts";
 import type { Now } from "../state-machine.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
 
@@ -60,7 +62,8 @@ export class RequestForwarding {
     const notAfter = request.notAfter === 0 ? 0 : view.toPeerMono(member, request.notAfter);
     if (request.kind === "get") return { ...request, notAfter };
     if (notAfter === 0 && request.notAfter > 0) return undefined;
-    return { ...request, notAfter, begunAt: toPeerBegunAt(view, member, request.begunAt) };
+    const change = view.allSupport(COUNTER_EXPIRY) ? request.change : withoutWantsExpiry(request.change);
+    return { ...request, change, notAfter, begunAt: toPeerBegunAt(view, member, request.begunAt) };
   }
 
   answered(from: MemberId, { id, reply }: Forwarded): void {

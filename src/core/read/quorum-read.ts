@@ -2,6 +2,9 @@
 // coordinator writes the newest version back to the replicas that lack it before it answers. So a returned
 // value is on a majority, and no later read can return an older one (ABD: Attiya, Bar-Noy and Dolev 1995).
 //
+// A coordinator that holds the key first asks only for heads (`store/value-head.ts`), as in a digest read. It
+// asks for the values if its own is not the newest.
+//
 // A clear is repaired in the same way. A replica that missed it gets a tombstone with the clear's version,
 // which is dropped when the clear arrives.
 //
@@ -18,18 +21,19 @@
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
-import { headerOf } from "../collections/collection-format.ts";
-import { EXACT, PATCHES, PURGES } from "../messages/capabilities.ts";
+import { OUTLINE } from "../collections/selection.ts";
+import { EXACT, HEADS, PATCHES, PURGES } from "../messages/capabilities.ts";
 import type { ReplicateReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import { attemptAbove, newestAlive } from "../quorum/abandoned-write-versions.ts";
 import { PurgeAwareRead } from "../quorum/eviction-aware-read.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
-import { PrepareRound } from "../quorum/paxos-prepare-phase.ts";
+import { holdsValue, PrepareRound } from "../quorum/paxos-prepare-phase.ts";
 import type { Answer, ReadRoundResult } from "../quorum/read-round.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import type { Now } from "../state-machine.ts";
 import { compareVersions, isBatched } from "../store/entry.ts";
+import { HEAD, mayBePartial, selectsHead } from "../store/value-head.ts";
 
 /** A quorum read restarts when a concurrent write changes the key. It fails after this many rounds. */
 const ROUNDS_MAX = 8;
@@ -87,8 +91,7 @@ export class ReadTask implements Task {
     this.#waiting.clear();
     const { key, slot, mode, deadlineMs, othersWaitMs } = this.#request;
     const patience = othersWaitMs === undefined ? {} : { wantsAll: true, othersWaitMs };
-    const mayBePartial = this.#rounds <= PARTIAL_ROUNDS_MAX && this.#context.view.allSupport(PATCHES);
-    const select = mayBePartial ? this.#request.select : undefined;
+    const select = this.#selection();
     this.#select = select;
     const request = {
       key,
@@ -108,6 +111,17 @@ export class ReadTask implements Task {
     }).start(now);
   }
 
+  /** What the replicas are asked for in this round; `undefined` for the whole value. */
+  #selection(): Uint8Array | undefined {
+    const { view, store } = this.#context;
+    const { key, slot, mode, select } = this.#request;
+    if (this.#rounds > PARTIAL_ROUNDS_MAX || !view.allSupport(PATCHES)) return undefined;
+    if (!view.allSupport(HEADS)) return selectsHead(select) ? OUTLINE : select;
+    if (select !== undefined || mode !== "quorum" || this.#rounds > 1) return select;
+    const own = store.peek(slot, key, HEAD);
+    return own !== undefined && mayBePartial(own) ? HEAD : undefined;
+  }
+
   #readDone(result: ReadRoundResult, now: Now): void {
     if (result.status !== "ok") {
       this.#finish({ status: "noQuorum" }, now);
@@ -115,6 +129,10 @@ export class ReadTask implements Task {
     }
     this.#answers = result.answers;
     const { newest } = result;
+    if (this.#request.select === undefined && this.#isPartial(newest)) {
+      this.#completeLocally(newest, now);
+      return;
+    }
     const isDead = newest !== undefined && this.#dead.has(newest.version);
     const hidden = isDead ? newestAlive(result.answers, this.#dead) : undefined;
     if (!isDead) {
@@ -132,6 +150,19 @@ export class ReadTask implements Task {
       // no later write is lost.
       this.#settle({ ...hidden, version, origin, opAttempt }, now, hidden.version);
     }
+  }
+
+  #isPartial(entry: Entry | undefined): boolean {
+    return this.#select !== undefined && entry !== undefined && mayBePartial(entry);
+  }
+
+  /** Goes on with the local value if it has the version of the newest head, and otherwise reads again. */
+  #completeLocally(head: Entry | undefined, now: Now): void {
+    const { store } = this.#context;
+    const { key, slot } = this.#request;
+    this.#select = undefined;
+    if (holdsValue(store, slot, head)) this.#settle(store.peek(slot, key), now);
+    else this.#retry(now);
   }
 
   #settle(newest: Entry | undefined, now: Now, over?: number): void {
@@ -158,8 +189,8 @@ export class ReadTask implements Task {
       this.#finish({ status: "ok", entry: newest }, now);
       return;
     }
-    // Part of a collection must never be stored as its value.
-    if (this.#select !== undefined && headerOf(toRepair) !== undefined) {
+    // Part of a value must never be stored in its place.
+    if (this.#isPartial(toRepair)) {
       this.#retry(now);
       return;
     }

@@ -8,7 +8,6 @@
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { isTooFarAhead, stampOf } from "../cluster/hybrid-clock.ts";
-import { OUTLINE } from "../collections/selection.ts";
 import type { GetReply } from "../messages/replies.ts";
 import type {
   CountDatabaseRequest,
@@ -28,6 +27,7 @@ import { isLoadPlaceholder } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
 import type { PollState } from "../store/change-log.ts";
 import { compareVersions, isKept, isLive, isPrepared } from "../store/entry.ts";
+import { HEAD } from "../store/value-head.ts";
 import { scanSlots } from "./key-scan.ts";
 import { type ReadResult, ReadTask } from "./quorum-read.ts";
 
@@ -69,7 +69,7 @@ export class Reads {
       this.#failRead(replyTo, OUT_OF_TOUCH);
       return;
     }
-    const select = request.want === "exists" ? OUTLINE : request.select;
+    const select = request.want === "exists" ? HEAD : request.select;
     if (this.#mayAnswerAlone(slot, request.read) && !this.suspects.has(request.key)) {
       const entry = liveOf(store.get(slot, request.key, now.wallMs, select), now);
       if (entry !== undefined || !this.#isFloorAhead(slot, now)) {

@@ -30,6 +30,8 @@ import type { ClusterView } from "../cluster/cluster-view.ts";
 import { type HybridClock, isTooFarAhead, stampOf, wallMsOf } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
+import { OUTLINE } from "../collections/selection.ts";
+import { HEADS } from "../messages/capabilities.ts";
 import type { AbsenceCause } from "../messages/eviction-notices.ts";
 import type {
   ClearReplica,
@@ -45,6 +47,7 @@ import type { AbsenceQuestion, PurgeHistory } from "../purge/purge-history.ts";
 import type { Now } from "../state-machine.ts";
 import { compareVersions, isBatched, isWrittenBy } from "../store/entry.ts";
 import type { EntryHead, Store } from "../store/store.ts";
+import { selectsHead } from "../store/value-head.ts";
 import { rememberedOf } from "./compute-write-effect.ts";
 import { ABOVE_HELD, type KnownOperation, type OperationTable, PLAIN } from "./deduplication-table.ts";
 import type { Promises } from "./paxos-promises.ts";
@@ -117,7 +120,9 @@ export class Replica {
     if (slots.isWarming(slot)) this.#parts.onDemand?.(slot);
     const known = operations.find(request.opClient, request.opSeq);
     if (request.opClient > 0) operations.fence(request.opClient, request.opSeq, request.attempt);
-    const entry = store.peek(slot, request.key, request.select);
+    // An older coordinator passes any selection on, and would take a head for the value.
+    const select = selectsHead(request.select) && !view.allSupport(HEADS) ? OUTLINE : request.select;
+    const entry = store.peek(slot, request.key, select);
     // Count the read to delay the key's eviction. The other replicas get this read too, so they are not told.
     if (entry?.value !== undefined) store.countUse(slot, store.hashOf(request.key));
     const knowledge = known.version > 0 ? { version: known.version, outcome: known.number } : undefined;

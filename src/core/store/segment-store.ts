@@ -38,6 +38,7 @@ import {
   invalidatedEntryOf,
   isExpired,
   isPrepared,
+  isSameVersion,
   isUnevictable,
   tombstoneOf,
 } from "./entry.ts";
@@ -99,6 +100,7 @@ import {
   type WalkPosition,
 } from "./store.ts";
 import { StoredCollections } from "./stored-collections.ts";
+import { isValueHead } from "./value-head.ts";
 
 /** The largest store: record addresses have 32 bits and count in units of 8 bytes. */
 const BYTES_MAX = 2 ** 35;
@@ -744,6 +746,11 @@ export class SegmentStore implements Store {
 
   #storePatch({ slot, hash, entry, held }: Arrival, patch: Patch): MergeResult {
     const recordTable = this.#recordTable;
+    if (isValueHead(entry) && held !== 0 && isSameVersion(recordTable.versionOf(held), patch.base)) {
+      const { value } = this.#collections.entryOf(held, entry.key);
+      if (value !== undefined)
+        return this.#storeValue({ slot, hash, entry: { ...entry, value }, held }, false);
+    }
     const open = this.#collections.patched(held, entry, patch);
     if (open === undefined)
       return { status: "newer", heldVersion: held === 0 ? 0 : recordTable.versionOf(held).version };

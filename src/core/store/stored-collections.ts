@@ -20,6 +20,7 @@ import { bareValue, metadataBytesOf } from "../shared/entry-metadata.ts";
 import { type EntryVersion, isPrepared, isSameVersion } from "./entry.ts";
 import type { RecordTable } from "./record-table.ts";
 import type { Patch } from "./store.ts";
+import { selectsHead, valueHeadOf } from "./value-head.ts";
 
 /** A collection below this share of a segment (1 KiB by default) is cheaper to read and send whole. */
 const SMALL_SHARE = 1 / 256;
@@ -50,7 +51,7 @@ export class StoredCollections {
     this.#bytesMax = budgetBytes * DECODED_SHARE;
   }
 
-  /** A copy of the record's entry. With `select`, a collection that is not small yields only that part. */
+  /** A copy of the record's entry. With `select`, a value that is not small yields only that part. */
   entryOf(ref: number, key: string, select?: Uint8Array): Entry {
     const table = this.#table;
     const part = select && this.#select(ref, key, select);
@@ -119,6 +120,7 @@ export class StoredCollections {
 
   #select(ref: number, key: string, select: Uint8Array): Uint8Array | undefined {
     if (select.length === 0) return this.#outlineOf(ref, key);
+    if (selectsHead(select)) return this.#outlineOf(ref, key) ?? this.#headOf(ref, key);
     const open = this.open(ref, key);
     if (open === undefined) return undefined;
     const parsed = parseSelection(open.collection.kind, select);
@@ -130,12 +132,20 @@ export class StoredCollections {
 
   /** A copy of the outline; `undefined` if the collection is small or the record holds none. */
   #outlineOf(ref: number, key: string): Uint8Array | undefined {
-    const head = this.#table.headOf(ref, key);
-    if ((head.size ?? 0) < this.#table.log.pool.segmentBytes * SMALL_SHARE || isPrepared(head))
-      return undefined;
+    if (!this.#isSelectable(ref, key)) return undefined;
     const prefix = this.#table.valuePrefixOf(ref);
     const header = headerOf(prefix);
     return header && prefix.value?.slice(0, metadataBytesOf(prefix) + headerBytes(header.layout));
+  }
+
+  #headOf(ref: number, key: string): Uint8Array | undefined {
+    if (!this.#isSelectable(ref, key)) return undefined;
+    return valueHeadOf(this.#table.valuePrefixOf(ref), this.#table.lengthsOf(ref).storedBytes);
+  }
+
+  #isSelectable(ref: number, key: string): boolean {
+    const head = this.#table.headOf(ref, key);
+    return (head.size ?? 0) >= this.#table.log.pool.segmentBytes * SMALL_SHARE && !isPrepared(head);
   }
 
   #cached(ref: number, key: string): OpenCollection | undefined {

@@ -28,14 +28,15 @@
 // Delta replication: a proposal carries only the change to a collection (a patch), and the prepare phase
 // compares only outlines. A replica that lacks the patch's base refuses it, and gets the whole value by
 // hinted handoff. If a patch fails even after a prepare phase, the next proposal carries the whole value.
+// A `touch` of any other large value is an empty patch to it, if no prepare phase is needed.
 
 import { assert } from "../../base/assert.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import type { RingId, Slot } from "../../base/ids.ts";
-import { COLLECTION_MEMBERS_MAX, LEGACY_MEMBERS_MAX } from "../collections/collection-format.ts";
+import { COLLECTION_MEMBERS_MAX, LEGACY_MEMBERS_MAX, NO_PAYLOAD } from "../collections/collection-format.ts";
 import type { OpenCollection } from "../collections/open-collection.ts";
 import { OUTLINE } from "../collections/selection.ts";
-import { PATCHES } from "../messages/capabilities.ts";
+import { HEADS, PATCHES } from "../messages/capabilities.ts";
 import type { Decide } from "../messages/replicas.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { Entry, WriteMode } from "../messages/values.ts";
@@ -60,6 +61,7 @@ import { isLoadOutdated } from "../replica/outdated-load.ts";
 import { PROMISE_MS } from "../replica/paxos-promises.ts";
 import type { Now } from "../state-machine.ts";
 import { isBatched, isPrepared, isSameVersion } from "../store/entry.ts";
+import { HEAD, isValueHead } from "../store/value-head.ts";
 import { type AppliedBatch, applyBatch, type ChangeOutcome } from "./apply-write-batch.ts";
 import { type Probed, probeBeforeDelete } from "./read-before-delete.ts";
 import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
@@ -193,7 +195,18 @@ export class Proposer implements WriteRoundOwner {
     const version = this.#nextVersion(now);
     this.#untilMs = now.monoMs + PROMISE_MS;
     acceptor.promiseSelf(slot, key, { version, origin: this.#context.origin }, now);
-    this.#store(decided, version, "held", held, now);
+    const keepsValue = stored === undefined && decided.content.value === held?.value;
+    this.#store(keepsValue ? this.#asEmptyPatch(decided) : decided, version, "held", held, now);
+  }
+
+  /** Replaces an unchanged value by its head, if it is large. The replicas then keep the value they hold. */
+  #asEmptyPatch(decided: AppliedBatch): AppliedBatch {
+    const { store, view } = this.#context;
+    const { content } = decided;
+    if (content === undefined || !this.#mayPatch || !view.allSupport(HEADS)) return decided;
+    const head = store.peek(this.#plan.slot, this.#plan.key, HEAD);
+    if (head === undefined || !isValueHead(head)) return decided;
+    return { ...decided, content: { ...content, value: head.value }, patch: NO_PAYLOAD };
   }
 
   /**
