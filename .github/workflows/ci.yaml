@@ -35,6 +35,8 @@ jobs:
       matrix:
         os: [ubuntu-latest, macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
+    # Only Linux is supported, so the other systems hold up no release.
+    continue-on-error: ${{ matrix.os != 'ubuntu-latest' }}
     timeout-minutes: 30
     steps:
       # Tests compare the manual and recorded replies byte for byte.

@@ -1,0 +1,45 @@
+# What is too long for CI: simulator seeds that have never run, and the soak tier.
+name: Soak
+
+on:
+  schedule:
+    - cron: "41 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  seeds:
+    name: New simulator seeds
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - run: npm ci
+      # A failure prints the command that repeats it.
+      - run: npm run sim -- --from "$(date +%y%m%d)000" --seeds 20 --once --workers 4 --keep-going
+
+  soak:
+    name: npm run test:soak
+    runs-on: ubuntu-latest
+    # The tests of network faults create network namespaces.
+    container:
+      image: node:20-bookworm
+      options: --init --privileged
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The upgrade tests build the earlier releases from their commits.
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: apt-get update && apt-get install -y --no-install-recommends redis-server python3-redis faketime iproute2 chromium
+      - run: npm ci && test/adapters/run.sh --install
+      - run: npm run test:soak
