@@ -39,6 +39,7 @@ export function allPages(): readonly Page[] {
 export function nestedPages(): readonly Page[] {
   const reference = readdirSync(join(ROOT, "docs/api")).map((name) => `docs/api/${name}`);
   return [
+    "cluster/README.md",
     "cluster/deploy/README.md",
     "docs/examples/README.md",
     "docs/changelog/0.1-0.3.md",
