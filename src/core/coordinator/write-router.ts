@@ -321,9 +321,10 @@ export class WriteRouter {
     if (change.type === "commit") this.#commit(running, change, now);
     else if (change.type === "reserve") this.#queues.reserve(running, change.holdMs, now);
     // Such a retry would wait for witnesses in vain, and so would the other retries in its batch.
-    else if (attempt > 1 && this.#context.replica.mayHaveForgotten(running.request))
+    else if (attempt > 1 && this.#context.replica.mayHaveForgotten(running.request)) {
+      this.#context.outbox.overflows.add("operations");
       running.answer(FORGOTTEN, now);
-    else if (change.type === "edit" || this.#usesPaxos(running)) this.#queues.add(key, running);
+    } else if (change.type === "edit" || this.#usesPaxos(running)) this.#queues.add(key, running);
     else if (needsCurrent(change)) this.#queues.add(key, (done, at) => this.#begin(running, done, at));
     else this.#begin(running, write === "quorum" ? this.#queues.holdForBlindWrite(key) : undefined, now);
   }
@@ -484,7 +485,10 @@ export class WriteRouter {
     if (result.status === "ok") this.#uncertain.delete(key);
     else if (result.applied === "maybe" && this.#uncertain.size < UNCERTAIN_KEYS_MAX)
       this.#uncertain.add(key);
-    else if (result.applied === "maybe") this.#isAllUncertain = true;
+    else if (result.applied === "maybe") {
+      this.#context.outbox.overflows.add("uncertainKeys");
+      this.#isAllUncertain = true;
+    }
   }
 
   /** When the local copy of a counter expires; `undefined` if it is not live. */

@@ -279,6 +279,7 @@ export class Reads {
     const slot = slotOfKey(key);
     if (this.#repairs.has(key)) return;
     if (this.#repairs.size >= REPAIRS_MAX) {
+      this.#context.outbox.overflows.add("readRepairs");
       this.#context.slots.flagForRepair(slot);
       return;
     }
@@ -290,7 +291,9 @@ export class Reads {
   suspect(key: string): void {
     const { slots } = this.#context;
     const slot = slotOfKey(key);
-    if (slots.isInSync(slot) && !this.suspects.add(key)) slots.flagForRepair(slot);
+    if (!slots.isInSync(slot) || this.suspects.add(key)) return;
+    this.#context.outbox.overflows.add("readRepairs");
+    slots.flagForRepair(slot);
   }
 
   #repairSuspect(key: string, now: Now, then: (isRepaired: boolean, now: Now) => void): void {
