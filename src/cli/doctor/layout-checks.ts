@@ -12,7 +12,7 @@ import { ringMemberOf } from "../../core/status.ts";
 import { fitWeights, type SizedMember } from "../planning/fit-weights.ts";
 import type { Finding } from "./finding.ts";
 
-/** A ring that can use less of its memory is reported. A hundred equal nodes reach about 90 %. */
+/** A ring that can use less of its memory is reported. A hundred equal nodes in three zones reach 84 %. */
 const MEMORY_SHARE_MIN = 0.8;
 
 /** Checks the members of a ring. Memory is checked only if that of all members is known. */
