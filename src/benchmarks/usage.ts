@@ -30,7 +30,7 @@ export const REBALANCE_USAGE = `Usage: ringhold bench rebalance [options]
   --nodes N            initial node count (default 3)     --replicas N       copies of each key (default 3)
   --rate R             calls a second (default 2000)      --quiet-seconds S  pause around each step (default 8)
   --steps A,B          add, remove, kill (SIGKILL; Ringhold only); default add,remove
-  --only NAME          ringhold or redis
+  --only NAME          ringhold, redis (moves key by key) or valkey-atomic (atomic slot migration)
   --svg FILE           where the chart goes (default rebalance.svg; "" for none)
   --json               prints the results as JSON
 

@@ -1,5 +1,6 @@
 // Redis Cluster as the system under test: masters without replicas or persistence, rebalanced by
 // `redis-cli --cluster` and called through ioredis. The servers and `redis-cli` use their default settings.
+// Slots move key by key, or by the atomic slot migration of Valkey 9, which streams them like a replica.
 
 import { type ChildProcess, execFile } from "node:child_process";
 import { mkdtempSync } from "node:fs";
@@ -19,18 +20,31 @@ const run = promisify(execFile);
 const MASTERS_MIN = 3;
 const TOOL_TIMEOUT_MS = 180_000;
 
+/** valkey-cli has this flag from 9.1 on. */
+const ATOMIC_FLAG = "--cluster-use-atomic-slot-migration";
+
+export interface RedisOptions extends SubjectOptions {
+  /** Whether to use atomic slot migration. */
+  readonly isAtomic?: boolean;
+}
+
 /** Returns the reason why Redis Cluster cannot be benchmarked here, or `undefined` if it can. */
-export function whyRedisUnavailable({ nodes }: { readonly nodes: number }): string | undefined {
+export function whyRedisUnavailable({
+  nodes,
+  isAtomic,
+}: Pick<RedisOptions, "nodes" | "isAtomic">): string | undefined {
   if (nodes < MASTERS_MIN) return `a Redis Cluster has at least ${MASTERS_MIN} masters, --nodes is ${nodes}`;
   const program = findRedis();
   if (program === undefined) return NO_REDIS;
   if (versionOf(program.cli) === undefined) return `${program.cli} is not installed`;
+  if (isAtomic && program.title.localeCompare("Valkey 9.1", "en", { numeric: true }) < 0)
+    return `atomic slot migration needs Valkey 9.1 or later, found ${program.title}`;
   if (hasClient("ioredis")) return undefined;
   return "the client ioredis is not installed (it is a development dependency: npm ci)";
 }
 
 /** Starts the Redis masters, forms a cluster from them and connects a client. */
-export async function startRedis(options: SubjectOptions): Promise<Subject> {
+export async function startRedis(options: RedisOptions): Promise<Subject> {
   const subject = new RedisSubject(options);
   try {
     await subject.start();
@@ -50,9 +64,9 @@ interface Master {
 
 class RedisSubject implements Subject {
   readonly #program = requireRedis();
-  readonly name = `${this.#program.product} Cluster`;
-  readonly description =
-    `${this.#program.title}, masters without replicas (1 copy), ${basename(this.#program.cli)} --cluster rebalance, ioredis`;
+  readonly name: string;
+  readonly description: string;
+  readonly #rebalanceFlags: readonly string[];
   readonly copies = 1;
   readonly target = this.#makeTarget();
   readonly #directory = mkdtempSync(join(tmpdir(), "redis-rebalance-"));
@@ -60,8 +74,13 @@ class RedisSubject implements Subject {
   #masters: Master[] = [];
   #client: Ioredis | undefined;
 
-  constructor(options: SubjectOptions) {
+  constructor(options: RedisOptions) {
+    const { product, title, cli } = this.#program;
     this.#options = options;
+    this.#rebalanceFlags = options.isAtomic ? [ATOMIC_FLAG] : [];
+    this.name = `${product} Cluster${options.isAtomic ? " (atomic)" : ""}`;
+    const tool = [basename(cli), "--cluster rebalance", ...this.#rebalanceFlags].join(" ");
+    this.description = `${title}, masters without replicas (1 copy), ${tool}, ioredis`;
   }
 
   async start(): Promise<void> {
@@ -89,7 +108,7 @@ class RedisSubject implements Subject {
     await this.#tool("add-node", addressOf(added), addressOf(seed));
     await this.#untilAgreed();
     const sinceMs = performance.now();
-    await this.#tool("rebalance", addressOf(seed), "--cluster-use-empty-masters");
+    await this.#tool("rebalance", addressOf(seed), "--cluster-use-empty-masters", ...this.#rebalanceFlags);
     await this.#untilAgreed();
     const keys = await keysOf(added);
     return this.#moved({ node: addressOf(added), startMs: sinceMs - beginMs, sinceMs, keys });
@@ -101,7 +120,7 @@ class RedisSubject implements Subject {
     const keys = await keysOf(gone);
     const id = (await command(gone, "cluster", "myid")).trim();
     const sinceMs = performance.now();
-    await this.#tool("rebalance", addressOf(seed), "--cluster-weight", `${id}=0`);
+    await this.#tool("rebalance", addressOf(seed), "--cluster-weight", `${id}=0`, ...this.#rebalanceFlags);
     await this.#untilAgreed();
     const moved = this.#moved({ node: addressOf(gone), startMs: 0, sinceMs, keys });
     // Stop the emptied node. This is not timed: the measurement ended when its slots had migrated.

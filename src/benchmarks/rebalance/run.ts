@@ -1,6 +1,7 @@
 // Rebalance benchmark. Question: how long does a ring change take, and what does it cost callers? A fresh
 // local cluster of real processes is filled and put under a steady open-loop load while nodes are added and
-// removed. Baseline: the same scenario on Redis Cluster (`redis-cli --cluster rebalance`), if installed.
+// removed. Baseline: the same scenario on Redis Cluster (`redis-cli --cluster rebalance`), if installed, and
+// on Valkey with atomic slot migration.
 // Ideal: only the keys that a new node must store move, no call fails, no read misses an existing key, no
 // acknowledged write is lost, and latency does not change.
 //
@@ -23,7 +24,7 @@ import { startRinghold } from "./ringhold.ts";
 import { runScenario, type SubjectResult } from "./scenario.ts";
 import { STEPS, type Step, type SubjectOptions } from "./system-under-test.ts";
 
-const SUBJECTS = ["ringhold", "redis"] as const;
+const SUBJECTS = ["ringhold", "redis", "valkey-atomic"] as const;
 type SubjectName = (typeof SUBJECTS)[number];
 
 interface Settings extends SubjectOptions {
@@ -94,12 +95,13 @@ async function runInChildProcess(
 }
 
 async function runSubject(name: SubjectName, settings: Settings): Promise<SubjectResult | undefined> {
-  const obstacle = name === "redis" ? whyRedisUnavailable(settings) : undefined;
+  const peer = name === "ringhold" ? undefined : { ...settings, isAtomic: name === "valkey-atomic" };
+  const obstacle = peer && whyRedisUnavailable(peer);
   if (obstacle !== undefined) {
-    tell(`Skipping Redis Cluster: ${obstacle}`);
+    tell(`Skipping ${name === "redis" ? "Redis Cluster" : name}: ${obstacle}`);
     return undefined;
   }
-  const subject = name === "redis" ? await startRedis(settings) : await startRinghold(settings);
+  const subject = await (peer === undefined ? startRinghold(settings) : startRedis(peer));
   const onInterrupt = (): void => {
     subject.stop().finally(() => process.exit(130));
   };
