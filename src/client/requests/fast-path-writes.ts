@@ -4,9 +4,9 @@
 //   sent to all --> a quorum (including the first replica) acks: success --> all have acked: done
 //              \--> anything else: retry the same operation through a coordinator
 //
-// All replicas must be connected, be healthy and support the fast path. The key's first replica must be no
-// slower than the others. The value must be so small that three copies cost less than the extra hop.
-// `core/write/fast-path-handler.ts` has the checks that replicas make.
+// All replicas must be connected, be alive and support the fast path, and a quorum must be in sync. The key's
+// first replica must be no slower than the others. The value must be so small that three copies cost less
+// than the extra hop. `core/write/fast-path-handler.ts` has the checks that replicas make.
 //
 // An `async` set takes this path too if all replicas are about equally near. It then waits for a quorum,
 // which is hardly slower, and costs the nodes less than coordinating it.
@@ -155,7 +155,9 @@ export class DirectSets {
   readonly #clock = new HybridClock(REPLICATION_DEFAULTS.clockSkewMsMax);
   readonly #time = new ClusterClock();
   /** After a replica rejects a write, suspends the fast path for a few seconds and then tests it again. */
-  readonly #circuitBreaker = new CircuitBreaker();
+  #circuitBreaker = new CircuitBreaker();
+  /** The ring of the latest write, and since when it is used. Rejections under an earlier ring are forgiven. */
+  #ring = { id: "", sinceMs: 0 };
   /** Keys that other clients also write, each with the time until which it avoids the fast path. */
   readonly #contested = new Map<string, number>();
   /** The fast-path writes in order of sequence number. Finished writes are removed in batches. */
@@ -192,6 +194,10 @@ export class DirectSets {
     if (change === undefined || now.monoMs >= input.deadlineMs) return false;
     const { key, write = this.#parts.view.defaultWrite } = input.request as SetRequest;
     const size = change.value.length;
+    if (this.#ring.id !== this.#parts.view.ringId) {
+      this.#ring = { id: this.#parts.view.ringId, sinceMs: now.monoMs };
+      this.#circuitBreaker = new CircuitBreaker();
+    }
     if (size > bytesMax || this.#circuitBreaker.isOpen(now.monoMs) || this.#isContested(key, now.monoMs))
       return false;
     if (change.ttlMs > 0 && this.#time.errorMs(now.monoMs) > CLOCK_ERROR_MS_MAX) return false;
@@ -239,18 +245,21 @@ export class DirectSets {
     }
   }
 
-  /** The links to the slot's replicas; `undefined` unless all are healthy and have room. */
+  /** The links to the slot's replicas; `undefined` unless all are fit and have room. */
   #linksFor(slot: Slot, bytes: number, nowMs: number): readonly NodeLink[] | undefined {
     const { view, links: table } = this.#parts;
     const list = view.preferenceList(slot);
     if (list.length < 2 || list.length > COPIES_MAX) return undefined;
     const links = new Array<NodeLink>(list.length);
+    let spare = list.length - majorityOf(list.length);
     for (let index = 0; index < list.length; index++) {
       const id = list[index]!;
       const member = view.member(id);
       const link = member === undefined ? undefined : table.get(member.address);
-      if (link?.phase !== "up" || !link.isResponsive || !view.isHealthy(id) || !link.can(DIRECT))
-        return undefined;
+      if (link?.phase !== "up" || !link.isResponsive || !link.can(DIRECT)) return undefined;
+      // A replica that is still copying stores the write, but the quorum must do without it.
+      const isSpare = index > 0 && member?.ringState === "warming" && member.liveness === "alive";
+      if (isSpare ? spare-- === 0 : !view.isHealthy(id)) return undefined;
       const isFree =
         index === 0 ? link.hasRoom(bytes) && !table.isEjected(link, nowMs) : link.hasRoomAside(bytes);
       if (!isFree) return undefined;
@@ -286,7 +295,7 @@ export class DirectSets {
     } else {
       set.refused |= bit;
       if (message.status === "newer") this.#contest(set.key, message.heldVersion, now);
-      else this.#circuitBreaker.missed(set.sentMs, now.monoMs);
+      else if (set.sentMs >= this.#ring.sinceMs) this.#circuitBreaker.missed(set.sentMs, now.monoMs);
     }
     this.#answered(set, link, REFUSED, now, out);
     return true;

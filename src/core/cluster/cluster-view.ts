@@ -8,6 +8,8 @@ export interface ClusterView {
   readonly self: MemberId;
   /** `undefined` until the node knows of a ring. */
   readonly ring: Ring | undefined;
+  /** The ID of the ring that the pending change will produce; "" if no change is pending. */
+  readonly plannedRingId?: RingId | "";
   /** The ring that was in use before the last ring change; `undefined` if this node knew none. */
   readonly previousRing: Ring | undefined;
   /** The ID of the ring before `previousRing`, unless that ring is the current one again. */

@@ -3,10 +3,9 @@
 // (`client/requests/fast-path-writes.ts`). That takes one round trip instead of two.
 //
 // A replica stores such a write as if a coordinator had sent it, after making the coordinator's checks: the
-// node may accept writes, it holds its membership lease, all members support the fast path, no planned ring
-// change adds replicas that would need the write, and no Paxos write of the key is in flight here. If a check
-// fails, the replica rejects the write and the client retries the same operation through a coordinator. The
-// ordinary retry logic then completes or cancels the first attempt.
+// node may accept writes, it holds its membership lease, all members support the fast path, and no Paxos write
+// of the key is in flight here. If a check fails, the replica rejects the write and the client retries the
+// same operation through a coordinator. The ordinary retry logic then completes or cancels the first attempt.
 //
 // Invariants:
 // 1. The client's claims are verified: its version is close to this node's clock, the origin is its own, and
@@ -16,6 +15,8 @@
 //    as missed, does not confirm it in time, or disconnects.
 // 3. A confirmation is valid only if all earlier reports of missed writes arrived. If a report was lost, the
 //    replica cannot tell which writes it named, and stores hints for all that it remembers.
+// 4. A node that pre-copies the slot gets the write from the first replica, but only once all replicas have
+//    it. A rejected write could otherwise become the newest version there.
 
 import { mix32, slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
@@ -41,6 +42,12 @@ const UNCONFIRMED_MAX = 16_384;
  * resumes from sleep, a client's clock may be behind, and its entries would expire too early.
  */
 const BEHIND_MS_MAX = 1_000;
+
+/**
+ * During a pre-copy, larger values must go through a coordinator. One confirmation passes on up to a thousand
+ * writes at once, which must not flood the connection.
+ */
+const PRE_COPIED_BYTES_MAX = 8 * 1024;
 
 /** Stores writes that clients send straight to all replicas, and tracks each until its client confirms it. */
 export class FastPathHandler {
@@ -89,7 +96,8 @@ export class FastPathHandler {
     const { view, options } = context;
     const skewMsMax = options.clockSkewMsMax;
     if (state.writeObstacle(now) !== undefined || !state.hasLease(now)) return "ring";
-    if (!view.allSupport(DIRECT) || view.newcomers(slot).length > 0) return "ring";
+    if (!view.allSupport(DIRECT)) return "ring";
+    if ((entry.value?.length ?? 0) > PRE_COPIED_BYTES_MAX && view.newcomers(slot).length > 0) return "ring";
     if (isTooFarAhead(entry.version, { wallMs: now.wallMs, skewMsMax, held: 0 })) return "ring";
     if (entry.expiresAt > 0 && entry.version < stampOf(now.wallMs - BEHIND_MS_MAX)) return "ring";
     return this.#isChanging(entry.key) ? "newer" : undefined;
@@ -115,8 +123,25 @@ export class FastPathHandler {
     if (namedBefore > unconfirmed.namedCount) this.#storeAllHints(unconfirmed, now);
     unconfirmed.namedCount = Math.max(unconfirmed.namedCount, namedBefore + lacking.length);
     if (lacking.length > 0)
-      for (const key of unconfirmed.keysOf(new Set(lacking))) this.#storeHints(key, now);
-    while (unconfirmed.size > 0 && unconfirmed.firstSeq <= upTo) unconfirmed.takeFirst();
+      for (const key of unconfirmed.missed(new Set(lacking))) this.#storeHints(key, now);
+    const isPreCopying = this.#requestContext.context.view.plannedRingId !== "";
+    while (unconfirmed.size > 0 && unconfirmed.firstSeq <= upTo) {
+      const version = unconfirmed.firstVersion;
+      const key = unconfirmed.takeFirst();
+      if (isPreCopying) this.#tellNewcomers(key, version);
+    }
+  }
+
+  /** Invariant 4. The copy after the ring change fetches the writes that are not passed on. */
+  #tellNewcomers(key: string, version: number): void {
+    const { view, store, outbox } = this.#requestContext.context;
+    const slot = slotOfKey(key);
+    if (view.ring?.ownerOf(slot) !== view.self) return;
+    const members = view.newcomers(slot).filter((member) => view.isUsable(member));
+    const entry = members.length > 0 && store.head(slot, key)?.version === version && store.peek(slot, key);
+    if (!entry) return;
+    const write = { id: 0, ringId: view.ring.id, entry, over: version - 1, notAfter: 0 };
+    for (const member of members) outbox.peer(member, { kind: "replicate", purpose: "rehearsal", ...write });
   }
 
   closed(client: ClientHandle, now: Now): void {

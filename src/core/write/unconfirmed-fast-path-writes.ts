@@ -4,12 +4,13 @@
 
 import type { Entry } from "../messages/values.ts";
 
-/** A FIFO queue of unconfirmed writes. `firstSeq`, `firstMs` and `takeFirst` require that it is not empty. */
+/** A FIFO queue of unconfirmed writes. The members named `first` require that it is not empty. */
 export class Unconfirmed {
   /** The total number of writes that the client has reported to this node as missed by some replica. */
   namedCount = 0;
   readonly #keys: string[] = [];
   readonly #seqs: number[] = [];
+  readonly #versions: number[] = [];
   readonly #timesMs: number[] = [];
   /** Index of the oldest unconfirmed write. The array elements before it are no longer used. */
   #head = 0;
@@ -26,12 +27,24 @@ export class Unconfirmed {
     return this.#timesMs[this.#head]!;
   }
 
-  /** The keys of the writes with these sequence numbers. */
-  keysOf(seqs: ReadonlySet<number>): readonly string[] {
-    return this.#keys.filter((_, index) => index >= this.#head && seqs.has(this.#seqs[index]!));
+  /** 0 if some replica has missed the write. */
+  get firstVersion(): number {
+    return this.#versions[this.#head]!;
   }
 
-  add({ key, opSeq }: Entry, nowMs: number): void {
+  /** Notes that some replica has missed the writes with these sequence numbers. Returns their keys. */
+  missed(seqs: ReadonlySet<number>): readonly string[] {
+    const keys: string[] = [];
+    for (let index = this.#head; index < this.#keys.length; index++) {
+      if (!seqs.has(this.#seqs[index]!)) continue;
+      this.#versions[index] = 0;
+      keys.push(this.#keys[index]!);
+    }
+    return keys;
+  }
+
+  add({ key, opSeq, version }: Entry, nowMs: number): void {
+    this.#versions.push(version);
     this.#keys.push(key);
     this.#seqs.push(opSeq);
     this.#timesMs.push(nowMs);
@@ -42,7 +55,8 @@ export class Unconfirmed {
     const key = this.#keys[this.#head++]!;
     // Compact the arrays once half of their elements are unused. That costs amortized constant time.
     if (2 * this.#head > this.#keys.length) {
-      for (const column of [this.#keys, this.#seqs, this.#timesMs]) column.splice(0, this.#head);
+      for (const column of [this.#keys, this.#seqs, this.#versions, this.#timesMs])
+        column.splice(0, this.#head);
       this.#head = 0;
     }
     return key;

@@ -310,6 +310,40 @@ describe("ClientCore with sets of its own", () => {
     expect(writesIn(harness)).toHaveLength(before);
   });
 
+  test.each([
+    [[2], 0],
+    [[0], 1],
+    [[1, 2], 1],
+  ])("set with the replicas %j still copying goes to %i coordinators", (warming, coordinators) => {
+    const harness = connected();
+    const replicas = harness.replicasOf("k");
+    for (const index of warming) replicas[index]!.ringState = "warming";
+    harness.pushTopology(replicas[0]!);
+    harness.advance(20);
+
+    harness.set("k");
+    harness.advance(20);
+
+    expect(writesIn(harness)).toHaveLength(coordinators);
+  });
+
+  test("set returns to the fast path at once when a new ring explains a rejection", () => {
+    const harness = connected();
+    for (const node of harness.nodes)
+      node.answer = (request) => (request.kind === "replicate" ? refuse("ring")(request) : 0);
+    harness.set("k");
+    harness.advance(20);
+    for (const node of harness.nodes) node.answer = () => 0;
+    harness.nodes.at(-1)!.ringState = "left";
+    harness.pushTopology(harness.nodes[0]!);
+    harness.advance(20);
+
+    harness.set("other");
+    harness.advance(20);
+
+    expect(writesIn(harness).map(({ key }) => key)).toEqual(["k"]);
+  });
+
   test("numbers all writes in one sequence", () => {
     const harness = connected();
     harness.set("k");

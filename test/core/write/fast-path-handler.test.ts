@@ -9,7 +9,7 @@ import type { Entry } from "../../../src/core/messages/values.ts";
 import { BATCH_SEQ_MIN, PREPARED_UNTIL } from "../../../src/core/store/entry.ts";
 import { originOfClient } from "../../../src/core/write/fast-path-handler.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
-import { entry, version } from "../fixture.ts";
+import { entry, sent, version } from "../fixture.ts";
 import { setTo, Trio } from "../trio.ts";
 
 const CLIENT = 7;
@@ -52,10 +52,6 @@ describe("FastPathHandler.take", () => {
   test.each<[string, (trio: Trio) => void]>([
     ["is out of touch with half of the ring", (trio) => Object.assign(trio, { hasLease: false })],
     ["has members that do not know this way", (trio) => Object.assign(trio.a.change, { hasPaxos: false })],
-    [
-      "has a change of the ring before it",
-      (trio) => Object.assign(trio.a.change, { newcomers: ["d" as MemberId] }),
-    ],
     ["does not know the time", (trio) => Object.assign(trio.a.change, { isTimeKnown: false })],
   ])("takes nothing while the node %s", (_, disturb) => {
     const trio = new Trio(hashes);
@@ -188,5 +184,53 @@ describe("FastPathHandler, for a client that is gone or slow", () => {
 
     for (const member of ["b", "c"])
       expect(trio.entryIn(member, request.entry.key)?.version).toBe(request.entry.version);
+  });
+});
+
+describe("while another node pre-copies the slot", () => {
+  function preCopied(): Trio {
+    const trio = new Trio(hashes);
+    Object.assign(trio.a.change, { newcomers: ["d" as MemberId] });
+    trio.a.usable.add("d");
+    return trio;
+  }
+
+  function passedOn(trio: Trio): Entry[] {
+    return sent(trio.a.outbox.take()).flatMap(([to, message]) =>
+      to === "d" && message.kind === "replicate" ? [message.entry] : [],
+    );
+  }
+
+  test("confirm passes on a write that all replicas have", () => {
+    const trio = preCopied();
+    const request = directWrite(trio);
+    expect(take(trio, request)).toMatchObject({ status: "stored" });
+
+    confirm(trio, 1);
+
+    expect(passedOn(trio)).toEqual([request.entry]);
+  });
+
+  test.each<[string, (trio: Trio) => unknown]>([
+    ["a replica has missed the write", (trio) => confirm(trio, 0, [1])],
+    ["a report of missed writes was lost", (trio) => confirm(trio, 0, [], 1)],
+    [
+      "an unconfirmed write has replaced it",
+      (trio) => take(trio, directWrite(trio, { opSeq: 2, version: version(1_001) })),
+    ],
+  ])("confirm passes on nothing if %s", (_, happen) => {
+    const trio = preCopied();
+    take(trio, directWrite(trio));
+    happen(trio);
+
+    confirm(trio, 1);
+
+    expect(passedOn(trio)).toEqual([]);
+  });
+
+  test("take refuses a large value", () => {
+    const trio = preCopied();
+
+    expect(take(trio, directWrite(trio, { value: new Uint8Array(9_000) }))).toMatchObject({ status: "ring" });
   });
 });
