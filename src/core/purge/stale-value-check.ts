@@ -19,6 +19,7 @@ import type { SlotStates } from "../cluster/slot-states.ts";
 import { PURGES } from "../messages/capabilities.ts";
 import type { AbsenceCause, AbsenceQuery, AbsenceReply } from "../messages/eviction-notices.ts";
 import type { Entry } from "../messages/values.ts";
+import type { SlotWalkQueue } from "../repair/slot-walk-queue.ts";
 import type { Now } from "../state-machine.ts";
 import { entryHash } from "../store/digest.ts";
 import { isKept, isSameVersion } from "../store/entry.ts";
@@ -46,17 +47,20 @@ export interface SourceState {
   readonly floor: number;
   /** When this node first asked the source replica for its copy of the slot. */
   readonly askedMs: number;
+  /** 53-bit hashes of the versions that this node holds and the source lacks; `undefined` for none. */
+  lacked: Set<number> | undefined;
 }
 
 type KeyVersion = Pick<Entry, "key" | "version" | "origin">;
 
-interface CopiedSource extends SourceState {
-  /** 53-bit hashes of the versions that this node holds and the other replica lacks. */
-  readonly lacked: number[];
-}
-
 /** Called when a slot's check for stale values ends. If not `isSettled`, the slot must be copied again. */
 export type OnResolved = (slot: Slot, isSettled: boolean, now: Now) => void;
+
+interface SlotCheck {
+  readonly slot: Slot;
+  readonly sources: readonly SourceState[];
+  readonly canAsk: boolean;
+}
 
 interface Query {
   readonly slot: Slot;
@@ -69,12 +73,14 @@ interface Query {
 export class UnmatchedValues {
   readonly #parts: UnmatchedValuesParts;
   readonly #onResolved: OnResolved;
-  readonly #sources = new Map<Slot, CopiedSource[]>();
+  readonly #walks: SlotWalkQueue;
+  readonly #sources = new Map<Slot, SourceState[]>();
   readonly #queued: Query[] = [];
   readonly #inFlight = new Map<number, Query & { readonly sentMs: number }>();
   readonly #open = new Map<Slot, { queries: number; isSettled: boolean }>();
 
-  constructor(parts: UnmatchedValuesParts, onResolved: OnResolved) {
+  constructor(parts: UnmatchedValuesParts, walks: SlotWalkQueue, onResolved: OnResolved) {
+    this.#walks = walks;
     this.#parts = parts;
     this.#onResolved = onResolved;
   }
@@ -84,58 +90,58 @@ export class UnmatchedValues {
     return this.#queued.length > 0;
   }
 
-  /** Records that a replica has sent its whole copy of the slot, and which local versions it lacks. */
-  sourceCopied(slot: Slot, source: SourceState, lacked: readonly KeyVersion[]): void {
-    const sources = this.#sources.get(slot) ?? [];
-    // Avoids object spread, which was the top CPU cost of a joining node: this code runs for every slot.
-    const { member, floor, askedMs } = source;
-    sources.push({ member, floor, askedMs, lacked: lacked.map((each) => this.#idOf(each)) });
-    this.#sources.set(slot, sources);
+  /** Records that a replica has sent its whole copy of the slot. */
+  sourceCopied(slot: Slot, source: SourceState): void {
+    const sources = this.#sources.get(slot);
+    if (sources === undefined) this.#sources.set(slot, [source]);
+    else sources.push(source);
+  }
+
+  /** Records that a local version is missing on a replica that has sent the slot. */
+  lacks(source: SourceState, entry: KeyVersion): void {
+    source.lacked ??= new Set();
+    source.lacked.add(this.#idOf(entry));
   }
 
   /** Records that a newly received version is missing on the replicas that have already sent the slot. */
   added(slot: Slot, entry: KeyVersion): void {
-    for (const { lacked } of this.#sources.get(slot) ?? []) lacked.push(this.#idOf(entry));
+    for (const source of this.#sources.get(slot) ?? []) this.lacks(source, entry);
   }
 
   /** Checks a copied slot for stale values. `hasLogs`: whether the other replicas keep eviction logs. */
   resolve(slot: Slot, hasLogs: boolean, now: Now): void {
-    const sources = this.#sources.get(slot) ?? [];
+    const sources = this.#sources.get(slot);
     this.#sources.delete(slot);
-    const isInQuestion = sources.some(({ floor, lacked }) => floor > 0 && lacked.length > 0);
-    const queries = isInQuestion
-      ? this.#discardOrQuery(slot, sources, hasLogs && this.#parts.view.allSupport(PURGES), now)
-      : [];
-    if (queries.length === 0) {
-      this.#onResolved(slot, true, now);
-      return;
-    }
-    this.#open.set(slot, { queries: queries.length, isSettled: true });
-    for (const query of queries) this.#queued.push(query);
-    this.#pump(now);
+    if (sources?.some(mayHavePurged) === true)
+      this.#check({ slot, sources, canAsk: hasLogs && this.#parts.view.allSupport(PURGES) }, now);
+    else this.#onResolved(slot, true, now);
   }
 
-  /** Discards the values that are certainly stale. Returns queries to other replicas about doubtful ones. */
-  #discardOrQuery(slot: Slot, sources: readonly CopiedSource[], canAsk: boolean, now: Now): Query[] {
+  #check(check: SlotCheck, now: Now): void {
+    // The walk counts as a query, so that the slot stays open until it ends.
+    this.#open.set(check.slot, { queries: 1, isSettled: true });
+    const visit = (head: KeyVersion, at: Now): void => this.#discardOrQuery(head, check, at);
+    this.#walks.start(check.slot, { visit, end: (at) => this.#queryEnded(check.slot, at) }, now);
+  }
+
+  /** Discards the value if it is certainly stale. Asks the other replicas if it may be. */
+  #discardOrQuery(head: KeyVersion, { slot, sources, canAsk }: SlotCheck, now: Now): void {
     const { store } = this.#parts;
-    const lackedBy = sources.map(({ lacked }) => new Set(lacked));
-    const queries: Query[] = [];
-    for (const head of [...store.heads(slot)]) {
-      const { key, version, origin } = head;
-      const id = this.#idOf(head);
-      const lacking = sources.filter(({ floor }, index) => version <= floor && lackedBy[index]!.has(id));
-      const entry = lacking.length === 0 ? undefined : store.peek(slot, key);
-      if (entry === undefined || !isKept(entry, now.wallMs)) continue;
-      const holders = sources.filter((_, index) => !lackedBy[index]!.has(id));
-      if (!canAsk || this.#isOutvoted(slot, key, { lacking, holders })) {
-        store.discard(slot, key);
-        continue;
-      }
-      const evidence = this.#evidence(slot, holders, now);
-      const question = { key, version, origin, isUnevictable: store.isUnevictable(entry), ...evidence };
-      for (const { member } of lacking) queries.push({ slot, to: member, question });
+    const { key, version, origin } = head;
+    const id = this.#idOf(head);
+    const lacking = sources.filter(({ floor, lacked }) => version <= floor && lacked?.has(id) === true);
+    const entry = lacking.length === 0 ? undefined : store.peek(slot, key);
+    if (entry === undefined || !isKept(entry, now.wallMs)) return;
+    const holders = sources.filter(({ lacked }) => lacked?.has(id) !== true);
+    if (!canAsk || this.#isOutvoted(slot, key, { lacking, holders })) {
+      store.discard(slot, key);
+      return;
     }
-    return queries;
+    const evidence = this.#evidence(slot, holders, now);
+    const question = { key, version, origin, isUnevictable: store.isUnevictable(entry), ...evidence };
+    for (const { member } of lacking) this.#queued.push({ slot, to: member, question });
+    this.#open.get(slot)!.queries += lacking.length; // open until the walk ends
+    this.#pump(now);
   }
 
   #isOutvoted(
@@ -212,6 +218,11 @@ export class UnmatchedValues {
       else if (cause === "retry") open.isSettled = false;
       else store.discard(slot, question.key);
     }
+    this.#queryEnded(slot, now);
+  }
+
+  #queryEnded(slot: Slot, now: Now): void {
+    const open = this.#open.get(slot)!; // until its last query ends
     if (--open.queries > 0) return;
     this.#open.delete(slot);
     this.#onResolved(slot, open.isSettled, now);
@@ -220,4 +231,8 @@ export class UnmatchedValues {
   #idOf(entry: KeyVersion): number {
     return entryHash(this.#parts.store.hashOf(entry.key), entry);
   }
+}
+
+function mayHavePurged({ floor, lacked }: SourceState): boolean {
+  return floor > 0 && lacked !== undefined;
 }

@@ -4,7 +4,7 @@
 // quorum) that hold a complete copy, because each missed write is on one of those.
 //
 // A replica that is still copying the slot cannot be compared yet, and may hold a write that reached no other
-// replica. So slots compared during a ring change are compared again once all members are in sync.
+// replica. So slots compared without it are compared again once all members are in sync.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { sourcesNeeded } from "../cluster/cluster-view.ts";
@@ -41,7 +41,7 @@ export class AntiEntropy {
       this.#early.clear();
     }
     const isDue = (this.copy?.isStuck ?? true) && slots.repairCount > 0;
-    const wanted = isDue ? slots.where((slot) => slots.needsRepair(slot) && slots.isInSync(slot)) : [];
+    const wanted = isDue ? slots.repairable() : [];
     // If the running job is waiting for unreachable members, restart it to include newly flagged slots.
     const isNew = this.copy === undefined || wanted.some((slot) => !slots.isCompared(slot));
     if (ring !== undefined && isNew && wanted.length > 0) {
@@ -52,6 +52,7 @@ export class AntiEntropy {
       this.copy = new Copy(this.#parts, {
         ringId: ring.id,
         isComparison: true,
+        isPlanned: !view.isSettled,
         slots: wanted,
         candidates: (slot) => this.#holders.of(slot, ring, earlier),
         // Compare with all reachable replicas: any of them may hold a write that this node missed.
@@ -65,13 +66,17 @@ export class AntiEntropy {
         waitsForFilling: () => true,
         done: (slot, _sources, at) => {
           slots.settle(slot, at.monoMs);
-          if (!view.isSettled) this.#early.add(slot);
+          if (!view.isSettled && !this.#isComparedWithAll(slot, ring)) this.#early.add(slot);
           this.#noteAbsent(slot, ring);
         },
       });
     }
     this.copy?.advance(now);
     if (this.copy?.isDone === true) this.copy = undefined;
+  }
+
+  #isComparedWithAll(slot: Slot, ring: Ring): boolean {
+    return this.#holders.of(slot, ring, ring).every((member) => this.copy?.hasCopied(slot, member) === true);
   }
 
   /** Records which replicas were unreachable for this slot's comparison, to repeat it when they return. */

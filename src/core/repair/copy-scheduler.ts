@@ -75,15 +75,13 @@ export class CopyScheduler {
       this.#warming.started();
       this.#holders.started();
     } else {
-      const filling = slots.where((slot) => slots.isWarming(slot));
       // `view.isSettled` still describes the old ring here: whether all members were in sync under it.
-      this.#holders.ringChanged(previous, filling, view.isSettled);
+      this.#holders.ringChanged(previous, slots.warming(), view.isSettled);
       this.#warming.ringChanged(now);
     }
     this.#warming.restart();
     this.#antiEntropy.copy = undefined;
-    const preCopiedRingId = this.#preCopy.ringChanged(now);
-    if (preCopiedRingId !== undefined) this.#warming.preCopiedRingId = preCopiedRingId;
+    this.#preCopy.ringChanged(now);
     this.advance(now);
   }
 
@@ -144,7 +142,9 @@ export class CopyScheduler {
 
   tick(now: Now): void {
     if (now.monoMs >= this.#advanceAtMs) this.advance(now);
-    for (const copy of this.#copies()) copy.pump(now);
+    const copies = this.#copies();
+    for (const copy of copies) copy.pump(now);
+    if (copies.some((copy) => copy.isDone)) this.advance(now);
   }
 
   /** Schedules an immediate check for new work. */

@@ -4,7 +4,7 @@
 // they may have the only copies. Example: the slot's replicas are A B C, then D E F, then D E G. If D and E
 // have not copied the slot when G gains it, only A, B and C have it.
 
-import type { MemberId, Slot } from "../../base/ids.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { othersThan } from "../purge/other-slot-holders.ts";
 import { rememberByLists } from "../ring/memoize-list-pairs.ts";
 import type { Ring } from "../ring/ring.ts";
@@ -27,7 +27,7 @@ export class CopySourceCandidates {
   /** The rings before the previous one, newest first. Reset once all members are in sync with a ring. */
   #olderRings: readonly Ring[] = [];
   /** For each slot that this node is still copying: its replicas under earlier rings. */
-  readonly #earlier = new Map<Slot, EarlierLists>();
+  #earlier: (EarlierLists | undefined)[] = [];
   /** Merges a slot's current and earlier replicas, omitting this node. Memoized per ring. */
   #others: (list: readonly MemberId[], earlier: readonly MemberId[]) => readonly MemberId[];
 
@@ -67,7 +67,7 @@ export class CopySourceCandidates {
   /** Forgets all earlier rings, when the node starts. */
   started(): void {
     this.#previous = undefined;
-    this.#earlier.clear();
+    this.#earlier = [];
     this.#olderRings = [];
     this.#others = othersThan(this.#self);
     this.#sources = sourcesFor(this.#self);
@@ -79,34 +79,35 @@ export class CopySourceCandidates {
    */
   #noteEarlierLists(previous: Ring, filling: readonly Slot[]): void {
     const joined = rememberByLists((list, earlier) => [...new Set([...list, ...earlier])]);
-    const before = new Map(this.#earlier);
-    this.#earlier.clear();
+    const before = this.#earlier;
+    const earlier = new Array<EarlierLists | undefined>(filling.length === 0 ? 0 : SLOT_COUNT);
     for (const slot of filling) {
       const list = previous.preferenceList(slot);
-      const known = before.get(slot);
-      const older = this.#olderRings.map((ring) => ring.preferenceList(slot));
-      const required = known === undefined ? list : joined(list, known.required);
-      const all = known === undefined ? older.reduce(joined, list) : joined(list, known.all);
-      this.#earlier.set(slot, { required, all });
+      const known = before[slot];
+      if (known !== undefined)
+        earlier[slot] = { required: joined(list, known.required), all: joined(list, known.all) };
+      else if (this.#olderRings.length === 0) earlier[slot] = { required: list, all: list };
+      else earlier[slot] = { required: list, all: listsOf(this.#olderRings, slot).reduce(joined, list) };
     }
+    this.#earlier = earlier;
   }
 
   /** The members that may hold entries of a slot that this node is still copying. */
   ofFilling(slot: Slot, ring: Ring): readonly MemberId[] {
-    const earlier = this.#earlier.get(slot);
+    const earlier = this.#earlier[slot];
     if (earlier === undefined) return this.of(slot, ring, this.#previous);
     return this.#sources(ring.preferenceList(slot), earlier.all);
   }
 
   /** Whether the member is a required source for copying the slot: it may hold writes that others lack. */
   isRequired(slot: Slot, member: MemberId, ring: Ring): boolean {
-    const required = this.#earlier.get(slot)?.required;
+    const required = this.#earlier[slot]?.required;
     return required === undefined || required.includes(member) || ring.preferenceList(slot).includes(member);
   }
 
   /** Forgets the earlier replicas of a slot that this node has finished copying. */
   filled(slot: Slot): void {
-    this.#earlier.delete(slot);
+    if (slot < this.#earlier.length) this.#earlier[slot] = undefined;
   }
 
   /**
@@ -130,4 +131,8 @@ function sourcesFor(
     const staying = list.filter((member) => earlier.includes(member));
     return [...new Set([...staying, ...earlier, ...list])].filter((member) => member !== self);
   });
+}
+
+function listsOf(rings: readonly Ring[], slot: Slot): (readonly MemberId[])[] {
+  return rings.map((ring) => ring.preferenceList(slot));
 }

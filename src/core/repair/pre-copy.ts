@@ -66,15 +66,15 @@ export class PreCopy {
     this.#latestRingId = ring.id;
     const { slots, view } = this.#parts;
     // Skip slots that this node holds, is copying under the current ring, or has copied for the last plan.
-    const wanted = ring
-      .replicaSlots(view.self)
-      .filter((slot) => !slots.isInSync(slot) && !slots.isWarming(slot))
-      .filter((slot) => prepared?.isReplica(slot, view.self) !== true);
+    const gained = slots.gainedUnder(ring, view.self);
+    const wanted =
+      prepared === undefined ? gained : gained.filter((slot) => !prepared.isReplica(slot, view.self));
     this.#slots = wanted.length;
     this.#sinceMs = now.monoMs;
     this.copy = new Copy(this.#parts, {
       ringId: ring.id,
       isPreCopy: true,
+      isPlanned: true,
       slots: wanted,
       candidates: (slot) => this.#holders.of(slot, view.ring, view.ring),
       needed: (slot) => sourcesNeeded(view.ring?.preferenceList(slot).length ?? 1),
@@ -83,16 +83,10 @@ export class PreCopy {
     return true;
   }
 
-  /**
-   * Ends the pre-copy if its planned ring has now taken effect. Returns that ring's ID if the pre-copy was
-   * complete, "" if it was partial, and `undefined` if a different ring took effect.
-   */
-  ringChanged(now: Now): RingId | "" | undefined {
-    const isThis = this.#ring !== undefined && this.#ring.id === this.#parts.view.ring?.id;
-    const preparedRingId = this.#preparedRingId;
-    if (isThis) this.begin(undefined, now);
+  /** Ends the pre-copy if its planned ring has now taken effect. */
+  ringChanged(now: Now): void {
+    if (this.#ring?.id === this.#parts.view.ring?.id) this.begin(undefined, now);
     this.#latestRingId = this.#ring?.id ?? "";
-    return isThis ? preparedRingId : undefined;
   }
 
   /** Stores a write to a slot that is being pre-copied, so that little is left to copy at the ring change. */

@@ -13,7 +13,7 @@
 // If in-sync copies and trusted snapshots together cannot vouch for a slot (`recovery/copy-trust-rules.ts`),
 // the slot is emptied: the remaining copies may hold values that were overwritten or deleted.
 
-import type { RingId, Slot } from "../../base/ids.ts";
+import type { Slot } from "../../base/ids.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
 import { SNAPSHOTS } from "../messages/capabilities.ts";
 import { canVouch } from "../recovery/copy-trust-rules.ts";
@@ -69,8 +69,6 @@ export class ReplicaWarmUp {
   /** Until when to wait for data from unreachable members that left in the last ring change. */
   #leftUntilMs = Number.NEGATIVE_INFINITY;
   #isLeftAwaited = false;
-  /** The ID of the last ring for which this node had copied all its data in advance; otherwise "". */
-  preCopiedRingId: RingId | "" = "";
 
   constructor(parts: WarmingParts, holders: CopySourceCandidates) {
     this.#parts = parts;
@@ -138,7 +136,7 @@ export class ReplicaWarmUp {
     this.copy = new Copy(this.#parts, {
       ringId: ring.id,
       since: loadedVersion,
-      slots: slots.where((slot) => slots.isWarming(slot)),
+      slots: slots.warming(),
       candidates: (slot) => this.#holders.ofFilling(slot, ring),
       needed: () => 1,
       enough: () => 0,
@@ -154,14 +152,14 @@ export class ReplicaWarmUp {
     // The previous ring may have had more replicas per slot. Copy from enough members to overlap its write
     // quorums as well.
     const previous = holders.previous ?? ring;
-    const owed = (slot: Slot) => sourcesNeeded(previous.preferenceList(slot).length);
-    const needed = (slot: Slot) => Math.max(owed(slot), sourcesNeeded(ring.preferenceList(slot).length));
+    const sourceCount = Math.max(sourcesNeeded(previous.copies), sourcesNeeded(ring.copies));
+    const needed = () => sourceCount;
     const [urgent, others]: [Slot[], Slot[]] = [[], []];
-    for (const slot of slots.where((each) => slots.isWarming(each)))
-      (isUrgent(slot) ? urgent : others).push(slot);
+    for (const slot of slots.warming()) (isUrgent(slot) ? urgent : others).push(slot);
     this.copy = new Copy(this.#parts, {
       ringId: ring.id,
-      slots: [...urgent, ...others],
+      isPlanned: holders.previous !== undefined && others.every((slot) => slots.isGained(slot)),
+      slots: urgent.concat(others),
       candidates: (slot) => holders.ofFilling(slot, ring),
       isRequired: (slot, member) => holders.isRequired(slot, member, ring),
       needed,
@@ -268,16 +266,10 @@ export class ReplicaWarmUp {
     this.copy = undefined;
   }
 
-  /**
-   * Returns a predicate that selects the slots to copy first. If this node finished pre-copying before the
-   * ring change, it selects the newly gained slots, which have little left to copy. Otherwise it selects the
-   * slots without a majority of in-sync replicas, which are unavailable until copied.
-   */
+  /** Selects the slots to copy first: those without a majority of in-sync replicas, which cannot serve. */
   #urgency(ring: Ring): (slot: Slot) => boolean {
     const previous = this.#holders.previous;
     if (previous === undefined) return () => false;
-    const { slots } = this.#parts;
-    if (this.preCopiedRingId === ring.id) return (slot) => slots.isGained(slot);
     const keepsMajority = rememberByLists(
       (list, earlier) => list.filter((member) => earlier.includes(member)).length >= majorityOf(list.length),
     );

@@ -19,20 +19,23 @@ import type { AbsenceReply } from "../messages/eviction-notices.ts";
 import type { Pull, PullLoaded, PullNewer, PullReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import type { PurgeHistory } from "../purge/purge-history.ts";
-import { UnmatchedValues, type UnmatchedValuesParts } from "../purge/stale-value-check.ts";
+import { type SourceState, UnmatchedValues, type UnmatchedValuesParts } from "../purge/stale-value-check.ts";
 import type { Promises } from "../replica/paxos-promises.ts";
 import type { PreparedValues } from "../replica/write-intent-resolver.ts";
 import type { Now } from "../state-machine.ts";
 import { isKept } from "../store/entry.ts";
 import type { EntryHead, MergeResult } from "../store/store.ts";
+import { KeyFingerprints } from "./key-fingerprints.ts";
 import {
   type Asked,
+  type PartialSlot,
   PullQueue,
   SLOT_COPIED,
   SLOT_LATER,
   SLOT_NO_AUTHORITY,
   SLOT_UNKNOWN,
 } from "./pull-queue.ts";
+import { SlotWalkQueue, STEP_PAUSE_MS } from "./slot-walk-queue.ts";
 
 const PULL_TIMEOUT_MS = 2_000;
 /** Pause before the next pull from a source that failed to answer. */
@@ -41,10 +44,17 @@ const SOURCE_REST_MS = 100;
 const ASK_AGAIN_MS = 1_000;
 /** The retry interval for a slot that could not be copied yet, if a client request is waiting for it. */
 const ASK_AGAIN_DEMANDED_MS = 50;
-/** For throttling: the fixed cost of copying one entry, as an equivalent number of bytes. */
-const ENTRY_COST_BYTES = 64;
-/** For throttling: the cost of comparing one slot's digests, as an equivalent number of bytes. */
-const COMPARISON_COST_BYTES = 256;
+/** While clients are served, a pull is followed by a pause of this many times its delay (`pull-queue.ts`). */
+const PAUSE_PER_DELAY = {
+  planned: 4,
+  degraded: 0.25,
+} as const;
+/** A longer pause would answer a stall rather than load. */
+const PAUSE_MS_MAX = 100;
+/** Above this many entries, sizing a new slot's index at once is cheaper than letting it grow. */
+const PRESIZED_ENTRIES_MIN = 4;
+/** How many slots one step queues at their sources. All at once would stall clients for tens of ms. */
+const ASSIGNED_SLOTS_MAX = 512;
 
 export interface CopyParts extends UnmatchedValuesParts {
   readonly clock: HybridClock;
@@ -101,6 +111,8 @@ export interface CopyJob {
   readonly since?: number;
   /** Whether this is anti-entropy: this node already holds the slots and compares them with its peers. */
   readonly isComparison?: boolean;
+  /** Whether the job belongs to a ring change, and so can take its time unless a source fails. */
+  readonly isPlanned?: boolean;
   readonly slots: readonly Slot[];
   /** Members that may hold the slot, best first, without this node. */
   candidates(slot: Slot): readonly MemberId[];
@@ -131,6 +143,7 @@ const JOB_DEFAULTS = Object.freeze({
   isOfLoaded: false,
   since: 0,
   isComparison: false,
+  isPlanned: false,
   isRequired: () => true,
   waitsForFilling: () => false,
   waitsForLeft: () => false,
@@ -138,16 +151,18 @@ const JOB_DEFAULTS = Object.freeze({
   done: () => {},
 });
 
-/** The data and metadata that a source member has sent for one slot. */
-interface SlotAnswer {
-  readonly reply: PullReply;
-  /** The slot's index in the reply's per-slot arrays. */
-  readonly index: number;
-  /** The local entries of the slot whose keys the source did not send. */
-  readonly unsent: readonly EntryHead[];
+interface PulledSlot {
+  readonly slot: Slot;
   readonly askedMs: number;
-  /** The slot's newest local version when the transfer began. The transfer may omit keys written later. */
-  readonly newest: number;
+}
+
+/** A slot that a source has sent completely. */
+interface SentSlot {
+  readonly slot: Slot;
+  readonly state: SourceState;
+  /** The keys of the last reply, and what came before it. */
+  readonly keys: ReadonlySet<string>;
+  readonly partial: PartialSlot | undefined;
 }
 
 /** Runs one {@link CopyJob}. Its state is bounded by the number of members times slots. */
@@ -155,12 +170,12 @@ export class Copy {
   readonly #parts: CopyParts;
   readonly #job: Required<CopyJob>;
   readonly #unmatched: UnmatchedValues;
+  readonly #walks: SlotWalkQueue;
   readonly #sources = new Map<MemberId, PullQueue>();
   /** Caches the per-member copy state for each list of replicas. Many slots share the same list. */
   readonly #byCandidates = new Map<readonly MemberId[], readonly PullQueue[]>();
-  /** For each slot: how many members it was copied from, and (`#inFlight`) how many it is queued at. */
+  /** For each slot: how many members it was copied from. */
   readonly #copied = new Uint8Array(SLOT_COUNT);
-  readonly #inFlight = new Uint8Array(SLOT_COUNT);
   /** Per slot: how many of its sources had nothing to send, because they are still copying it themselves. */
   readonly #blank = new Uint8Array(SLOT_COUNT);
   /** Slots for which a client request is known to be waiting. */
@@ -168,15 +183,12 @@ export class Copy {
   /** Slots that a client is waiting for but that no member could supply yet. They are retried sooner. */
   readonly #demandedIdle = new Set<Slot>();
   #retryDemandedMs = Number.NEGATIVE_INFINITY;
-  /** Slots not yet assigned to a member to pull from. The first {@link advance} assigns them. */
-  #unassigned: readonly Slot[];
+  /** Slots not yet assigned to a member to pull from, the next one last. May repeat begun slots. */
+  readonly #unassigned: Slot[];
+  readonly #isBegun = new Uint8Array(SLOT_COUNT);
+  #assignMs = Number.NEGATIVE_INFINITY;
   /** Unfinished slots that are not being requested from any member, for example as none is reachable. */
   readonly #idle = new Set<Slot>();
-  /** Whether this node is serving clients. If so, it sends one pull at a time and pauses after each reply. */
-  #isThrottled = false;
-  #restUntilMs = Number.NEGATIVE_INFINITY;
-  /** Whether clients or a stopping member are waiting for the slots of the last pull. */
-  #isUrgent = false;
   #askAgainMs = Number.NEGATIVE_INFINITY;
   #remaining: number;
   #entriesReceived = 0;
@@ -185,9 +197,9 @@ export class Copy {
   constructor(parts: CopyParts, job: CopyJob) {
     this.#parts = parts;
     this.#job = { ...JOB_DEFAULTS, ...job };
-    this.#unmatched = new UnmatchedValues(parts, (...resolution) => this.#resolved(...resolution));
-    this.#unassigned = job.slots;
-    this.#isUrgent = job.slots.length > 0 && this.#job.isUrgent(job.slots[0]!);
+    this.#walks = new SlotWalkQueue(parts.store);
+    this.#unmatched = new UnmatchedValues(parts, this.#walks, this.#resolved.bind(this));
+    this.#unassigned = job.slots.toReversed();
     this.#remaining = job.slots.length;
   }
 
@@ -212,22 +224,16 @@ export class Copy {
     return this.#entriesReceived;
   }
 
-  /** The monotonic time at which {@link pump} can send the next pull. */
+  /** The monotonic time at which {@link pump} has work. */
   deadline(): number {
-    const retryMs = this.#demandedIdle.size > 0 ? this.#retryDemandedMs : Number.POSITIVE_INFINITY;
-    return Math.min(retryMs, this.#nextPullMs());
-  }
-
-  #nextPullMs(): number {
-    if (this.#unmatched.isBacklogged) return Number.POSITIVE_INFINITY;
-    const atMs = this.#nextSource()?.nextMs ?? Number.POSITIVE_INFINITY;
-    if (!this.#isThrottled) return atMs;
-    return this.#isAnyAsked() ? Number.POSITIVE_INFINITY : Math.max(atMs, this.#restUntilMs);
-  }
-
-  #isAnyAsked(): boolean {
-    for (const source of this.#sources.values()) if (source.asked !== undefined) return true;
-    return false;
+    const never = Number.POSITIVE_INFINITY;
+    return Math.min(
+      this.#demandedIdle.size > 0 ? this.#retryDemandedMs : never,
+      this.#unassigned.length > 0 ? this.#assignMs : never,
+      this.#unmatched.isBacklogged
+        ? never
+        : Math.min(this.#walks.deadline(), this.#nextSource()?.nextMs ?? never),
+    );
   }
 
   /** Handles timeouts, retries the slots that had no available source, and sends the pulls that are due. */
@@ -244,17 +250,16 @@ export class Copy {
       if (asksAgain) this.#askAgain(slot);
       this.#assign(slot, now);
     }
-
-    const unassigned = this.#unassigned;
-    this.#unassigned = [];
-    for (const slot of unassigned) this.#assign(slot, now);
     this.pump(now);
   }
 
-  /** Copies an urgent slot ahead of the others, because a request for one of its keys has arrived. */
+  /** Copies the slot ahead of the others if it may lack a quorum, because a request for it has arrived. */
   demand(slot: Slot): void {
-    if (!this.#job.isUrgent(slot)) return;
-    if (!this.#demanded.has(slot)) for (const source of this.#sources.values()) source.promote(slot);
+    if (!this.#job.isUrgent(slot) && !(this.#job.isPlanned && this.#isAnySourceDown())) return;
+    if (!this.#demanded.has(slot)) {
+      for (const source of this.#sources.values()) source.promote(slot);
+      if (this.#unassigned.includes(slot)) this.#unassigned.push(slot);
+    }
     this.#demanded.add(slot);
     if (this.#idle.has(slot)) this.#demandedIdle.add(slot);
   }
@@ -275,16 +280,25 @@ export class Copy {
     this.#demandedIdle.clear();
   }
 
-  /** Sends the pulls that are due: one per source, or one in total while this node serves clients. */
+  /** Does the next step of the local work, and sends the pulls that are due: one per source. */
   pump(now: Now): void {
     this.#retryDemanded(now);
-
-    this.#isThrottled = this.#parts.isServing(now) && !this.#isUrgent;
+    if (now.monoMs >= this.#assignMs) this.#assignSome(now);
+    if (!this.#unmatched.isBacklogged) this.#walks.tick(now);
     while (!this.#unmatched.isBacklogged) {
-      if (this.#isThrottled && (this.#isAnyAsked() || this.#restUntilMs > now.monoMs)) return;
       const source = this.#nextSource();
       if (source === undefined || source.nextMs > now.monoMs) return;
       this.#ask(source, now);
+    }
+  }
+
+  #assignSome(now: Now): void {
+    this.#assignMs = now.monoMs + STEP_PAUSE_MS;
+    this.#refreshSources();
+    for (let left = Math.min(ASSIGNED_SLOTS_MAX, this.#unassigned.length); left > 0; left--) {
+      const slot = this.#unassigned.pop()!;
+      if (this.#isBegun[slot] === 0) this.#assign(slot, now);
+      this.#isBegun[slot] = 1;
     }
   }
 
@@ -304,32 +318,33 @@ export class Copy {
    * data. Asked in parallel, each would send the whole slot.
    */
   #assign(slot: Slot, now: Now): void {
-    const needed = this.#job.needed(slot);
-    const enough = this.#job.enough(slot);
-    const candidates = this.#sourcesOf(this.#job.candidates(slot));
-    let heard = 0;
-    let isAnyAwaited = false;
-    for (const source of candidates) {
-      if (this.#copied[slot]! >= needed || this.#inFlight[slot]! > 0) break;
-      const status = source.status[slot]!;
-      if (status === SLOT_COPIED || status === SLOT_NO_AUTHORITY) heard++;
-      else if (status === SLOT_UNKNOWN && source.isUsable) {
-        source.queue(slot);
-        if (this.#demanded.has(slot)) source.promote(slot);
-        this.#inFlight[slot]! += 1;
-      } else if (source.isMember) {
-        isAnyAwaited = this.#copied[slot]! < enough;
-      }
+    if (this.#copied[slot]! >= this.#job.needed(slot)) {
+      this.#finish(slot, now);
+      return;
     }
-    if (this.#inFlight[slot]! > 0) {
+    const candidates = this.#sourcesOf(this.#job.candidates(slot));
+    for (let index = 0; index < candidates.length; index++) {
+      const source = candidates[index]!;
+      if (source.status[slot] !== SLOT_UNKNOWN || !source.isUsable) continue;
+      source.queue(slot);
+      if (this.#demanded.has(slot)) source.promote(slot);
       this.#idle.delete(slot);
       return;
     }
-    // Wait for at least one reply. Otherwise a partitioned node would finish without having copied anything.
-    const isAnsweredOrGone = heard > 0 || candidates.every((source) => !source.isMember);
-    const isExhausted = !isAnyAwaited && (enough > 0 || isAnsweredOrGone);
-    if (this.#copied[slot]! >= needed || isExhausted) this.#finish(slot, now);
+    if (this.#isExhausted(slot, candidates)) this.#finish(slot, now);
     else this.#idle.add(slot);
+  }
+
+  /** Whether the job should stop waiting for the candidates that cannot be asked now. */
+  #isExhausted(slot: Slot, candidates: readonly PullQueue[]): boolean {
+    let isAnyHeard = false;
+    let isAnyAwaited = false;
+    for (const { status, isMember } of candidates) {
+      if (status[slot] === SLOT_COPIED || status[slot] === SLOT_NO_AUTHORITY) isAnyHeard = true;
+      else if (isMember) isAnyAwaited = true;
+    }
+    // Wait for at least one reply. Otherwise a partitioned node would finish without having copied anything.
+    return !isAnyAwaited || (isAnyHeard && this.#copied[slot]! >= this.#job.enough(slot));
   }
 
   #finish(slot: Slot, now: Now): void {
@@ -382,27 +397,38 @@ export class Copy {
       this.#requeue(source, now);
       return true;
     }
-    source.asked = undefined;
-    this.#isUrgent = isHurried || this.#job.isUrgent(asked.slots[0]!);
-    const rests = reply.isBusy && !this.#isUrgent;
-    const { slotsDone } = reply;
-    const comparedBytes = this.#job.isComparison ? COMPARISON_COST_BYTES * slotsDone : 0;
-    source.answered(asked, { slotsDone, rests, bytes: costOf(reply.entries), comparedBytes }, now.monoMs);
-    if (isHurried) source.nextMs = now.monoMs;
-    this.#restUntilMs = now.monoMs + source.restMs;
     this.#refreshSources();
-    const unsent = this.#unsent(source, asked, reply);
+    const delayMs = source.answered(asked, reply, now.monoMs);
+    const isUrgent = isHurried || source.isAwaited || this.#job.isUrgent(asked.slots[0]!);
+    const yields = !isUrgent && (reply.isBusy || this.#parts.isServing(now));
+    const pace = this.#job.isPlanned && !this.#isAnySourceDown() ? "planned" : "degraded";
+    source.nextMs =
+      now.monoMs + (yields ? Math.min(PAUSE_MS_MAX, Math.floor(PAUSE_PER_DELAY[pace] * delayMs)) : 0);
+    // Ask before the merge, while a new slot is still empty.
+    const differs = reply.isSame.map((isSame, index) => !isSame && this.#holdsAny(asked.slots[index]!));
     this.#merge(source, reply.entries, asked.sentMs, now);
-    this.#slotsDone(source, asked, { reply, unsent }, now);
-    if (reply.after !== "") {
-      source.after = reply.after;
-      const rest = asked.slots[reply.slotsDone];
-      if (rest !== undefined)
-        source.partialStart ??= { askedMs: asked.sentMs, newest: this.#parts.store.newest(rest) };
-      for (const { key } of reply.entries) if (slotOfKey(key) === rest) source.partialKeys.add(key);
-    }
+    this.#slotsDone(source, asked, { reply, differs }, now);
+    if (reply.after !== "") this.#notePartial(source, asked, reply);
     this.pump(now);
     return true;
+  }
+
+  #isAnySourceDown(): boolean {
+    for (const { isUsable } of this.#sources.values()) if (!isUsable) return true;
+    return false;
+  }
+
+  #holdsAny(slot: Slot): boolean {
+    return this.#parts.store.digest(slot).count > 0;
+  }
+
+  #notePartial(source: PullQueue, { slots, sentMs }: Asked, reply: PullReply): void {
+    const { store } = this.#parts;
+    const slot = slots[reply.slotsDone];
+    if (slot === undefined) return;
+    source.after = reply.after;
+    source.partial ??= { askedMs: sentMs, newest: store.newest(slot), keys: new KeyFingerprints(store) };
+    for (const { key } of reply.entries) source.partial.keys.add(key);
   }
 
   /** Records the finished job's duration, if it received more entries than any job before it. */
@@ -413,27 +439,43 @@ export class Copy {
   }
 
   #merge(source: PullQueue, entries: readonly Entry[], askedMs: number, now: Now): void {
-    const { store, clock, promises, transactions, received, slots, isDead } = this.#parts;
-    let bytes = 0;
+    const { received } = this.#parts;
+    const slots = entries.map(({ key }) => slotOfKey(key));
+    for (let start = 0, end = 0; start < entries.length; start = end) {
+      while (end < entries.length && slots[end] === slots[start]) end++;
+      this.#mergeSlot(source, entries.slice(start, end), { slot: slots[start]!, askedMs }, now);
+    }
+    const bytes = entries.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
+    this.#entriesReceived += entries.length;
+    this.#bytesReceived += bytes;
+    received.entriesTotal += entries.length;
+    received.bytesTotal += bytes;
+  }
+
+  #mergeSlot(source: PullQueue, entries: readonly Entry[], pulled: PulledSlot, now: Now): void {
+    const { store, clock, promises, transactions, slots, isDead } = this.#parts;
+    const { slot } = pulled;
+    const earlier = this.#sourcesOf(this.#job.candidates(slot)).filter(
+      ({ status }) => status[slot] === SLOT_COPIED,
+    );
+    if (entries.length > PRESIZED_ENTRIES_MIN && !this.#holdsAny(slot)) store.expect?.(slot, entries.length);
     for (const entry of entries) {
-      const slot = slotOfKey(entry.key);
-      const before = store.digest(slot).sum;
-      bytes += entry.key.length + (entry.value?.length ?? 0);
+      const before = earlier.length > 0 ? store.digest(slot).sum : 0;
+      const held = store.head(slot, entry.key);
       // Accept the version even if it is far ahead of this node's clock. Other replicas hold the entry, so
       // this replica would be incomplete without it.
       clock.observe(entry.version, now.wallMs);
       // The copied entry comes from a failed write attempt, and must not replace the local entry. Hand the
       // local entry off to the source instead. The source rejects it as older, so this node starts a read
       // repair, which gives the local entry a higher version.
-      if (isDead(entry) && store.head(slot, entry.key) !== undefined) {
+      if (held !== undefined && isDead(entry)) {
         this.#hintSource(source, entry.key, slot, now);
         continue;
       }
       // Do not store the entry while a Paxos round or an uncommitted transaction holds its key. The slot is
       // compared again later.
-      const isKept = () => transactions.blocks(store.head(slot, entry.key), entry, now);
-      const isBlocked = !promises.mayStore(slot, entry.key, entry) || isKept();
-      const status = isBlocked ? "retry" : this.#store(source, entry, { slot, askedMs }, now);
+      const isBlocked = !promises.mayStore(slot, entry.key, entry) || transactions.blocks(held, entry, now);
+      const status = isBlocked ? "retry" : this.#store(source, entry, pulled, now);
       // Copy the slot again later if the entry was blocked. Do the same if a lock or pinned entry did not fit
       // into memory, because an in-sync replica must hold all of those.
       if (status === "retry" || (status === "full" && !slots.isInSync(slot) && store.isUnevictable(entry))) {
@@ -444,20 +486,13 @@ export class Copy {
       if (status === "stored") this.#parts.copied(entry, slot, now);
       if (status === "newer" && store.head(slot, entry.key) !== undefined) {
         this.#hintUncopied(entry.key, slot, now);
-      } else if (status === "stored" && store.digest(slot).sum !== before) {
+      } else if (status === "stored" && earlier.length > 0 && store.digest(slot).sum !== before) {
         // This version is new to this node, so the members that it already copied from lack it too. Send it
         // to them by hinted handoff.
         this.#unmatched.added(slot, entry);
-        for (const other of this.#sources.values()) {
-          if (other !== source && other.status[slot] === SLOT_COPIED)
-            this.#hintSource(other, entry.key, slot, now);
-        }
+        for (const other of earlier) this.#hintSource(other, entry.key, slot, now);
       }
     }
-    this.#entriesReceived += entries.length;
-    this.#bytesReceived += bytes;
-    received.entriesTotal += entries.length;
-    received.bytesTotal += bytes;
   }
 
   /**
@@ -468,7 +503,7 @@ export class Copy {
   #store(
     { member }: PullQueue,
     entry: Entry,
-    { slot, askedMs }: { readonly slot: Slot; readonly askedMs: number },
+    { slot, askedMs }: PulledSlot,
     now: Now,
   ): MergeResult["status"] | "retry" {
     const { store, slots, purges, mayBeStale } = this.#parts;
@@ -506,78 +541,76 @@ export class Copy {
     if (!this.#job.isPreCopy && view.ring?.isReplica(slot, member) === true) lags(member, key, slot, now);
   }
 
-  /**
-   * For each slot that the reply completes: the local entries whose keys the source did not send. Call it
-   * before the reply is merged, while a new slot is still empty and costs nothing to list.
-   */
-  #unsent({ partialKeys }: PullQueue, { slots }: Asked, reply: PullReply): readonly EntryHead[][] {
-    let keys: ReadonlySet<string> | undefined;
-    return slots.slice(0, reply.slotsDone).map((slot, index) => {
-      if (this.#job.since > 0 || reply.isSame[index] === true || reply.entitled[index] !== true) return [];
-      return [...this.#parts.store.heads(slot)].filter(({ key }) => {
-        keys ??= new Set(reply.entries.map((entry) => entry.key));
-        return !keys.has(key) && !partialKeys.has(key);
-      });
-    });
-  }
-
+  /** `differs`: for each completed slot, whether this node may hold keys that the source did not send. */
   #slotsDone(
     source: PullQueue,
     { slots, sentMs }: Asked,
-    { reply, unsent }: { readonly reply: PullReply; readonly unsent: readonly EntryHead[][] },
+    { reply, differs }: { readonly reply: PullReply; readonly differs: readonly boolean[] },
     now: Now,
   ): void {
-    const whole = { askedMs: sentMs, newest: Number.POSITIVE_INFINITY };
-    const first = source.partialStart ?? whole;
+    const first = source.partial;
+    let keys: ReadonlySet<string> | undefined;
     source.taken(reply.slotsDone);
     for (let index = 0; index < reply.slotsDone; index++) {
       const slot = slots[index]!;
-      const isEntitled = reply.entitled[index] === true;
-      // If the source cannot supply the slot, `isSame` means that the source is still copying the slot.
-      const isBlank = !isEntitled && reply.isSame[index] === true;
-      if (isEntitled) source.status[slot] = SLOT_COPIED;
-      else source.status[slot] = isBlank && this.#job.waitsForFilling(slot) ? SLOT_LATER : SLOT_NO_AUTHORITY;
-      this.#inFlight[slot]! -= 1;
-      // An entry from this source could not be stored yet. Pull the slot again before calling it in sync.
-      if (source.refused.delete(slot) && isEntitled && !this.#parts.slots.isInSync(slot)) {
+      const isRefused = source.refused.delete(slot);
+      if (reply.entitled[index] !== true) {
+        // If the source cannot supply the slot, `isSame` means that the source is still copying the slot.
+        this.#notSupplied(source, slot, reply.isSame[index] === true);
+      } else if (isRefused && !this.#parts.slots.isInSync(slot)) {
+        // An entry from this source could not be stored yet. Pull the slot again before calling it in sync.
         source.status[slot] = SLOT_LATER;
-        if (this.#inFlight[slot] === 0) this.#assign(slot, now);
-        continue;
-      }
-      if (isBlank && source.status[slot] !== SLOT_LATER && this.#job.isRequired(slot, source.member))
-        this.#blank[slot]! += 1;
-      if (isEntitled) {
+      } else {
+        source.status[slot] = SLOT_COPIED;
         if (this.#job.isRequired(slot, source.member)) this.#copied[slot]! += 1;
-        const { askedMs, newest } = index === 0 ? first : whole;
-        this.#adoptSlotState(source, slot, { reply, index, unsent: unsent[index]!, askedMs, newest }, now);
       }
-      if (this.#inFlight[slot] === 0) this.#assign(slot, now);
+      // In an incremental pull (`since` > 0) the source omits old entries, so their absence means nothing.
+      if (source.status[slot] === SLOT_COPIED && this.#job.since === 0) {
+        const partial = index === 0 ? first : undefined;
+        const floor = reply.floors[index] ?? 0;
+        const state = {
+          member: source.member,
+          floor,
+          askedMs: partial?.askedMs ?? sentMs,
+          lacked: undefined,
+        };
+        this.#adoptSlotState(slot, state, reply.cleared[index] ?? 0);
+        if (differs[index] === true) {
+          keys ??= new Set(reply.entries.map(({ key }) => key));
+          this.#findUnsent(source, { slot, state, keys, partial }, now);
+          continue;
+        }
+      }
+      this.#assign(slot, now);
     }
   }
 
-  /**
-   * After a slot is copied from a member, takes over that member's eviction and `clear` watermarks for the
-   * slot. Also notes the local entries that the member lacks.
-   */
-  #adoptSlotState(
-    source: PullQueue,
-    slot: Slot,
-    { reply, index, unsent, askedMs, newest }: SlotAnswer,
-    now: Now,
-  ): void {
+  #notSupplied(source: PullQueue, slot: Slot, isFilling: boolean): void {
+    const isAwaited = isFilling && this.#job.waitsForFilling(slot);
+    source.status[slot] = isAwaited ? SLOT_LATER : SLOT_NO_AUTHORITY;
+    if (isFilling && !isAwaited && this.#job.isRequired(slot, source.member)) this.#blank[slot]! += 1;
+  }
+
+  /** After a slot is copied from a member, takes over that member's eviction and `clear` watermarks. */
+  #adoptSlotState(slot: Slot, state: SourceState, cleared: number): void {
     const { store, slots, purges } = this.#parts;
-    // In an incremental pull (`since` > 0) the source omits old entries, so their absence means nothing.
-    if (this.#job.since > 0) return;
-    const floor = reply.floors[index] ?? 0;
-    const lacked = unsent.filter(({ version }) => version <= newest);
-    this.#unmatched.sourceCopied(slot, { member: source.member, floor, askedMs }, lacked);
-    // Hand off to the peer each entry that it lacks, unless the peer may have evicted that entry.
-    if (this.#job.isComparison)
-      for (const { key, version } of unsent) if (version > floor) this.#hintSource(source, key, slot, now);
-    if (slots.isInSync(slot)) store.raiseFloor(slot, floor);
-    else purges.inherit(slot, floor);
-    const cleared = reply.cleared[index] ?? 0;
+    this.#unmatched.sourceCopied(slot, state);
+    if (state.floor === 0 && cleared === 0) return;
+    if (slots.isInSync(slot)) store.raiseFloor(slot, state.floor);
+    else purges.inherit(slot, state.floor);
     if (cleared > store.clearedVersion(slot)) store.clear(slot, cleared);
+  }
+
+  /** Notes the local entries that the source lacks, and then passes the slot on to its next source. */
+  #findUnsent(source: PullQueue, { slot, state, keys, partial }: SentSlot, now: Now): void {
+    const newest = partial?.newest ?? this.#parts.store.newest(slot);
+    const visit = (head: EntryHead, at: Now): void => {
+      if (keys.has(head.key) || partial?.keys.has(head.key) === true) return;
+      if (head.version <= newest) this.#unmatched.lacks(state, head);
+      // Hand off to the peer each entry that it lacks, unless the peer may have evicted that entry.
+      if (this.#job.isComparison && head.version > state.floor) this.#hintSource(source, head.key, slot, at);
+    };
+    this.#walks.start(slot, { visit, end: (at) => this.#assign(slot, at) }, now);
   }
 
   /** Requeues the slots assigned to a member whose link went down: its pending reply is lost. */
@@ -589,10 +622,7 @@ export class Copy {
   /** Puts the slots queued at this source back, to be pulled from another source or after a pause. */
   #requeue(source: PullQueue, now: Now): void {
     source.nextMs = Math.max(source.nextMs, now.monoMs + SOURCE_REST_MS);
-    for (const slot of source.giveBack()) {
-      this.#inFlight[slot]! -= 1;
-      if (this.#inFlight[slot] === 0) this.#idle.add(slot);
-    }
+    for (const slot of source.giveBack()) this.#idle.add(slot);
   }
 
   /** Caches whether each member is reachable, so that this is not looked up again for every slot. */
@@ -631,11 +661,4 @@ export class Copy {
     }
     return source;
   }
-}
-
-function costOf(entries: readonly Entry[]): number {
-  return entries.reduce(
-    (sum, { key, value }) => sum + ENTRY_COST_BYTES + key.length + (value?.length ?? 0),
-    0,
-  );
 }

@@ -65,6 +65,11 @@ function makeFill(startedMs = Number.NEGATIVE_INFINITY, loadedVersion?: number) 
       if (a.slots.repairCount + a.slots.warmingCount > 0) fill.wake(at(nowMs));
       fill.tick(at(nowMs));
       deliver(isHeld);
+      // A job takes many short steps to queue all its slots.
+      for (let stepMs = nowMs + 1; fill.deadline() <= at(stepMs).monoMs && stepMs < nowMs + 100; stepMs++) {
+        fill.tick(at(stepMs));
+        deliver(isHeld);
+      }
     }
   };
   const release = () => {

@@ -1,4 +1,4 @@
-// Tests the pacing of a slot copy from one replica: the size of each request, and the pause before it.
+// Tests the pacing of a slot copy from one replica: the size of each request, and the delay of its reply.
 
 import { describe, expect, test } from "vitest";
 import type { MemberId, Slot } from "../../../src/base/ids.ts";
@@ -20,50 +20,50 @@ function sourceWith(slots: readonly number[], isUrgent?: (slot: Slot) => boolean
 function exchange(
   source: PullQueue,
   nowMs: number,
-  { slotsDone = Number.POSITIVE_INFINITY, tookMs = 1, rests = false },
+  { slotsDone = Number.POSITIVE_INFINITY, tookMs = 1 },
 ): number {
   const slots = source.next();
   const done = Math.min(slotsDone, slots.length);
-  source.answered({ id: 1, slots, sentMs: nowMs - tookMs }, { slotsDone: done, rests }, nowMs);
+  source.answered({ id: 1, slots, sentMs: nowMs - tookMs }, { slotsDone: done }, nowMs);
   source.taken(done);
   return slots.length;
 }
 
 describe("PullQueue", () => {
-  test("asks for more with each answer that is whole, as long as answers are quick", () => {
+  test("next doubles the pull after each whole reply, up to its limit", () => {
     const source = makeSource(4_000);
 
-    const asked = [1, 2, 3, 4, 5, 6].map((ms) => exchange(source, ms, {}));
+    const asked = [1, 2, 3, 4, 5, 6, 7, 8].map((ms) => exchange(source, ms, {}));
 
-    expect(asked).toEqual([64, 128, 256, 256, 256, 256]);
+    expect(asked).toEqual([4, 8, 16, 32, 64, 128, 256, 256]);
   });
 
-  test("asks for about as many slots as an answer has room for", () => {
+  test("next asks for twice the slots that a full reply had room for", () => {
     const source = makeSource(2_000);
 
     const asked = [1, 2, 3, 4].map((ms) => exchange(source, ms, { slotsDone: 5 }));
 
-    expect(asked).toEqual([64, 10, 10, 10]);
+    expect(asked).toEqual([4, 8, 10, 10]);
   });
 
-  test("asks for some slots after an answer that held a part of one, and for more once answers are whole again", () => {
+  test("next still asks for several slots after a reply that held only part of one", () => {
     const source = makeSource(2_000);
 
     const asked = [1, 2, 3, 4].map((ms) => exchange(source, ms, ms === 1 ? { slotsDone: 0 } : {}));
 
-    expect(asked).toEqual([64, 4, 8, 16]);
+    expect(asked).toEqual([4, 4, 8, 16]);
   });
 
-  test("asks for slots that came in pieces in one question, in order", () => {
-    const source = sourceWith([8, 9, 3, 4, 1]);
+  test("next sorts slots that were queued out of order", () => {
+    const source = sourceWith([8, 3, 4, 1]);
 
-    expect(source.next()).toEqual([1, 3, 4, 8, 9]);
+    expect(source.next()).toEqual([1, 3, 4, 8]);
     source.taken(2);
-    expect(source.next()).toEqual([4, 8, 9]);
-    expect(source.giveBack()).toEqual([4, 8, 9]);
+    expect(source.next()).toEqual([4, 8]);
+    expect(source.giveBack()).toEqual([4, 8]);
   });
 
-  test("goes on first with the slot of which a part has come, and with those before it afterwards", () => {
+  test("next keeps a partly received slot first", () => {
     const source = sourceWith([5, 7]);
     expect(source.next()).toEqual([5, 7]);
     source.after = "key";
@@ -82,77 +82,38 @@ describe("PullQueue", () => {
     expect(source.next()).toEqual([1, 5]);
   });
 
-  test("waits when answers take longer than the quickest", () => {
-    const source = makeSource(4_000);
-    exchange(source, 10, {});
+  test.each([0, 50])("answered leaves a round-trip time of %i ms out of the delay", (roundTripMs) => {
+    const source = makeSource(100);
+    const delayOf = (workMs: number) =>
+      source.answered({ id: 1, slots: source.next(), sentMs: 0 }, { slotsDone: 1 }, roundTripMs + workMs);
 
-    exchange(source, 100, { tookMs: 41 });
-
-    expect(source.nextMs).toBe(140);
-    expect(source.next()).toHaveLength(256);
-  });
-
-  test("rests for many times what the first answer took while callers are served, and for fewer with each quick one", () => {
-    const source = makeSource(100_000);
-
-    const rests = Array.from({ length: 50 }, (_, index) => {
-      exchange(source, 200 * index, { tookMs: 2, rests: true });
-      return source.nextMs - 200 * index;
-    });
-
-    expect(rests[0]).toBeCloseTo(2 * 12 * 0.9);
-    expect(rests.toSorted((a, b) => b - a)).toEqual(rests);
-    expect(rests[20]).toBe(10);
-    // After five seconds, the pauses shrink further.
-    expect(rests.at(-1)).toBe(2);
+    expect([0, 3, 40].map(delayOf)).toEqual([0, 3, 40]);
   });
 });
 
 describe("a slot that a request is waiting for", () => {
-  test.each([
-    [1, 256],
-    [100, 64],
-  ])("waits behind a small pull if replies are slow: after %i ms each, %i slots", (tookMs, expected) => {
-    const source = sourceWith([...Array(2_000).keys()], () => true);
-    for (let id = 0; id < 4; id++) {
-      const slots = source.next();
-      source.answered({ id, slots, sentMs: 0 }, { slotsDone: slots.length, rests: false }, tookMs);
-      source.taken(slots.length);
-    }
-
-    expect(source.next()).toHaveLength(expected);
-  });
-
-  test.each([
-    { tookMs: 10, size: 256 },
-    { tookMs: 100, size: 64 },
-  ])("is part of a pull of $size slots if replies carry no data and take $tookMs ms", ({ tookMs, size }) => {
-    const source = sourceWith([...Array(2_000).keys()], () => true);
-    for (let id = 0; id < 4; id++) {
-      const slots = source.next();
-      source.answered({ id, slots, sentMs: 0 }, { slotsDone: slots.length, rests: false, bytes: 0 }, tookMs);
-      source.taken(slots.length);
-    }
+  test("is part of a pull of the usual size if replies have room", () => {
+    const source = makeSource(2_000);
+    for (let ms = 0; ms < 7; ms++) exchange(source, ms, {});
 
     source.promote(1_900 as Slot);
     const slots = source.next();
 
-    expect(slots).toHaveLength(size);
+    expect(slots).toHaveLength(256);
     expect(slots).toContain(1_900);
   });
 
-  test("is in the next pull, and leaves the pull in flight as it is", () => {
+  test("is pulled alone after a full reply, and leaves the pull in flight as it is", () => {
     const source = makeSource(2_000);
     const inFlight = { id: 1, slots: source.next(), sentMs: 0 };
     source.asked = inFlight;
 
     source.promote(1_500 as Slot);
-    source.asked = undefined;
-    source.answered(inFlight, { slotsDone: 64, rests: false }, 1);
-    source.taken(64);
+    source.answered(inFlight, { slotsDone: 3 }, 1);
+    source.taken(3);
 
     expect(source.next()).toEqual([1_500]);
-    const pulled = [...inFlight.slots];
+    const pulled = inFlight.slots.slice(0, 3);
     while (source.hasWork) {
       const slots = source.next();
       pulled.push(...slots);
@@ -160,26 +121,4 @@ describe("a slot that a request is waiting for", () => {
     }
     expect(pulled.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 2_000 }, (_, slot) => slot));
   });
-});
-
-test("the rest after a reply without data is a tenth of the rest after a full one", () => {
-  const restAfter = (bytes: number) => {
-    const source = makeSource(100);
-    source.answered({ id: 1, slots: source.next(), sentMs: 0 }, { slotsDone: 64, rests: true, bytes }, 10);
-    return source.restMs;
-  };
-
-  expect(restAfter(0)).toBeCloseTo(restAfter(2 ** 20) / 10);
-});
-
-test.each([
-  ["in proportion to a quick one", 2, 12 * 0.9 * 2],
-  ["only briefly after a slow one", 80, 25],
-])("a comparison that found no difference rests %s", (_, tookMs, restMs) => {
-  const source = makeSource(256);
-  const answer = { slotsDone: 64, rests: true, bytes: 0, comparedBytes: 64 * 1024 };
-
-  source.answered({ id: 1, slots: source.next(), sentMs: 0 }, answer, tookMs);
-
-  expect(source.nextMs - tookMs).toBeCloseTo(restMs);
 });

@@ -258,7 +258,7 @@ describe("Copy", () => {
     expect(done).toEqual([[SLOT, 2]]);
   });
 
-  test("copies a slot of several answers, keeping what earlier ones brought", () => {
+  test("copies a large slot in several replies, and looks for stale values in several steps", () => {
     const { node, store, done, pulls, advance } = makeCopy({ needed: () => 1 });
     const source = node("b").store;
     const keys = Array.from({ length: 1_300 }, (_, index) => `{k}${index}`);
@@ -266,7 +266,9 @@ describe("Copy", () => {
     source.raiseFloor(SLOT, version(2));
     store.merge(SLOT, entry({ key: "{k}forgotten", version: version(1) }), at(1).wallMs);
 
-    advance(10);
+    for (const ms of [10, 11]) advance(ms);
+    expect(done).toEqual([]);
+    advance(12);
 
     expect(done).toEqual([[SLOT, 1]]);
     expect(pulls).toHaveLength(3);
@@ -316,6 +318,41 @@ describe("Copy", () => {
     // copies are rejected), and block the entries from the next replica.
     expect(store.peek(SLOT, "{k}deleted")).toMatchObject({ version: version(7), value: undefined });
     expect(store.floor(SLOT)).toBe(version(3));
+  });
+
+  test.each([
+    ["a planned copy", { isPlanned: true }, 32],
+    ["a restore", {}, 2],
+    ["a planned copy with a source down", { isPlanned: true, isDown: true }, 2],
+    ["a slot without a quorum", { isPlanned: true, isUrgent: () => true }, 0],
+    ["an idle source", { isPlanned: true, isIdle: true }, 0],
+  ])("pulled sets the pause after a reply that is 8 ms late for %s", (_, job, pauseMs) => {
+    const slots = [...Array(100).keys()] as Slot[];
+    const { copy, node, outbox, usable } = makeCopy({ ...job, slots, needed: () => 1 });
+    if ("isDown" in job) usable.delete("c");
+    copy.advance(at(0));
+
+    for (const ms of [1, 10]) {
+      const pull = sent(outbox.take())[0]![1] as Pull;
+      copy.pulled("b" as MemberId, answerPull(pull, node("b"), !("isIdle" in job)), at(ms));
+    }
+
+    const isSent = sent(outbox.take()).length > 0;
+    expect(isSent ? 0 : copy.deadline() - at(10).monoMs).toBe(pauseMs);
+  });
+
+  test("demand gets a slot copied once, ahead of the slots that are not queued yet", () => {
+    const slots = [...Array(2_000).keys()] as Slot[];
+    const { copy, done, advance } = makeCopy({ slots, isUrgent: () => true });
+    advance(1);
+
+    copy.demand(1_999 as Slot);
+    advance(2);
+    expect(done).toContainEqual([1_999, 2]);
+    expect(copy.isDone).toBe(false);
+    for (const ms of [3, 4]) advance(ms);
+
+    expect(done).toHaveLength(2_000);
   });
 
   test("takes over floors and clears", () => {

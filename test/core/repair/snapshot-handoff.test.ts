@@ -7,11 +7,11 @@ import { Trio } from "../trio.ts";
 
 const hashes = await loadHashes();
 
-/** A node whose snapshot has two keys of a slot that now belongs to node b. */
-function lateNode() {
+/** A node whose snapshot has keys of a slot that now belongs to node b. */
+function lateNode(count = 2) {
   const trio = new Trio(hashes, ["a", "b"], { replicas: 1 });
   const tag = trio.keyOf("b");
-  const keys = [`{${tag}}1`, `{${tag}}2`];
+  const keys = Array.from({ length: count }, (_, index) => `{${tag}}${index}`);
   for (const key of keys) trio.put("a", entry({ key }));
   const handoff = new SnapshotHandoff({ ...trio.a, isWanted: () => true });
   const review = (now = trio.now) => {
@@ -45,4 +45,15 @@ test("review sends the keys again if their hints have expired", () => {
   review(later(2_000));
 
   expect(undelivered()).toEqual([]);
+});
+
+test("review delivers a large slot in several batches", () => {
+  const { handoff, review, undelivered } = lateNode(2_500);
+
+  review();
+  expect(undelivered().length).toBeGreaterThan(1_000);
+  for (let round = 0; round < 3; round++) review();
+
+  expect(undelivered()).toEqual([]);
+  expect(handoff.isDone).toBe(true);
 });
