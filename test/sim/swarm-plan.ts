@@ -160,6 +160,13 @@ export function drawForgetfulPlan(seed: number): SwarmPlan {
   return { ...plan, tombstoneShare: 0, workload: { ...plan.workload, name: "{w}", keys: 6, weights } };
 }
 
+/** Draws a run whose keys share one slot, which takes many steps to copy, compare or list. */
+export function drawLargeSlotPlan(seed: number): SwarmPlan {
+  const chance = prngFor(seed, "large slot");
+  const plan = chance.chance(0.3) ? drawForgetfulPlan(seed) : { ...drawDensePlan(seed), hasLookers: true };
+  return { ...plan, workload: { ...plan.workload, name: "{w}", keys: chance.pick([20, 50])! } };
+}
+
 /** Draws a run under heavy load in which the whole cache is cleared now and then. */
 export function drawClearingPlan(seed: number): SwarmPlan {
   const plan = drawDensePlan(seed);

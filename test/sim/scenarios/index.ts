@@ -27,7 +27,18 @@ import { RECOVERY_SCENARIOS } from "./recovery.ts";
 import { replacement, surge } from "./replacement.ts";
 import { ringChanges } from "./ring-changes.ts";
 import { asleep, sleep } from "./sleep.ts";
-import { changes, clearing, dense, forgetful, loading, locks, pressure, swarm, transfers } from "./swarm.ts";
+import {
+  changes,
+  clearing,
+  dense,
+  forgetful,
+  largeSlot,
+  loading,
+  locks,
+  pressure,
+  swarm,
+  transfers,
+} from "./swarm.ts";
 import { uneven } from "./uneven.ts";
 import { warm, warmOneByOne, warmResize, warmTransfers } from "./warm.ts";
 import { watch } from "./watch.ts";
@@ -84,6 +95,7 @@ export const SCENARIOS: readonly Scenario[] = [
   dense,
   pressure,
   forgetful,
+  largeSlot,
   clearing,
   changes,
   collections,

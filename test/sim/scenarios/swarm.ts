@@ -6,6 +6,7 @@ import {
   drawClearingPlan,
   drawDensePlan,
   drawForgetfulPlan,
+  drawLargeSlotPlan,
   drawLoadingPlan,
   drawLocksPlan,
   drawPlan,
@@ -46,6 +47,14 @@ export const forgetful: Scenario = {
     "A dense swarm on one slot whose tombstones are dropped at once: what was there may be missed, and nothing that was deleted comes back.",
   run(make, seed) {
     runPlan(make, drawForgetfulPlan(seed));
+  },
+};
+
+export const largeSlot: Scenario = {
+  name: "large-slot",
+  title: "A dense swarm on one large slot, which changes while it is copied, compared and listed in steps.",
+  run(make, seed) {
+    runPlan(make, drawLargeSlotPlan(seed));
   },
 };
 
