@@ -42,6 +42,11 @@ export interface ClientCorePorts {
 const MISMATCH_MS = 3_000;
 /** A timer that fires more than this late means that this process was paused. */
 const STALL_MS_MIN = 100;
+/**
+ * For this long after a ring change, a timeout ejects no node. All nodes are briefly slow then, and avoiding
+ * one would turn its reads into quorum reads on the others.
+ */
+const RING_SWITCH_MS = 1_000;
 
 /** The client's state machine: an input updates the open calls, links and topology, and yields effects. */
 export class ClientCore implements Machine<ClientInput, ClientEffect> {
@@ -54,6 +59,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
   readonly #calls: Calls;
   #clusterAheadMs = 0;
   #hasStarted = false;
+  #ringId = "";
 
   constructor(options: ClientCoreOptions, { hashes, prng, distanceOf }: ClientCorePorts, now: Now) {
     const { clientId } = options;
@@ -239,5 +245,10 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     out.push({ kind: "topology" });
     const addresses = scored.map(({ address }) => address);
     this.#links.setMembers(addresses, now, out);
+    if (this.#ringId !== "" && this.#ringId !== this.view.ringId) {
+      for (const link of this.#links.up) link.circuitBreaker.excuse(now.monoMs + RING_SWITCH_MS);
+      this.#calls.direct.ringChanged(now);
+    }
+    this.#ringId = this.view.ringId;
   }
 }

@@ -45,6 +45,13 @@ export class CircuitBreaker {
     this.#untilMs = nowMs + this.#ejectedMs;
   }
 
+  /** Closes the breaker, and ignores the failures of requests that are sent up to `untilMs`. */
+  excuse(untilMs: number): void {
+    this.#needsProbe = false;
+    this.#markedMs = untilMs;
+    this.#untilMs = Number.NEGATIVE_INFINITY;
+  }
+
   /** Records a sent request. The first one after the breaker's open period is the half-open probe. */
   sent(nowMs: number): void {
     if (this.#needsProbe && nowMs >= this.#untilMs) this.#untilMs = nowMs + PROBE_MS;

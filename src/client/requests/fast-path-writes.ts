@@ -155,9 +155,7 @@ export class DirectSets {
   readonly #clock = new HybridClock(REPLICATION_DEFAULTS.clockSkewMsMax);
   readonly #time = new ClusterClock();
   /** After a replica rejects a write, suspends the fast path for a few seconds and then tests it again. */
-  #circuitBreaker = new CircuitBreaker();
-  /** The ring of the latest write, and since when it is used. Rejections under an earlier ring are forgiven. */
-  #ring = { id: "", sinceMs: 0 };
+  readonly #circuitBreaker = new CircuitBreaker();
   /** Keys that other clients also write, each with the time until which it avoids the fast path. */
   readonly #contested = new Map<string, number>();
   /** The fast-path writes in order of sequence number. Finished writes are removed in batches. */
@@ -194,10 +192,6 @@ export class DirectSets {
     if (change === undefined || now.monoMs >= input.deadlineMs) return false;
     const { key, write = this.#parts.view.defaultWrite } = input.request as SetRequest;
     const size = change.value.length;
-    if (this.#ring.id !== this.#parts.view.ringId) {
-      this.#ring = { id: this.#parts.view.ringId, sinceMs: now.monoMs };
-      this.#circuitBreaker = new CircuitBreaker();
-    }
     if (size > bytesMax || this.#circuitBreaker.isOpen(now.monoMs) || this.#isContested(key, now.monoMs))
       return false;
     if (change.ttlMs > 0 && this.#time.errorMs(now.monoMs) > CLOCK_ERROR_MS_MAX) return false;
@@ -268,6 +262,11 @@ export class DirectSets {
     return links;
   }
 
+  /** Reopens the fast path: the replicas' rejections so far were due to the outdated ring. */
+  ringChanged(now: Now): void {
+    this.#circuitBreaker.excuse(now.monoMs);
+  }
+
   /** Updates the estimate of the cluster's wall clock from a heartbeat reply. */
   beat(address: string, pong: Pong, now: Now): void {
     this.#time.heard(address, pong, now.monoMs);
@@ -295,7 +294,7 @@ export class DirectSets {
     } else {
       set.refused |= bit;
       if (message.status === "newer") this.#contest(set.key, message.heldVersion, now);
-      else if (set.sentMs >= this.#ring.sinceMs) this.#circuitBreaker.missed(set.sentMs, now.monoMs);
+      else this.#circuitBreaker.missed(set.sentMs, now.monoMs);
     }
     this.#answered(set, link, REFUSED, now, out);
     return true;

@@ -344,6 +344,30 @@ describe("ClientCore with sets of its own", () => {
     expect(writesIn(harness).map(({ key }) => key)).toEqual(["k"]);
   });
 
+  test.each([
+    [20, 0],
+    [1_500, 1],
+  ])(
+    "set goes to coordinators only if a timeout %i ms after a ring change ejects the node",
+    (afterMs, count) => {
+      const harness = connected({ nodes: 4 });
+      harness.nodes.at(-1)!.ringState = "left";
+      const slow = harness.nodes[0]!;
+      harness.pushTopology(slow);
+      harness.advance(afterMs);
+      const key = keyWithFirst(harness, slow);
+      slow.answer = () => 250;
+      harness.get(key);
+      harness.advance(400);
+      slow.answer = () => 0;
+
+      harness.set(key);
+      harness.advance(20);
+
+      expect(writesIn(harness)).toHaveLength(count);
+    },
+  );
+
   test("numbers all writes in one sequence", () => {
     const harness = connected();
     harness.set("k");
