@@ -20,6 +20,7 @@ const OTHERWISE_UNTESTED = [
   "split-brain",
   "nearest",
   "watch",
+  "large-slot",
 ];
 const SWARM_SEEDS = [3, 4, 5, 6, 7, 8];
 

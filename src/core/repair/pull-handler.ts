@@ -99,9 +99,10 @@ class Page {
   add(slot: Slot, cursor: string): boolean {
     const { since, bytesMax, entriesMax } = this.#limits;
     let left = this.#store.digest(slot).count;
-    // A slot that arrives in parts costs the receiver more, so it is better left to the next reply.
-    const isShort = this.#bytes >= bytesMax || this.entries.length + left > entriesMax;
-    if (this.#visited > 0 && (isShort || this.#visited >= STEP_ENTRIES_MAX)) return false;
+    const room = entriesMax - this.entries.length;
+    if (room === 0 || this.#bytes >= bytesMax || this.#visited >= STEP_ENTRIES_MAX) return false;
+    // A slot that arrives in parts costs the receiver more, so a small one is left to the next reply.
+    if (left > room && 2 * left <= entriesMax) return false;
     const after = positionOf(this.#store, cursor);
     for (const entry of since === 0 ? this.#store.entries(slot, after) : this.#walkNewer(slot, after)) {
       if (entry.version > since) {

@@ -59,7 +59,7 @@ export class PullQueue {
   /** The queued slots that clients are waiting for. The next pull starts with them. */
   readonly #promoted = new Set<Slot>();
   /** An estimate of how many slots fit into one reply. Requesting more would compute digests in vain. */
-  #slotsUseful = SLOTS_MIN;
+  #slotsUseful = SLOTS_MAX;
   /** Whether the last reply had no room for all requested slots. */
   #wasFull = false;
   #quickestMs = Number.POSITIVE_INFINITY;
@@ -114,7 +114,9 @@ export class PullQueue {
     // A reply ends when it is full, so other slots with much data would crowd out the awaited ones. But light
     // pulls stay whole: under steady load some slot is always awaited, and the others would never be reached.
     const front = this.isAwaited ? this.#bringForward() : 0;
-    const sizeMax = front > 0 && this.#wasFull ? front : Math.max(front, this.#slotsUseful);
+    // The first pull is small, to measure the round-trip time.
+    const useful = this.#quickestMs === Number.POSITIVE_INFINITY ? SLOTS_MIN : this.#slotsUseful;
+    const sizeMax = front > 0 && this.#wasFull ? front : Math.max(front, useful);
     const todo = this.#todo;
     const head = this.#head;
     const first = todo[head]!;

@@ -401,9 +401,7 @@ export class Copy {
     const delayMs = source.answered(asked, reply, now.monoMs);
     const isUrgent = isHurried || source.isAwaited || this.#job.isUrgent(asked.slots[0]!);
     const yields = !isUrgent && (reply.isBusy || this.#parts.isServing(now));
-    const pace = this.#job.isPlanned && !this.#isAnySourceDown() ? "planned" : "degraded";
-    source.nextMs =
-      now.monoMs + (yields ? Math.min(PAUSE_MS_MAX, Math.floor(PAUSE_PER_DELAY[pace] * delayMs)) : 0);
+    source.nextMs = now.monoMs + (yields ? this.#pauseMsAfter(delayMs) : 0);
     // Ask before the merge, while a new slot is still empty.
     const differs = reply.isSame.map((isSame, index) => !isSame && this.#holdsAny(asked.slots[index]!));
     this.#merge(source, reply.entries, asked.sentMs, now);
@@ -411,6 +409,12 @@ export class Copy {
     if (reply.after !== "") this.#notePartial(source, asked, reply);
     this.pump(now);
     return true;
+  }
+
+  #pauseMsAfter(delayMs: number): number {
+    const pace = this.#job.isPlanned && !this.#isAnySourceDown() ? "planned" : "degraded";
+    // Timers round up to whole milliseconds.
+    return Math.min(PAUSE_MS_MAX, Math.floor(PAUSE_PER_DELAY[pace] * delayMs));
   }
 
   #isAnySourceDown(): boolean {

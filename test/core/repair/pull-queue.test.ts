@@ -30,12 +30,12 @@ function exchange(
 }
 
 describe("PullQueue", () => {
-  test("next doubles the pull after each whole reply, up to its limit", () => {
+  test("next makes only the first pull small if replies have room", () => {
     const source = makeSource(4_000);
 
-    const asked = [1, 2, 3, 4, 5, 6, 7, 8].map((ms) => exchange(source, ms, {}));
+    const asked = [1, 2, 3].map((ms) => exchange(source, ms, {}));
 
-    expect(asked).toEqual([4, 8, 16, 32, 64, 128, 256, 256]);
+    expect(asked).toEqual([4, 256, 256]);
   });
 
   test("next asks for twice the slots that a full reply had room for", () => {
@@ -43,7 +43,7 @@ describe("PullQueue", () => {
 
     const asked = [1, 2, 3, 4].map((ms) => exchange(source, ms, { slotsDone: 5 }));
 
-    expect(asked).toEqual([4, 8, 10, 10]);
+    expect(asked).toEqual([4, 256, 10, 10]);
   });
 
   test("next still asks for several slots after a reply that held only part of one", () => {
@@ -94,7 +94,7 @@ describe("PullQueue", () => {
 describe("a slot that a request is waiting for", () => {
   test("is part of a pull of the usual size if replies have room", () => {
     const source = makeSource(2_000);
-    for (let ms = 0; ms < 7; ms++) exchange(source, ms, {});
+    exchange(source, 1, {});
 
     source.promote(1_900 as Slot);
     const slots = source.next();

@@ -327,7 +327,7 @@ describe("Copy", () => {
     ["a slot without a quorum", { isPlanned: true, isUrgent: () => true }, 0],
     ["an idle source", { isPlanned: true, isIdle: true }, 0],
   ])("pulled sets the pause after a reply that is 8 ms late for %s", (_, job, pauseMs) => {
-    const slots = [...Array(100).keys()] as Slot[];
+    const slots = [...Array(400).keys()] as Slot[];
     const { copy, node, outbox, usable } = makeCopy({ ...job, slots, needed: () => 1 });
     if ("isDown" in job) usable.delete("c");
     copy.advance(at(0));

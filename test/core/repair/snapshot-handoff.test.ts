@@ -48,10 +48,11 @@ test("review sends the keys again if their hints have expired", () => {
 });
 
 test("review delivers a large slot in several batches", () => {
-  const { handoff, review, undelivered } = lateNode(2_500);
+  const { trio, handoff, review, undelivered } = lateNode(1_100);
+  Object.assign(trio.a.options, { hintsPerTargetMax: 2_000, hintsInFlightMax: 2_000 });
 
   review();
-  expect(undelivered().length).toBeGreaterThan(1_000);
+  expect(undelivered().length).toBe(1_100 - 1_024);
   for (let round = 0; round < 3; round++) review();
 
   expect(undelivered()).toEqual([]);

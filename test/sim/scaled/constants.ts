@@ -14,7 +14,7 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   "src/core/repair/pull-queue.ts": { SLOTS_MAX: 24 },
   "src/core/repair/slot-copy-job.ts": { ASSIGNED_SLOTS_MAX: 48 },
   "src/core/repair/pull-handler.ts": { ANSWER_ENTRIES_MAX: 5 },
-  "src/core/store/slot-walk.ts": { STEP_ENTRIES_MAX: 8 },
+  "src/core/store/slot-walk.ts": { STEP_ENTRIES_MAX: 10 },
   "src/core/node/moved-slot-cleanup.ts": { DROPS_PER_ROUND: 32 },
   // Heartbeats rotate as in a cluster of forty nodes: it takes seconds until every peer has been pinged.
   "src/core/node/heartbeats.ts": { TURNS_MIN: 1 },
