@@ -1,7 +1,7 @@
 // The copying node's state for one source: the queue of slots to pull from it, and the pacing.
 //
-// One pull is in flight at a time, for ascending slots. A reply may stop in the middle of a slot, and the next
-// pull then resumes after the last key received.
+// One pull is in flight at a time, for ascending slots. A reply may stop in the middle of a slot, and the
+// next pull then resumes after the last key received.
 //
 // Pacing is delay-based, as in LEDBAT (RFC 6817). The fastest reply gives the round-trip time. Whatever a
 // reply took beyond that was work or queueing on the two nodes, and the pause after it is a multiple of that

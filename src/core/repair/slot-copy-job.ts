@@ -45,10 +45,9 @@ const ASK_AGAIN_MS = 1_000;
 /** The retry interval for a slot that could not be copied yet, if a client request is waiting for it. */
 const ASK_AGAIN_DEMANDED_MS = 50;
 /** While clients are served, a pull is followed by a pause of this many times its delay (`pull-queue.ts`). */
-const PAUSE_PER_DELAY = {
-  planned: 4,
-  degraded: 0.25,
-} as const;
+const PAUSE_PER_DELAY = { planned: 4, degraded: 0.25 } as const;
+/** While clients are served, further sources wait, which bounds the work in one turn of the event loop. */
+const PULLS_IN_FLIGHT_MAX = 3;
 /** A longer pause would answer a stall rather than load. */
 const PAUSE_MS_MAX = 100;
 /** Above this many entries, sizing a new slot's index at once is cheaper than letting it grow. */
@@ -189,6 +188,8 @@ export class Copy {
   #assignMs = Number.NEGATIVE_INFINITY;
   /** Unfinished slots that are not being requested from any member, for example as none is reachable. */
   readonly #idle = new Set<Slot>();
+  /** Whether the last reply was followed by a pause for the sake of clients. */
+  #yields = false;
   #askAgainMs = Number.NEGATIVE_INFINITY;
   #remaining: number;
   #entriesReceived = 0;
@@ -305,11 +306,13 @@ export class Copy {
   /** The member to pull from next: of those with work and no request in flight, the one due first. */
   #nextSource(): PullQueue | undefined {
     let next: PullQueue | undefined;
+    let inFlight = 0;
     for (const source of this.#sources.values()) {
+      if (source.asked !== undefined) inFlight++;
       const canBeAsked = source.asked === undefined && source.hasWork;
       if (canBeAsked && (next === undefined || source.nextMs < next.nextMs)) next = source;
     }
-    return next;
+    return this.#yields && inFlight >= PULLS_IN_FLIGHT_MAX ? undefined : next;
   }
 
   /**
@@ -400,8 +403,8 @@ export class Copy {
     this.#refreshSources();
     const delayMs = source.answered(asked, reply, now.monoMs);
     const isUrgent = isHurried || source.isAwaited || this.#job.isUrgent(asked.slots[0]!);
-    const yields = !isUrgent && (reply.isBusy || this.#parts.isServing(now));
-    source.nextMs = now.monoMs + (yields ? this.#pauseMsAfter(delayMs) : 0);
+    this.#yields = !isUrgent && (reply.isBusy || this.#parts.isServing(now));
+    source.nextMs = now.monoMs + (this.#yields ? this.#pauseMsAfter(delayMs) : 0);
     // Ask before the merge, while a new slot is still empty.
     const differs = reply.isSame.map((isSame, index) => !isSame && this.#holdsAny(asked.slots[index]!));
     this.#merge(source, reply.entries, asked.sentMs, now);

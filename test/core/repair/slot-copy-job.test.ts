@@ -341,6 +341,19 @@ describe("Copy", () => {
     expect(isSent ? 0 : copy.deadline() - at(10).monoMs).toBe(pauseMs);
   });
 
+  test("pulled keeps three pulls in flight when many sources serve clients", () => {
+    const lists = [..."bcdefg"].map((id) => [id as MemberId]);
+    const slots = [...Array(120).keys()] as Slot[];
+    const { copy, node, outbox, usable } = makeCopy({ slots, candidates: (slot) => lists[slot % 6]! });
+    for (const id of lists.flat()) usable.add(id);
+    copy.advance(at(0));
+
+    for (const [to, pull] of sent(outbox.take()))
+      copy.pulled(to as MemberId, answerPull(pull as Pull, node("b"), true), at(1));
+
+    expect(sent(outbox.take())).toHaveLength(3);
+  });
+
   test("demand gets a slot copied once, ahead of the slots that are not queued yet", () => {
     const slots = [...Array(2_000).keys()] as Slot[];
     const { copy, done, advance } = makeCopy({ slots, isUrgent: () => true });
