@@ -12,6 +12,7 @@ const LONG: readonly string[] = [
     "pause",
     "clock",
     "forgetful",
+    "large-slot",
     "clearing",
     "dense",
     "platform",

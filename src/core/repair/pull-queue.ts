@@ -123,7 +123,7 @@ export class PullQueue {
     const isUrgent = this.#isUrgent(first);
     const endMax = Math.min(todo.length, head + Math.min(SLOTS_MAX, sizeMax));
     let end = head + 1;
-    while (end < endMax && this.#isUrgent(todo[end]!) === isUrgent) end++;
+    while (end < endMax && (end < head + front || this.#isUrgent(todo[end]!) === isUrgent)) end++;
     const slots = todo.slice(head, end).sort((a, b) => a - b);
     // A partly received slot must stay first, because the resume key (`after`) applies to the first slot.
     const from = this.after === "" ? 0 : slots.indexOf(first);

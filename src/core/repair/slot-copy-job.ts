@@ -177,6 +177,8 @@ export class Copy {
   readonly #copied = new Uint8Array(SLOT_COUNT);
   /** Per slot: how many of its sources had nothing to send, because they are still copying it themselves. */
   readonly #blank = new Uint8Array(SLOT_COUNT);
+  /** Slots that have had a request since the last {@link advance}. */
+  readonly #requested = new Set<Slot>();
   /** Slots for which a client request is known to be waiting. */
   readonly #demanded = new Set<Slot>();
   /** Slots that a client is waiting for but that no member could supply yet. They are retried sooner. */
@@ -244,6 +246,7 @@ export class Copy {
       if (isLost || !this.#parts.view.isUsable(source.member)) this.#requeue(source, now);
     }
     this.#refreshSources();
+    this.#requested.clear();
     this.#unmatched.tick(now);
     const asksAgain = now.monoMs >= this.#askAgainMs;
     if (asksAgain) this.#askAgainMs = now.monoMs + ASK_AGAIN_MS;
@@ -254,9 +257,13 @@ export class Copy {
     this.pump(now);
   }
 
-  /** Copies the slot ahead of the others if it may lack a quorum, because a request for it has arrived. */
+  /** A request for the slot has arrived. Copies the slot ahead of the others if the request has to wait. */
   demand(slot: Slot): void {
-    if (!this.#job.isUrgent(slot) && !(this.#job.isPlanned && this.#isAnySourceDown())) return;
+    // A coordinator repeats its request if it needs this replica: for `write: "all"`, or if another is slow.
+    if (!this.#job.isUrgent(slot) && !this.#requested.has(slot)) {
+      if (this.#job.isPlanned) this.#requested.add(slot);
+      return;
+    }
     if (!this.#demanded.has(slot)) {
       for (const source of this.#sources.values()) source.promote(slot);
       if (this.#unassigned.includes(slot)) this.#unassigned.push(slot);

@@ -354,6 +354,18 @@ describe("Copy", () => {
     expect(sent(outbox.take())).toHaveLength(3);
   });
 
+  test.each([
+    [1, false],
+    [2, true],
+  ])("demand after %i requests moves a slot with a quorum ahead: %s", (requests, isAhead) => {
+    const { copy, done, advance } = makeCopy({ slots: [...Array(2_000).keys()] as Slot[], isPlanned: true });
+
+    for (let count = 0; count < requests; count++) copy.demand(1_999 as Slot);
+    advance(1);
+
+    expect(done.some(([slot]) => slot === 1_999)).toBe(isAhead);
+  });
+
   test("demand gets a slot copied once, ahead of the slots that are not queued yet", () => {
     const slots = [...Array(2_000).keys()] as Slot[];
     const { copy, done, advance } = makeCopy({ slots, isUrgent: () => true });
