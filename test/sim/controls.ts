@@ -13,6 +13,7 @@ import { isPrepared, isRecordKey } from "../../src/core/store/entry.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import type { ClientEffect, ClientInput, ClientMachine } from "./client-adapter.ts";
 import { COLLECTION_MUTANTS } from "./collection-mutants.ts";
+import { HEAD_MUTANTS } from "./head-mutants.ts";
 import { INVALIDATION_MUTANTS } from "./invalidation-mutants.ts";
 import { LAYOUT_MUTANTS } from "./layout-mutants.ts";
 import type { NodeFactory, NodePorts } from "./node-process.ts";
@@ -623,6 +624,7 @@ export const CONTROLS: readonly Control[] = [
     catches: ["applied once", "no acknowledged write lost", "linearizable"],
   },
   ...COLLECTION_MUTANTS,
+  ...HEAD_MUTANTS,
   ...LAYOUT_MUTANTS,
   ...INVALIDATION_MUTANTS,
   ...PURGE_MUTANTS,

@@ -67,6 +67,16 @@ export const changes: Scenario = {
   },
 };
 
+export const largeValues: Scenario = {
+  name: "large-values",
+  title:
+    "Reads, touches and conditional sets that send only the heads of large values are linearizable in a dense swarm.",
+  run(make, seed) {
+    const plan = drawChangesPlan(seed);
+    runPlan(make, { ...plan, workload: { ...plan.workload, hasLargeValues: true } });
+  },
+};
+
 export const transfers: Scenario = {
   name: "transfers",
   title:
