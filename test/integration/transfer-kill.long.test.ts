@@ -17,8 +17,8 @@ const KEYS = 40_000;
 /** The keys per read, and the pause between reads. Constant reads make the nodes throttle the transfer. */
 const READ_KEYS = 20;
 const READ_PAUSE_MS = 10;
-/** The maximum number of entries in one transfer batch (see pull-handler.ts). */
-const ANSWER_ENTRIES_MAX = 128;
+/** The entries that a kill may waste for each source: less than one batch (see pull-handler.ts). */
+const WASTED_ENTRIES_MAX = 128;
 /** The kill happens when the transfer's progress is between these two fractions. */
 const [MIDDLE_MIN, MIDDLE_MAX] = [0.15, 0.8];
 /** Longer than a restart takes, so that a killed node is not evicted before it returns. */
@@ -42,7 +42,7 @@ describe("A transfer that is interrupted by SIGKILL", () => {
       // that.
       const wasReplacing = readFileSync(cluster.logFile("node-4"), "utf8").includes("condemned");
       const needed = wasReplacing ? KEYS : store.entries;
-      expect(copied.entriesTotal).toBeLessThanOrEqual(needed + 3 * ANSWER_ENTRIES_MAX);
+      expect(copied.entriesTotal).toBeLessThanOrEqual(needed + 3 * WASTED_ENTRIES_MAX);
       expect(reader.missed).toEqual([]);
     });
   });
@@ -63,7 +63,7 @@ describe("A transfer that is interrupted by SIGKILL", () => {
       const after = await cluster.statuses();
       const { copied, store } = after.get("node-4")!;
       report("receiver of a join", copied.entriesTotal, store.entries, atKill);
-      expect(copied.entriesTotal).toBeLessThanOrEqual(store.entries + 3 * ANSWER_ENTRIES_MAX);
+      expect(copied.entriesTotal).toBeLessThanOrEqual(store.entries + 3 * WASTED_ENTRIES_MAX);
       for (const [name, { copied: others }] of before) {
         expect(after.get(name)!.copied.entriesTotal - others.entriesTotal).toBe(0);
       }
@@ -87,11 +87,11 @@ describe("A transfer that is interrupted by SIGKILL", () => {
       const after = await cluster.statuses();
       const restarted = after.get("node-1")!;
       report("killed receiver of a leave", restarted.copied.entriesTotal, restarted.store.entries, 0);
-      expect(restarted.copied.entriesTotal).toBeLessThanOrEqual(KEYS + 4 * ANSWER_ENTRIES_MAX);
+      expect(restarted.copied.entriesTotal).toBeLessThanOrEqual(KEYS + 4 * WASTED_ENTRIES_MAX);
       for (const name of ["node-2", "node-3"]) {
         const { received, gained } = since(before, after, name);
         report(`other receiver of a leave, ${name}`, received, gained, atKill);
-        expect(received).toBeLessThanOrEqual(gained + 4 * ANSWER_ENTRIES_MAX);
+        expect(received).toBeLessThanOrEqual(gained + 4 * WASTED_ENTRIES_MAX);
       }
       expect(reader.missed).toEqual([]);
     });
@@ -113,7 +113,7 @@ describe("A transfer that is interrupted by SIGKILL", () => {
       for (const name of ["node-1", "node-2", "node-3"]) {
         const { received, gained } = since(before, after, name);
         report(`receiver of a leave, ${name}`, received, gained, atKill);
-        expect(received).toBeLessThanOrEqual(gained + 3 * ANSWER_ENTRIES_MAX);
+        expect(received).toBeLessThanOrEqual(gained + 3 * WASTED_ENTRIES_MAX);
       }
       expect(reader.missed).toEqual([]);
     });

@@ -19,11 +19,11 @@ import type { SlotStates } from "../cluster/slot-states.ts";
 import { PURGES } from "../messages/capabilities.ts";
 import type { AbsenceCause, AbsenceQuery, AbsenceReply } from "../messages/eviction-notices.ts";
 import type { Entry } from "../messages/values.ts";
-import type { SlotWalkQueue } from "../repair/slot-walk-queue.ts";
 import type { Now } from "../state-machine.ts";
 import { entryHash } from "../store/digest.ts";
 import { isKept, isSameVersion } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
+import type { SlotWalkQueue } from "./slot-walk-queue.ts";
 
 /** The most queries in flight that ask a replica why it lacks a key. At the limit, slot copying pauses. */
 const QUERIES_IN_FLIGHT_MAX = 256;

@@ -19,6 +19,7 @@ import type { AbsenceReply } from "../messages/eviction-notices.ts";
 import type { Pull, PullLoaded, PullNewer, PullReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import type { PurgeHistory } from "../purge/purge-history.ts";
+import { SlotWalkQueue, STEP_PAUSE_MS } from "../purge/slot-walk-queue.ts";
 import { type SourceState, UnmatchedValues, type UnmatchedValuesParts } from "../purge/stale-value-check.ts";
 import type { Promises } from "../replica/paxos-promises.ts";
 import type { PreparedValues } from "../replica/write-intent-resolver.ts";
@@ -35,7 +36,6 @@ import {
   SLOT_NO_AUTHORITY,
   SLOT_UNKNOWN,
 } from "./pull-queue.ts";
-import { SlotWalkQueue, STEP_PAUSE_MS } from "./slot-walk-queue.ts";
 
 const PULL_TIMEOUT_MS = 2_000;
 /** Pause before the next pull from a source that failed to answer. */

@@ -1,5 +1,5 @@
-// Runs a copy job's walks over local slots. A small slot is visited at once. A large one takes one step per
-// tick, so that clients are served in between.
+// Runs the walks with which a copy job looks for stale values. A small slot is visited at once. A large one
+// takes one step per tick, so that clients are served in between.
 
 import type { Slot } from "../../base/ids.ts";
 import type { Now } from "../state-machine.ts";
