@@ -39,6 +39,8 @@ export class AntiEntropy {
     if (view.isSettled) {
       for (const slot of this.#early) slots.flagForRepair(slot);
       this.#early.clear();
+      for (const member of this.#notCompared.keys())
+        if (!view.isMember(member)) this.#notCompared.delete(member);
     }
     const isDue = (this.copy?.isStuck ?? true) && slots.repairCount > 0;
     const wanted = isDue ? slots.repairable() : [];

@@ -76,6 +76,7 @@ export class CopyScheduler {
       this.#holders.started();
     } else {
       // `view.isSettled` still describes the old ring here: whether all members were in sync under it.
+      if (this.#holders.isFull && !view.isSettled) this.#parts.outbox.overflows.add("earlierRings");
       this.#holders.ringChanged(previous, slots.warming(), view.isSettled);
       this.#warming.ringChanged(now);
     }

@@ -64,6 +64,11 @@ export class CopySourceCandidates {
     this.#sources = sourcesFor(this.#self);
   }
 
+  /** Whether another overlapping ring change would push out the oldest ring. */
+  get isFull(): boolean {
+    return this.#olderRings.length === OLDER_RINGS_MAX;
+  }
+
   /** Forgets all earlier rings, when the node starts. */
   started(): void {
     this.#previous = undefined;

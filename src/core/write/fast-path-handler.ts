@@ -111,7 +111,9 @@ export class FastPathHandler {
       this.#unconfirmed.set(client, unconfirmed);
     }
     unconfirmed.add(entry, now.monoMs);
-    if (unconfirmed.size > UNCONFIRMED_MAX) this.#storeHints(unconfirmed.takeFirst(), now);
+    if (unconfirmed.size <= UNCONFIRMED_MAX) return;
+    this.#requestContext.context.outbox.overflows.add("unconfirmedWrites");
+    this.#storeHints(unconfirmed.takeFirst(), now);
   }
 
   /**
