@@ -15,6 +15,7 @@ import { type Address, formatAddress } from "../base/address.ts";
 import { CacheError } from "../base/errors.ts";
 import { formatDuration } from "../base/units.ts";
 import { isInRing } from "../core/messages/members.ts";
+import type { SafetyVerdict } from "../core/node/safe-to-stop-check.ts";
 import type { NodeStatus } from "../core/status.ts";
 import { loadHashes } from "../io/hashes.ts";
 import { deferred, until, withTimeout } from "./async-helpers.ts";
@@ -62,6 +63,14 @@ export interface RunningServer {
   readonly ended: Promise<Error | undefined>;
   /** Set once the node has stopped, if its entries can start a successor. */
   readonly finalState: FinalState | undefined;
+  /** Set once the node has stopped: how far its entries can be trusted. */
+  readonly stopKind: FinalState["stop"];
+  /** The cluster ID; "" without a cluster. */
+  readonly genesisId: string;
+  /** Asks the members whether the cluster can lose a node, as `/safez` does. */
+  checkSafety(): Promise<SafetyVerdict>;
+  /** Grants no free lock until its lease has passed since `lostMs`, when earlier locks were lost. */
+  withholdLocks(lostMs: number): void;
   /** Returns the current status of this node and its view of the cluster, as served at `/status`. */
   status(): NodeStatus;
   /** The node's current secrets and certificates, for clients in the same process. */
@@ -144,6 +153,7 @@ class NodeServer implements RunningServer {
   /** Makes the pending `readyWithin` call reject. It is `undefined` while no such call is pending. */
   #failStart: ((error: CacheError) => void) | undefined;
   finalState: FinalState | undefined;
+  stopKind: FinalState["stop"];
   #isReady = false;
   #bug: Error | undefined;
   #stopping: Promise<void> | undefined;
@@ -169,8 +179,8 @@ class NodeServer implements RunningServer {
     warnIfMemoryLimitLow(options.memoryBytes, logger);
     const setup = { options, hashes, logger };
     const data = createCore === undefined ? options.data : undefined;
-    const restored = (data ?? hosting.inherited) === undefined ? undefined : new RestoredStore(setup);
-    if (hosting.inherited !== undefined) await restored?.load(await hosting.inherited());
+    await hosting.store?.reuse(setup, hosting.inherited);
+    const restored = hosting.store ?? (data === undefined ? undefined : new RestoredStore(setup));
     const snapshots =
       data === undefined
         ? undefined
@@ -256,6 +266,18 @@ class NodeServer implements RunningServer {
 
   status(): NodeStatus {
     return this.#shell.status();
+  }
+
+  get genesisId(): string {
+    return this.#shell.genesisId;
+  }
+
+  checkSafety(): Promise<SafetyVerdict> {
+    return this.#shell.checkSafety();
+  }
+
+  withholdLocks(lostMs: number): void {
+    this.#shell.withholdLocks(lostMs);
   }
 
   get zone(): string {
@@ -375,6 +397,7 @@ class NodeServer implements RunningServer {
     this.#http.closeAllConnections();
     const snapshotFailure = await this.#snapshots?.finish(lineage, stopKind);
     this.finalState = finalState;
+    this.stopKind = stopKind;
     this.#logger.info({}, "stopped");
     const error = this.#bug ?? this.#closedError();
     this.#ready.reject(error);

@@ -1,13 +1,17 @@
-// A store that is filled from a snapshot before its node starts. The snapshot comes from the data folder, or
-// from the memory of the process that ran the node before.
+// A store that is filled before its node starts: from a snapshot in the data folder, or by an earlier node.
 
 import type { Hashes } from "../base/hash.ts";
-import type { MemberId } from "../base/ids.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
+import type { Entry } from "../core/messages/values.ts";
 import type { StopKind, WarmStart } from "../core/shared/warm-start.ts";
+import { isPrepared, isRecordKey } from "../core/store/entry.ts";
 import { SegmentStore } from "../core/store/segment-store.ts";
 import { NO_WATCH, type Store, type StoreWatch } from "../core/store/store.ts";
+import { asLoaded } from "../core/transactions/commit-participant.ts";
+import type { SnapshotHead } from "../disk/snapshot-metadata.ts";
 import type { SnapshotReader } from "../disk/snapshot-reader.ts";
-import { monotonicMs } from "../io/clock.ts";
+import { monotonicMs, wallMs } from "../io/clock.ts";
+import { nextTurn } from "../io/real-timers.ts";
 import type { NodeLogger } from "./observability/logger.ts";
 import type { ResolvedNodeOptions } from "./options.ts";
 import { storeOptionsOf } from "./options.ts";
@@ -26,34 +30,72 @@ export interface OpenSnapshot {
   readonly stop: StopKind | undefined;
 }
 
+/** What an earlier node has left in a store. */
+export interface Inherited {
+  readonly head: SnapshotHead;
+  readonly stop: StopKind | undefined;
+}
+
+const COLD: WarmStart = { genesisId: "", wallMs: 0, members: [], rules: [] };
+/** How many slots are searched between two turns of the event loop. */
+const SLOTS_PER_TURN = 256;
+
 export class RestoredStore {
   readonly store: Store;
-  /** The cluster state in the snapshot; set by {@link load}. */
-  warm: WarmStart = { genesisId: "", wallMs: 0, members: [], rules: [] };
-  readonly #setup: SnapshotsSetup;
+  /** The cluster state in the snapshot; set by {@link load} and {@link reuse}. */
+  warm: WarmStart = COLD;
+  /** Whether the system has refused memory, so that entries may be missing. */
+  isShortOfMemory = false;
+  #setup: SnapshotsSetup;
   readonly #watch = new LateWatch();
 
   constructor(setup: SnapshotsSetup) {
     this.#setup = setup;
-    const memory = entryAllocator(setup.logger, monotonicMs);
+    const allocate = entryAllocator(setup.logger, monotonicMs);
+    const memory = (bytes: number): ArrayBuffer | undefined => {
+      const buffer = allocate(bytes);
+      this.isShortOfMemory ||= buffer === undefined;
+      return buffer;
+    };
     this.store = new SegmentStore(storeOptionsOf(setup.options), setup.hashes, this.#watch, memory);
   }
 
   /** Fills the store, which must be empty, and closes the snapshot. */
   async load({ reader, stop: recorded }: OpenSnapshot): Promise<void> {
-    const { options, logger } = this.#setup;
+    const { logger } = this.#setup;
     const beganMs = monotonicMs();
     const loaded = await reader.load(this.store).finally(() => reader.close());
     const { head, rules, entries, bytes, slotsDamaged, preparedKeys } = loaded;
     const facts = { file: reader.file, entries, bytes, ms: Math.round(monotonicMs() - beganMs) };
     if (slotsDamaged === 0) logger.info(facts, "snapshot loaded");
     else logger.error({ ...facts, slotsDamaged }, "snapshot loaded, except for damaged slots");
+    const stop = recorded === "clean" && slotsDamaged > 0 ? undefined : recorded;
+    this.#setWarm({ head, stop }, { rules, preparedKeys });
+  }
+
+  /** Prepares the store for another node, with the same store options. Without `inherited`, empties it. */
+  async reuse(setup: SnapshotsSetup, inherited: Inherited | undefined): Promise<void> {
+    const { store } = this;
+    this.#setup = setup;
+    this.warm = COLD;
+    this.watchWith(NO_WATCH);
+    store.listen({ purged: () => {}, used: () => {}, idle: () => {} });
+    store.observe?.(undefined);
+    store.reserve(0);
+    if (inherited === undefined) for (let slot = 0; slot < SLOT_COUNT; slot++) store.drop(slot as Slot);
+    else
+      this.#setWarm(inherited, { rules: [], preparedKeys: await reopenTransactions(store, inherited.head) });
+  }
+
+  #setWarm(
+    { head, stop }: Inherited,
+    { rules, preparedKeys = [] }: Pick<WarmStart, "rules" | "preparedKeys">,
+  ): void {
     // The next lines put the node's current name in the saved member list, in case the node was renamed.
-    const id: MemberId = options.name;
+    const id: MemberId = this.#setup.options.name;
     const members = head.members
       .filter((member) => member.id !== id || head.node === id)
       .map((member) => (member.id === head.node ? { ...member, id } : member));
-    const stop = recorded === "clean" && slotsDamaged > 0 ? undefined : recorded;
     this.warm = { genesisId: head.genesisId, wallMs: head.wallMs, members, rules, preparedKeys, stop };
   }
 
@@ -61,6 +103,26 @@ export class RestoredStore {
   watchWith(watch: StoreWatch): void {
     this.#watch.target = watch;
   }
+}
+
+/** Treats the entries of transactions as loading a snapshot does. Returns the keys with a prepared value. */
+async function reopenTransactions(store: Store, head: SnapshotHead): Promise<string[]> {
+  const times = { writtenMs: head.wallMs, loadedMs: wallMs() };
+  const preparedKeys: string[] = [];
+  for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++) {
+    const records: Entry[] = [];
+    const entry = (each: Entry): void => {
+      if (isPrepared(each)) preparedKeys.push(each.key);
+      else if (isRecordKey(each.key) && asLoaded(each, times) !== each) records.push(asLoaded(each, times));
+    };
+    store.pack?.(slot, { isFull: false, packed: () => {}, entry });
+    for (const record of records) {
+      store.discard(slot, record.key);
+      store.merge(slot, record, head.wallMs, { cold: true, belowFloor: true });
+    }
+    if (slot % SLOTS_PER_TURN === 0) await nextTurn();
+  }
+  return preparedKeys;
 }
 
 /** Forwards store changes to a listener that is set later: the store is created before its listener. */

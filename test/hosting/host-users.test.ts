@@ -18,7 +18,6 @@ function addUser(users: HostUsers, environment?: string): HostMessage[] {
     configuration: {},
     logLevel: undefined,
     isLegacy: false,
-    isGreeted: true,
   });
   return sent;
 }

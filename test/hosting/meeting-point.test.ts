@@ -37,7 +37,7 @@ describe.each(["linux", "darwin", "win32"] as const)("On %s", (platform) => {
     const host = new HostAttachment(PLAN, {
       log: new ApplicationLog({}),
       isInProcess: true,
-      point: newPoint(),
+      system,
     });
     onTestFinished(() => host.leave());
     return host;
@@ -53,6 +53,15 @@ describe.each(["linux", "darwin", "win32"] as const)("On %s", (platform) => {
     expect(readdirSync(".").some((name) => name.startsWith("\\\\.\\pipe\\ringhold-"))).toBe(
       platform === "win32",
     );
+  });
+
+  test("the host answers no challenge that is longer than 4 KiB", async () => {
+    await attach().greeting();
+    const channel = (await newPoint().connect())!;
+
+    channel.send({ kind: "challenge", nonce: "x".repeat(4096) });
+
+    expect(await channel.receive()).toBeUndefined();
   });
 
   test("the host refuses a process with another secret, and tells it nothing", async () => {

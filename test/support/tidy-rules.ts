@@ -369,7 +369,7 @@ function corePartOf(path: string): string | undefined {
 
 /** Whether the file must be deterministic: base, core, wire, and the client core with its client imports. */
 function isPure(path: string, files: readonly File[]): boolean {
-  if (/^src\/(?:base|core|wire)\//.test(path)) return true;
+  if (/^src\/(?:base|core|wire|hosting\/machine)\//.test(path)) return true;
   if (!path.startsWith("src/client/")) return false;
   const reached = new Set<string>();
   const waiting = files.filter((file) => file.path.startsWith("src/client/client-core"));

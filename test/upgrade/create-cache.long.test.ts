@@ -1,4 +1,4 @@
-// Upgrades an application that uses `createCache` from 0.3.0, worker by worker, while each worker counts.
+// Upgrades an application that uses `createCache` worker by worker, while each worker counts.
 // @module-tag linux
 
 import { symlinkSync } from "node:fs";
@@ -32,11 +32,31 @@ const START_LOAD = `void (globalThis.load = (async () => {
 })())`.replaceAll("\n", "");
 const STOP_LOAD = "globalThis.isDone = true, globalThis.load";
 
-async function newApplication(context: TestContext): Promise<Application> {
+async function newApplication(
+  context: TestContext,
+  release: "0.3.0" | "0.4.0" = "0.3.0",
+): Promise<Application> {
   const app = new Application(context);
-  symlinkSync(await releasedPackage("0.3.0"), join(app.folder, "node_modules", "released"));
+  symlinkSync(await releasedPackage(release), join(app.folder, "node_modules", "released"));
   app.write("old.js", REPL.replace('"ringhold"', '"released"'));
   return app;
+}
+
+type Calls = Record<"sure" | "maybe", number>;
+
+async function stopLoad(worker: ApplicationProcess, calls: Calls): Promise<void> {
+  const { sure, maybe } = (await worker.run(STOP_LOAD)) as Calls;
+  calls.sure += sure;
+  calls.maybe += maybe;
+}
+
+async function expectNoLoss(workers: readonly ApplicationProcess[], calls: Calls): Promise<void> {
+  for (const worker of workers) await stopLoad(worker, calls);
+  const counted = await workers[0]!.run('cache.get("calls", { read: "quorum" })');
+  console.log("increments:", calls);
+  expect(await workers[0]!.run(COUNT)).toBe(200);
+  expect(counted).toBeGreaterThanOrEqual(calls.sure);
+  expect(counted).toBeLessThanOrEqual(calls.sure + calls.maybe);
 }
 
 /** Replaces the workers, new before old, waits for `settle`, and checks that no key or increment was lost. */
@@ -54,25 +74,15 @@ async function upgrade(
   await old[0]!.run(FILL);
   const current: ApplicationProcess[] = [];
   const calls = { sure: 0, maybe: 0 };
-  const stopLoad = async (worker: ApplicationProcess): Promise<void> => {
-    const { sure, maybe } = (await worker.run(STOP_LOAD)) as typeof calls;
-    calls.sure += sure;
-    calls.maybe += maybe;
-  };
 
   for (const worker of old) {
     current.push(await start("repl.js"));
-    await stopLoad(worker);
+    await stopLoad(worker, calls);
     await worker.end("SIGTERM");
   }
   await vi.waitFor(settle, PATIENCE);
 
-  for (const worker of current) await stopLoad(worker);
-  const counted = await current[0]!.run('cache.get("calls", { read: "quorum" })');
-  console.log("increments:", calls);
-  expect(await current[0]!.run(COUNT)).toBe(200);
-  expect(counted).toBeGreaterThanOrEqual(calls.sure);
-  expect(counted).toBeLessThanOrEqual(calls.sure + calls.maybe);
+  await expectNoLoss(current, calls);
   return current.map(({ output }) => output).join();
 }
 
@@ -86,6 +96,42 @@ test("A worker of 0.3.0 uses a local cache that this release has started", async
 
   expect(await app.start(["old.js"]).run(COUNT)).toBe(200);
 });
+
+for (const machines of [0, 1, 3])
+  test(`${machines === 0 ? "A local cache" : `A cluster of ${machines}`} keeps every key through a reload from 0.4.0 and back`, {
+    tags: machines === 1 ? [] : ["soak"],
+  }, async (context) => {
+    const app = await newApplication(context, "0.4.0");
+    const seeds = await newAddresses(machines);
+    const start = (script: string): Promise<ApplicationProcess[]> =>
+      Promise.all(
+        (machines === 0 ? [""] : seeds).map(async (listen) => {
+          const worker = app.start([script], {
+            OPTIONS,
+            RINGHOLD_JOIN: seeds.join(),
+            RINGHOLD_LISTEN: listen,
+          });
+          await worker.run(START_LOAD);
+          return worker;
+        }),
+      );
+    let workers = await start("old.js");
+    await workers[0]!.run(FILL);
+    const calls = { sure: 0, maybe: 0 };
+
+    for (const script of ["repl.js", "old.js"]) {
+      const [hosts, earlier] = [app.hosts(), workers];
+      workers = await start(script);
+      for (const worker of earlier) await stopLoad(worker, calls);
+      await Promise.all(earlier.map((worker) => worker.end("SIGTERM")));
+      await vi.waitFor(async () => {
+        expect(app.hosts().filter((pid) => hosts.includes(pid))).toEqual([]);
+        for (const seed of seeds) expect((await statusAt(seed)).isReady).toBe(true);
+      }, PATIENCE);
+    }
+
+    await expectNoLoss(workers, calls);
+  });
 
 for (const workers of [2, 4])
   test(`The nodes of ${workers} workers become one on the seed port, with all their keys and memory`, {

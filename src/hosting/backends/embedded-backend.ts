@@ -22,7 +22,8 @@ import {
 import { applicationOf, isTestRun } from "../channel/application-identity.ts";
 import { credentialsOf } from "../channel/host-keys.ts";
 import { ApplicationLog } from "../user/application-log.ts";
-import { HostAttachment, type NoHost } from "../user/host-attachment.ts";
+import { HostAttachment } from "../user/host-attachment.ts";
+import type { NoHost } from "../user/host-session.ts";
 import { stopOnSignals } from "../user/stop-on-signals.ts";
 import { warn } from "../warn.ts";
 import { placesOf } from "./listen-address-discovery.ts";

@@ -6,17 +6,23 @@ import type { HostMessage } from "./host-messages.ts";
 
 /** A longer line closes the connection. The longest regular one is a chunk of a snapshot. */
 const LINE_LENGTH_MAX = 1024 * 1024;
+/** More input before authentication closes the connection. */
+const HANDSHAKE_BYTES_MAX = 4 * 1024;
 
 export class HostChannel {
   readonly socket: Socket;
   /** Whether only this user of the operating system can have opened the other end. */
   readonly isPrivate: boolean;
+  readonly closed: Promise<void>;
+  /** Set by the handshake. */
+  isAuthenticated = false;
   readonly #parts: AsyncIterator<string>;
   #text = "";
 
   constructor(socket: Socket, isPrivate: boolean) {
     this.socket = socket.on("error", ignoreError).setEncoding("utf8").unref();
     this.isPrivate = isPrivate;
+    this.closed = new Promise((resolve) => socket.once("close", () => resolve()));
     this.#parts = socket[Symbol.asyncIterator]();
   }
 
@@ -31,6 +37,7 @@ export class HostChannel {
       if (this.#text.length > LINE_LENGTH_MAX) this.close();
       const part = await this.#parts.next().catch(() => undefined);
       if (part === undefined || part.done === true) return undefined;
+      if (!this.isAuthenticated && this.socket.bytesRead > HANDSHAKE_BYTES_MAX) return void this.close();
       this.#text += part.value;
     }
     const line = this.#text.slice(0, this.#text.indexOf("\n"));

@@ -33,6 +33,11 @@ export function connectToHost(folder: string): Promise<Socket | undefined> {
   return connectToClaim(folder, highestClaim(folder));
 }
 
+/** The PID with which the host's socket is named; `undefined` if there is no claim. */
+export function claimantOf(folder: string): number | undefined {
+  return Number.parseInt(targetOf(join(folder, String(highestClaim(folder)))) ?? "", 10) || undefined;
+}
+
 /** Tries to become the host. Resolves to `undefined` if another one is. */
 export async function maybeClaim(folder: string, server: Server): Promise<Claim | undefined> {
   const previous = highestClaim(folder);

@@ -24,10 +24,11 @@ export async function authenticateToHost(
   channel.send({ kind: "proof", proofs: proofsOf(keys, ["user", own, reply.nonce]) });
   const proof = await channel.receive();
   if (proof === undefined) return "closed";
-  return matches(proof, proofsOf(keys, ["host", own, reply.nonce])) ? "accepted" : "refused";
+  channel.isAuthenticated = matches(proof, proofsOf(keys, ["host", own, reply.nonce]));
+  return channel.isAuthenticated ? "accepted" : "refused";
 }
 
-/** Answers the challenge of a connecting process. */
+/** Answers the challenge of a connecting process. A refusal is left to {@link refuseUser}. */
 export async function authenticateUser(
   channel: HostChannel,
   nonce: string,
@@ -36,9 +37,14 @@ export async function authenticateUser(
   const own = challenge(channel);
   const proof = await channel.receive();
   if (proof === undefined) return "closed";
-  const isKnown = matches(proof, proofsOf(keys, ["user", nonce, own]));
-  channel.send({ kind: "proof", proofs: isKnown ? proofsOf(keys, ["host", nonce, own]) : [] });
-  return isKnown ? "accepted" : "refused";
+  if (!matches(proof, proofsOf(keys, ["user", nonce, own]))) return "refused";
+  channel.isAuthenticated = true;
+  channel.send({ kind: "proof", proofs: proofsOf(keys, ["host", nonce, own]) });
+  return "accepted";
+}
+
+export function refuseUser(channel: HostChannel): void {
+  channel.send({ kind: "proof", proofs: [] });
 }
 
 function challenge(channel: HostChannel): string {

@@ -6,9 +6,7 @@ import { CacheError } from "../../base/errors.ts";
 import type { FinalState } from "../../server/node-hosting.ts";
 import type { LogLevel, NodeLogger } from "../../server/observability/logger.ts";
 import type { NodeOptions } from "../../server/options.ts";
-
-/** How long a host outlives its last user, so that the user can restart and find its keys. */
-export const LINGER_MS = 10_000;
+import type { Configuration } from "../machine/replacement-rules.ts";
 
 /** Everything that a host needs to start. It can be written as JSON. */
 export interface HostPlan {
@@ -25,9 +23,6 @@ export interface HostPlan {
   readonly isSuccessor?: boolean;
 }
 
-/** A digest of the release and of each node option that is set, by name. */
-export type Configuration = Readonly<Record<string, string>>;
-
 /**
  * Where the host's node listens. A host of 0.3.0 sends only the address and secret, and nothing else ever.
  */
@@ -36,6 +31,12 @@ export interface Greeting {
   /** Set for a local cache. */
   readonly secret?: string | undefined;
   readonly isReady: boolean;
+  /** Set once the node is ready. */
+  readonly clusterId?: string | undefined;
+  /** Whether the node has a data folder, for whose final snapshot the last process must wait. */
+  readonly hasData?: boolean;
+  /** Whether a restart that this user has begun is still to come. Otherwise a ready node ends its turn. */
+  readonly keepsTurn?: boolean;
   /** How much a node that is not ready has copied from other members. */
   readonly copiedBytes?: number | undefined;
   /** The PID of a host that runs inside an application's process. */
@@ -51,6 +52,9 @@ export interface Predecessor {
   /** The addresses of the members that were alive when the takeover began. */
   readonly peers: readonly string[];
   readonly stop?: FinalState["stop"];
+  /** The clusters whose locks it knew, and when locks were last lost. */
+  readonly clusterIds?: readonly string[];
+  readonly locksLostMs?: number;
 }
 
 export interface LogLine {
@@ -70,12 +74,25 @@ export interface Attach {
   readonly logLevel: LogLevel | undefined;
   /** Whether the host should answer `taken` if it has a user already. */
   readonly isExclusive: boolean;
+  /** The options that a host applies itself or passes on. 0.4.0 lacks this field and the next ones. */
+  readonly options?: NodeOptions;
+  /** The cluster that the user had from an earlier host. */
+  readonly clusterId?: string | undefined;
+  /** See process-identity.ts. */
+  readonly identity?: {
+    readonly process: string;
+    readonly group: string;
+    readonly ancestors: readonly string[];
+    readonly isMainThread: boolean;
+  };
 }
 
 export interface Goodbye {
   readonly kind: "goodbye";
   /** False for `close()`. */
   readonly isExit: boolean;
+  /** Whether the exit is that of the main thread. */
+  readonly endsProcess?: boolean;
   /** The PID namespace whose processes are killed when this user exits. */
   readonly endsNamespace?: string | undefined;
 }
@@ -89,6 +106,7 @@ export type HostMessage =
   // From a user. The host answers `goodbye` by disconnecting, once the user may exit.
   | Attach
   | Goodbye
+  | { readonly kind: "turnTaken" | "declined" }
   | { readonly kind: "found"; readonly id: number; readonly result: readonly string[] | ErrorReport }
   // From the command line, which only wants the greeting.
   | { readonly kind: "describe" }
@@ -99,11 +117,15 @@ export type HostMessage =
   | { readonly kind: "failed"; readonly error: ErrorReport }
   | { readonly kind: "lookUp"; readonly id: number; readonly host: string }
   | { readonly kind: "users"; readonly count: number }
-  | { readonly kind: "taken" | "startSuccessor" }
-  // Between a host and its successor.
-  | { readonly kind: "vacate" | "vacated" | "claimed" }
+  | { readonly kind: "check" | "askTurn"; readonly peers: readonly string[] }
+  | { readonly kind: "startSuccessor"; readonly redis?: NodeOptions }
+  | { readonly kind: "taken" | "heartbeat" | "keepWatching" }
+  // Between a host and its successor (`host/handover.ts`).
+  | { readonly kind: "vacate"; readonly configuration?: Configuration }
+  | { readonly kind: "loaded" | "vacated" | "claimed" }
+  | { readonly kind: "offer"; readonly predecessor: Predecessor | undefined; readonly isLastCopy: boolean }
   | { readonly kind: "chunk"; readonly base64: string }
-  | { readonly kind: "transferred"; readonly predecessor: Predecessor }
+  | { readonly kind: "transferred"; readonly predecessor: Predecessor | undefined }
   // From 0.3.0: a user's `hello` or `goodbye`, or a host's greeting.
   | { readonly kind: "legacy"; readonly line: string };
 

@@ -13,8 +13,9 @@ import { createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { ignoreError } from "../../io/ignore-socket-error.ts";
 import { HostChannel } from "./host-channel.ts";
-import { type Claim, connectToHost, maybeClaim, maybeConnect } from "./host-election.ts";
+import { type Claim, claimantOf, connectToHost, maybeClaim, maybeConnect } from "./host-election.ts";
 import type { HostPlan } from "./host-messages.ts";
+import { findListener, type HostProcess } from "./host-process.ts";
 import { namespaceOf, type Platform, rendezvousFolder } from "./shared-temp-folder.ts";
 
 /** The size of a socket address on Linux. Versions of Node.js pad a shorter abstract name differently. */
@@ -47,8 +48,20 @@ export class MeetingPoint {
     return socket && new HostChannel(socket, true);
   }
 
+  /** The host's process, as far as the system tells. */
+  findHost(): HostProcess | undefined {
+    try {
+      const listener = this.#name === undefined ? undefined : findListener(this.#name);
+      const pid = listener === undefined && this.#electsInFolder ? claimantOf(this.#folder()) : undefined;
+      return pid === undefined ? listener : { pid, isBackground: false };
+    } catch {
+      return undefined;
+    }
+  }
+
   /** Tries to make this process the host. Resolves to false if another one is. */
   async maybeClaim(onChannel: (channel: HostChannel) => void): Promise<boolean> {
+    if (this.#onChannel === onChannel) return true;
     this.#onChannel = onChannel;
     try {
       if (this.#name !== undefined) {

@@ -5,7 +5,14 @@ import { deferred, withTimeout } from "../../server/async-helpers.ts";
 import { lookUp } from "../../server/links/dns.ts";
 import { LOG_LEVELS, type NodeLogger } from "../../server/observability/logger.ts";
 import type { HostChannel } from "../channel/host-channel.ts";
-import { type Attach, type ErrorReport, errorOf, type LogLine } from "../channel/host-messages.ts";
+import {
+  type Attach,
+  type ErrorReport,
+  errorOf,
+  type Greeting,
+  type LogLine,
+} from "../channel/host-messages.ts";
+import { type Configuration, unmetSettings } from "../machine/replacement-rules.ts";
 
 /** Log lines are dropped while this much waits for a user that does not read. */
 const UNREAD_BYTES_MAX = 1024 * 1024;
@@ -23,18 +30,19 @@ export interface User extends Omit<Attach, "kind" | "isExclusive"> {
   readonly channel: HostChannel;
   /** Whether it runs 0.3.0, and understands nothing but one greeting. */
   readonly isLegacy: boolean;
-  isGreeted: boolean;
 }
 
 export class HostUsers {
-  /** In the order in which they attached. */
-  readonly attached = new Set<User>();
-  /** Users that wait for the node to stop. They still write its log. */
-  readonly leaving = new Set<User>();
+  /** By ID, in the order in which they attached. Those that wait for the node to stop still write its log. */
+  readonly #connected = new Map<number, User>();
+  /** The users that have not said goodbye. */
+  readonly #attached = new Set<User>();
+  readonly #greeted = new WeakSet<User>();
   /** Each warning by its fixed text; `undefined` once it has been delivered. */
   readonly #warnings = new Map<string, string | undefined>();
   readonly #lookups = new Map<number, (result: readonly string[] | ErrorReport) => void>();
   readonly #isLocal: boolean;
+  #usersTotal = 0;
   #lookupsTotal = 0;
   /** The first NODE_ENV among the users. */
   #environment: string | undefined;
@@ -43,26 +51,68 @@ export class HostUsers {
     this.#isLocal = isLocal;
   }
 
-  add(user: User): void {
-    this.attached.add(user);
+  get count(): number {
+    return this.#attached.size;
+  }
+
+  get(id: number): User | undefined {
+    return this.#connected.get(id);
+  }
+
+  /** The PIDs of those of the users that have not said goodbye. */
+  pidsOf(ids: readonly number[]): number[] {
+    return ids
+      .flatMap((id) => this.get(id) ?? [])
+      .flatMap((user) => (this.#attached.has(user) ? user.pid : []));
+  }
+
+  /** Returns the user's ID. */
+  add(user: User): number {
+    this.#connected.set(++this.#usersTotal, user);
+    this.#attached.add(user);
+    sendHeartbeat(user);
     this.#environment ??= user.environment;
     if (this.#isLocal && user.environment !== undefined && user.environment !== this.#environment) {
       const text = `Processes with NODE_ENV ${this.#environment} and ${user.environment} share this local cache: give each environment its own RINGHOLD_CLUSTER`;
       user.channel.send({ kind: "warning", text });
     }
     this.#deliverWarnings();
-    this.#sendCount();
+    this.#sendCount(this.count > 2 ? [user] : this.#attached);
+    return this.#usersTotal;
   }
 
-  detach(user: User): void {
-    if (this.attached.delete(user)) this.#sendCount();
+  /** Returns whether the user was attached. */
+  detach(id: number): boolean {
+    const user = this.get(id);
+    if (user === undefined || !this.#attached.delete(user)) return false;
+    if (this.count === 1) this.#sendCount(this.#attached);
+    return true;
   }
 
-  /** A member's only user must know that it is: see `HostAttachment`. */
-  #sendCount(): void {
-    const count = this.attached.size;
-    if (this.#isLocal || count > 2) return;
-    for (const { channel } of this.attached) channel.send({ kind: "users", count });
+  remove(id: number): void {
+    this.#connected.delete(id);
+  }
+
+  /** Sends the node's address. The first time, warns of the user's settings that the node lacks. */
+  greet(id: number, greeting: Greeting, running: Configuration): void {
+    const user = this.get(id);
+    if (user === undefined || (user.isLegacy && this.#greeted.has(user))) return;
+    const unmet = user.isLegacy || this.#greeted.has(user) ? [] : unmetSettings(user.configuration, running);
+    if (unmet.length > 0) {
+      const text = `The cache's node was started by a process with another ${unmet.join(", ")}. This process's settings take effect when all processes with the earlier ones have ended`;
+      user.channel.send({ kind: "warning", text });
+    }
+    this.#greeted.add(user);
+    user.channel.send({ kind: "greeting", ...greeting });
+  }
+
+  sendHeartbeats(): void {
+    for (const user of this.#connected.values()) sendHeartbeat(user);
+  }
+
+  /** A member's only user must know that it is: see `user/keep-alive.ts`. */
+  #sendCount(users: Iterable<User>): void {
+    if (!this.#isLocal) for (const { channel } of users) channel.send({ kind: "users", count: this.count });
   }
 
   /** Returns a logger whose lines go to one user each. */
@@ -81,11 +131,11 @@ export class HostUsers {
 
   /** Resolves a name in the application, which may have its own resolver. Nothing is cached. */
   readonly lookUp = async (host: string): Promise<readonly string[]> => {
-    if (this.attached.size === 0) return lookUp(host);
+    if (this.count === 0) return lookUp(host);
     const id = this.#lookupsTotal++;
     const answer = deferred<readonly string[] | ErrorReport>();
     this.#lookups.set(id, answer.resolve);
-    for (const { channel } of [...this.attached].filter(isReading).slice(0, LOOKUP_USERS))
+    for (const { channel } of [...this.#attached].filter(isReading).slice(0, LOOKUP_USERS))
       channel.send({ kind: "lookUp", id, host });
     const late = (): Error =>
       new CacheError("ERR_UNREACHABLE", `${host}: the application did not look it up in time`);
@@ -101,7 +151,7 @@ export class HostUsers {
   }
 
   #readers(): User[] {
-    return [...this.attached, ...this.leaving].filter(isReading);
+    return [...new Set([...this.#attached, ...this.#connected.values()])].filter(isReading);
   }
 
   #log({ node, level, facts, text }: LogLine): void {
@@ -125,6 +175,10 @@ export class HostUsers {
       this.#warnings.set(key, undefined);
     }
   }
+}
+
+function sendHeartbeat({ identity, channel }: User): void {
+  if (identity !== undefined && channel.socket.writableLength === 0) channel.send({ kind: "heartbeat" });
 }
 
 function isReading({ isLegacy, channel }: User): boolean {

@@ -1,47 +1,50 @@
 // A host: runs an application's node on one machine for as long as processes use it. Each user stays
-// connected to the host, which thereby notices when the user ends.
-//
-// Invariants:
-// 1. A host runs one node, once. A restart is a successor process, which gets the entries
-//    (state-transfer.ts).
-// 2. The last user is disconnected only when the node is safe to kill, because a container ends with that
-//    user. A member, or a node with a data folder, has stopped by then.
-// 3. A host without users ends after LINGER_MS. Until then it keeps the entries, even those of a stopped
-//    node.
+// connected to the host, which thereby notices when the user ends. This file is the driver of
+// `machine/host-machine.ts`: it turns messages into inputs, and performs the effects.
 
+import { assertNever } from "../../base/assert.ts";
+import type { Hashes } from "../../base/hash.ts";
+import { formatBytes } from "../../base/units.ts";
 import { monotonicMs } from "../../io/clock.ts";
+import { loadHashes } from "../../io/hashes.ts";
 import { clearInterval, setInterval } from "../../io/real-timers.ts";
 import { deferred } from "../../server/async-helpers.ts";
+import { configurationOf, pickOptions } from "../channel/configuration.ts";
 import type { HostChannel } from "../channel/host-channel.ts";
-import { authenticateToHost, authenticateUser, type HostKeys } from "../channel/host-handshake.ts";
+import { authenticateToHost } from "../channel/host-handshake.ts";
 import { keysOf, newSecret } from "../channel/host-keys.ts";
-import {
-  type Configuration,
-  type Goodbye,
-  type HostPlan,
-  LINGER_MS,
-  reportOf,
-} from "../channel/host-messages.ts";
+import { type Attach, type HostMessage, type HostPlan, reportOf } from "../channel/host-messages.ts";
 import { MeetingPoint } from "../channel/meeting-point.ts";
-import { namespaceOf } from "../channel/shared-temp-folder.ts";
+import { processName, serviceName } from "../channel/process-identity.ts";
+import type { Platform } from "../channel/shared-temp-folder.ts";
+import { isLingering, stepHost } from "../machine/host-machine.ts";
+import {
+  type HostEffect,
+  type HostInput,
+  type HostSettings,
+  type HostState,
+  newHostState,
+} from "../machine/host-state.ts";
+import {
+  CHECKED_OPTIONS,
+  IN_PLACE_OPTIONS,
+  REDIS_OPTIONS,
+  unmetSettings,
+} from "../machine/replacement-rules.ts";
+import { hasRoomForProcess, RESERVE_BYTES } from "../node/free-memory.ts";
 import { HostedNode } from "../node/hosted-node.ts";
-import { HostUsers, type User } from "./host-users.ts";
-import { chooseReplacement, configurationOf, hasConfiguration, unmetSettings } from "./replacement-rules.ts";
-import { receiveState } from "./state-transfer.ts";
+import { KeptEntries } from "../node/kept-entries.ts";
+import { handOver, type Successor, takeOver } from "./handover.ts";
+import { HostListener } from "./host-listener.ts";
+import { HostUsers } from "./host-users.ts";
+import { inputOf, newcomerOf } from "./user-inputs.ts";
+import { recordUsers, survivedCluster } from "./user-record.ts";
 
-const CHECK_MS = 500;
-/** A connection that stays silent this long before it has attached is closed. */
-const HANDSHAKE_MS_MAX = 10_000;
-/** How long a user has to start a successor before one is asked again. */
-const SUCCESSOR_MS_MAX = 5_000;
-/**
- * If the host is still alive this long after a container's main process, its other users get a node again.
- */
-const KILL_MS_MAX = 2_000;
+const TICK_MS = 500;
 
 interface HostSetup {
-  readonly plan: HostPlan;
   readonly point: MeetingPoint;
+  readonly hashes: Hashes;
   /** Set for a local cache. */
   readonly secret: string | undefined;
   readonly isInProcess: boolean;
@@ -49,244 +52,305 @@ interface HostSetup {
 
 export class NodeHost {
   readonly #setup: HostSetup;
-  readonly #keys: HostKeys;
-  readonly #configuration: Configuration;
+  readonly #settings: HostSettings;
+  readonly #state: HostState;
   readonly #users: HostUsers;
-  readonly #node: HostedNode;
-  readonly #channels = new Set<HostChannel>();
-  /** The node waits for its first user, which writes its log and resolves its seeds. */
-  readonly #mayStart = deferred<void>();
+  readonly #entries: KeptEntries;
+  readonly #listener: HostListener;
+  /** Resolves when any predecessor has ended. One of 0.4.0 sends its users here before its entries. */
+  readonly #inherited = deferred<void>();
   readonly #ended = deferred<void>();
+  #plan: HostPlan;
+  /** The latest run of the node, which may have stopped. */
+  #node: HostedNode | undefined;
+  #startError: unknown;
+  /** A successor that waits for its transfer. */
+  #successor: Successor | undefined;
   #timer: NodeJS.Timeout | undefined;
-  #phase: "hosting" | "vacated" | "ending" = "hosting";
-  #isSignalled = false;
-  #lastUsedMs = monotonicMs();
-  /** When the node should restart although its configuration is wanted. */
-  #restartMs = Number.POSITIVE_INFINITY;
-  /** Since when a successor has been wanted. */
-  #outdatedMs: number | undefined;
-  #askedMs = Number.NEGATIVE_INFINITY;
 
   /** Tries to make this process the host. Resolves to `undefined` if another process is. */
   static async maybeStart(
     plan: HostPlan,
-    { isInProcess = false, point = new MeetingPoint(plan) } = {},
+    { isInProcess = false, system }: { isInProcess?: boolean; system?: Platform | undefined } = {},
   ): Promise<NodeHost | undefined> {
-    const predecessor = plan.isSuccessor ? await askToVacate(point, keysOf(plan, point)) : undefined;
+    const [point, hashes] = [new MeetingPoint(plan, system), await loadHashes()];
+    const predecessor = plan.isSuccessor ? await point.connect() : undefined;
     const secret = plan.places ? undefined : (predecessor && point.readSecret()) || newSecret();
-    const host = new NodeHost({ plan, point, secret, isInProcess });
-    if (!(await point.maybeClaim(host.#accept))) return void predecessor?.close();
-    predecessor?.send({ kind: "claimed" });
-    void host.#run(predecessor);
+    const host = new NodeHost(plan, { point, hashes, secret, isInProcess });
+    if (!(await (predecessor ? host.#succeed(predecessor) : host.#maybeClaim()))) return undefined;
+    host.#inherited.resolve();
     return host;
   }
 
-  private constructor(setup: HostSetup) {
-    const { plan, point, secret } = setup;
+  private constructor(plan: HostPlan, setup: HostSetup) {
+    const { point, hashes, secret, isInProcess } = setup;
+    this.#plan = plan;
     this.#setup = setup;
+    this.#settings = {
+      needsStop: plan.places !== undefined || plan.node.data !== undefined,
+      isTest: plan.isTest,
+      isInService: serviceName() !== undefined,
+      owner: isInProcess ? processName(process.pid) : undefined,
+    };
+    this.#state = newHostState(configurationOf(plan.node), monotonicMs());
     this.#users = new HostUsers(plan.places === undefined);
-    this.#keys = secret === undefined ? keysOf(plan, point) : { topic: plan.topic, secrets: () => [secret] };
-    this.#configuration = configurationOf(plan.node);
-    const onGreeting = (): void => this.#greet([...this.#users.attached]);
-    this.#node = new HostedNode({ ...setup, users: this.#users, onGreeting });
+    this.#entries = new KeptEntries(plan, this.#users, hashes);
+    const keys = secret === undefined ? keysOf(plan, point) : { topic: plan.topic, secrets: () => [secret] };
+    this.#listener = new HostListener({
+      keys: () => {
+        if (secret !== undefined) point.publishSecret(secret);
+        return keys;
+      },
+      onWrongSecret: () => {
+        this.#feed({ kind: "wrongSecret" });
+        return isLingering(this.#state) || this.#state.phase === "ended";
+      },
+      serve: (channel, request) => this.#serve(channel, request),
+      warn: this.#users.warn,
+    });
   }
 
-  /** Resolves when the node has stopped and another host can be elected. */
+  /** Resolves when the node has stopped. A background process must then exit, which releases its users. */
   get ended(): Promise<void> {
     return this.#ended.promise;
   }
 
-  /**
-   * Handles SIGTERM. A service manager signals all processes at once, so the node serves its users while they
-   * drain, and ends with the last. If they stay, the signal was for the node alone, and it restarts.
-   */
+  /** Handles SIGTERM. */
   signal(): void {
-    this.#isSignalled = true;
-    this.#restartMs = Math.min(this.#restartMs, monotonicMs() + LINGER_MS);
-    this.#review();
+    this.#feed({ kind: "signal" });
   }
 
-  /** Stops the node and the host. Idempotent. Any remaining users then start a new host. */
-  async end(): Promise<void> {
-    this.#phase = "ending";
-    this.#mayStart.resolve();
-    await this.#node.stop();
+  async #succeed(channel: HostChannel): Promise<boolean> {
+    try {
+      channel.socket.ref();
+      const verdict = await authenticateToHost(channel, keysOf(this.#plan, this.#setup.point));
+      const own = { channel, configuration: this.#state.configuration };
+      return verdict === "accepted" && (await takeOver(own, this.#entries, () => this.#maybeClaim()));
+    } finally {
+      channel.close();
+    }
+  }
+
+  async #maybeClaim(): Promise<boolean> {
+    if (!(await this.#setup.point.maybeClaim(this.#listener.accept))) return false;
+    this.#timer = setInterval(() => void this.#tick(), TICK_MS);
+    if (this.#setup.isInProcess) this.#timer.unref();
+    this.#feed({ kind: "elected" });
+    const clusterId = survivedCluster(this.#plan.topic);
+    if (clusterId !== undefined) this.#feed({ kind: "survivor", clusterId });
+    return true;
+  }
+
+  async #tick(): Promise<void> {
+    this.#listener.sweep();
+    this.#users.sendHeartbeats();
+    this.#node?.review();
+    this.#feed({ kind: "tick" });
+    // If the temp folder is unusable now, the users keep their cache, and the next tick tries again.
+    if (this.#users.count > 0 && !(await this.#setup.point.restore().catch(() => true)))
+      this.#feed({ kind: "abort" });
+  }
+
+  async #serve(channel: HostChannel, request: HostMessage): Promise<void> {
+    const { configuration, users } = this.#state;
+    if (request.kind === "describe") {
+      const greeting = this.#node?.greeting;
+      if (greeting !== undefined) channel.send({ kind: "greeting", ...greeting });
+    } else if (request.kind === "vacate") {
+      await this.#serveSuccessor({ channel, configuration: request.configuration });
+    } else if (request.kind === "legacy") {
+      await this.#serveUser(
+        channel,
+        { kind: "attach", pid: 0, configuration, logLevel: undefined, isExclusive: false },
+        true,
+      );
+    } else if (request.kind === "attach") {
+      if (request.isExclusive && users.some(({ status }) => status === "active"))
+        channel.send({ kind: "taken" });
+      else await this.#serveUser(channel, request, false);
+    }
+  }
+
+  async #serveUser(channel: HostChannel, attach: Attach, isLegacy: boolean): Promise<void> {
+    const unmet = unmetSettings(attach.configuration, this.#state.configuration);
+    const id = this.#users.add({ ...attach, channel, isLegacy });
+    if (CHECKED_OPTIONS.some((name) => unmet.includes(name)))
+      channel.send({ kind: "check", peers: this.#peers() });
+    if (attach.clusterId !== undefined) this.#feed({ kind: "survivor", clusterId: attach.clusterId });
+    this.#feed({ kind: "attached", user: newcomerOf(id, attach) });
+    for await (const message of channel) {
+      const input = inputOf(id, message);
+      if (message.kind === "found") this.#users.found(message.id, message.result);
+      if (input?.kind === "goodbye") this.#detach(id);
+      if (input !== undefined) this.#feed(input);
+    }
+    this.#detach(id);
+    this.#users.remove(id);
+    this.#feed({ kind: "disconnected", user: id });
+  }
+
+  async #serveSuccessor(successor: Successor): Promise<void> {
+    if (this.#successor !== undefined) return;
+    this.#successor = successor;
+    this.#feed({ kind: "successorArrived", configuration: successor.configuration });
+    await successor.channel.closed;
+    if (this.#successor === successor) this.#feed({ kind: "successorLost" });
+  }
+
+  #feed(input: HostInput): void {
+    const node = this.#state.phase === "running" && input.kind !== "nodeStopped" ? this.#node : undefined;
+    const effects = stepHost(this.#state, input, {
+      ...this.#settings,
+      nowMs: monotonicMs(),
+      hasPeers: () => node !== undefined && node.peers().length > 0,
+      rank: () => node?.rank ?? 0,
+      hasRoom: () => hasRoomForProcess(this.#entries.copyBytes),
+      canMoveIn: () => this.#node?.canMoveIn === true,
+      clusterIds: node?.isReady ? this.#entries.clusterIds : undefined,
+    });
+    for (const effect of effects) this.#perform(effect);
+  }
+
+  #perform(effect: HostEffect): void {
+    const channel = "user" in effect ? this.#users.get(effect.user)?.channel : undefined;
+    switch (effect.kind) {
+      case "startNode":
+        void this.#runNode(effect.optionsOf);
+        break;
+      case "stopNode":
+        this.#node?.stop();
+        break;
+      case "withholdLocks":
+        this.#node?.withholdLocks();
+        break;
+      case "checkSafety":
+        void this.#node?.isSafeToStop().then((isSafe) => isSafe && this.#feed({ kind: "safe" }));
+        break;
+      case "greet":
+        this.#greet([effect.user]);
+        break;
+      case "askTurn":
+        channel?.send({ kind: "askTurn", peers: this.#peers() });
+        break;
+      case "keepWatching":
+        channel?.send({ kind: "keepWatching" });
+        break;
+      case "reportFailure":
+        if (this.#users.get(effect.user)?.isLegacy) channel?.close();
+        else channel?.send({ kind: "failed", error: reportOf(this.#startError) });
+        break;
+      case "release":
+        channel?.close();
+        break;
+      case "startSuccessor":
+        if (this.#users.get(effect.user)?.isLegacy) break;
+        channel?.send({
+          kind: "startSuccessor",
+          redis: pickOptions(this.#users.get(effect.redisUser)?.options ?? {}, REDIS_OPTIONS),
+        });
+        break;
+      case "dismissSuccessor":
+        this.#successor?.channel.close();
+        this.#successor = undefined;
+        break;
+      case "transfer":
+        void this.#transfer(effect);
+        break;
+      case "staying":
+        this.#warnOfStaying(effect.reason);
+        break;
+      case "end":
+        this.#end();
+        break;
+      default:
+        assertNever(effect);
+    }
+  }
+
+  async #runNode(optionsOf: number | undefined): Promise<void> {
+    const options = optionsOf === undefined ? undefined : this.#users.get(optionsOf)?.options;
+    if (options !== undefined)
+      this.#plan = { ...this.#plan, node: { ...this.#plan.node, ...pickOptions(options, IN_PLACE_OPTIONS) } };
+    const onGreeting = (): void => {
+      // Locks must be withheld before a user can ask for one.
+      if (this.#state.survived.length > 0) this.#feed({ kind: "tick" });
+      this.#greet(this.#state.users.filter(({ isServed }) => isServed).map(({ id }) => id));
+    };
+    const node = new HostedNode({
+      ...this.#setup,
+      plan: this.#plan,
+      users: this.#users,
+      entries: this.#entries,
+      onGreeting,
+    });
+    this.#node = node;
+    await this.#inherited.promise;
+    const [outcome] = await Promise.allSettled([node.run()]);
+    const hasFailed = outcome.status === "rejected";
+    const copy = hasFailed ? this.#entries.copy : outcome.value;
+    if (hasFailed) this.#startError = outcome.reason;
+    if (copy === undefined) this.#feed({ kind: "abort" });
+    else node.stop();
+    this.#feed({ kind: "nodeStopped", copy: copy ?? "spare", hasFailed });
+  }
+
+  async #transfer({ hasEntries, isLastCopy }: Extract<HostEffect, { kind: "transfer" }>): Promise<void> {
+    const { point } = this.#setup;
+    const { previous, clusterIds, locksLostMs, state } = this.#entries;
+    // The machine transfers only after `successorArrived`.
+    const successor = this.#successor!;
+    this.#successor = undefined;
+    const isDone = await handOver(successor, {
+      predecessor: previous && { ...previous, clusterIds, locksLostMs },
+      state: hasEntries ? state : undefined,
+      isLastCopy,
+      vacate: () => point.release(),
+    }).catch(() => false);
+    if (!isDone) successor.channel.close();
+    const isHost = !isDone && (await point.maybeClaim(this.#listener.accept).catch(() => false));
+    this.#feed({ kind: isHost ? "successorLost" : "transferred" });
+  }
+
+  #greet(ids: readonly number[]): void {
+    const greeting = this.#node?.greeting;
+    if (greeting === undefined) return;
+    this.#recordUsers();
+    const { change } = this.#state;
+    const starter = change?.step === "delay" ? undefined : change?.starter;
+    // Other settings need no warning if they are about to take effect.
+    const { configuration } = change ?? this.#state;
+    for (const id of ids) this.#users.greet(id, { ...greeting, keepsTurn: id === starter }, configuration);
+  }
+
+  #detach(id: number): void {
+    if (this.#users.detach(id) && this.#state.phase !== "ended") this.#recordUsers();
+  }
+
+  #recordUsers(): void {
+    const clusterId = this.#entries.clusterIds.at(-1);
+    const served = this.#state.users.filter(({ isServed }) => isServed).map(({ id }) => id);
+    if (clusterId !== undefined) recordUsers(this.#plan.topic, this.#users.pidsOf(served), clusterId);
+  }
+
+  #peers(): readonly string[] {
+    return this.#node?.peers() ?? [];
+  }
+
+  #warnOfStaying(reason: "memory" | "successor"): void {
+    const text = "The cache's node keeps its earlier release and options, and tries again later";
+    if (reason === "successor") this.#users.warn(`${text}: its new process ended, stalled or lacked memory`);
+    else
+      this.#users.warn(
+        `${text}: a copy of its entries does not fit into memory`,
+        `. Allow ${formatBytes(this.#entries.copyBytes + RESERVE_BYTES)} of free memory, or stop the application for 10 s, which empties the cache`,
+      );
+  }
+
+  #end(): void {
     clearInterval(this.#timer);
     this.#setup.point.release();
-    for (const channel of this.#channels) channel.close();
+    // A background process disconnects by exiting, so its memory is free when the next one starts.
+    if (this.#setup.isInProcess) this.#listener.closeAll();
     this.#ended.resolve();
   }
-
-  async #run(predecessor: HostChannel | undefined): Promise<void> {
-    this.#timer = setInterval(() => void this.#check(), CHECK_MS);
-    if (this.#setup.isInProcess) this.#timer.unref();
-    const inheritance = predecessor && receiveState(predecessor);
-    try {
-      // A node that an operator has removed stays stopped until another process attaches.
-      if ((await this.#node.run(this.#mayStart.promise.then(() => inheritance))) === undefined) return;
-    } catch (error) {
-      for (const user of this.#users.attached)
-        if (!user.isLegacy && hasConfiguration(user, this.#configuration))
-          user.channel.send({ kind: "failed", error: reportOf(error) });
-    }
-    if (this.#phase === "hosting") await this.end();
-  }
-
-  readonly #accept = (channel: HostChannel): void => {
-    this.#channels.add(channel);
-    channel.socket.setTimeout(HANDSHAKE_MS_MAX, () => channel.close());
-    void this.#serve(channel)
-      .catch((error: unknown) =>
-        this.#users.warn("A process could not attach to the cache's node", `: ${error}`),
-      )
-      .finally(() => {
-        channel.close();
-        this.#channels.delete(channel);
-      });
-  };
-
-  async #serve(channel: HostChannel): Promise<void> {
-    const { point, secret } = this.#setup;
-    const first = await channel.receive();
-    if (first?.kind === "legacy" && channel.isPrivate) {
-      const legacy = { pid: 0, configuration: this.#configuration, logLevel: undefined, isLegacy: true };
-      return this.#serveUser({ ...legacy, channel, isGreeted: false });
-    }
-    if (first?.kind !== "challenge") return;
-    if (secret !== undefined) point.publishSecret(secret);
-    const verdict = await authenticateUser(channel, first.nonce, this.#keys);
-    // The node's port is free, so make way for an application with another secret.
-    if (verdict === "refused" && this.#node.isStopping && this.#isUnused()) return this.end();
-    const request = verdict === "accepted" ? await channel.receive() : undefined;
-    if (this.#phase === "ending") return this.ended;
-    if (this.#phase === "vacated") return;
-    if (request?.kind === "vacate") return this.#vacate(channel);
-    const { greeting } = this.#node;
-    if (request?.kind === "describe" && greeting !== undefined)
-      channel.send({ kind: "greeting", ...greeting });
-    if (request?.kind !== "attach") return;
-    if (request.isExclusive && !this.#isUnused()) return channel.send({ kind: "taken" });
-    return this.#serveUser({ ...request, channel, isLegacy: false, isGreeted: false });
-  }
-
-  async #serveUser(user: User): Promise<void> {
-    const users = this.#users;
-    user.channel.socket.setTimeout(0);
-    users.add(user);
-    this.#mayStart.resolve();
-    if (this.#node.isStopping) this.#restartMs = 0;
-    this.#review();
-    for await (const message of user.channel) {
-      if (message.kind === "found") users.found(message.id, message.result);
-      else if (message.kind === "goodbye") void this.#onGoodbye(user, message);
-      else if (message.kind === "legacy") void this.#onGoodbye(user, { kind: "goodbye", isExit: false });
-    }
-    users.detach(user);
-    users.leaving.delete(user);
-    this.#lastUsedMs = monotonicMs();
-    this.#review();
-  }
-
-  async #onGoodbye(user: User, { isExit, endsNamespace }: Goodbye): Promise<void> {
-    const { plan, isInProcess } = this.#setup;
-    const { attached, leaving } = this.#users;
-    this.#users.detach(user);
-    leaving.add(user);
-    const isLast = isInProcess
-      ? ![...attached].some(({ pid }) => pid === process.pid)
-      : attached.size === 0 || endsNamespace === namespaceOf("pid");
-    // With a data folder, the next start must read that folder: an operator may put a backup there.
-    const isFinal = isInProcess || plan.node.data !== undefined || (plan.isTest && !isExit);
-    if (isLast && isFinal && this.#phase === "hosting") await this.end();
-    else if (isLast && plan.places !== undefined) {
-      await this.#node.stop();
-      this.#restartMs = Math.min(this.#restartMs, monotonicMs() + KILL_MS_MAX);
-    }
-    user.channel.close();
-  }
-
-  async #vacate(successor: HostChannel): Promise<void> {
-    const { point } = this.#setup;
-    this.#phase = "vacated";
-    point.release();
-    successor.send({ kind: "vacated" });
-    if ((await successor.receive())?.kind === "claimed") {
-      successor.socket.setTimeout(0);
-      for (const { channel } of this.#users.attached) channel.close();
-      await this.#node.passOn(successor).finally(() => this.end());
-    } else if (await point.maybeClaim(this.#accept).catch(() => false)) this.#phase = "hosting";
-    else await this.end();
-  }
-
-  async #check(): Promise<void> {
-    this.#review();
-    if (this.#phase !== "hosting" || this.#isUnused()) return;
-    this.#node.checkCapacity();
-    if (this.#node.greeting?.copiedBytes) this.#greet([...this.#users.attached]);
-    // If the temp folder is unusable now, the attached users keep their cache, and the next check tries
-    // again.
-    if (!(await this.#setup.point.restore().catch(() => true))) await this.end();
-  }
-
-  /** Decides whether to end, to ask for a successor, or to greet new users. */
-  #review(): void {
-    if (this.#phase !== "hosting") return;
-    const nowMs = monotonicMs();
-    const isOver = this.#isSignalled || nowMs >= this.#lastUsedMs + LINGER_MS;
-    if (this.#isUnused() && this.#users.leaving.size === 0 && isOver) return void this.end();
-    const starter = this.#successorStarter(nowMs);
-    if (starter !== undefined && nowMs >= this.#askedMs + SUCCESSOR_MS_MAX) {
-      this.#askedMs = nowMs;
-      starter.channel.send({ kind: "startSuccessor" });
-    }
-    // New users wait for the successor, unless it fails to appear.
-    if (starter === undefined || nowMs >= (this.#outdatedMs ?? nowMs) + SUCCESSOR_MS_MAX)
-      this.#greet([...this.#users.attached].filter(({ isGreeted }) => !isGreeted));
-  }
-
-  /** The user that should start a successor now, if any. */
-  #successorStarter(nowMs: number): User | undefined {
-    const users = [...this.#users.attached];
-    const change = chooseReplacement(this.#configuration, users);
-    const isRestartDue = nowMs >= this.#restartMs || this.#node.canMoveIn;
-    const same = users.find((user) => !user.isLegacy && hasConfiguration(user, this.#configuration));
-    const user = change?.user ?? (isRestartDue ? same : undefined);
-    this.#outdatedMs = user && (this.#outdatedMs ?? nowMs);
-    if (this.#outdatedMs === undefined) return undefined;
-    if (this.#node.isStopping) return isRestartDue ? user : undefined;
-    const waitMs = change?.afterMs === 0 ? 0 : (change?.afterMs ?? 0) + this.#node.restartDelayMs();
-    return nowMs >= this.#outdatedMs + waitMs ? user : undefined;
-  }
-
-  #greet(users: readonly User[]): void {
-    const { greeting } = this.#node;
-    if (greeting === undefined) return;
-    for (const user of users) {
-      if (user.isLegacy && user.isGreeted) continue;
-      const unmet = user.isGreeted ? [] : unmetSettings(user.configuration, this.#configuration);
-      if (unmet.length > 0) {
-        const text = `The cache's node was started by a process with another ${unmet.join(", ")}. This process's settings take effect when all processes with the earlier ones have ended`;
-        user.channel.send({ kind: "warning", text });
-      }
-      user.isGreeted = true;
-      user.channel.send({ kind: "greeting", ...greeting });
-    }
-  }
-
-  #isUnused(): boolean {
-    return this.#users.attached.size === 0;
-  }
-}
-
-/** Asks the running host to give up the meeting point. Resolves to the connection to it if it has. */
-async function askToVacate(point: MeetingPoint, keys: HostKeys): Promise<HostChannel | undefined> {
-  const channel = await point.connect();
-  if (channel === undefined) return undefined;
-  channel.socket.ref();
-  if ((await authenticateToHost(channel, keys)) === "accepted") {
-    channel.send({ kind: "vacate" });
-    if ((await channel.receive())?.kind === "vacated") return channel;
-  }
-  channel.close();
-  return undefined;
 }

@@ -1,76 +1,64 @@
-// The node inside a host: a local cache, or a member of a cluster. It continues where its predecessor
-// stopped.
+// One run of the node inside a host: a local cache, or a member of a cluster. It continues where the previous
+// run stopped, in this process or in its predecessor.
 
 import { formatAddress, parseAddress } from "../../base/address.ts";
-import { formatBytes } from "../../base/units.ts";
-import { snapshotNames } from "../../disk/data-folder.ts";
-import { until } from "../../server/async-helpers.ts";
+import { wallMs } from "../../io/clock.ts";
 import type { RunningServer } from "../../server/node.ts";
-import type { NodeHosting } from "../../server/node-hosting.ts";
-import {
-  MEMORY_BYTES_MAX,
-  type NodeOptions,
-  type ResolvedNodeOptions,
-  resolveNodeOptions,
-} from "../../server/options.ts";
-import type { HostChannel } from "../channel/host-channel.ts";
-import type { Greeting, HostPlan, Predecessor } from "../channel/host-messages.ts";
+import { type NodeOptions, resolveNodeOptions } from "../../server/options.ts";
+import type { Greeting, HostPlan } from "../channel/host-messages.ts";
 import type { HostUsers } from "../host/host-users.ts";
-import { type Inheritance, sendState } from "../host/state-transfer.ts";
+import type { Copy } from "../machine/host-state.ts";
 import { joinCluster } from "./join-cluster.ts";
+import { type KeptEntries, sharedMemoryAdvice } from "./kept-entries.ts";
 import { LocalNodeRegistry } from "./local-node-registry.ts";
 import { type Placement, placeNode } from "./port-conflict-fallback.ts";
-
-/** The interval between planned restarts of members, if all machines are reloaded at once. */
-const TURN_MS = 4_000;
-const TURNS_MAX = 15;
-/** How much longer a planned restart waits while the cluster lacks replicas. */
-const REPAIR_MS_MAX = 20_000;
-/** How long a stop waits for inherited entries to be in sync. Until then they cannot be passed on. */
-const SYNC_MS_MAX = 3_000;
 
 export interface HostedNodeSetup {
   readonly plan: HostPlan;
   readonly users: HostUsers;
+  readonly entries: KeptEntries;
   /** Set for a local cache. */
   readonly secret: string | undefined;
   readonly isInProcess: boolean;
-  /** Called when the node listens, and when it is ready. */
+  /** Called when the node listens, copies data, is ready, or is in another cluster. */
   onGreeting(): void;
 }
 
 export class HostedNode {
   readonly #setup: HostedNodeSetup;
-  readonly #resolved: ResolvedNodeOptions;
   readonly #siblings: LocalNodeRegistry;
   readonly #stop = new AbortController();
+  readonly #startedMs = wallMs();
   #server: RunningServer | undefined;
-  #running: Promise<unknown> = Promise.resolve();
-  #isReady = false;
+  /** Set once the node is ready. */
+  #clusterId: string | undefined;
+  #peersAtStop: readonly string[] = [];
   /** Whether in-process nodes hold the port, the Redis port or the folder that this node should have. */
   #isDisplaced = false;
 
   constructor(setup: HostedNodeSetup) {
+    const { cluster, seeds } = resolveNodeOptions(setup.plan.node, () => "unnamed");
     this.#setup = setup;
-    this.#resolved = resolveNodeOptions(setup.plan.node, () => "unnamed");
-    this.#siblings = new LocalNodeRegistry(this.#resolved.cluster, this.#resolved.seeds);
+    this.#siblings = new LocalNodeRegistry(cluster, seeds);
   }
 
   /** `undefined` before the node listens, and once it is stopping. */
   get greeting(): Greeting | undefined {
-    if (this.#server === undefined || this.isStopping) return undefined;
-    const { secret, isInProcess } = this.#setup;
+    if (this.#server === undefined || this.#stop.signal.aborted) return undefined;
+    const { plan, secret, isInProcess } = this.#setup;
     return {
       address: this.#server.address,
       secret,
-      isReady: this.#isReady,
-      copiedBytes: this.#isReady ? undefined : this.#server.status().copied.bytesTotal,
+      isReady: this.isReady,
+      clusterId: this.#clusterId,
+      hasData: plan.node.data !== undefined,
+      copiedBytes: this.isReady ? undefined : this.#server.status().copied.bytesTotal,
       pid: isInProcess ? process.pid : undefined,
     };
   }
 
-  get isStopping(): boolean {
-    return this.#stop.signal.aborted;
+  get isReady(): boolean {
+    return this.#clusterId !== undefined;
   }
 
   /** Whether a restart would now give the node what in-process nodes held when it started. */
@@ -78,129 +66,108 @@ export class HostedNode {
     return this.#isDisplaced && this.#siblings.inProcessCount() === 0;
   }
 
+  get rank(): number {
+    return this.peers().filter((address) => address < (this.#server?.address ?? "")).length;
+  }
+
+  /** The addresses of the other members that are alive, or were when the node began to stop. */
+  peers(): readonly string[] {
+    if (this.#stop.signal.aborted) return this.#peersAtStop;
+    const { id: own, members = [] } = this.#server?.status() ?? {};
+    return members
+      .filter(({ id, liveness, ringState }) => id !== own && liveness === "alive" && ringState === "active")
+      .map(({ address }) => address);
+  }
+
   /**
-   * Runs the node, and resolves like {@link RunningServer.ended}.
+   * Runs the node until it has stopped. Resolves to what its entries are then; to `undefined` after a bug.
    *
    * @throws {CacheError} when it cannot start, or the cluster refuses it
    */
-  run(inheritance: Promise<Inheritance | undefined>): Promise<Error | undefined> {
-    const running = inheritance.then((each) => this.#run(each)).finally(() => this.#stop.abort());
-    this.#running = Promise.allSettled([running]);
-    return running;
+  async run(): Promise<Copy | undefined> {
+    const { entries, plan } = this.#setup;
+    const server = await this.#start();
+    if (this.#stop.signal.aborted) void server.stop();
+    else this.#stop.signal.addEventListener("abort", () => void server.stop());
+    const error = await server.ended;
+    if (error !== undefined && server.finalState === undefined) return undefined;
+    const { data, memory, name } = plan.node;
+    entries.takeBack(server, this.isReady);
+    entries.previous = {
+      id: server.id,
+      address: server.address,
+      options: { data, memory, name },
+      memoryBytes: entries.memoryBytes,
+      peers: this.#peersAtStop,
+    };
+    const isWritten = error === undefined && (server.finalState !== undefined || entries.copy === "spare");
+    return isWritten && server.status().snapshots !== undefined ? "saved" : entries.copy;
   }
 
-  /** Stops the node gracefully. Idempotent. */
-  async stop(): Promise<void> {
+  /** Starts a graceful stop. Idempotent. */
+  stop(): void {
+    this.#peersAtStop = this.peers();
     this.#stop.abort();
-    await this.#running;
   }
 
-  /** Stops the node, and sends its state to a successor. */
-  async passOn(channel: HostChannel): Promise<void> {
-    const alive = this.isStopping ? [] : this.#activePeers();
-    await this.stop();
-    if (this.#server === undefined) return;
-    const { id, address, finalState } = this.#server;
-    const { data, memory, name } = this.#setup.plan.node;
-    const memoryBytes = this.#server.status().store.bytesMax;
-    const peers = alive.map((member) => member.address);
-    await sendState(
-      channel,
-      { id, address, options: { data, memory, name }, memoryBytes, peers },
-      finalState,
-    );
+  /** With one replica no stop is ever safe, and the node hands its keys over instead. */
+  async isSafeToStop(): Promise<boolean> {
+    return this.#setup.plan.node.replicas === 1 || (await this.#server?.checkSafety())?.isSafe === true;
   }
 
-  /** How long a planned restart should wait, so that members take turns. */
-  restartDelayMs(): number {
-    if (this.#server === undefined || this.isStopping) return 0;
-    const { id, slotsUnderReplicated } = this.#server.status();
-    const peers = this.#activePeers();
-    const turn = peers.filter((member) => member.id < id).length % TURNS_MAX;
-    return turn * TURN_MS + (peers.length > 0 && slotsUnderReplicated > 0 ? REPAIR_MS_MAX : 0);
+  /** Grants no lock until its lease has passed since this node's start. */
+  withholdLocks(): void {
+    this.#setup.entries.locksLostMs = this.#startedMs;
+    this.#server?.withholdLocks(this.#startedMs);
   }
 
-  /** Warns if several processes fill a member's memory, which each of them had to itself in 0.3.0. */
-  checkCapacity(): void {
-    const { plan, users } = this.#setup;
-    const store = plan.places && users.attached.size > 1 ? this.#server?.status().store : undefined;
-    if (store === undefined || store.evictionsTotal === 0) return;
-    users.warn(`The cache is full and evicts entries. ${sharedMemoryAdvice(store.bytesMax)}`);
+  /** Reports what has changed. Call regularly. */
+  review(): void {
+    const { plan, users, onGreeting } = this.#setup;
+    const server = this.#server;
+    if (server === undefined || this.#stop.signal.aborted) return;
+    if (this.greeting?.copiedBytes) onGreeting();
+    if (this.isReady && !["", this.#clusterId].includes(server.genesisId)) this.#onReady(server);
+    // In 0.3.0, each process had a member's memory to itself.
+    const store = plan.places && users.count > 1 ? server.status().store : undefined;
+    if (store !== undefined && store.evictionsTotal > 0)
+      users.warn(`The cache is full and evicts entries. ${sharedMemoryAdvice(store.bytesMax)}`);
   }
 
-  #activePeers(): readonly { readonly id: string; readonly address: string }[] {
-    const { id: own, members = [] } = this.#server?.status() ?? {};
-    return members.filter(
-      ({ id, liveness, ringState }) => id !== own && liveness === "alive" && ringState === "active",
-    );
-  }
-
-  async #run(inheritance: Inheritance | undefined): Promise<Error | undefined> {
-    const { places } = this.#setup.plan;
-    const server = await (places ? this.#startMember(places, inheritance) : this.#startLocal(inheritance));
-    inheritance?.discard();
-    const stop = async (): Promise<void> => {
-      if (inheritance?.open !== undefined) await until(() => this.#isReady, SYNC_MS_MAX);
-      await server.stop();
-    };
-    if (this.isStopping) void stop();
-    else this.#stop.signal.addEventListener("abort", stop);
-    return server.ended;
-  }
-
-  async #startLocal(inheritance: Inheritance | undefined): Promise<RunningServer> {
-    const { plan, secret } = this.#setup;
-    const { data } = plan.node;
-    const previous = inheritance?.predecessor;
-    // Snapshots in a newly named folder are the application's cache. A script's keys must not displace them.
-    const isRestored =
-      data !== undefined &&
-      data !== previous?.options.data &&
-      (await snapshotNames(data).catch(() => [])).length > 0;
-    const options = { ...plan.node, name: "local", secret };
-    const server = await placeNode(options, {
-      ...this.#placement([{ listen: "127.0.0.1:0" }], previous),
-      hosting: {
-        loggerOf: this.#setup.users.loggerOf,
-        inherited: isRestored ? undefined : inheritance?.open,
-        isUnref: this.#setup.isInProcess,
-      },
-      ...(previous === undefined && { gives: "nothing" }),
-    });
-    this.#onListening(server);
-    return server;
-  }
-
-  #startMember(places: readonly NodeOptions[], inheritance: Inheritance | undefined): Promise<RunningServer> {
-    const { plan, users } = this.#setup;
-    const previous = inheritance?.predecessor;
-    const workers = this.#siblings.inProcessCount();
-    const options = {
-      ...plan.node,
-      memory: this.#memoryBytes(workers, previous),
-    };
-    const hosting: NodeHosting = {
-      inherited: inheritance?.open,
-      lookUp: users.lookUp,
+  async #start(): Promise<RunningServer> {
+    const { plan, users, entries, secret, isInProcess } = this.#setup;
+    const hosting = {
+      ...(await entries.lend()),
       loggerOf: users.loggerOf,
+      lookUp: users.lookUp,
+      isUnref: isInProcess,
     };
+    const options = { ...plan.node, memory: entries.memoryBytes };
+    if (plan.places === undefined) {
+      const placement = { ...this.#placement([{ listen: "127.0.0.1:0" }], "nothing"), hosting };
+      const server = await placeNode({ ...options, name: "local", secret }, placement);
+      this.#onListening(server);
+      return server;
+    }
+    const hasWorkers = this.#siblings.inProcessCount() > 0;
     const onTaken = (): void => {
-      this.#isDisplaced = workers > 0;
+      this.#isDisplaced = hasWorkers;
     };
     return joinCluster(options, {
-      placement: { ...this.#placement(places, previous), hosting, onTaken },
+      placement: { ...this.#placement(plan.places, "taken"), hosting, onTaken },
       // A node that has left the ring has no snapshot to name the members, and may be their only seed.
-      formerPeers: inheritance?.open === undefined ? (previous?.peers ?? []) : [],
+      formerPeers: hosting.inherited === undefined ? (entries.previous?.peers ?? []) : [],
       isShared: true,
       signal: this.#stop.signal,
       onListening: (server) => this.#onListening(server),
     });
   }
 
-  /** A successor keeps the name and a generated port, so that members and clients only have to reconnect. */
-  #placement(given: readonly NodeOptions[], previous: Predecessor | undefined): Omit<Placement, "hosting"> {
-    const { plan, users } = this.#setup;
-    if (previous === undefined) return { places: given, warn: users.warn, gives: "taken" };
+  /** A later run keeps the name and a generated port, so that members and clients only have to reconnect. */
+  #placement(given: readonly NodeOptions[], gives: Placement["gives"]): Omit<Placement, "hosting"> {
+    const { plan, users, entries } = this.#setup;
+    const { previous } = entries;
+    if (previous === undefined) return { places: given, warn: users.warn, gives };
     const name = plan.node.name === previous.options.name ? { name: previous.id } : {};
     const places = given.flatMap((place) => {
       // Both addresses were formatted by this library.
@@ -210,31 +177,18 @@ export class HostedNode {
     return { places: places.map((place) => ({ ...place, ...name })), warn: users.warn, gives: "unusable" };
   }
 
-  /** A node that takes over from a node in each worker gets the memory of all, until `memory` is changed. */
-  #memoryBytes(workers: number, previous: Predecessor | undefined): number {
-    const { plan, users } = this.#setup;
-    const { memoryBytes } = this.#resolved;
-    if (previous !== undefined)
-      return previous.options.memory === plan.node.memory ? previous.memoryBytes : memoryBytes;
-    if (workers === 0) return memoryBytes;
-    // Count this worker too, whose old process may have stopped already.
-    const total = Math.min(MEMORY_BYTES_MAX, memoryBytes * (workers + 1));
-    users.warn(
-      `Until it stops, this machine's node may use ${formatBytes(total)}, to keep the keys of the workers' own nodes. ${sharedMemoryAdvice(memoryBytes)}`,
-    );
-    return total;
-  }
-
   #onListening(server: RunningServer): void {
     this.#server = server;
+    server.withholdLocks(this.#setup.entries.locksLostMs);
     this.#setup.onGreeting();
-    void Promise.allSettled([server.ready]).then(([{ status }]) => {
-      this.#isReady = status === "fulfilled";
-      if (this.#isReady) this.#setup.onGreeting();
-    });
+    void Promise.allSettled([server.ready]).then(
+      ([{ status }]) => status === "fulfilled" && this.#onReady(server),
+    );
   }
-}
 
-function sharedMemoryAdvice(bytes: number): string {
-  return `Option memory (${formatBytes(bytes)}) is for all processes of a machine together: set RINGHOLD_MEMORY to the machine's total`;
+  #onReady({ genesisId }: RunningServer): void {
+    this.#clusterId = genesisId;
+    this.#setup.entries.noteCluster(genesisId);
+    this.#setup.onGreeting();
+  }
 }

@@ -2,6 +2,7 @@
 
 import { CacheError } from "../../base/errors.ts";
 import { sleep } from "../../io/real-timers.ts";
+import { isClusterRefusal } from "../../server/links/seed-discovery.ts";
 import type { RunningServer } from "../../server/node.ts";
 import { type NodeOptions, resolveNodeOptions } from "../../server/options.ts";
 import { LocalNodeRegistry } from "./local-node-registry.ts";
@@ -52,8 +53,9 @@ export async function joinCluster(options: NodeOptions, plan: JoinPlan): Promise
   return server;
 }
 
-/** Returns an error if every seed node rejected this node. Only a configuration change can fix that. */
-function refusalOf(errors: readonly Error[]): CacheError | undefined {
+/** Returns an error if a live cluster or every seed rejected this node. Only other options can fix that. */
+function refusalOf(all: readonly Error[]): CacheError | undefined {
+  const errors = all.some(isClusterRefusal) ? all.filter(isClusterRefusal) : all;
   const isRefusal = (error: Error): error is CacheError =>
     error instanceof CacheError && (error.code === "ERR_UNAUTHORIZED" || error.code === "ERR_PROTOCOL");
   if (!errors.every(isRefusal) || errors[0] === undefined) return undefined;

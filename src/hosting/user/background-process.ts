@@ -14,6 +14,7 @@ import { resolve } from "node:path";
 import { ignoreError } from "../../io/ignore-socket-error.ts";
 import { HostChannel } from "../channel/host-channel.ts";
 import type { HostPlan } from "../channel/host-messages.ts";
+import { HOST_TITLE } from "../channel/host-process.ts";
 
 /**
  * The launcher's file descriptor 3 is a pipe to this process, and becomes the host's stdin and stdout. The
@@ -44,31 +45,32 @@ export function isNodeExecutable(path: string): boolean {
   return /(^|[\\/])node(js)?[-\d.]*(\.exe)?$/i.test(path);
 }
 
+/** Whether this runtime and its permissions allow a background process. */
+export function canSpawn(): boolean {
+  return isNodeExecutable(process.execPath) && process.permission?.has("child") !== false;
+}
+
 /** Spawns a candidate for host, and resolves after the election; to false if no process could take part. */
 export async function maybeStartBackgroundHost(plan: HostPlan): Promise<boolean> {
-  if (!isNodeExecutable(process.execPath)) return false;
+  if (!canSpawn()) return false;
   const { hostProgram } = await import("./host-program.ts");
   let channel: HostChannel | undefined;
   try {
     const line = `${JSON.stringify([plan, hostProgram().toString()])}\n`;
     const temp = resolve(tmpdir());
-    const launcher = spawn(
-      process.execPath,
-      ["-e", LAUNCHER, LOADER, `ringhold cache of ${plan.application}`],
-      {
-        cwd: "/",
-        env: { LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH, TMPDIR: temp, TEMP: temp },
-        detached: true,
-        windowsHide: true,
-        stdio: ["ignore", "ignore", "ignore", "pipe"],
-      },
-    ).on("error", ignoreError);
+    const launcher = spawn(process.execPath, ["-e", LAUNCHER, LOADER, `${HOST_TITLE} ${plan.application}`], {
+      cwd: "/",
+      env: { LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH, TMPDIR: temp, TEMP: temp },
+      detached: true,
+      windowsHide: true,
+      stdio: ["ignore", "ignore", "ignore", "pipe"],
+    }).on("error", ignoreError);
     if (launcher.pid === undefined) return false;
     channel = new HostChannel(launcher.stdio[3] as Socket, true);
     channel.socket.write(line);
     return (await channel.receive()) !== undefined;
   } catch {
-    // Spawning can throw, for example when Node's permission model forbids child processes.
+    // Spawning can throw, for example when a sandbox forbids child processes.
     return false;
   } finally {
     channel?.close();

@@ -7,6 +7,7 @@
 //   event, so `process.kill` is wrapped once a signal has arrived. A listener could not do this: such
 //   libraries act only if theirs is the last one.
 
+import { constants } from "node:os";
 import { setImmediate } from "../../io/real-timers.ts";
 import { stopAndExit } from "./stop-on-signals.ts";
 
@@ -72,7 +73,8 @@ class ExitHooks {
       );
       return;
     }
-    for (const each of this.#departures) each.allowExit();
+    // A handled SIGHUP asks for a reload, not for an exit.
+    if (signal !== "SIGHUP") for (const each of this.#departures) each.allowExit();
     this.#wrapKill();
     // If the application's listener was for one signal only, the next would kill. A second Ctrl-C should.
     setImmediate(() => {
@@ -86,7 +88,9 @@ class ExitHooks {
     this.#isKillWrapped = true;
     const kill = process.kill.bind(process);
     process.kill = (pid, given = "SIGTERM") => {
-      const signal = pid === process.pid ? SIGNALS.find((each) => each === given) : undefined;
+      // PID 0 and a negative PID name a process group.
+      const isOwn = [0, process.pid].includes(Math.abs(pid));
+      const signal = SIGNALS.find((each) => isOwn && (each === given || constants.signals[each] === given));
       if (signal !== undefined && process.off(signal, this.#onSignal).listenerCount(signal) === 0)
         this.#block();
       return kill(pid, given);

@@ -1,33 +1,23 @@
 // A process's connection to its host. It starts a host whenever there is none, so a node that dies is
 // restarted.
-//
-// A cluster member keeps its only user alive, until that closes the cache or gets a signal: a program may run
-// just to add a node. A script beside the application exits as usual.
 
 import { CacheError } from "../../base/errors.ts";
 import { monotonicMs } from "../../io/clock.ts";
-import { clearInterval, setInterval, setTimeout, sleep } from "../../io/real-timers.ts";
+import { setTimeout, sleep } from "../../io/real-timers.ts";
 import { deferred } from "../../server/async-helpers.ts";
-import { lookUp } from "../../server/links/dns.ts";
 import { resolveNodeOptions } from "../../server/options.ts";
-import type { HostChannel } from "../channel/host-channel.ts";
-import { authenticateToHost, type HostKeys } from "../channel/host-handshake.ts";
 import { keysOf } from "../channel/host-keys.ts";
-import {
-  errorOf,
-  type Greeting,
-  type HostMessage,
-  type HostPlan,
-  reportOf,
-} from "../channel/host-messages.ts";
+import type { Greeting, HostPlan } from "../channel/host-messages.ts";
 import { MeetingPoint } from "../channel/meeting-point.ts";
-import { namespaceOf } from "../channel/shared-temp-folder.ts";
-import { configurationOf } from "../host/replacement-rules.ts";
+import { serviceName } from "../channel/process-identity.ts";
+import type { Platform } from "../channel/shared-temp-folder.ts";
 import { warn } from "../warn.ts";
 import type { ApplicationLog } from "./application-log.ts";
-import { maybeStartBackgroundHost } from "./background-process.ts";
-import { blockUntilClosed } from "./blocking-wait.ts";
+import { canSpawn, maybeStartBackgroundHost } from "./background-process.ts";
+import { type Peer, takeTurn } from "./cluster-consent.ts";
 import { beforeEnding, type Departure, stopWhenIdle } from "./exit-hooks.ts";
+import { HostSession, type NoHost, type SessionPorts } from "./host-session.ts";
+import { KeepAlive } from "./keep-alive.ts";
 
 /** How many connections in a row may end without a greeting: a host may be stopping, or being replaced. */
 const ATTEMPTS_MAX = 8;
@@ -36,45 +26,54 @@ const CLOSE_MS_MAX = 4_000;
 const RETRY_MS_MIN = 500;
 const RETRY_MS_MAX = 30_000;
 
-/** Why a process has no host: the host serves others only, or none can be started. */
-export type NoHost = "taken" | "refused" | "cannot spawn";
-
 export interface AttachmentOptions {
   readonly log: ApplicationLog;
   /** Whether to give up if the host has another user. */
   readonly isExclusive?: boolean;
   /** Whether to run a local cache's host in this process, even if a process could be spawned. */
   readonly isInProcess?: boolean;
-  readonly point?: MeetingPoint;
+  readonly system?: Platform;
 }
 
 export class HostAttachment implements Departure {
   /** The host's latest greeting; `undefined` before the first. */
   latest: Greeting | undefined;
-  readonly #plan: HostPlan;
   readonly #options: AttachmentOptions;
-  readonly #point: MeetingPoint;
-  readonly #keys: HostKeys;
+  readonly #ports: SessionPorts;
   readonly #stopMsMax: number;
   readonly #listening = deferred<void>();
   readonly #outcome = deferred<NoHost | Error | undefined>();
-  readonly #keepAlive: NodeJS.Timeout = setInterval(() => {}, RETRY_MS_MAX).unref();
+  readonly #keepAlive = new KeepAlive();
   #greeting = deferred<Greeting>();
-  /** The connection on which this process has attached. */
-  #channel: HostChannel | undefined;
+  /** Whether `#greeting` is resolved. */
+  #isGreeted = false;
+  #session: HostSession | undefined;
+  /** The cluster in which this process may hold locks. */
+  #clusterId: string | undefined;
+  /** Ends this machine's turn to restart, which lasts until the next node is ready. */
+  #turn: AbortController | undefined;
   #forgetEnding: (() => void) | undefined;
-  #isHostLegacy = false;
   #isClosed = false;
 
   /** Starts to attach, and keeps doing so until {@link leave}. @throws {Error} without a meeting point */
   constructor(plan: HostPlan, options: AttachmentOptions) {
-    this.#plan = plan;
+    const point = new MeetingPoint(plan, options.system);
     this.#options = options;
-    this.#point = options.point ?? new MeetingPoint(plan);
-    this.#keys = keysOf(plan, this.#point);
+    this.#ports = {
+      plan,
+      point,
+      keys: keysOf(plan, point),
+      log: options.log,
+      isStarting: () => this.latest === undefined,
+      onGreeting: (greeting) => this.#onGreeting(greeting),
+      onUserCount: (count) => this.#keepAlive.setUserCount(count),
+      takeTurn: (peers) => this.#takeTurn(peers),
+      startHost: (next) => this.#maybeStartHost(next),
+    };
     this.#stopMsMax = resolveNodeOptions(plan.node, () => "unnamed").stopTimeoutMs + CLOSE_MS_MAX;
-    // A local cache without a data folder has nothing to hand over.
-    if (plan.places !== undefined || plan.node.data !== undefined) this.#forgetEnding = beforeEnding(this);
+    // A local cache without a data folder has nothing to hand over, except to another service.
+    if ((plan.places ?? plan.node.data ?? serviceName()) !== undefined)
+      this.#forgetEnding = beforeEnding(this);
     void this.#stayAttached();
   }
 
@@ -94,40 +93,32 @@ export class HostAttachment implements Departure {
 
   /** Detaches. If this was the host's last user, waits until the node is safe to kill. */
   async leave(isExit = false): Promise<void> {
-    const channel = this.#sayGoodbye(isExit);
-    if (channel !== undefined) {
-      const closed = new AbortController();
-      channel.socket.once("close", () => closed.abort());
-      await sleep(this.#stopMsMax, closed.signal);
-      channel.close();
-    }
-    this.#forgetEnding?.();
+    const answered = new AbortController();
+    void this.#sayGoodbye(isExit).then(() => answered.abort());
+    await sleep(this.#stopMsMax, answered.signal);
+    if (!answered.signal.aborted) this.#session?.close();
+    // A connection that the host keeps open has to report this process's exit.
+    if (!this.#session?.isOpen) this.#forgetEnding?.();
   }
 
   allowExit(): void {
-    clearInterval(this.#keepAlive);
+    this.#keepAlive.end();
+    this.#turn?.abort();
   }
 
   leaveBlocking(): () => void {
-    const channel = this.#sayGoodbye(true);
+    void this.#sayGoodbye(true);
     const deadlineMs = monotonicMs() + this.#stopMsMax;
     return () => {
       // A host in this process cannot answer while the process is blocked.
-      if (channel === undefined || this.latest?.pid === process.pid) return;
-      for (const message of blockUntilClosed(channel, deadlineMs)) this.#options.log.writeNow(message);
-      channel.close();
+      if (this.latest?.pid !== process.pid) this.#session?.blockUntil(deadlineMs);
     };
   }
 
-  #sayGoodbye(isExit: boolean): HostChannel | undefined {
+  async #sayGoodbye(isExit: boolean): Promise<void> {
     this.allowExit();
-    // A goodbye would make a host of 0.3.0 discard its keys.
-    if (this.#isHostLegacy) this.#channel?.close();
-    const channel = this.#channel?.socket.destroyed ? undefined : this.#channel;
-    const endsNamespace = isExit && process.pid === 1 ? namespaceOf("pid") : undefined;
-    if (!this.#isClosed) channel?.send({ kind: "goodbye", isExit, endsNamespace });
     this.#isClosed = true;
-    return channel;
+    await this.#session?.sayGoodbye(isExit);
   }
 
   async #stayAttached(): Promise<void> {
@@ -144,82 +135,65 @@ export class HostAttachment implements Departure {
         warn(`The cache's node cannot start, and this process keeps trying: ${problem}`);
       retryMs = Math.min(RETRY_MS_MAX, 2 * retryMs);
     }
+    this.#forgetEnding?.();
   }
 
   /** Attaches to a host, and resolves to `undefined` when that host has gone. */
   async #attach(): Promise<NoHost | undefined> {
     let refusals = 0;
     for (let attempt = 0; attempt < ATTEMPTS_MAX && !this.#isClosed; attempt++) {
-      const channel = await this.#point.connect();
+      const channel = await this.#ports.point.connect();
+      if (this.#isClosed) return void channel?.close();
       if (channel === undefined) {
-        if (await this.#maybeStartHost(this.#plan)) continue;
+        if (await this.#maybeStartHost(this.#ports.plan)) continue;
         return "cannot spawn";
       }
       const before = this.latest;
-      const problem = await this.#converse(channel).finally(() => channel.close());
-      // A host whose node has stopped makes way after a refusal.
+      const isExclusive = this.#options.isExclusive === true && before === undefined;
+      this.#session = new HostSession(channel, this.#ports);
+      const problem = await this.#session.run({ isExclusive, clusterId: this.#clusterId });
+      // A host of 0.4.0 whose node has stopped makes way after a refusal.
       if (problem === "refused" && refusals++ === 0) continue;
       if (problem !== undefined) return problem;
       if (this.latest === before) continue;
-      if (this.latest?.isReady) this.#greeting = deferred();
+      this.#awaitGreeting();
       return undefined;
     }
     throw new CacheError("ERR_UNREACHABLE", "The process that runs the cache's node keeps stopping");
   }
 
-  async #converse(channel: HostChannel): Promise<NoHost | undefined> {
-    const verdict = await authenticateToHost(channel, this.#keys);
-    if (verdict === "refused") return verdict;
-    if (verdict === "closed" || this.#isClosed) return undefined;
-    this.#channel = channel;
-    this.#isHostLegacy = verdict !== "accepted";
-    if (verdict === "accepted") {
-      const [configuration, logLevel] = [configurationOf(this.#plan.node), this.#options.log.level];
-      const isExclusive = this.#options.isExclusive === true && this.latest === undefined;
-      const environment = process.env.NODE_ENV || undefined;
-      channel.send({ kind: "attach", pid: process.pid, environment, configuration, logLevel, isExclusive });
-    } else {
-      warn(
-        "The local cache still runs Ringhold 0.3.0 with its options, until the application stops for 10 s",
-      );
-      this.#onGreeting(verdict);
-    }
-    for await (const message of channel) {
-      if (message.kind === "taken") return "taken";
-      if (message.kind === "failed") throw errorOf(message.error);
-      if (message.kind !== "startSuccessor") this.#onMessage(message, channel);
-      else if (
-        !(await this.#maybeStartHost({ ...this.#plan, isSuccessor: true })) &&
-        this.latest === undefined
-      )
-        return "cannot spawn";
-    }
-    return undefined;
-  }
-
-  #onMessage(message: HostMessage, channel: HostChannel): void {
-    if (message.kind === "greeting") this.#onGreeting(message);
-    else if (message.kind === "users") this.#keepAlive[message.count === 1 ? "ref" : "unref"]();
-    else if (message.kind !== "lookUp") this.#options.log.write(message);
-    else
-      void lookUp(message.host)
-        .catch(reportOf)
-        .then((result) => channel.send({ kind: "found", id: message.id, result }));
-  }
-
   #onGreeting(greeting: Greeting): void {
+    // A node that restarts in its process greets again, perhaps with another port.
+    this.#awaitGreeting();
     this.latest = greeting;
     this.#listening.resolve();
+    if (greeting.hasData && !this.#isClosed) this.#forgetEnding ??= beforeEnding(this);
     if (!greeting.isReady) return;
+    this.#isGreeted = true;
+    this.#clusterId = greeting.clusterId;
+    if (!greeting.keepsTurn) this.#turn?.abort();
     this.#greeting.resolve(greeting);
     this.#outcome.resolve(undefined);
+  }
+
+  #awaitGreeting(): void {
+    if (this.#isGreeted) this.#greeting = deferred();
+    this.#isGreeted = false;
+  }
+
+  async #takeTurn(peers: readonly Peer[]): Promise<boolean> {
+    this.#turn?.abort();
+    this.#turn = new AbortController();
+    return !this.#isClosed && takeTurn(this.#ports.plan, peers, this.#turn).catch(() => false);
   }
 
   async #maybeStartHost(plan: HostPlan): Promise<boolean> {
     if (!this.#options.isInProcess && (await maybeStartBackgroundHost(plan))) return true;
     if (plan.places !== undefined || this.#isClosed) return false;
+    // Entries that a background process holds must not end with this one, just because a successor died.
+    if (plan.isSuccessor && !this.#options.isInProcess && canSpawn()) return false;
     const { NodeHost } = await import("../host/node-host.ts");
-    const host = await NodeHost.maybeStart(plan, { isInProcess: true, point: this.#point });
+    const host = await NodeHost.maybeStart(plan, { isInProcess: true, system: this.#options.system });
     if (host !== undefined && plan.node.data !== undefined)
       stopWhenIdle({ ended: host.ended, stop: () => this.leave() });
     return true;

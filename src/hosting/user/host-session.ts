@@ -1,0 +1,238 @@
+// One connection of a process to its host, from the handshake until either ends. It answers the host's
+// requests, and watches that the host is alive.
+
+import { isMainThread } from "node:worker_threads";
+import { residentBytesOf } from "../../io/os-process.ts";
+import { clearInterval, setInterval } from "../../io/real-timers.ts";
+import { deferred } from "../../server/async-helpers.ts";
+import { lookUp } from "../../server/links/dns.ts";
+import type { NodeOptions } from "../../server/options.ts";
+import { configurationOf, pickOptions } from "../channel/configuration.ts";
+import type { HostChannel } from "../channel/host-channel.ts";
+import { authenticateToHost, type HostKeys } from "../channel/host-handshake.ts";
+import {
+  type Attach,
+  errorOf,
+  type Greeting,
+  type HostMessage,
+  type HostPlan,
+  reportOf,
+} from "../channel/host-messages.ts";
+import type { MeetingPoint } from "../channel/meeting-point.ts";
+import { fatalAncestors, processGroup, processName } from "../channel/process-identity.ts";
+import { namespaceOf } from "../channel/shared-temp-folder.ts";
+import { IN_PLACE_OPTIONS, REDIS_OPTIONS } from "../machine/replacement-rules.ts";
+import { hasRoomForProcess } from "../node/free-memory.ts";
+import { warn, warnNow } from "../warn.ts";
+import type { ApplicationLog } from "./application-log.ts";
+import { blockUntilClosed } from "./blocking-wait.ts";
+import { checkOptions, type Peer, seedPeers } from "./cluster-consent.ts";
+import { HostWatchdog, WATCHDOG_TICK_MS } from "./host-watchdog.ts";
+
+/** Why a process has no host: the host serves others only, or none can be started. */
+export type NoHost = "taken" | "refused" | "cannot spawn";
+
+export interface SessionPorts {
+  readonly plan: HostPlan;
+  readonly point: MeetingPoint;
+  readonly keys: HostKeys;
+  readonly log: ApplicationLog;
+  /** Whether no host has greeted this process yet, so that `createCache` can still fail. */
+  isStarting(): boolean;
+  onGreeting(greeting: Greeting): void;
+  onUserCount(count: number): void;
+  takeTurn(peers: readonly Peer[]): Promise<boolean>;
+  startHost(plan: HostPlan): Promise<boolean>;
+}
+
+export class HostSession {
+  readonly #channel: HostChannel;
+  readonly #ports: SessionPorts;
+  readonly #watchdog: HostWatchdog;
+  readonly #watching = deferred<void>();
+  /** The host's release. After the handshake, a current host shows itself by a heartbeat. */
+  #release: "unknown" | "0.3.0" | "0.4.0" | "current" = "unknown";
+  #isReplacing = false;
+  #problem: NoHost | undefined;
+
+  constructor(channel: HostChannel, ports: SessionPorts) {
+    this.#channel = channel;
+    this.#ports = ports;
+    this.#watchdog = new HostWatchdog(() => ports.point.findHost());
+  }
+
+  get isOpen(): boolean {
+    return !this.#channel.socket.destroyed;
+  }
+
+  /** Attaches, and resolves when the connection has ended. @throws {CacheError} if the node cannot start */
+  async run(request: Pick<Attach, "isExclusive" | "clusterId">): Promise<NoHost | undefined> {
+    const timer = setInterval(() => this.#watch(warn), WATCHDOG_TICK_MS).unref();
+    try {
+      const verdict = await authenticateToHost(this.#channel, this.#ports.keys);
+      if (verdict === "refused") return verdict;
+      if (verdict === "closed") return undefined;
+      if (verdict === "accepted") this.#attach(request);
+      else this.#useLegacy(verdict);
+      for await (const message of this.#channel) await this.#onMessage(message);
+      return this.#problem;
+    } finally {
+      clearInterval(timer);
+      this.close();
+    }
+  }
+
+  /** Resolves when the host lets this process go on. */
+  sayGoodbye(isExit: boolean): Promise<void> {
+    const endsProcess = isExit && isMainThread;
+    const endsNamespace = endsProcess && process.pid === 1 ? namespaceOf("pid") : undefined;
+    // A goodbye would make a host of 0.3.0 discard its keys.
+    if (this.#release === "unknown" || this.#release === "0.3.0") this.close();
+    else this.#channel.send({ kind: "goodbye", isExit, endsProcess, endsNamespace });
+    return Promise.race([this.#channel.closed, ...(isExit ? [] : [this.#watching.promise])]);
+  }
+
+  /** Waits for the answer to a goodbye without an event loop. */
+  blockUntil(deadlineMs: number): void {
+    const wait = { deadlineMs, onData: () => this.#watchdog.heard(), onTick: () => this.#watch(warnNow) };
+    for (const message of blockUntilClosed(this.#channel, wait)) this.#ports.log.writeNow(message);
+    this.close();
+  }
+
+  close(): void {
+    this.#channel.close();
+  }
+
+  #attach(request: Pick<Attach, "isExclusive" | "clusterId">): void {
+    const { plan, log } = this.#ports;
+    const { pid, env } = process;
+    this.#release = "0.4.0";
+    this.#channel.send({
+      kind: "attach",
+      ...request,
+      pid,
+      environment: env.NODE_ENV || undefined,
+      configuration: configurationOf(plan.node),
+      options: pickOptions(plan.node, [...IN_PLACE_OPTIONS, ...REDIS_OPTIONS]),
+      logLevel: log.level,
+      identity: {
+        process: processName(pid),
+        group: processGroup(),
+        ancestors: fatalAncestors(),
+        isMainThread,
+      },
+    });
+  }
+
+  #useLegacy(greeting: Greeting): void {
+    this.#release = "0.3.0";
+    warn("The local cache still runs Ringhold 0.3.0 with its options, until the application stops for 10 s");
+    this.#ports.onGreeting(greeting);
+  }
+
+  #watch(report: (text: string) => void): void {
+    // Earlier releases send no heartbeats.
+    const text =
+      this.#release === "unknown" || this.#release === "current" ? this.#watchdog.tick() : undefined;
+    if (text !== undefined) report(text);
+  }
+
+  async #onMessage(message: HostMessage): Promise<void> {
+    const ports = this.#ports;
+    this.#watchdog.heard();
+    switch (message.kind) {
+      case "heartbeat":
+        this.#release = "current";
+        return;
+      case "check":
+        return this.#checkAtStart(async () => message.peers.map((address) => ({ address })));
+      case "greeting":
+        await this.#checkBesideOldHost();
+        return ports.onGreeting(message);
+      case "users":
+        return ports.onUserCount(message.count);
+      case "askTurn":
+        return void this.#answerTurn(message.peers.map((address) => ({ address })));
+      case "startSuccessor":
+        await this.#checkBesideOldHost();
+        return void (message.redis === undefined ? this.#replaceOldHost() : this.#replaceHost(message.redis));
+      case "keepWatching":
+        return this.#watching.resolve();
+      case "lookUp":
+        return void lookUp(message.host)
+          .catch(reportOf)
+          .then((result) => this.#channel.send({ kind: "found", id: message.id, result }));
+      case "taken":
+        return this.#giveUp("taken");
+      case "failed":
+        throw errorOf(message.error);
+      default:
+        ports.log.write(message);
+    }
+  }
+
+  /** @throws {CacheError} if the cluster refuses this process's options, and `createCache` can still fail */
+  async #checkAtStart(peers: () => Promise<readonly Peer[]>): Promise<void> {
+    const problem = this.#ports.isStarting()
+      ? await checkOptions(this.#ports.plan, await peers())
+      : undefined;
+    if (problem !== undefined && problem.code !== "ERR_UNREACHABLE") throw problem;
+  }
+
+  async #checkBesideOldHost(): Promise<void> {
+    const { plan } = this.#ports;
+    if (this.#release === "0.4.0" && (plan.node.replicas ?? plan.node.tls) !== undefined)
+      await this.#checkAtStart(() => seedPeers(plan));
+  }
+
+  async #answerTurn(peers: readonly Peer[]): Promise<void> {
+    const problem = await checkOptions(this.#ports.plan, peers).catch(reportOf);
+    if (problem !== undefined) warnOfStaying(problem);
+    const isTaken = problem === undefined && (await this.#ports.takeTurn(peers));
+    this.#channel.send({ kind: isTaken ? "turnTaken" : "declined" });
+  }
+
+  async #replaceHost(redis: NodeOptions): Promise<void> {
+    const { plan } = this.#ports;
+    if (await this.#maybeStartSuccessor({ ...plan.node, ...pickOptions(redis, REDIS_OPTIONS) })) return;
+    warnOfStaying({ message: "Its new process could not start" });
+    this.#channel.send({ kind: "declined" });
+  }
+
+  /** A host of 0.4.0 asks every few seconds, and neither checks the options nor asks for a turn. */
+  async #replaceOldHost(): Promise<void> {
+    if (this.#isReplacing) return;
+    this.#isReplacing = true;
+    const { plan, isStarting, takeTurn } = this.#ports;
+    const peers = isStarting() ? [] : await seedPeers(plan);
+    const problem = await checkOptions(plan, peers).catch(reportOf);
+    if (problem !== undefined && problem.code !== "ERR_UNREACHABLE") return warnOfStaying(problem);
+    const isAlone = peers.length === 0 || problem !== undefined;
+    // A member of 0.4.0 that has not greeted may have stopped, and cannot start again.
+    const canStay = plan.places === undefined || !isStarting();
+    if (isAlone && canStay && plan.node.data === undefined && !this.#fitsTwice())
+      return warnOfStaying({ message: "A copy of its entries does not fit into memory" });
+    const mayStart = isAlone || (await takeTurn(peers));
+    if (mayStart && !(await this.#maybeStartSuccessor(plan.node)) && isStarting())
+      this.#giveUp("cannot spawn");
+    this.#isReplacing = false;
+  }
+
+  #fitsTwice(): boolean {
+    const host = this.#ports.point.findHost();
+    return host === undefined || hasRoomForProcess(residentBytesOf(host.pid));
+  }
+
+  #maybeStartSuccessor(node: NodeOptions): Promise<boolean> {
+    return this.#ports.startHost({ ...this.#ports.plan, node, isSuccessor: true }).catch(() => false);
+  }
+
+  #giveUp(problem: NoHost): void {
+    this.#problem = problem;
+    this.close();
+  }
+}
+
+function warnOfStaying({ message }: { readonly message: string }): void {
+  warn(`The cache's node keeps its earlier release and options. ${message}`);
+}
