@@ -5,6 +5,9 @@ import { formatCount } from "../../base/text-table.ts";
 import { formatBytes } from "../../base/units.ts";
 import { PINNED_SHARE_MAX } from "../../core/store/store.ts";
 
+/** A store evicts from about this share of its budget, because it keeps segments free for compaction. */
+const FULL_SHARE = 0.95;
+
 /** What a member would have to hold after the change, and its budget. */
 export interface ProjectedLoad {
   readonly id: MemberId;
@@ -17,13 +20,16 @@ export interface ProjectedLoad {
 /** Says which members would evict entries or refuse pinned ones; `undefined` if everything fits. */
 export function memoryShortfall(loads: readonly ProjectedLoad[], copies: number): string | undefined {
   const problems: string[] = [];
-  const full = loads.filter(({ bytes, memoryBytes }) => bytes > memoryBytes);
+  const full = loads.filter(({ bytes, memoryBytes }) => bytes > FULL_SHARE * memoryBytes);
   if (full.length > 0) {
-    const excess = full.map(({ entries, bytes, memoryBytes }) => entries * (1 - memoryBytes / bytes));
+    const excess = full.map(
+      ({ entries, bytes, memoryBytes }) => entries * (1 - (FULL_SHARE * memoryBytes) / bytes),
+    );
     // One eviction makes room on all replicas of the key.
     const keys = Math.max(...excess, excess.reduce((sum, count) => sum + count) / copies);
     const needs = full.map(
-      (each) => `${each.id} needs ${formatBytes(each.bytes)} of ${formatBytes(each.memoryBytes)}`,
+      (each) =>
+        `${each.id} needs ${formatBytes(each.bytes / FULL_SHARE)} and has ${formatBytes(each.memoryBytes)}`,
     );
     problems.push(
       `about ${formatCount(Math.ceil(keys))} keys do not fit and are evicted (${needs.join(", ")})`,

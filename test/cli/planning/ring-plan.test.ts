@@ -54,7 +54,7 @@ describe("planChange", () => {
     };
 
     expect(shortfallOf(1_000, 500)).toBeUndefined();
-    expect(shortfallOf(1_500, 500)).toMatch(/^about 4\d\d keys do not fit[^;]*$/);
+    expect(shortfallOf(1_450, 500)).toMatch(/^about 4\d\d keys do not fit[^;]*$/);
     expect(shortfallOf(1_000, 700)).toMatch(
       /^pinned entries do not fit their quota on node-1, node-2, node-3/,
     );
