@@ -26,10 +26,14 @@ interface TagRecord {
   readonly floor?: number;
 }
 
+type Records = ReadonlyMap<string, TagRecord | undefined>;
+
 /** Stores and checks the tag revalidation times of one Next.js application. */
 export class TagRecords {
   readonly #cache: Promise<Cache>;
   readonly #prefix: string;
+  /** The read that has not been sent yet. The cached functions of one page share most of their tags. */
+  #unsent: { readonly tags: Set<string>; readonly records: Promise<Records> } | undefined;
 
   constructor(cache: Promise<Cache>, prefix: string) {
     this.#cache = cache;
@@ -39,9 +43,8 @@ export class TagRecords {
   /** Returns the state of an entry that has these tags and was made at `timestamp`. */
   async stateOf(tags: readonly string[], timestamp: number): Promise<"fresh" | "stale" | "expired"> {
     if (tags.length === 0) return "fresh";
-    const names = [...new Set(tags)].map((tag) => this.#nameOf(tag));
-    const found = await (await this.#cache).getMany<TagRecord>(names);
-    const records = found.filter((record) => record !== undefined);
+    const found = await this.#read(tags);
+    const records = tags.flatMap((tag) => found.get(tag) ?? []);
     const now = nowMs();
     if (records.some((record) => floorOf(record, now) > timestamp)) return "expired";
     return records.some(({ stale }) => stale > timestamp) ? "stale" : "fresh";
@@ -60,6 +63,21 @@ export class TagRecords {
     });
     await cache.setMany(entries, { ttl: Number.POSITIVE_INFINITY });
     if (expire === 0) await cache.invalidateTags(tags.filter(isClusterTag));
+  }
+
+  /** A read that is already in flight is never shared, because it may miss a revalidation. */
+  #read(wanted: readonly string[]): Promise<Records> {
+    if (this.#unsent === undefined) {
+      const tags = new Set<string>();
+      const records = this.#cache.then(async (cache) => {
+        this.#unsent = undefined;
+        const found = await cache.getMany<TagRecord>([...tags].map((tag) => this.#nameOf(tag)));
+        return new Map([...tags].map((tag, index) => [tag, found[index]]));
+      });
+      this.#unsent = { tags, records };
+    }
+    for (const tag of wanted) this.#unsent.tags.add(tag);
+    return this.#unsent.records;
   }
 
   #nameOf(tag: string): string {
