@@ -86,4 +86,7 @@ test("member remove --dry-run says what will not fit on the remaining nodes", as
   await vi.waitFor(async () =>
     expect(await dryRun()).toMatch(/loss +about \d+ keys do not fit .*small needs/),
   );
+
+  await cache.deleteMany(Array.from({ length: 300 }, (_, index) => `large:${2 * index}`));
+  await vi.waitFor(async () => expect(await dryRun()).toContain("nothing is lost"));
 }, 60_000);

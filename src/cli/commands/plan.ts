@@ -12,6 +12,7 @@ import { amount, integer, option, size, withOptions } from "../options.ts";
 import { collectView, ringMembersOf } from "../output/fetch-cluster-status.ts";
 import { printJson, printLine, printMessage, printResult } from "../output/output.ts";
 import { type CallCosts, type Capacity, estimateFreeCapacity, planCapacity } from "../planning/capacity.ts";
+import { liveBytesOf } from "../planning/memory-shortfall.ts";
 import { untilInterrupted } from "../process/signals.ts";
 
 interface PlanOptions extends ConnectionOptions {
@@ -54,7 +55,7 @@ async function showRoom(options: PlanOptions): Promise<void> {
   const room = estimateFreeCapacity(
     ringMembersOf(view).flatMap((member) => {
       const store = view.answers.get(member.id)?.store;
-      return store === undefined ? [] : { ...member, ...store };
+      return store === undefined ? [] : { ...member, entries: store.entries, bytes: liveBytesOf(store) };
     }),
   );
   if (options.json) printJson(room ?? null);

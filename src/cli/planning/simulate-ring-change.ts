@@ -9,6 +9,7 @@ import { weighZones } from "../../core/shared/zone-placement-rule.ts";
 import type { MemberStatus } from "../../core/status.ts";
 import { UsageError } from "../errors.ts";
 import { type ClusterView, ringMembersOf } from "../output/fetch-cluster-status.ts";
+import { liveBytesOf } from "./memory-shortfall.ts";
 import type { ChangePlan, MemberLoad } from "./ring-plan.ts";
 
 export const SIMULATED_NODES_MAX = 256;
@@ -118,7 +119,7 @@ function newNames(
 function loadsOf(view: ClusterView, unknown: CopyPace): Map<MemberId, MemberLoad> {
   const loads = new Map<MemberId, MemberLoad>();
   for (const { id, store, copied } of view.answers.values()) {
-    loads.set(id, { ...store, pace: copied?.largest ?? unknown });
+    loads.set(id, { ...store, bytes: liveBytesOf(store), pace: copied?.largest ?? unknown });
   }
   return loads;
 }

@@ -87,7 +87,7 @@ export const PROXY = "proxy";
 /** The node lists a slot's keys in hash order if a scan's cursor asks for that (`read/hash-cursor.ts`). */
 export const HASH_ORDER = "hash-order";
 
-/** The node groups uneven zones when it plans a ring (`ring/zone-groups.ts`). */
+/** The node groups uneven zones when it plans a ring (`ring/zone-groups.ts`), and announces its memory. */
 export const ZONE_GROUPS = "zone-groups";
 
 /** The node can return a counter's expiry with the result of an increment. */

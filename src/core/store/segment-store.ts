@@ -669,6 +669,7 @@ export class SegmentStore implements Store {
       tombstones: ledger.total - ledger.values,
       bytes: this.#pool.inUse * this.#pool.segmentBytes + this.#reclaimer.ghosts.bytes,
       bytesMax: this.#options.bytesMax,
+      reclaimableBytes: this.#log.deadBytes,
       pinnedBytes: this.#log.liveBytes(PINNED),
       eviction: this.eviction,
       evictionsTotal: this.#evictionsTotal,

@@ -106,6 +106,8 @@ export interface StoreStats {
   /** Memory in use for keys, values and per-entry overhead. */
   readonly bytes: number;
   readonly bytesMax: number;
+  /** How many of the used bytes belong to removed entries, and can be reused. Added after 0.4.0. */
+  readonly reclaimableBytes?: number;
   /** How many of the used bytes belong to pinned entries and locks. Nodes up to 0.2.0 do not report this. */
   readonly pinnedBytes?: number;
   /** The eviction policy. Nodes up to 0.3.0 do not report it, and use `all`. */
