@@ -30,7 +30,7 @@ export const HEAD_MUTANTS: readonly Control[] = [
     title: "a touch replaces a replica's value by its head",
     overrides: { createNode: (...made) => new HeadStorer(...made) },
     scenario: "large-values",
-    catches: ["changes are linearizable"],
+    catches: ["changes are linearizable", "convergence"],
   },
   {
     name: "returned-heads",
