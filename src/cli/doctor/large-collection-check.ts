@@ -1,4 +1,4 @@
-// The `ringhold doctor` check for large collections that are often replicated whole. Pure.
+// The `ringhold doctor` check for large collections that are often replicated or decoded whole. Pure.
 
 import { describeKey } from "../../base/redis-key-encoding.ts";
 import { formatBytes } from "../../base/units.ts";
@@ -9,6 +9,8 @@ import type { Finding } from "./finding.ts";
 const BYTES_PER_SECOND_MIN = 1024 * 1024;
 /** Collections with fewer writes than this between two `/status` samples are skipped as one-off imports. */
 const WRITES_MIN = 5;
+/** Decoding this many bytes a second takes several percent of a core. */
+const DECODED_BYTES_PER_SECOND_MIN = 8 * 1024 * 1024;
 
 /** Reports large, often written collections. Compares node statuses that were sampled `ms` apart. */
 export function checkCollections(
@@ -28,9 +30,25 @@ export function checkCollections(
       if (writes < WRITES_MIN || rate * bytes < BYTES_PER_SECOND_MIN) continue;
       const what = `the collection ${JSON.stringify(describeKey(key))} has ${formatBytes(bytes)} and is rewritten ${Math.ceil(rate)} times a second`;
       const cure =
-        "split it over several keys, or avoid MULTI, scripts and pops on it: they rewrite all of it";
+        "split it over several keys, or write no other key in the same MULTI or script: that rewrites all of it";
       findings.set(key, { degree: "risk", what, cure });
     }
   }
-  return [...findings.values()];
+  return [...findings.values(), ...checkDecoding(before, now, ms)];
+}
+
+function checkDecoding(...[before, now, ms]: Parameters<typeof checkCollections>): readonly Finding[] {
+  return [...now].flatMap(([id, { store }]): readonly Finding[] => {
+    const total = store.displacedCollectionBytesTotal ?? 0;
+    const rate = (1_000 * (total - (before.get(id)?.store.displacedCollectionBytesTotal ?? total))) / ms;
+    if (ms <= 0 || rate < DECODED_BYTES_PER_SECOND_MIN) return [];
+    const what = `${id} decodes ${formatBytes(rate)} of collections a second, because those in use exceed an eighth of its memory`;
+    return [
+      {
+        degree: "risk",
+        what,
+        cure: "raise --memory, add nodes, or split large collections over several keys",
+      },
+    ];
+  });
 }

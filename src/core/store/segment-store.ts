@@ -674,6 +674,7 @@ export class SegmentStore implements Store {
       eviction: this.eviction,
       evictionsTotal: this.#evictionsTotal,
       persistentCollectionEvictionsTotal: this.#persistentCollectionEvictionsTotal,
+      displacedCollectionBytesTotal: this.#collections.displacedBytesTotal,
       expirationsTotal: this.#expirationsTotal,
     };
   }

@@ -115,6 +115,8 @@ export interface StoreStats {
   readonly evictionsTotal: number;
   /** How many of the evicted entries were collections without a TTL. Nodes up to 0.3.0 do not report this. */
   readonly persistentCollectionEvictionsTotal?: number;
+  /** Bytes of collections in use whose decoded form was dropped for lack of room. Added after 0.4.0. */
+  readonly displacedCollectionBytesTotal?: number;
   readonly expirationsTotal: number;
 }
 

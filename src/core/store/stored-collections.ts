@@ -45,6 +45,7 @@ export class StoredCollections {
   readonly #decoded = new Map<string, Decoded>();
   #bytes = 0;
   #wallMs = 0;
+  #displacedBytesTotal = 0;
 
   constructor(table: RecordTable, budgetBytes: number) {
     this.#table = table;
@@ -60,6 +61,10 @@ export class StoredCollections {
     const open = this.#cached(ref, key) ?? this.#decode(ref, key);
     assert(open !== undefined, "a valid collection before its patches");
     return table.entryWith(ref, key, wholeValueOf(open));
+  }
+
+  get displacedBytesTotal(): number {
+    return this.#displacedBytesTotal;
   }
 
   /** The record's decoded collection; `undefined` if it is small or the record holds none. */
@@ -98,8 +103,11 @@ export class StoredCollections {
     this.forget(key);
     if (collection.isSparse) return;
     const bytes = collection.memoryBytes + placeholder.length + OBJECT_BYTES;
-    while (this.#bytes > 0 && this.#bytes + bytes > this.#bytesMax)
-      this.forget(this.#decoded.keys().next().value!);
+    while (this.#bytes > 0 && this.#bytes + bytes > this.#bytesMax) {
+      const [oldestKey, oldest] = this.#decoded.entries().next().value!; // `#bytes` is above 0
+      this.#displacedBytesTotal += oldest.collection.byteLength;
+      this.forget(oldestKey);
+    }
     this.#decoded.set(key, { version, origin, placeholder, collection, bytes, usedMs: this.#wallMs });
     this.#bytes += bytes;
   }
