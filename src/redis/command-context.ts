@@ -3,11 +3,11 @@
 import type { NodeStatus } from "../core/status.ts";
 import type { Store } from "../core/store/store.ts";
 import type { Access } from "../io/link.ts";
+import type { EditQueue } from "./atomic/edit-queue.ts";
 import type { Tracker } from "./caching/tracking.ts";
 import type { ClusterMap } from "./cluster-map.ts";
 import type { Call } from "./command-call.ts";
 import type { CommandStatistics } from "./command-statistics.ts";
-import type { EditQueue } from "./commands/read-modify-write.ts";
 import type { Databases } from "./databases.ts";
 import type { KeyScan } from "./key-scan.ts";
 import type { CoreKeyspace } from "./keyspace.ts";

@@ -192,6 +192,7 @@ const changeEdit = struct<Omit<CollectionEdit, "type">>({
     keepRange: 7,
     pushFirst: 8,
     pushLast: 9,
+    revise: 10,
   }),
   members: bytes,
   by: finite,

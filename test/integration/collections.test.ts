@@ -258,10 +258,10 @@ describe("A busy key", () => {
     for (const _ of range(8))
       for (const line of [
         "select 0",
-        "hincrbyfloat large n 1",
+        "copy large large db 1 replace",
         "hincrbyfloat small n 1",
         "select 1",
-        "hincrbyfloat large n 1",
+        "copy large large db 0 replace",
       ])
         await redis.ask(line);
 

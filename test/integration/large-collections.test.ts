@@ -3,15 +3,17 @@
 import { once } from "node:events";
 import { createConnection } from "node:net";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
+import { checkCollections } from "../../src/cli/doctor/large-collection-check.ts";
 import { lineOf, parseLine } from "../../src/cli/import-export/jsonl-format.ts";
 import { Collection } from "../../src/core/collections/collection.ts";
+import { Acceptor } from "../../src/core/replica/paxos-acceptor.ts";
 import { RecordTable } from "../../src/core/store/record-table.ts";
 import { type Cache, connect, type EmbeddedNode } from "../../src/index.ts";
+import { EditQueue } from "../../src/redis/atomic/edit-queue.ts";
 import { KeyView } from "../../src/redis/atomic/transaction-view.ts";
-import { EditQueue } from "../../src/redis/commands/read-modify-write.ts";
 import { Connection } from "../../src/redis/connection.ts";
 import type { RawRedis } from "../support/raw-redis.ts";
-import { closeDialled, dial, PATIENT_NODE, startThree, stopNodes } from "../support/redis-nodes.ts";
+import { closeDialled, dial, PATIENT_NODE, start, startThree, stopNodes } from "../support/redis-nodes.ts";
 import { send } from "../support/redis-words.ts";
 
 let nodes: readonly EmbeddedNode[];
@@ -167,4 +169,49 @@ test("fields expire one by one, an export keeps their expiry, and the key goes w
   await redis.ask("hpexpire fields 20 fields 3 a b c");
   await vi.waitFor(async () => expect(await redis.ask("exists fields")).toBe(":0\r\n"));
   await vi.waitFor(async () => expect(await redis.ask("keys fields")).toBe("*0\r\n"));
+});
+
+test("pops, expiry changes, MULTI and scripts on one large collection send only the difference", async () => {
+  const connections = await Promise.all(nodes.map(dial));
+  const members = names(5_000);
+  await send(connections[0]!, ["sadd", "d:set", ...members], ["rpush", "d:list", ...members]);
+  await send(connections[0]!, [
+    "zadd",
+    "d:sorted",
+    ...members.flatMap((member, score) => [`${score}`, member]),
+  ]);
+  const decided = vi.spyOn(Acceptor.prototype, "decide");
+
+  for (const [round, redis] of connections.entries()) {
+    expect(await redis.ask("spop d:set")).toMatch(/^\$/);
+    expect(await redis.ask(`eval "return redis.call('sadd', KEYS[1], ${round})" 1 d:set`)).toBe(":1\r\n");
+    expect(await redis.ask(`expireat d:set ${4e9 + round}`)).toBe(":1\r\n");
+    expect(await redis.ask("zpopmin d:sorted")).toContain(`m${round}\r`);
+    expect(await redis.ask(`zadd d:sorted gt ch ${9_000 + round} m70`)).toBe(":1\r\n");
+    await transact(redis, ["lpush d:list a b", "ltrim d:list 0 4998"]);
+    expect(await redis.ask("rpop d:list")).toContain(`m${4_996 - 2 * round}\r`);
+  }
+
+  expect(
+    await send(connections[1]!, ["scard", "d:set"], ["expiretime", "d:set"], ["zrevrank", "d:sorted", "m70"]),
+  ).toBe(":5000\r\n:4000000002\r\n:0\r\n");
+  const sizes = decided.mock.calls.map(([{ entry, patch }]) => entry.value!.length + (patch?.length ?? 0));
+  expect(sizes.length).toBeGreaterThanOrEqual(3 * 21);
+  expect(Math.max(...sizes)).toBeLessThan(200);
+});
+
+test("doctor reports a node only when the collections in use exceed its room for decoded ones", async () => {
+  const node = await start({ memory: "16mb" });
+  const client = node.cache({ timeout: 30_000 });
+  const hashes = names(6).map((key) => client.hash(key));
+  for (const hash of hashes) await hash.set("large", "x".repeat(500_000));
+  const sample = () => new Map([[node.id, node.status()]]);
+  const findingsWith = async (count: number) => {
+    const before = sample();
+    for (let read = 0; read < 30; read++) await hashes[read % count]!.get("small");
+    return checkCollections(before, sample(), 1_000).map(({ what }) => what);
+  };
+
+  expect(await findingsWith(2)).toEqual([]);
+  expect(await findingsWith(6)).toEqual([expect.stringContaining("exceed an eighth of its memory")]);
 });

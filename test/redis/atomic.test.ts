@@ -5,12 +5,12 @@ import { describe, expect, test } from "vitest";
 import type { Failure, GetReply } from "../../src/core/messages/replies.ts";
 import type { Change, TransactionItem } from "../../src/core/messages/values.ts";
 import { decide } from "../../src/core/replica/compute-write-effect.ts";
+import { EditQueue } from "../../src/redis/atomic/edit-queue.ts";
 import { runAtomically } from "../../src/redis/atomic/group-commit.ts";
 import type { AtomicRun } from "../../src/redis/atomic/optimistic-commit.ts";
 import { KeyView } from "../../src/redis/atomic/transaction-view.ts";
 import { ask } from "../../src/redis/command-call.ts";
 import type { Context } from "../../src/redis/command-context.ts";
-import { EditQueue } from "../../src/redis/commands/read-modify-write.ts";
 import type { Keyspace, Waiter } from "../../src/redis/keyspace.ts";
 
 const NOW_MS = 1_000_000;

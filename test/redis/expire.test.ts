@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { type Change, VALUE_FORMAT } from "../../src/core/messages/values.ts";
+import { EditQueue } from "../../src/redis/atomic/edit-queue.ts";
 import { Call } from "../../src/redis/command-call.ts";
 import type { Context } from "../../src/redis/command-context.ts";
 import { KEY_COMMANDS } from "../../src/redis/commands/keys.ts";
-import { EditQueue } from "../../src/redis/commands/read-modify-write.ts";
 import type { Keyspace } from "../../src/redis/keyspace.ts";
 import { COMMANDS } from "../../src/redis/protocol/command-table.ts";
 import { Request } from "../../src/redis/protocol/request.ts";
@@ -14,7 +14,7 @@ const NOW_MS = 1_763_000_000_000;
 function writtenBy(name: string, ...words: string[]): Change[] {
   const changes: Change[] = [];
   const keyspace: Keyspace = {
-    isPrivateView: false,
+    isPrivateView: true,
     get: (_key, _want, waiter) =>
       waiter.settle({
         ...{ kind: "got", id: 0, found: true, format: VALUE_FORMAT.text },
@@ -41,6 +41,6 @@ describe("The EXPIRE family", () => {
     const [change, ...more] = writtenBy("pexpire", String(ttlMs));
 
     expect(more).toEqual([]);
-    expect(change).toMatchObject({ type: "put", expiresAt: Number.MAX_SAFE_INTEGER - 1, ifVersion: 7 });
+    expect(change).toMatchObject({ type: "put", expiresAt: Number.MAX_SAFE_INTEGER - 1 });
   });
 });

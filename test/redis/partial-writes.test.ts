@@ -3,10 +3,10 @@
 import { describe, expect, test } from "vitest";
 import type { Failure } from "../../src/core/messages/replies.ts";
 import type { Change } from "../../src/core/messages/values.ts";
+import { EditQueue } from "../../src/redis/atomic/edit-queue.ts";
 import { Call } from "../../src/redis/command-call.ts";
 import type { Context } from "../../src/redis/command-context.ts";
 import { KEY_COMMANDS } from "../../src/redis/commands/keys.ts";
-import { EditQueue } from "../../src/redis/commands/read-modify-write.ts";
 import { STRING_COMMANDS } from "../../src/redis/commands/strings.ts";
 import type { Keyspace, Waiter } from "../../src/redis/keyspace.ts";
 import { COMMANDS } from "../../src/redis/protocol/command-table.ts";

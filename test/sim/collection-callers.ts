@@ -14,6 +14,7 @@ import {
   packRecords,
   scorePayload,
 } from "../../src/core/collections/collection-format.ts";
+import { revisionOf } from "../../src/core/collections/revision.ts";
 import {
   byMembers,
   packSelection,
@@ -134,7 +135,7 @@ export class CollectionCallers extends Callers {
   #popInHistory({ client, done }: Call, kind: CollectionKind): void {
     const callMs = this.world.nowMs;
     this.#pop(client, keyOf(kind), kind, (name, result) => {
-      if (name !== undefined && (!result.ok || result.outcome === true))
+      if (name !== undefined && (!result.ok || result.outcome !== false))
         this.#note(kind, { callMs, result, text: `pop ${name}` }, (members) => {
           const isThere = name in members;
           delete members[name];
@@ -146,7 +147,7 @@ export class CollectionCallers extends Callers {
 
   #addAndPop({ client, done }: Call): void {
     const popped = (name: string | undefined, result: Settled): void => {
-      if (name !== undefined && result.ok && result.outcome === true) {
+      if (name !== undefined && result.ok && result.outcome !== false) {
         if (this.#popped.has(name))
           throw new Violation("no member is popped twice", name, this.world.queue.count);
         this.#popped.add(name);
@@ -191,7 +192,9 @@ export class CollectionCallers extends Callers {
         collection.removeRanks(rank, rank + 1);
         const condition = { condition: "version", ifVersion: found.version! } as const;
         const put = { type: "put", ...collection.encode(), expiresAt: 0, ...condition } as const;
-        this.#write(client, key, put, (result) => then(name, result));
+        const before = { format: put.format, value: found.collection, version: put.ifVersion };
+        const revision = this.#isLarge ? revisionOf(before, put) : undefined;
+        this.#write(client, key, revision ?? put, (result) => then(name, result));
       });
     if (this.chance.chance(0.5)) read();
     else this.#write(client, key, { type: "reserve", holdMs: 50 }, read);

@@ -58,7 +58,32 @@ class CarelessReplica extends WrappedNode {
   }
 }
 
+/** A broken node that makes a revision expect the version that the node holds. */
+class BlindReviser extends WrappedNode {
+  readonly #store: Store;
+
+  constructor(...made: Parameters<NodeFactory>) {
+    super(...made);
+    this.#store = made[1].store;
+  }
+
+  override step(input: Input, now: Now): readonly Effect[] {
+    if (input.kind !== "client" || input.request.kind !== "write") return super.step(input, now);
+    const { key, change } = input.request;
+    if (change.type !== "edit" || change.operation !== "revise") return super.step(input, now);
+    const by = this.#store.head(slotOfKey(key), key)?.version ?? change.by;
+    return super.step({ ...input, request: { ...input.request, change: { ...change, by } } }, now);
+  }
+}
+
 export const COLLECTION_MUTANTS: readonly Control[] = [
+  {
+    name: "blind-revisions",
+    title: "a revision is applied without checking its version",
+    overrides: { createNode: (...made) => new BlindReviser(...made) },
+    scenario: "large-collections",
+    catches: ["collections are linearizable", "no member is popped twice"],
+  },
   {
     name: "skipped-patches",
     title: "a replica acknowledges a patch without applying it",

@@ -83,7 +83,7 @@ const changeArbitrary: fc.Arbitrary<Change> = fc.oneof(
       "remove",
       "increment",
       "incrementInteger",
-      ...(["add", "expire", "removeRange", "keepRange", "pushFirst", "pushLast"] as const),
+      ...(["add", "expire", "removeRange", "keepRange", "pushFirst", "pushLast", "revise"] as const),
     ),
     members: bytes,
     by: finite,

@@ -94,7 +94,7 @@ const change = or(
       "remove",
       "increment",
       "incrementInteger",
-      ...(["add", "expire", "removeRange", "keepRange", "pushFirst", "pushLast"] as const),
+      ...(["add", "expire", "removeRange", "keepRange", "pushFirst", "pushLast", "revise"] as const),
     ),
     members: bytes,
     by: finite,

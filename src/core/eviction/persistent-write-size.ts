@@ -34,6 +34,8 @@ export function persistentGrowth(
     case "increment":
       return size === undefined && change.ttlMs === 0 ? growthTo(COUNTER_BYTES) : 0;
     case "edit":
+      if (change.operation === "revise")
+        return change.ttlMs === 0 ? growthTo(size) + editGrowth(key, change) : 0;
       return wasPersistent || (size === undefined && change.ttlMs === 0) ? editGrowth(key, change) : 0;
     default:
       return 0;

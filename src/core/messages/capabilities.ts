@@ -93,7 +93,10 @@ export const ZONE_GROUPS = "zone-groups";
 /** The node can return a counter's expiry with the result of an increment. */
 export const COUNTER_EXPIRY = "counter-expiry";
 
-/** The node compares and touches a large value by its head alone (`store/value-head.ts`). */
+/**
+ * The node compares and touches a large value by its head alone (`store/value-head.ts`), and takes the
+ * compare-and-set of a large collection as a difference (`collections/revision.ts`).
+ */
 export const HEADS = "heads";
 
 /**

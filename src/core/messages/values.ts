@@ -100,7 +100,8 @@ export interface CollectionEdit {
   readonly type: "edit";
   /**
    * `incrementInteger` refuses to add to a field that does not hold a safe integer. The operations after it
-   * need the capability `patches`. `add` is a `put` that skips existing members.
+   * need the capability `patches`. `add` is a `put` that skips existing members. `revise` needs `heads`,
+   * and gives the other fields its own meaning (`collections/revision.ts`).
    */
   readonly operation:
     | "put"
@@ -112,7 +113,8 @@ export interface CollectionEdit {
     | "removeRange"
     | "keepRange"
     | "pushFirst"
-    | "pushLast";
+    | "pushLast"
+    | "revise";
   /** The members to change, encoded as a collection of the same kind. For a range, an encoded selection. */
   readonly members: Uint8Array;
   /** The amount to add, for an increment; the field's expiry time in Unix ms, for `expire`; otherwise 0. */
@@ -149,6 +151,10 @@ export function withoutWantsExpiry(change: Change): Change {
   if (change.type !== "increment") return change;
   const { wantsExpiry: _, ...rest } = change;
   return rest;
+}
+
+export function isRevision(change: Change): boolean {
+  return change.type === "edit" && change.operation === "revise";
 }
 
 /** Whether the change is an increment that attaches tags to a newly created counter. */

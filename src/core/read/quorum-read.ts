@@ -117,7 +117,9 @@ export class ReadTask implements Task {
     const { key, slot, mode, select } = this.#request;
     if (this.#rounds > PARTIAL_ROUNDS_MAX || !view.allSupport(PATCHES)) return undefined;
     if (!view.allSupport(HEADS)) return selectsHead(select) ? OUTLINE : select;
-    if (select !== undefined || mode !== "quorum" || this.#rounds > 1) return select;
+    if (select !== undefined || this.#rounds > 1) return select;
+    // A second round would wait for silent replicas again, and is likely while this node catches up.
+    if (mode === "degraded" && (view.mayBeBypassed(slot) || this.#context.isBehind())) return undefined;
     const own = store.peek(slot, key, HEAD);
     return own !== undefined && mayBePartial(own) ? HEAD : undefined;
   }

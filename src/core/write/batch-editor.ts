@@ -40,6 +40,8 @@ export class BatchEditor {
   decide(edit: CollectionEdit, current: Current | undefined, wallMs: number): Decision {
     const kind = collectionKindOf({ format: VALUE_FORMAT.msgpack, value: edit.members });
     if (kind === undefined) return MALFORMED;
+    const isRevision = edit.operation === "revise";
+    if (isRevision && (edit.by <= 0 || current?.version !== edit.by)) return { type: "keep", outcome: false };
     const open = current === undefined ? create(kind, edit.terms) : this.#load(current);
     if (open?.collection.kind !== kind)
       return refusal("ERR_WRONG_TYPE", `The key holds a value that is not a ${KIND_NAMES[kind]}`);
@@ -51,7 +53,7 @@ export class BatchEditor {
     this.#open = open;
     collection.removeExpired(wallMs);
     if (collection.size === 0) return { type: "write", outcome, value: undefined, format: 0, expiresAt: 0 };
-    const expiresAt = current?.expiresAt ?? instantAfter(edit.ttlMs, wallMs);
+    const expiresAt = isRevision ? edit.ttlMs : (current?.expiresAt ?? instantAfter(edit.ttlMs, wallMs));
     return { type: "write", outcome, value: placeholder, format: VALUE_FORMAT.msgpack, expiresAt };
   }
 

@@ -14,6 +14,7 @@ import {
   RecordReader,
   scorePayload,
 } from "../collections/collection-format.ts";
+import { editsIn } from "../collections/revision.ts";
 import { parseSelection, rangeOf } from "../collections/selection.ts";
 import { type CollectionEdit, VALUE_FORMAT } from "../messages/values.ts";
 import { numberIn } from "../replica/compute-write-effect.ts";
@@ -56,6 +57,7 @@ export function applyEdit(
   edit: CollectionEdit,
   limits: CollectionLimits,
 ): EditResult {
+  if (edit.operation === "revise") return revise(collection, edit, limits);
   if (!OPERATIONS[collection.kind].includes(edit.operation)) return MALFORMED;
   if (edit.operation === "removeRange" || edit.operation === "keepRange") return trim(collection, edit);
   const count = memberCountOf(edit);
@@ -92,6 +94,20 @@ export function excessOf(
 export function setFieldExpiry(hash: Collection, rank: number, expiresAt: number): void {
   const { format, value } = fieldOf(hash.payload(rank));
   hash.replace(rank, hash.member(rank), fieldPayload(format, value, expiresAt));
+}
+
+function revise(collection: Collection, revision: CollectionEdit, limits: CollectionLimits): EditResult {
+  const edits = editsIn(revision, collection.kind);
+  if (edits === undefined) return MALFORMED;
+  collection.begin();
+  for (const edit of edits) {
+    const result = applyEdit(collection, edit, limits);
+    if (typeof result !== "object") continue;
+    collection.rollback();
+    return result;
+  }
+  collection.commit();
+  return 1;
 }
 
 function changeMembers(collection: Collection, edit: CollectionEdit): EditResult {

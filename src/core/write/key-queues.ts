@@ -8,6 +8,7 @@
 // The version check keeps the `put` safe.
 
 import type { Slot } from "../../base/ids.ts";
+import { isRevision } from "../messages/values.ts";
 import { isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { Now } from "../state-machine.ts";
@@ -131,7 +132,7 @@ export class KeyQueues {
     const index = waiting.findIndex(
       (write) =>
         typeof write === "object" &&
-        write.request.change.type === "put" &&
+        (write.request.change.type === "put" || isRevision(write.request.change)) &&
         (write.request.opClient === reservation.opClient || isPreparing(write)),
     );
     if (index < 0) return true;

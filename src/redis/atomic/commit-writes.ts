@@ -4,6 +4,8 @@
 import { randomUUID } from "node:crypto";
 import { slotOfKey } from "../../base/hash.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
+import { revisionOf } from "../../core/collections/revision.ts";
+import { HEADS } from "../../core/messages/capabilities.ts";
 import type { Failure } from "../../core/messages/replies.ts";
 import type { Change, TransactionItem } from "../../core/messages/values.ts";
 import { changeBytes } from "../../core/replica/compute-write-effect.ts";
@@ -12,10 +14,13 @@ import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { ask } from "../command-call.ts";
 import type { Services } from "../command-context.ts";
 import type { Keyspace } from "../keyspace.ts";
+import { isOutage } from "../protocol/errors.ts";
 import type { KeyView, PendingWrite } from "./transaction-view.ts";
 
 /** Random names to try for a commit record that this node owns. A node outside the ring finds none. */
 const RECORD_NAMES_MAX = 1_000;
+/** A smaller collection is cheaper to send whole than to compare with its earlier version. */
+const REVISED_BYTES_MIN = 8 * 1024;
 
 const NOTHING: PendingWrite = Object.freeze({ value: undefined, format: 0, expiresAt: 0 });
 
@@ -40,15 +45,28 @@ export async function commitWrites(
 ): Promise<Committed> {
   const [first] = items;
   if (first === undefined) return "written";
-  if (items.length === 1) {
-    const { key, value, format, expiresAt, condition, ifVersion } = first;
-    return write(keyspace, key, { type: "put", value, format, expiresAt, condition, ifVersion });
-  }
+  if (items.length === 1) return compareAndSet({ keyspace, services, view }, first);
   const change = { type: "commit", items } as const;
   const isQuotaExempt = !addsPersistentData(items, view) && services.store()?.eviction === "volatile";
   const fitsMessage = items.length <= TRANSACTION_KEYS_MAX && changeBytes(change) <= services.valueBytesMax;
   if (fitsMessage && !isQuotaExempt) return write(keyspace, recordKeyOf(randomUUID()), change);
   return write(keyspace, ownRecordKey(services.keyspace.view), { ...change, isLocal: true, isQuotaExempt });
+}
+
+async function compareAndSet(
+  { keyspace, services, view }: CommitPorts,
+  item: TransactionItem,
+): Promise<Committed> {
+  const { key, value, format, expiresAt, condition, ifVersion } = item;
+  const read = (value?.length ?? 0) >= REVISED_BYTES_MIN ? view.asRead(key) : undefined;
+  const mayRevise = read?.version === ifVersion && services.keyspace.view.lacking(HEADS).length === 0;
+  const revision = mayRevise ? revisionOf(read, item) : undefined;
+  if (revision !== undefined) {
+    const revised = await write(keyspace, key, revision);
+    // The whole value may still be accepted: for a long key, or at a quota, which counts its exact size.
+    if (typeof revised === "string" || revised.applied === "maybe" || isOutage(revised)) return revised;
+  }
+  return write(keyspace, key, { type: "put", value, format, expiresAt, condition, ifVersion });
 }
 
 async function write(keyspace: Keyspace, key: string, change: Change): Promise<Committed> {

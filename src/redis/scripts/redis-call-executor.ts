@@ -2,6 +2,7 @@
 // handlers work on cache entries that the main thread fetched before the run.
 
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
+import { EditQueue } from "../atomic/edit-queue.ts";
 import { KeyView } from "../atomic/transaction-view.ts";
 import { checkAccess } from "../authorization.ts";
 import { COLLECTION_COMMANDS } from "../collections/collection-command-registry.ts";
@@ -10,7 +11,6 @@ import { Call } from "../command-call.ts";
 import { type KeyHandler, newCounters } from "../command-context.ts";
 import { BIT_COMMANDS } from "../commands/bit-commands.ts";
 import { KEY_COMMANDS } from "../commands/keys.ts";
-import { EditQueue } from "../commands/read-modify-write.ts";
 import { STRING_COMMANDS } from "../commands/strings.ts";
 import type { Answer } from "../keyspace.ts";
 import {

@@ -1,0 +1,171 @@
+// A revision is the compare-and-set of a large collection that carries only the difference: an edit that
+// contains up to three ordinary edits. They are validated as usual, so a wrong one cannot corrupt the order.
+// In the edit, `by` is the expected version, and `ttlMs` is the new expiry time, or 0 for none.
+
+import { type CollectionEdit, type Content, type Entry, VALUE_FORMAT } from "../messages/values.ts";
+import {
+  type CollectionKind,
+  collectionKindOf,
+  compareBytes,
+  type MemberRecord,
+  NO_PAYLOAD,
+  packRecords,
+  RecordReader,
+  viewOf,
+} from "./collection-format.ts";
+import { byRanks, packSelection, ranksBetween } from "./selection.ts";
+
+/** The operations of a revision's steps, in the order of their encoded numbers. */
+const OPERATIONS = ["remove", "put", "keepRange", "pushFirst", "pushLast"] as const;
+const STEPS_MAX = 3;
+/** A larger difference is sent as the whole value, so that applying it does not use up a Paxos round. */
+const CHANGED_MAX = 16_384;
+/** How many ways to align two lists are tried. More than one is needed only if elements repeat. */
+const ALIGNMENTS_MAX = 8;
+
+type Step = readonly [(typeof OPERATIONS)[number], members: Uint8Array];
+
+/** Returns the edit that turns `read` into `write`; `undefined` unless it is under half of `write`'s size. */
+export function revisionOf(
+  read: Pick<Entry, "format" | "value" | "version">,
+  write: Content,
+): CollectionEdit | undefined {
+  const kind = collectionKindOf(read);
+  if (kind === undefined || collectionKindOf(write) !== kind) return undefined;
+  const [old, next] = [read.value!, write.value!]; // collections have values
+  const steps =
+    old === next
+      ? []
+      : stepsBetween(kind, { before: new Records(kind, old), after: new Records(kind, next) });
+  if (steps === undefined) return undefined;
+  const members = packRecords(
+    kind,
+    steps.map(([operation, bytes]) => [Uint8Array.of(OPERATIONS.indexOf(operation)), bytes]),
+  );
+  if (2 * members.length > next.length) return undefined;
+  return {
+    type: "edit",
+    operation: "revise",
+    members,
+    by: read.version,
+    ttlMs: write.expiresAt,
+    terms: undefined,
+  };
+}
+
+/** Decodes the edits within a revision; `undefined` if they are malformed. */
+export function editsIn(
+  revision: CollectionEdit,
+  kind: CollectionKind,
+): readonly CollectionEdit[] | undefined {
+  const reader = new RecordReader(revision.members);
+  const starts = reader.starts();
+  if (starts === undefined || starts.length > STEPS_MAX) return undefined;
+  const edits: CollectionEdit[] = [];
+  for (const start of starts) {
+    const operation = OPERATIONS[reader.member(start)[0] ?? -1];
+    const members = reader.payload(start);
+    if (
+      operation === undefined ||
+      collectionKindOf({ format: VALUE_FORMAT.msgpack, value: members }) !== kind
+    )
+      return undefined;
+    edits.push({ ...revision, operation, members });
+  }
+  return edits;
+}
+
+type Versions = Record<"before" | "after", Records>;
+
+/** Merges the two in rank order. A hash or set appends new members, so any other mismatch is a removal. */
+function stepsBetween(kind: CollectionKind, { before, after }: Versions): readonly Step[] | undefined {
+  if (before.size === 0 || after.size === 0) return undefined;
+  if (kind === "list") return listSteps({ before, after });
+  const removed: MemberRecord[] = [];
+  const put: MemberRecord[] = [];
+  let from = 0;
+  let to = 0;
+  while (from < before.size || to < after.size) {
+    if (removed.length + put.length > CHANGED_MAX) return undefined;
+    if (before.equals(from, after, to)) {
+      from++;
+      to++;
+      continue;
+    }
+    const order =
+      to === after.size
+        ? -1
+        : from === before.size
+          ? 1
+          : orderOf(kind, { old: before.at(from), next: after.at(to) });
+    if (order < 0) removed.push([before.at(from)[0], NO_PAYLOAD]);
+    else put.push(after.at(to++));
+    if (order <= 0) from++;
+  }
+  return [...stepOf(kind, "remove", removed), ...stepOf(kind, "put", put)];
+}
+
+/** Negative if `old` was removed, positive if `next` was inserted before it, and 0 if `next` replaces it. */
+function orderOf(kind: CollectionKind, { old, next }: Record<"old" | "next", MemberRecord>): number {
+  const byMember = compareBytes(old[0], next[0]);
+  if (kind !== "sortedSet") return byMember === 0 ? 0 : -1;
+  return viewOf(old[1]).getFloat64(0) - viewOf(next[1]).getFloat64(0) || byMember;
+}
+
+/** Finds a run of elements that both lists have, and that begins one of them. */
+function listSteps({ before, after }: Versions): readonly Step[] | undefined {
+  let alignments = 0;
+  for (let shift = 0; shift < Math.max(before.size, after.size) && alignments < ALIGNMENTS_MAX; shift++) {
+    for (const [from, to] of [
+      [shift, 0],
+      [0, shift + 1],
+    ] as const) {
+      let length = 0;
+      while (before.equals(from + length, after, to + length)) length++;
+      if (length > 0) alignments++;
+      if (length === 0 || after.size - length > Math.min(length, CHANGED_MAX)) continue;
+      const recordsAt = (ranks: readonly number[]): MemberRecord[] => ranks.map((rank) => after.at(rank));
+      return [
+        ["keepRange", packSelection("list", byRanks(from, from + length - 1), 0)],
+        ...stepOf("list", "pushFirst", recordsAt(ranksBetween(0, to).reverse())),
+        ...stepOf("list", "pushLast", recordsAt(ranksBetween(to + length, after.size))),
+      ];
+    }
+  }
+  return undefined;
+}
+
+function stepOf(kind: CollectionKind, operation: Step[0], records: readonly MemberRecord[]): readonly Step[] {
+  return records.length === 0 ? [] : [[operation, packRecords(kind, records)]];
+}
+
+/** The records of an encoded collection by rank. Comparing them allocates nothing. */
+class Records {
+  readonly size: number;
+  readonly #reader: RecordReader;
+  readonly #starts: Uint32Array;
+
+  /** An invalid collection has no records. */
+  constructor(kind: CollectionKind, value: Uint8Array) {
+    this.#reader = new RecordReader(value);
+    this.#starts = this.#reader.validStarts(kind) ?? new Uint32Array(0);
+    this.size = this.#starts.length;
+  }
+
+  at(rank: number): MemberRecord {
+    const start = this.#starts[rank]!; // callers pass a rank below `size`
+    return [this.#reader.member(start), this.#reader.payload(start)];
+  }
+
+  /** Whether both ranks exist and hold the same record. */
+  equals(rank: number, other: Records, otherRank: number): boolean {
+    if (rank >= this.size || otherRank >= other.size) return false;
+    const { bytes } = this.#reader;
+    const otherBytes = other.#reader.bytes;
+    const end = this.#starts[rank + 1] ?? bytes.length;
+    // A record contains its lengths, so it cannot be the start of a longer one.
+    for (let at = this.#starts[rank]!, otherAt = other.#starts[otherRank]!; at < end; )
+      if (bytes[at++] !== otherBytes[otherAt++]) return false;
+    return true;
+  }
+}
