@@ -111,6 +111,9 @@ const REPORTS = "reports";
 /** The node can bootstrap a new cluster jointly with other nodes (core/membership/bootstrap-election.ts). */
 export const FORMATION = "formation";
 
+/** Release 0.1.0 refuses a hello with over 32 capabilities, so those new in 0.5.0 travel under one name. */
+const BUNDLE = { name: "0.5", capabilities: [ZONE_GROUPS, TAG_CHECKSUMS, HASH_ORDER, COUNTER_EXPIRY, HEADS] };
+
 /**
  * The optional features (capabilities) that this release supports. A connection uses those that both ends
  * announce. For example, `overloaded` means that a client understands the `overloaded` message.
@@ -138,17 +141,13 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   SAFETY,
   LOCK_QUEUES,
   INVALIDATE_UP_TO,
-  TAG_CHECKSUMS,
   RECOVERY,
   MERGE,
   DATABASES,
   PROXY,
   EVENTS,
   PATCHES,
-  HASH_ORDER,
-  ZONE_GROUPS,
-  COUNTER_EXPIRY,
-  HEADS,
+  ...BUNDLE.capabilities,
 ]);
 
 /** The kinds that a receiver understands only with the capability, apart from client requests. */
@@ -276,7 +275,18 @@ export type HandshakeMessage = Hello | Challenge | Proof | Ready | Refused;
  * The codec of the capability list. It accepts more than may be sent: the first release rejects over 32
  * names, or a name over 32 bytes.
  */
-const capabilities = list(text(64, 1), 128);
+const capabilityNames = list(text(64, 1), 128);
+const capabilities: Field<readonly string[]> = {
+  pack: (names) => capabilityNames.pack(bundleCapabilities(names)),
+  parse: (raw) =>
+    capabilityNames.parse(raw).flatMap((name) => (name === BUNDLE.name ? BUNDLE.capabilities : name)),
+};
+
+/** Returns the names under which these capabilities are sent. */
+export function bundleCapabilities(names: readonly string[]): readonly string[] {
+  if (!BUNDLE.capabilities.every((name) => names.includes(name))) return names;
+  return [...new Set(names.map((name) => (BUNDLE.capabilities.includes(name) ? BUNDLE.name : name)))];
+}
 const version = integer(1, 0xffff);
 const releasedIdentity = struct<Omit<Identity, "standing">>({
   role: oneOf<"client" | "node">({ client: 0, node: 1 }),

@@ -10,6 +10,7 @@ import type { Message } from "../../src/core/messages/message.ts";
 import { decodeFrame, encodeFrame, FRAME_VERSION, packValue, unpackValue } from "../../src/wire/codec.ts";
 import { columnsOf } from "../../src/wire/columnar-messages.ts";
 import {
+  bundleCapabilities,
   CAPABILITIES,
   decodeHandshake,
   decodeWelcome,
@@ -195,7 +196,7 @@ describe("A handshake of a later build", () => {
 
 test("This build's capabilities are no more, and no longer, than the first release takes", () => {
   // IS_WARM is announced like a capability, but describes one process, so CAPABILITIES does not list it.
-  const all = [...CAPABILITIES, IS_WARM];
+  const all = bundleCapabilities([...CAPABILITIES, IS_WARM]);
 
   expect(all.length).toBeLessThanOrEqual(32);
   expect(all.filter((name) => Buffer.byteLength(name) > 32)).toEqual([]);
