@@ -16,7 +16,7 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "ageless-commits": 6,
   "early-ack": 2,
   "hasty-copies": 12,
-  "two-decisions": 3,
+  "two-decisions": 21,
   "private-uses": 5,
   "sure-teller": 27,
   "unasked-safez": 4,
@@ -29,12 +29,14 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "no-lease": 3,
   "hasty-founder": 5,
   "reversed-events": 10,
-  "no-promise": 6,
+  "no-promise": 14,
   "silent-bypass": 7,
-  "no-clear-ids": 7,
+  "no-clear-ids": 25,
   "hasty-replica": 29,
   "lone-reader": 2,
   "floors-mean-nothing": 26,
+  "any-two": 2,
+  "returned-heads": 2,
 };
 
 let hashes: Hashes;
