@@ -1,9 +1,7 @@
-// An open-loop load generator. Each call starts on schedule, even if earlier calls are unanswered, and is
-// timed from its scheduled start. A server stall therefore shows in the latency of every call that was due
-// during it (no coordinated omission).
+// Makes calls at a fixed rate for some time, and collects their latencies and failures.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { Histogram } from "../../src/base/histogram.ts";
+import { PacedLoad } from "../../src/benchmarks/traffic/paced-load.ts";
 
 /** The call to make, its rate, and the duration of the load. */
 export interface Calls {
@@ -27,26 +25,14 @@ export interface CallsMade {
 export async function callAtRate({ ms, rate, make, signal }: Calls): Promise<CallsMade> {
   const times = new Histogram();
   const failed: Record<string, number> = {};
-  const startMs = performance.now();
-  let open = 0;
-  // Loop by call count, not by time, so that a stall near the end does not drop scheduled calls.
-  for (let made = 0; made < (ms * rate) / 1_000 && signal?.aborted !== true; ) {
-    const dueMs = startMs + (made * 1_000) / rate;
-    if (dueMs > performance.now()) {
-      await sleep(1);
-      continue;
-    }
-    open++;
-    void make(made++)
-      .catch((error: { code?: string }) => {
-        const code = error.code ?? String(error);
-        failed[code] = (failed[code] ?? 0) + 1;
-      })
-      .finally(() => {
-        open--;
-        times.record(performance.now() - dueMs);
-      });
-  }
-  while (open > 0) await sleep(5);
+  // A count, unlike a deadline, drops no scheduled call after a stall near the end.
+  const load = new PacedLoad({ rate, count: (ms * rate) / 1_000, signal }, async (dueMs, index) => {
+    await make(index).catch((error: { code?: string }) => {
+      const code = error.code ?? String(error);
+      failed[code] = (failed[code] ?? 0) + 1;
+    });
+    times.record(performance.now() - dueMs);
+  });
+  await load.ended;
   return { times, failed };
 }

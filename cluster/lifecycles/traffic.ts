@@ -3,6 +3,7 @@
 // crash may lose a key but must never bring back an old value.
 
 import { Prng } from "../../src/base/prng.ts";
+import { PacedLoad } from "../../src/benchmarks/traffic/paced-load.ts";
 import { Ledger, ledgerValue } from "../../src/benchmarks/traffic/write-ledger.ts";
 import type { Instance } from "./instance.ts";
 import type { Call, Outcome } from "./messages.ts";
@@ -12,7 +13,7 @@ const KEYS: readonly string[] = Array.from({ length: 3_000 }, (_, index) => `key
 /** The keys that the load overwrites. The rest are written once, so no later write can hide their loss. */
 const WRITTEN_KEYS = KEYS.slice(0, 500);
 const VALUE_BYTES = 200;
-const CALL_EVERY_MS = 20;
+const RATE = 50;
 
 export class Traffic {
   calls = 0;
@@ -29,8 +30,7 @@ export class Traffic {
   readonly #prng = new Prng(1);
   /** The keys with a write in flight. The ledger that checks reads supports only one such write per key. */
   readonly #keysInFlight = new Set<string>();
-  readonly #inFlight = new Set<Promise<void>>();
-  #timer: NodeJS.Timeout | undefined;
+  #load: PacedLoad | undefined;
 
   constructor(platform: Platform) {
     this.#platform = platform;
@@ -44,16 +44,13 @@ export class Traffic {
     );
     await this.#anyInstance().resultOf({ kind: "fill", entries });
     for (const write of writes) this.#ledger.settle(write, "acknowledged");
-    this.#timer = setInterval(() => {
-      if (this.#platform.serving().length === 0) return;
-      const call = this.#callOnce().finally(() => this.#inFlight.delete(call));
-      this.#inFlight.add(call);
-    }, CALL_EVERY_MS);
+    this.#load = new PacedLoad({ rate: RATE }, () =>
+      this.#platform.serving().length === 0 ? undefined : this.#callOnce(),
+    );
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.#timer);
-    await Promise.all(this.#inFlight);
+    await this.#load?.stop();
   }
 
   /** Reads every key from a quorum, after {@link stop}. Returns those that are gone or hold a wrong value. */

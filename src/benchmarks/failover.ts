@@ -15,6 +15,7 @@ import type { Target, TargetSpec } from "./load/client-interface.ts";
 import { hasClient, openTarget } from "./load/clients.ts";
 import { findRedis } from "./peers/find-redis-server.ts";
 import { type Servers, startRedisCluster, startRingholdNodes } from "./peers/start-servers.ts";
+import { PacedLoad } from "./traffic/paced-load.ts";
 import { FAILOVER_USAGE } from "./usage.ts";
 
 /** Errors and latency of the calls that ended after the kill. */
@@ -56,13 +57,13 @@ export async function measureFailover(
   const { addresses, pids } = servers;
   const target = await openTarget({ client: options.client, addresses, pids, timeoutMs: 5_000 });
   const load = new Load(target, options);
-  load.start();
+  const paced = new PacedLoad(options, (dueMs, index) => load.call(index, dueMs));
   await sleep(WARM_UP_MS);
   const killedMs = performance.now();
   load.killedMs = killedMs;
   process.kill(pids[options.victim]!, "SIGKILL");
   await sleep(options.watchMs);
-  await load.stop();
+  await paced.stop();
   await target.close();
   const { histogram, failed, lastTroubleMs } = load;
   return {
@@ -76,57 +77,35 @@ export async function measureFailover(
   };
 }
 
-/** Open-loop load: alternates between a set and a get of that key. */
+/** Alternates between a set and a get of that key, and records the calls that end after the kill. */
 class Load {
   readonly #target: Target;
-  readonly #gapMs: number;
   readonly #keys: number;
   readonly #value: string;
   readonly histogram = new Histogram();
   failed = 0;
   killedMs = Number.POSITIVE_INFINITY;
   lastTroubleMs = 0;
-  #open = 0;
-  #timer: NodeJS.Timeout | undefined;
 
-  constructor(target: Target, { rate, keys = Number.POSITIVE_INFINITY, valueBytes = 5 }: Traffic) {
+  constructor(target: Target, { keys = Number.POSITIVE_INFINITY, valueBytes = 5 }: Traffic) {
     this.#target = target;
-    this.#gapMs = 1_000 / rate;
     this.#keys = keys;
     this.#value = "x".repeat(valueBytes);
   }
 
-  start(): void {
-    const startMs = performance.now();
-    let made = 0;
-    this.#timer = setInterval(() => {
-      const nowMs = performance.now();
-      for (; startMs + made * this.#gapMs <= nowMs; made++)
-        void this.#call(made, startMs + made * this.#gapMs);
-    }, 1);
-  }
-
-  async #call(number: number, dueMs: number): Promise<void> {
+  async call(number: number, dueMs: number): Promise<void> {
     const key = `failover:${(number >> 1) % this.#keys}`;
-    this.#open++;
     let hasFailed = false;
     try {
       await (number % 2 === 0 ? this.#target.set(key, this.#value) : this.#target.get(key));
     } catch {
       hasFailed = true;
     }
-    this.#open--;
     const endMs = performance.now();
     if (dueMs < this.killedMs && endMs < this.killedMs) return;
     this.histogram.record(endMs - dueMs);
     if (hasFailed) this.failed++;
     if (hasFailed || endMs - dueMs > UNDISTURBED_MS_MAX) this.lastTroubleMs = endMs;
-  }
-
-  /** Stops making calls, and resolves when all calls in flight have finished. */
-  async stop(): Promise<void> {
-    clearInterval(this.#timer);
-    while (this.#open > 0) await sleep(10);
   }
 }
 

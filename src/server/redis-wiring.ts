@@ -3,6 +3,7 @@
 
 import type { Server } from "node:net";
 import type { Address } from "../base/address.ts";
+import { replyWithoutMetadata } from "../core/compatibility/message-downgrade.ts";
 import type { Entry, ReadMode } from "../core/messages/values.ts";
 import { NOT_ALONE } from "../core/read/reads.ts";
 import type { Now } from "../core/state-machine.ts";
@@ -11,7 +12,6 @@ import { readNow } from "../io/clock.ts";
 import { queueMicrotask } from "../io/real-timers.ts";
 import type { RedisServerHandle, RedisServerOptions, RedisServerPorts } from "../redis/redis-server.ts";
 import type { NodeMachine } from "./core-factory.ts";
-import { replyWithoutMetadata } from "./links/message-downgrade.ts";
 import type { ResolvedNodeOptions } from "./options.ts";
 import type { Credentials } from "./security/credentials.ts";
 import { secureContext } from "./security/tls.ts";

@@ -29,6 +29,7 @@ import {
 } from "../base/acl-grants.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import { SLOT_COUNT } from "../base/ids.ts";
+import { capabilityOfChange } from "../core/compatibility/write-requirements.ts";
 import {
   ABOUT,
   COLLECTIONS,
@@ -60,7 +61,6 @@ import {
 import type { Message, Path } from "../core/messages/message.ts";
 import { wantsExpiry } from "../core/messages/values.ts";
 import { canMerge } from "../core/recovery/merge-rules.ts";
-import { capabilityOfChange } from "../core/requests/capability-required-by-write.ts";
 import { REQUEST_KINDS } from "../core/requests/request-kinds.ts";
 import { HASH_VERSION, ringParameters } from "../core/ring/ring.ts";
 import type { ClusterStanding } from "../core/state-machine.ts";

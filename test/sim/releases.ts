@@ -7,9 +7,9 @@
 // The lists are copied from the released commits and never derived from `src`, so that they also check
 // `capabilityFor`.
 
+import { downgradeFor } from "../../src/core/compatibility/message-downgrade.ts";
 import type { Message } from "../../src/core/messages/message.ts";
 import type { Link } from "../../src/io/link.ts";
-import { downgradeFor } from "../../src/server/links/message-downgrade.ts";
 import { mayReceive, type NodeMessage } from "../../src/server/links/peer-send-queue.ts";
 import { Violation } from "./violation.ts";
 

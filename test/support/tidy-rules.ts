@@ -82,7 +82,7 @@ const CORE_ROWS: readonly (readonly string[])[] = [
   ["quorum", "rebalance"],
   ["read"],
   ["write"],
-  ["transactions", "loading", "invalidation", "locks", "feeds"],
+  ["transactions", "loading", "invalidation", "locks", "feeds", "compatibility"],
   ["coordinator"],
   ["helpers"],
   ["node"],

@@ -7,6 +7,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Histogram } from "../../base/histogram.ts";
+import { PacedLoad } from "../traffic/paced-load.ts";
 import type { Operation, Target } from "./client-interface.ts";
 import { cpuMicrosOf, ownCpuMicros } from "./cpu-time.ts";
 
@@ -123,6 +124,7 @@ class Run {
   count = 0;
   wrong = 0;
   #isOver = false;
+  #paced: PacedLoad | undefined;
   /** State of a xorshift generator, which is cheap and random enough to pick keys. */
   #random = 0x9e3779b9;
 
@@ -147,6 +149,7 @@ class Run {
 
   stop(): void {
     this.#isOver = true;
+    void this.#paced?.stop();
   }
 
   async #closedLoop(): Promise<void> {
@@ -162,33 +165,20 @@ class Run {
     }
   }
 
-  /** Makes calls at a fixed rate. It polls the clock, because timers (1 ms resolution) are too coarse. */
-  async #openLoop(rate: number): Promise<void> {
-    const startMs = performance.now();
-    const gapMs = 1000 / rate;
-    let started = 0;
+  #openLoop(rate: number): Promise<void> {
     let open = 0;
-    const makeCall = async (dueMs: number) => {
-      open++;
-      try {
-        await this.#call();
-      } catch {
+    this.#paced = new PacedLoad({ rate, isPrecise: true }, async (dueMs) => {
+      if (open >= IN_FLIGHT_MAX) {
         this.wrong++;
+        return;
       }
+      open++;
+      await this.#call().catch(() => this.wrong++);
       open--;
       this.count++;
       this.histogram.record(performance.now() - dueMs);
-    };
-    while (!this.#isOver) {
-      const nowMs = performance.now();
-      for (let dueMs = startMs + started * gapMs; dueMs <= nowMs; dueMs = startMs + started * gapMs) {
-        started++;
-        if (open < IN_FLIGHT_MAX) void makeCall(dueMs);
-        else this.wrong++;
-      }
-      await nextLoopTurn();
-    }
-    while (open > 0) await nextLoopTurn();
+    });
+    return this.#paced.ended;
   }
 
   /** Makes one call. A read counts as `wrong` if the returned value has the wrong length. */
@@ -230,8 +220,4 @@ class Run {
 
 function textOf(bytes: number): string {
   return "abcdefghij".repeat(Math.ceil(bytes / 10)).slice(0, bytes);
-}
-
-function nextLoopTurn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
 }

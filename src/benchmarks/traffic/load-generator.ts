@@ -1,15 +1,14 @@
 // Load generator: many callers in this process make mixed calls at a steady rate, and the data is verified
 // afterwards.
 //
-// The load is an open loop: each call has a fixed scheduled time, and its latency is measured from that time.
-// A stall therefore counts against every call that was due during it, which avoids coordinated omission. Each
+// The load is an open loop (`paced-load.ts`). Each
 // simulated caller makes one call at a time, and queues the calls that fall due meanwhile. Only one caller
 // writes each key, so the key's expected final value is known.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { CacheError } from "../../base/errors.ts";
 import { Histogram } from "../../base/histogram.ts";
 import { Prng } from "../../base/prng.ts";
+import { PacedLoad } from "./paced-load.ts";
 import { CounterLedger, type Finding, Ledger, ledgerValue, type WriteOutcome } from "./write-ledger.ts";
 
 /** The cache methods that the load generator calls. Ringhold's `Cache` implements this interface. */
@@ -124,10 +123,8 @@ export class LoadGenerator {
   readonly #callers: Caller[];
   readonly #mixTotal: number;
   #phaseSilenceMaxMs = 0;
-  #isRunning = false;
-  #inFlight = 0;
   #sinceMs = performance.now();
-  #run: Promise<void> | undefined;
+  #load: PacedLoad | undefined;
 
   constructor(target: LoadTarget, options: LoadOptions = {}) {
     this.#target = target;
@@ -168,17 +165,17 @@ export class LoadGenerator {
 
   /** Starts making calls, until {@link stop} is called. */
   start(): void {
-    if (this.#isRunning) return;
-    this.#isRunning = true;
+    if (this.#load !== undefined) return;
     this.#sinceMs = performance.now();
-    this.#run = this.#scheduleCalls();
+    this.#load = new PacedLoad(this.#options, (dueMs, index) =>
+      this.#offer(this.#callers[index % this.#callers.length]!, dueMs),
+    );
   }
 
   /** Stops making calls, waits for calls in flight, and returns the results since the last `takeResult`. */
   async stop(): Promise<LoadResult> {
-    this.#isRunning = false;
-    await this.#run;
-    while (this.#inFlight > 0) await sleep(2);
+    await this.#load?.stop();
+    this.#load = undefined;
     return this.result();
   }
 
@@ -258,36 +255,19 @@ export class LoadGenerator {
     }
   }
 
-  async #scheduleCalls(): Promise<void> {
-    const startMs = performance.now();
-    const intervalMs = 1000 / this.#options.rate;
-    let issued = 0;
-    while (this.#isRunning) {
-      const nowMs = performance.now();
-      let dueMs = startMs + issued * intervalMs;
-      this.#counts.ownDelayMaxMs = Math.max(this.#counts.ownDelayMaxMs, nowMs - dueMs);
-      for (; dueMs <= nowMs; dueMs = startMs + issued * intervalMs) {
-        this.#offer(this.#callers[issued % this.#callers.length]!, dueMs);
-        issued++;
-      }
-      // Sleep for 1 ms, the shortest timer delay. The next iteration makes all calls that fell due meanwhile.
-      await sleep(1);
-    }
-  }
-
-  #offer(caller: Caller, dueMs: number): void {
+  #offer(caller: Caller, dueMs: number): Promise<void> | undefined {
+    this.#counts.ownDelayMaxMs = Math.max(this.#counts.ownDelayMaxMs, performance.now() - dueMs);
     if (caller.due.length >= this.#options.queueMax) {
       this.#counts.skipped++;
-      return;
+      return undefined;
     }
     caller.due.push(dueMs);
-    if (!caller.isBusy) void this.#serve(caller);
+    return caller.isBusy ? undefined : this.#serve(caller);
   }
 
   /** Makes the caller's queued calls one at a time. Never rejects. */
   async #serve(caller: Caller): Promise<void> {
     caller.isBusy = true;
-    this.#inFlight++;
     for (let dueMs = caller.due.shift(); dueMs !== undefined; dueMs = caller.due.shift()) {
       const queuedMs = performance.now() - dueMs;
       const outcome = await this.#call(caller);
@@ -297,7 +277,6 @@ export class LoadGenerator {
       this.#noteSilence(nowMs - Math.max(dueMs, caller.lastCompletionMs));
       caller.lastCompletionMs = nowMs;
     }
-    this.#inFlight--;
     caller.isBusy = false;
   }
 

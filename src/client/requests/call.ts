@@ -13,15 +13,13 @@ import {
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import type { Alarmed } from "../../base/timer-wheel.ts";
-import { LOADS } from "../../core/messages/capabilities.ts";
+import { capabilityOfChange } from "../../core/compatibility/write-requirements.ts";
 import type { ClientReply, Failure } from "../../core/messages/replies.ts";
 import type { ClientRequest, ProxyRequest } from "../../core/messages/requests.ts";
 import type { ReadMode, ReadScope } from "../../core/messages/values.ts";
 import { withoutWantsExpiry } from "../../core/messages/values.ts";
 import { inKeyOrder } from "../../core/read/hash-cursor.ts";
-import { capabilityOfChange } from "../../core/requests/capability-required-by-write.ts";
 import { REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
-import { hasMetadata } from "../../core/shared/entry-metadata.ts";
 import type { Now } from "../../core/state-machine.ts";
 import type { NodeLink } from "../connections/node-link.ts";
 import type { List, QueuedCall } from "../flow-control/call-queue.ts";
@@ -264,12 +262,9 @@ export class Call implements Alarmed, QueuedCall {
 
 /** The capability that a node needs for the request; `undefined` if every node supports it. */
 export function capabilityOf(request: CallRequest): string | undefined {
-  if (request.kind !== "write") return REQUEST_KINDS[request.kind].capability;
-  const { change } = request;
-  const needed = capabilityOfChange(change);
-  if (needed !== undefined) return needed;
-  const isValue = change.type === "set" || change.type === "put";
-  return isValue && hasMetadata(change.format, change.value) ? LOADS : undefined;
+  return request.kind === "write"
+    ? capabilityOfChange(request.change)
+    : REQUEST_KINDS[request.kind].capability;
 }
 
 /** Resolves a read's options to the replicas that may answer it. */

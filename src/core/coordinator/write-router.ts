@@ -31,22 +31,23 @@ import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import { wallMsOf } from "../cluster/hybrid-clock.ts";
-import { needsPatches } from "../collections/needs-patches.ts";
 import { OUTLINE } from "../collections/selection.ts";
+import { WRITE_REQUIREMENTS } from "../compatibility/write-requirements.ts";
 import { persistentGrowth } from "../eviction/persistent-write-size.ts";
 import { pinnedEditGrowth } from "../eviction/pinned-collection-size.ts";
-import { isPinning, pinnedGrowth } from "../eviction/pinned-write-size.ts";
-import { COLLECTIONS, EXACT, PATCHES, PURGES, TRANSACTIONS, TURNS } from "../messages/capabilities.ts";
+import { pinnedGrowth } from "../eviction/pinned-write-size.ts";
+import { EXACT } from "../messages/capabilities.ts";
 import type { WriteRequest } from "../messages/requests.ts";
-import { type Change, isTaggedIncrement, wantsExpiry } from "../messages/values.ts";
+import { type Change, wantsExpiry } from "../messages/values.ts";
 import { isFromAhead, isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
 import type { RequestForwarding } from "../quorum/request-forwarding.ts";
 import { forgettingVersion, mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
-import { changeBytes, decide, needsCurrent } from "../replica/compute-write-effect.ts";
-import { freshUntil, hasMetadata } from "../shared/entry-metadata.ts";
+import { changeBytes, needsCurrent } from "../replica/compute-write-effect.ts";
+import { missNeedsPaxos } from "../replica/restore-tombstones.ts";
+import { freshUntil } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
 import { isLive, isPrepared, isRecordKey } from "../store/entry.ts";
 import { HEAD } from "../store/value-head.ts";
@@ -109,7 +110,7 @@ export class WriteRouter {
     this.#requestContext = parts.requestContext;
     this.#parts = parts;
     this.#queues = new KeyQueues(this.#context, {
-      isUsualProposer: (slot) => this.#isActingPrimary(slot),
+      isUsualProposer: (slot) => this.#requestContext.copy.isActingPrimary(slot),
       valueBytesMax: () => this.#requestContext.state.valueBytesMax,
     });
   }
@@ -168,29 +169,19 @@ export class WriteRouter {
       const message = `${what} ${size} bytes, more than the ${valueBytesMax} allowed`;
       return { code: "ERR_TOO_LARGE", message, elsewhere: false };
     }
-    if ((change.type === "edit" || change.type === "reserve") && !this.#context.view.allSupport(COLLECTIONS))
-      return this.#requestContext.olderMembers("change hashes, sets and sorted sets", COLLECTIONS);
-    if (!this.#context.view.allSupport(PATCHES) && needsPatches(change))
-      return this.#requestContext.olderMembers("store lists, expiring fields or over 65536 members", PATCHES);
-    if (change.type === "commit") return this.#requestContext.olderMembers("run transactions", TRANSACTIONS);
     if (change.type === "set" && change.condition === "absent") {
       const clearedVersion = this.#context.store.clearedVersion(slotOfKey(request.key));
       if (mayBeHeldUnseen(clearedVersion, change, now.wallMs)) return LOCK_UNKNOWN;
       if (this.locksLostMs > 0 && mayBeHeldUnseen(forgettingVersion(this.locksLostMs), change, now.wallMs))
         return LOCK_UNKNOWN;
     }
-    if (change.type === "set" && change.wantsVersion) {
-      const older = this.#requestContext.olderMembers("return the version of a write", TURNS);
-      if (older !== undefined) return older;
+    for (const { appliesTo, action, capability, isOptimistic } of WRITE_REQUIREMENTS) {
+      if (action === undefined || !appliesTo(change)) continue;
+      if (isOptimistic && this.#context.view.allSupport(capability)) continue;
+      const refusal = this.#requestContext.olderMembers(action, capability);
+      if (refusal !== undefined) return refusal;
     }
-    const unpinnable = isPinning(change)
-      ? this.#requestContext.olderMembers("pin entries", PURGES)
-      : undefined;
-    if (unpinnable !== undefined) return unpinnable;
-    if (isTaggedIncrement(change)) return this.#requestContext.olderMembers("tag counters", PURGES);
-    const isValue = change.type === "set" || change.type === "put";
-    const hasOwnMetadata = isValue && hasMetadata(change.format, change.value);
-    return hasOwnMetadata ? this.#requestContext.olderMembers("keep tags and stale values") : undefined;
+    return undefined;
   }
 
   /**
@@ -359,15 +350,10 @@ export class WriteRouter {
     return needsCurrent(change) || this.#queues.has(key) || mayBeDone(this.#context, running);
   }
 
-  /**
-   * Whether an `async` write would skip a missing key that a late snapshot may add. Except for a delete, only
-   * Paxos can store a tombstone and still tell a retry that nothing was written.
-   */
+  /** Whether an `async` write would skip a missing key that a late snapshot may add. */
   #needsTombstone({ key, change }: WriteRequest, slot: Slot): boolean {
     const { view, store } = this.#context;
-    if (view.isRestoreWindowOpen !== true || !needsCurrent(change) || change.type === "delete") return false;
-    if (!view.allSupport(EXACT)) return false;
-    return store.head(slot, key) === undefined && decide(change, undefined, 0).type === "keep";
+    return missNeedsPaxos(view, change) && store.head(slot, key) === undefined;
   }
 
   #isHeldPrepared({ slot, request }: OwnWrite): boolean {
@@ -454,30 +440,9 @@ export class WriteRouter {
     if (isOpen) this.#coordinate(latest.request, slot, latest.replyTo, now);
   }
 
-  /** Whether this node is the hash slot's first reachable replica and has missed no writes. */
-  #isActingPrimary(slot: Slot): boolean {
-    const { view, slots } = this.#context;
-    if (!slots.isInSync(slot) || this.#requestContext.state.isBehind()) return false;
-    const list = view.ring?.preferenceList(slot) ?? [];
-    return list.find((member) => member === view.self || view.isUsable(member)) === view.self;
-  }
-
-  /**
-   * Whether a conditional write may be decided on the local copy without a quorum read. Not during a ring
-   * change: replicas on the previous ring may acknowledge writes that the local copy lacks, and a write based
-   * on that stale copy would overwrite them.
-   */
+  /** Whether a conditional write may be decided on the local copy without a quorum read. */
   #canDecideAlone(slot: Slot, key: string): boolean {
-    const { view, slots } = this.#context;
-    const isFirst = view.ring?.ownerOf(slot) === view.self;
-    return (
-      isFirst &&
-      view.isSettled &&
-      slots.canServeAlone(slot) &&
-      !this.#requestContext.state.isBehind() &&
-      !this.#isAllUncertain &&
-      !this.#uncertain.has(key)
-    );
+    return this.#requestContext.copy.mayDecide(slot) && !this.#isAllUncertain && !this.#uncertain.has(key);
   }
 
   /** Tracks keys whose last write has an unknown outcome. Their local copy may differ from the majority's. */

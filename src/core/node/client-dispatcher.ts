@@ -5,12 +5,12 @@
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
+import type { LegacyLockWaiters } from "../compatibility/legacy-lock-waiters.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
 import type { AccessReports } from "../eviction/key-access-reports.ts";
 import type { Channels } from "../feeds/pub-sub-channels.ts";
 import type { SubscriberQueues } from "../feeds/subscriber-queues.ts";
 import type { LoadLeases } from "../loading/load-leases.ts";
-import type { LegacyLockWaiters } from "../locks/legacy-lock-waiters.ts";
 import type { LockQueues } from "../locks/lock-queues.ts";
 import { isInRing } from "../messages/members.ts";
 import type { CommandReply, Failure, FollowReply, Topology } from "../messages/replies.ts";

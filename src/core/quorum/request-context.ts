@@ -4,24 +4,16 @@
 import { LOADS } from "../messages/capabilities.ts";
 import type { Now } from "../state-machine.ts";
 import type { TaskContext } from "./in-flight-tasks.ts";
+import { type Contact, LocalCopy } from "./local-copy.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
 import type { RequestForwarding } from "./request-forwarding.ts";
 
 /** The checks that decide whether this node may serve a request now. */
-export interface Permissions {
-  /** Whether this node may have missed writes. */
-  isBehind(): boolean;
+export interface Permissions extends Contact {
   /** Why this node must not coordinate writes now; `undefined` when it may. */
   writeObstacle(now: Now): string | undefined;
   /** Why this node must not answer reads now; `undefined` when it may. */
   readObstacle(now: Now): string | undefined;
-  /**
-   * Whether this node holds its membership lease: it is in contact with enough of the ring to start and
-   * acknowledge quorum operations (`node/membership-lease.ts`).
-   */
-  hasLease(now: Now): boolean;
-  /** Milliseconds since the last heartbeat reply of the member that has been silent longest. */
-  silenceMs(now: Now): number;
   readonly valueBytesMax: number;
 }
 
@@ -29,6 +21,7 @@ export interface Permissions {
 export class RequestContext {
   readonly context: TaskContext;
   readonly state: Permissions;
+  readonly copy: LocalCopy;
   readonly replies: Replies;
   readonly #forwards: RequestForwarding;
   /** Requests in flight that this node coordinates itself. */
@@ -37,6 +30,7 @@ export class RequestContext {
   constructor(context: TaskContext, state: Permissions, replies: Replies, forwards: RequestForwarding) {
     this.context = context;
     this.state = state;
+    this.copy = new LocalCopy(context.view, context.slots, state);
     this.replies = replies;
     this.#forwards = forwards;
   }

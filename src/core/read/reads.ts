@@ -1,9 +1,7 @@
 // Entry point for clients' reads, scans and counts, and for background read repair.
 //
-// A read of mode `one` is answered from the local copy only if this node is first in the key's preference
-// list, is in sync for the slot, is not catching up on missed writes, reaches the other replicas that may be
-// running, and the slot does not need anti-entropy. A read of mode `any` is answered locally by any in-sync
-// replica that is not catching up. All other reads ask the replicas (`quorum-read.ts`).
+// A read is answered from the local copy if `quorum/local-copy.ts` allows that for its mode. All other reads
+// ask the replicas (`quorum-read.ts`).
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
@@ -53,7 +51,7 @@ export class Reads {
   }
 
   get(request: GetRequest, replyTo: ReplyTo, now: Now): void {
-    const { store, options } = this.#context;
+    const { options } = this.#context;
     const { state } = this.#requestContext;
     const slot = slotOfKey(request.key);
     if (isTooLate(request.notAfter, now)) {
@@ -70,12 +68,10 @@ export class Reads {
       return;
     }
     const select = request.want === "exists" ? HEAD : request.select;
-    if (this.#mayAnswerAlone(slot, request.read) && !this.suspects.has(request.key)) {
-      const entry = liveOf(store.get(slot, request.key, now.wallMs, select), now);
-      if (entry !== undefined || !this.#isFloorAhead(slot, now)) {
-        this.#found(replyTo, request, entry, now);
-        return;
-      }
+    const entry = this.#readLocal(slot, request.key, request.read, liveOf, now, select);
+    if (entry !== NOT_ALONE) {
+      this.#found(replyTo, request, entry, now);
+      return;
     }
     if (this.#requestContext.isOverloaded(replyTo)) return;
     this.#requestContext.pending++;
@@ -126,22 +122,29 @@ export class Reads {
     now: Now,
     select?: Uint8Array,
   ): Entry | undefined | typeof NOT_ALONE {
-    const slot = slotOfKey(key);
-    if (
-      this.#unavailableReason(now) !== undefined ||
-      !this.#mayAnswerAlone(slot, read) ||
-      this.suspects.has(key)
-    )
-      return NOT_ALONE;
+    if (this.#unavailableReason(now) !== undefined) return NOT_ALONE;
     if (read === "quorum" && !this.#requestContext.state.hasLease(now)) return NOT_ALONE;
-    const entry = liveOf(this.#context.store.get(slot, key, now.wallMs, select), now);
-    if (entry !== undefined) return isPrepared(entry) ? NOT_ALONE : entry;
-    return this.#isFloorAhead(slot, now) ? NOT_ALONE : undefined;
+    const entry = this.#readLocal(slotOfKey(key), key, read, liveOf, now, select);
+    return entry !== NOT_ALONE && entry !== undefined && isPrepared(entry) ? NOT_ALONE : entry;
+  }
+
+  /** Reads the local copy if it suffices for the mode. `visible` drops an entry that counts as a miss. */
+  #readLocal(
+    slot: Slot,
+    key: string,
+    read: ReadScope,
+    visible: typeof liveOf,
+    now: Now,
+    select?: Uint8Array,
+  ): Entry | undefined | typeof NOT_ALONE {
+    if (!this.#mayAnswerAlone(slot, read) || this.suspects.has(key)) return NOT_ALONE;
+    const entry = visible(this.#context.store.get(slot, key, now.wallMs, select), now);
+    return entry === undefined && this.#isFloorAhead(slot, now) ? NOT_ALONE : entry;
   }
 
   /** Reads the key for `getOrSet`, including a stale value. `then` gets `undefined` if the read fails. */
   find(key: string, now: Now, then: (found: Found | undefined, now: Now) => void): void {
-    const { store, options, transactions } = this.#context;
+    const { options, transactions } = this.#context;
     const slot = slotOfKey(key);
     const found = (held: Entry | undefined, at: Now) => {
       if (held === undefined || !isPrepared(held)) then({ entry: keptOf(held, at) }, at);
@@ -154,12 +157,10 @@ export class Reads {
       then(undefined, now);
       return;
     }
-    if (this.#mayAnswerAlone(slot, "one") && !this.suspects.has(key)) {
-      const entry = store.get(slot, key, now.wallMs);
-      if (keptOf(entry, now) !== undefined || !this.#isFloorAhead(slot, now)) {
-        found(entry, now);
-        return;
-      }
+    const entry = this.#readLocal(slot, key, "one", keptOf, now);
+    if (entry !== NOT_ALONE) {
+      found(entry, now);
+      return;
     }
     this.#requestContext.pending++;
     const read = { key, slot, mode: "degraded", deadlineMs: now.monoMs + options.requestMsMax } as const;
@@ -170,20 +171,13 @@ export class Reads {
     }).start(now);
   }
 
-  /**
-   * Tells clients' near caches how stale this node's data may be. If this node misses a write, another
-   * replica says so in its next heartbeat reply. So the data's age is at most the longest time that any
-   * member has gone without sending such a reply.
-   */
+  /** Tells clients' near caches how stale this node's data may be. */
   freshness(now: Now): PollState {
-    const { view, slots, transactions } = this.#context;
-    const isWhole = slots.repairCount === 0 && slots.warmingCount === 0 && this.suspects.size === 0;
-    const { state } = this.#requestContext;
-    // A node that has had no recent contact with the cluster (no lease) may have missed any write.
-    const isFit = this.#unavailableReason(now) === undefined && !state.isBehind() && state.hasLease(now);
+    const { view, transactions } = this.#context;
+    const isFit = this.suspects.size === 0 && this.#unavailableReason(now) === undefined;
     return {
       ringId: view.ring?.id ?? "",
-      ageMs: isWhole && isFit ? state.silenceMs(now) : Number.POSITIVE_INFINITY,
+      ageMs: isFit ? this.#requestContext.copy.ageMs(now) : Number.POSITIVE_INFINITY,
       isFirst: (slot) => view.ring?.ownerOf(slot) === view.self,
       unsettled: transactions.unsettled(),
     };
@@ -195,15 +189,10 @@ export class Reads {
   }
 
   #mayAnswerAlone(slot: Slot, read: ReadScope): boolean {
-    const { view, slots } = this.#context;
-    const { ring } = view;
-    if (read === "any" && slots.isInSync(slot)) return !this.#requestContext.state.isBehind();
+    const { copy } = this.#requestContext;
+    if (read === "any") return copy.isCaughtUp(slot);
     return (
-      ring?.ownerOf(slot) === view.self &&
-      slots.canServeAlone(slot) &&
-      !view.mayBeBypassed(slot) &&
-      !this.#requestContext.state.isBehind() &&
-      (read !== "quorum" || ring.preferenceList(slot).length === 1)
+      copy.isCurrent(slot) && (read === "one" || this.#context.view.ring?.preferenceList(slot).length === 1)
     );
   }
 
@@ -247,24 +236,13 @@ export class Reads {
     return found?.slotsDone === slots.length ? found.keys : undefined;
   }
 
-  /**
-   * Returns a test of whether a key scan may use only this node's copy of a slot. The copy must be fit to
-   * answer reads alone. All replicas must also be responsive: a silent one may hold writes that this node
-   * lacks.
-   */
+  /** Returns a test of whether a key scan may use only this node's copy of a slot. */
   #mayListAlone(now: Now): (slot: Slot) => boolean {
-    const { view, slots, store, options } = this.#context;
-    const { ring, self } = view;
-    if (ring === undefined || this.suspects.size > 0 || this.#requestContext.state.isBehind())
-      return () => false;
-    const silent = ring.members.filter(({ id }) => !view.isResponsive(id));
-    const isOwned = ring.ownership(self);
+    const { store, options } = this.#context;
+    if (this.suspects.size > 0) return () => false;
+    const isListable = this.#requestContext.copy.listableSlots();
     const floorMax = stampOf(now.wallMs + options.clockSkewMsMax);
-    return (slot) =>
-      isOwned(slot) &&
-      slots.canServeAlone(slot) &&
-      store.floor(slot) <= floorMax &&
-      (silent.length === 0 || !silent.some(({ id }) => ring.isReplica(slot, id)));
+    return (slot) => isListable(slot) && store.floor(slot) <= floorMax;
   }
 
   /** Counts the local live entries of the slots, whether or not this node is in sync for them. */

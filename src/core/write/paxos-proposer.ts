@@ -59,6 +59,7 @@ import { mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
 import { FOUND_NOTHING, needsCurrent, outcomeOf } from "../replica/compute-write-effect.ts";
 import { isLoadOutdated } from "../replica/outdated-load.ts";
 import { PROMISE_MS } from "../replica/paxos-promises.ts";
+import { missNeedsTombstone } from "../replica/restore-tombstones.ts";
 import type { Now } from "../state-machine.ts";
 import { isBatched, isPrepared, isSameVersion } from "../store/entry.ts";
 import { HEAD, isValueHead } from "../store/value-head.ts";
@@ -185,7 +186,7 @@ export class Proposer implements WriteRoundOwner {
     const decided = this.#decide(held, now, stored);
     if (decided === undefined) return;
     if (decided.content === undefined) {
-      if (this.#mayBeRestored(held)) this.#prepare(now);
+      if (held === undefined && missNeedsTombstone(this.#context.view)) this.#prepare(now);
       else if (stored === undefined) this.#confirm(now);
       else this.#confirmVersion(held!, decided, now); // the store holds the collection
       return;
@@ -437,14 +438,9 @@ export class Proposer implements WriteRoundOwner {
     )
       this.#failAll("ERR_NO_QUORUM", REASONS.mayBeHeld, now);
     else if (content !== undefined) this.#store(decided, version, "promised", entry, now);
-    else if (this.#mayBeLeft() || this.#mayBeRestored(entry))
+    else if (this.#mayBeLeft() || (entry === undefined && missNeedsTombstone(this.#context.view)))
       this.#seal({ ...promised, entry: whole() }, decided, now);
     else this.#answerAll(this.#outcomesOf(decided), now);
-  }
-
-  /** Whether the key has no entry, and needs a tombstone so that a late snapshot cannot add an old one. */
-  #mayBeRestored(held: Entry | undefined): boolean {
-    return held === undefined && this.#context.view.isRestoreWindowOpen === true;
   }
 
   /** Whether an earlier attempt of a write in this batch may be stored on a replica that has not replied. */

@@ -13,6 +13,7 @@ import { OUTLINE } from "../../core/collections/selection.ts";
 import { TRANSACTIONS } from "../../core/messages/capabilities.ts";
 import type { Failure } from "../../core/messages/replies.ts";
 import type { TransactionItem } from "../../core/messages/values.ts";
+import { missNeedsTombstone } from "../../core/replica/restore-tombstones.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { askAll } from "../command-call.ts";
 import type { Context, Services } from "../command-context.ts";
@@ -85,7 +86,7 @@ export async function attempt<T>(
   if ([...watched].some(([key, version]) => (versions.get(key) ?? version) !== version))
     return { kind: "changed" };
   if (view.isTorn) return undefined;
-  if (services.keyspace.view.isRestoreWindowOpen === true) {
+  if (missNeedsTombstone(services.keyspace.view)) {
     const missed = [...versions.keys()].filter((key) => versions.get(key) === 0 && !writeSet.has(key));
     const confirmed = await confirmAbsence(services.keyspace, missed);
     if (typeof confirmed === "object") return { kind: "failed", failure: confirmed };

@@ -4,6 +4,7 @@
 // the core.
 
 import { NumberMap } from "../../base/number-map.ts";
+import { downgradeFor, downgradeScan } from "../../core/compatibility/message-downgrade.ts";
 import { TOPOLOGY_NEWS } from "../../core/messages/capabilities.ts";
 import type { Message } from "../../core/messages/message.ts";
 import type { ClientReply, Failure, Overloaded } from "../../core/messages/replies.ts";
@@ -14,7 +15,6 @@ import type { Access, Link, LinkHandlers } from "../../io/link.ts";
 import type { RequestMetrics } from "../observability/request-metrics.ts";
 import { denialReason, filterScanReply } from "../security/authorization.ts";
 import type { PublishEffect } from "../state-machine-driver.ts";
-import { downgradeFor, downgradeScan } from "./message-downgrade.ts";
 import { failuresOf, notApplied } from "./rejection-replies.ts";
 
 export interface ClientLinksPorts {

@@ -6,13 +6,13 @@
 // peer may have rejected the link. A message is queued for at most two seconds, and a full queue drops its
 // oldest. That is safe, because the node's state machine retries requests that time out.
 
+import { downgradeFor } from "../../core/compatibility/message-downgrade.ts";
 import type { GossipMessage } from "../../core/messages/members.ts";
 import type { Message, PeerMessage } from "../../core/messages/message.ts";
 import { changeBytes } from "../../core/replica/compute-write-effect.ts";
 import type { Link } from "../../io/link.ts";
 import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import { capabilityFor } from "../../wire/handshake.ts";
-import { downgradeFor } from "./message-downgrade.ts";
 
 export type NodeMessage = PeerMessage | GossipMessage;
 

@@ -1,7 +1,7 @@
 // The restore window: the time after a full restart in which a late node's snapshot can still add entries.
 //
 // The cluster may be serving without any copy of a key that is in such a snapshot. So while the window is
-// open, a write that finds no entry stores a tombstone, which keeps the old value from appearing afterwards.
+// open, a write that finds no entry stores a tombstone (`replica/restore-tombstones.ts`).
 // When the window closes, each node raises its slots' floors to the time of the restart. From then on
 // replicas refuse older entries that they do not hold (`purge/stale-value-check.ts`).
 //

@@ -31,6 +31,7 @@ import {
   rememberedOf,
 } from "../../replica/compute-write-effect.ts";
 import { isLoadOutdated } from "../../replica/outdated-load.ts";
+import { missNeedsTombstone } from "../../replica/restore-tombstones.ts";
 import type { Now } from "../../state-machine.ts";
 import { compareVersions, isLive, isPrepared, isWrittenBy } from "../../store/entry.ts";
 import type { QuorumWrite, Recheck } from "../quorum-write.ts";
@@ -304,7 +305,7 @@ export class NoPaxosWrite {
    * be in the snapshot of a node that has yet to return.
    */
   #mayBeElsewhere(held: Entry | undefined): boolean {
-    if (this.#context.view.isRestoreWindowOpen === true) return true;
+    if (missNeedsTombstone(this.#context.view)) return true;
     if (this.#request.write === "async")
       return held !== undefined || this.#context.store.floor(this.#slot) > 0;
     return isNothing(held) || held?.value !== undefined || !this.#isNoValueHeld;

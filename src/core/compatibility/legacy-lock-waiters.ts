@@ -1,6 +1,6 @@
-// Notifies 0.2.0 clients that wait for a distributed lock. Later clients use `lock-queues.ts`. A 0.2.0 client
-// keeps the wait queue inside the lock's cache entry. Each waiter has its own tag, and it is a waiter's turn
-// when the entry's metadata carries that tag.
+// Notifies 0.2.0 clients that wait for a distributed lock. Later clients use `locks/lock-queues.ts`. A 0.2.0
+// client keeps the wait queue inside the lock's cache entry. Each waiter has its own tag, and it is a
+// waiter's turn when the entry's metadata carries that tag.
 //
 // Notifications only reduce polling. This node's copy of the entry may be outdated, so a notified client
 // still checks the lock. Clients also poll occasionally, because this node may fail or learn of a write late.

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { Outbox } from "../../../src/core/cluster/outbox.ts";
-import { LegacyLockWaiters } from "../../../src/core/locks/legacy-lock-waiters.ts";
+import { LegacyLockWaiters } from "../../../src/core/compatibility/legacy-lock-waiters.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 import type { ClientHandle } from "../../../src/core/state-machine.ts";

@@ -2,18 +2,16 @@
 // which would take it for part of the value, and adapts key scans to them.
 
 import { isReservedKey } from "../../base/redis-key-encoding.ts";
-import { DATABASES, HASH_ORDER, LOADS } from "../../core/messages/capabilities.ts";
-import type { Message } from "../../core/messages/message.ts";
-import type { GetReply, ScanReply } from "../../core/messages/replies.ts";
-import type { Entry } from "../../core/messages/values.ts";
-import { inKeyOrder } from "../../core/read/hash-cursor.ts";
-import {
-  asHeldWithoutMetadata,
-  bareValue,
-  freshUntil,
-  hasMetadata,
-} from "../../core/shared/entry-metadata.ts";
-import type { Link } from "../../io/link.ts";
+import { DATABASES, HASH_ORDER, LOADS } from "../messages/capabilities.ts";
+import type { Message } from "../messages/message.ts";
+import type { GetReply, ScanReply } from "../messages/replies.ts";
+import type { Entry } from "../messages/values.ts";
+import { inKeyOrder } from "../read/hash-cursor.ts";
+import { asHeldWithoutMetadata, bareValue, freshUntil, hasMetadata } from "../shared/entry-metadata.ts";
+
+interface Link {
+  readonly remote: { readonly capabilities: readonly string[] };
+}
 
 /** Downgrades the message for the peer if needed; otherwise returns the same object. */
 export function downgradeFor<M extends Message>({ remote }: Link, message: M): M {
