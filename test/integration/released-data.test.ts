@@ -1,0 +1,66 @@
+// Opens the files that release 0.4.0 wrote (`test/fixtures/write-release.mjs`).
+
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Redis } from "ioredis5";
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { readStopRecord } from "../../src/disk/stop-record.ts";
+import type { EmbeddedNode } from "../../src/index.ts";
+import { PATIENT_NODE, start, stopNodes } from "../support/redis-nodes.ts";
+import { ringhold } from "../support/run-command.ts";
+
+const FIXTURES = join(import.meta.dirname, "..", "fixtures", "0.4.0");
+const data = mkdtempSync(join(tmpdir(), "ringhold-released-"));
+
+afterAll(async () => {
+  await stopNodes();
+  rmSync(data, { recursive: true, force: true });
+});
+
+async function expectAllEntries(node: EmbeddedNode) {
+  const cache = node.cache({ timeout: 20_000 });
+  const redis = new Redis(`redis://${node.redisAddress}`);
+  onTestFinished(() => redis.disconnect());
+
+  expect(await cache.getEntry("session")).toMatchObject({
+    value: { user: "Zoë" },
+    pinned: true,
+    tags: ["user:1"],
+  });
+  expect(await cache.get("rows")).toEqual([1, 2, 3].map((id) => ({ id, name: `row ${id}` })));
+  expect(await cache.get("invalidated")).toBeUndefined();
+  expect(await cache.increment("counter")).toBe(42);
+  expect(await redis.lrange("list", 0, -1)).toEqual(["a", "b", "c"]);
+  expect(await redis.smembers("set")).toEqual(["x"]);
+  expect(await redis.zrange("sorted", 0, -1, "WITHSCORES")).toEqual(["x", "1", "y", "2.5"]);
+  expect(await redis.hgetall("hash")).toEqual({ lasting: "1", expiring: "2" });
+  expect(await redis.call("HPEXPIRETIME", "hash", "FIELDS", 2, "lasting", "expiring")).toEqual([
+    -1,
+    Date.UTC(2100, 0),
+  ]);
+  await cache.invalidateTags(["user:1"]);
+  expect(await cache.has("session")).toBe(false);
+}
+
+test("startNode restores every kind of entry from a data folder of 0.4.0", async () => {
+  cpSync(join(FIXTURES, "data"), data, { recursive: true });
+
+  expect(await readStopRecord(data)).toBe("clean");
+  await expectAllEntries(await start({ ...PATIENT_NODE, name: "n1", data }));
+});
+
+test("snapshot import stores every kind of entry from an export of 0.4.0", async () => {
+  const node = await start(PATIENT_NODE);
+
+  const { code } = await ringhold([
+    "snapshot",
+    "import",
+    join(FIXTURES, "export.jsonl"),
+    "--server",
+    node.url,
+  ]);
+
+  expect(code).toBe(0);
+  await expectAllEntries(node);
+});
