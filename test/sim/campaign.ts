@@ -1,6 +1,7 @@
 // A campaign: runs many seeds of many scenarios, and sums up their violations and running times.
 
 import type { RunResult } from "./run-seed.ts";
+import { EXCUSED } from "./violation.ts";
 
 /** One seed of one scenario. With `twice` it runs a second time, to check that it is deterministic. */
 export interface Job {
@@ -61,6 +62,7 @@ interface Row {
   ok: number;
   fail: number;
   info: number;
+  defaultReads: number;
   readonly failures: { readonly seed: number; readonly invariant: string }[];
 }
 
@@ -89,6 +91,7 @@ export class Tally {
       ok: 0,
       fail: 0,
       info: 0,
+      defaultReads: 0,
       failures: [],
     };
     this.#rows.set(scenario, row);
@@ -102,6 +105,7 @@ export class Tally {
     this.#simulatedMs += runs * simulatedMs;
     for (const [type, count] of result.eventCounts) {
       this.#eventCounts.set(type, (this.#eventCounts.get(type) ?? 0) + count);
+      if (type === "sim: default reads checked") row.defaultReads += count;
     }
     if (invariant === undefined) return;
     row.failures.push({ seed, invariant });
@@ -123,12 +127,12 @@ export class Tally {
   summary(elapsedMs: number): string {
     const seconds = elapsedMs / 1000;
     const lines = [
-      `${"scenario".padEnd(16)} ${"seeds".padStart(6)} ${"simulated s".padStart(12)} ${"ok".padStart(9)} ${"failed".padStart(7)} ${"unknown".padStart(7)}  violations`,
+      `${"scenario".padEnd(16)} ${"seeds".padStart(6)} ${"simulated s".padStart(12)} ${"ok".padStart(9)} ${"failed".padStart(7)} ${"unknown".padStart(7)} ${"read back".padStart(9)}  violations`,
     ];
     for (const [scenario, row] of this.#rows) {
       const failures = row.failures.map(({ seed, invariant }) => `${seed} (${invariant})`).join(", ");
       lines.push(
-        `${scenario.padEnd(16)} ${String(row.seeds).padStart(6)} ${String(Math.round(row.simulatedMs / 1000)).padStart(12)} ${String(row.ok).padStart(9)} ${String(row.fail).padStart(7)} ${String(row.info).padStart(7)}  ${failures || "none"}`,
+        `${scenario.padEnd(16)} ${String(row.seeds).padStart(6)} ${String(Math.round(row.simulatedMs / 1000)).padStart(12)} ${String(row.ok).padStart(9)} ${String(row.fail).padStart(7)} ${String(row.info).padStart(7)} ${String(row.defaultReads).padStart(9)}  ${failures || "none"}`,
       );
     }
     const perMinute = Math.round((60 * this.#seeds) / seconds);
@@ -136,16 +140,18 @@ export class Tally {
     const perSeed = (simulated / Math.max(1, this.#seeds)).toFixed(0);
     lines.push(
       `${this.#seeds} seeds in ${seconds.toFixed(1)} s: ${perMinute} seeds/min of ${perSeed} simulated s each, ${Math.round(simulated / seconds)} simulated s per s, ${Math.round(this.#events / seconds)} events/s`,
-      `node events: ${this.#listEvents()}`,
+      `node events: ${this.#listEvents(false)}`,
+      `excuses used: ${this.#listEvents(true) || "none"}`,
       this.#failures === 0 ? "no violation" : `${this.#failures} seeds with violations`,
     );
     return lines.join("\n");
   }
 
-  #listEvents(): string {
+  #listEvents(isExcuse: boolean): string {
     return [...this.#eventCounts]
+      .filter(([type]) => type.startsWith(EXCUSED) === isExcuse)
       .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([type, count]) => `${type} ${count}`)
-      .join(", ");
+      .map(([type, count]) => `${type.replace(EXCUSED, "")} ${count}`)
+      .join(isExcuse ? "; " : ", ");
   }
 }

@@ -26,7 +26,7 @@ import { asPinned } from "../../src/core/shared/entry-metadata.ts";
 import { Callers } from "./callers.ts";
 import type { Settled } from "./client-adapter.ts";
 import type { ClientProcess } from "./client-process.ts";
-import { Violation } from "./violation.ts";
+import { UNDECIDED, Violation } from "./violation.ts";
 import type { World } from "./world.ts";
 
 const COLLECTION_KINDS = ["hash", "set", "sortedSet"] as const;
@@ -72,7 +72,7 @@ export class CollectionCallers extends Callers {
   check(): void {
     for (const [kind, operations] of this.#histories) {
       const verdict = checkKey(operations, textOf({}));
-      if (verdict === "unknown") this.count("search given up");
+      if (verdict === "unknown") this.world.count(UNDECIDED);
       if (verdict !== "violated") continue;
       const story = operations.map(({ callMs, returnMs, text }) => `${callMs} to ${returnMs}: ${text}`);
       throw new Violation("collections are linearizable", `${kind}\n${story.join("\n")}`);

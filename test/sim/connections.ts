@@ -10,6 +10,7 @@ import type { NodeIdentity } from "../../src/core/state-machine.ts";
 import type { CheckedCodec, Frame, Role } from "./codec.ts";
 import type { TraceDigest } from "./digest.ts";
 import type { EventQueue } from "./event-queue.ts";
+import { LateDeliveries } from "./late-deliveries.ts";
 import type { Network } from "./network.ts";
 import { checkDecodable, type Release, sharedCapabilities } from "./releases.ts";
 
@@ -81,6 +82,7 @@ const RETRANSMIT_MS_MAX = 10_000;
 const HELD_BYTES_MAX = 8 * 1024 * 1024;
 
 export class Connections {
+  readonly late = new LateDeliveries();
   readonly #queue: EventQueue;
   readonly #network: Network;
   readonly #codec: CheckedCodec;
@@ -222,6 +224,7 @@ export class Connections {
     const { release } = connection.sides[from === 0 ? 1 : 0];
     if (release !== undefined) checkDecodable(release, messages, this.#hosts(connection, from).join(" to "));
     const frame = this.#codec.encode(messages, connection.path, side.endpoint.role);
+    this.late.sent(frame, connection.sides[from === 0 ? 1 : 0].endpoint.id, this.#queue.nowMs);
     if (this.#network.profile.mode === "stream") this.#sendInOrder(connection, from, frame);
     else this.#sendLoosely(connection, from, frame);
   }
@@ -363,6 +366,7 @@ export class Connections {
   #arrive(connection: Connection, from: SideIndex, frame: Frame): void {
     const to: SideIndex = from === 0 ? 1 : 0;
     const side = connection.sides[to];
+    this.late.arrived(frame, this.#queue.nowMs);
     if (!this.#isCurrent(side)) {
       this.#answerReset(connection, to);
       return;

@@ -48,9 +48,12 @@ beforeAll(async () => {
 describe("the checkers", () => {
   test.each(CONTROLS)("catch $name: $title", ({ name, scenario, overrides, catches, firstSeed = 1 }) => {
     const seeds = Array.from({ length: SEEDS_MAX }, (_, index) => firstSeed + index);
-    // Full stores are slow to simulate, so they are off unless the mutant asks for them. Encoding every frame
-    // would take a quarter of the time and change no event.
-    const options = { hashes, overrides: { isFull: false, codecEvery: 64, ...overrides } };
+    // Full stores and extra default reads are slow to simulate, so they are off unless the mutant asks for
+    // them. Encoding every frame would take a quarter of the time and change no event.
+    const options = {
+      hashes,
+      overrides: { isFull: false, hasDefaultReaders: false, codecEvery: 64, ...overrides },
+    };
 
     let caught: RunResult | undefined;
     for (const seed of new Set([CATCHING_SEEDS[name] ?? firstSeed, ...seeds])) {

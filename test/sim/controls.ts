@@ -1,12 +1,14 @@
 // Mutants: deliberately broken nodes and clients, which show that the checkers can detect bugs. Each wraps
 // the real core, so the code under test needs no hooks.
 
+import { slotOfKey } from "../../src/base/hash.ts";
 import { ClientCore } from "../../src/client/client-core.ts";
 import { EXACT } from "../../src/core/messages/capabilities.ts";
 import type { FollowReply } from "../../src/core/messages/replies.ts";
 import type { ClearRequest, ClientRequest, WriteRequest } from "../../src/core/messages/requests.ts";
 import { NodeCore } from "../../src/core/node-core.ts";
 import type { NodeCoreOptions } from "../../src/core/options.ts";
+import { getReplyOf } from "../../src/core/read/reads.ts";
 import { settledEntry } from "../../src/core/replica/write-intents.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import { isPrepared, isRecordKey } from "../../src/core/store/entry.ts";
@@ -419,6 +421,18 @@ const createLoneReader: NodeFactory = (options, ports, now) => {
   return core;
 };
 
+/** A broken node that answers default reads from its store, even while it is copying the slot. */
+const createOwnCopyReader: NodeFactory = (options, ports, startedAt) =>
+  new (class extends WrappedNode {
+    override step(input: Input, now: Now): readonly Effect[] {
+      if (input.kind !== "client" || input.request.kind !== "get" || input.request.read !== "one")
+        return super.step(input, now);
+      const { id, key, want } = input.request;
+      const entry = ports.store.get(slotOfKey(key), key, now.wallMs);
+      return [{ kind: "reply", client: input.client, message: getReplyOf(id, want, entry?.value && entry) }];
+    }
+  })(options, ports, startedAt);
+
 export const CONTROLS: readonly Control[] = [
   {
     name: "lone-reader",
@@ -426,6 +440,13 @@ export const CONTROLS: readonly Control[] = [
     overrides: { createNode: createLoneReader },
     scenario: "reconnect-reset",
     catches: ["no acknowledged write lost"],
+  },
+  {
+    name: "own-copy-reads",
+    title: "a node answers default reads from its own store, whatever its state",
+    overrides: { createNode: createOwnCopyReader, hasDefaultReaders: true, hasNearReaders: false },
+    scenario: "ring-changes",
+    catches: ["default reads are current"],
   },
   {
     name: "early-ack",

@@ -32,6 +32,7 @@ export interface Recorded {
 /** All operations of a run, in the order of their calls. */
 export class History {
   readonly operations: Recorded[] = [];
+  onSuccess: (recorded: Recorded) => void = () => {};
 
   begin(caller: string, host: string, operation: Operation, callMs: number): Recorded {
     const recorded: Recorded = {
@@ -57,6 +58,7 @@ export class History {
       recorded.value = settled.value;
       recorded.outcome = settled.outcome;
       if (settled.keys !== undefined) recorded.keys = settled.keys;
+      this.onSuccess(recorded);
       return;
     }
     recorded.code = settled.code;

@@ -14,7 +14,7 @@ import {
 import type { Settled } from "./client-adapter.ts";
 import type { Recorded } from "./history.ts";
 import { checkLookersAtRest, judgeLookers } from "./lookers.ts";
-import { Violation } from "./violation.ts";
+import { UNDECIDED, Violation } from "./violation.ts";
 import type { World } from "./world.ts";
 
 /** The guarantees to check at the end of a run. A scenario relaxes those that its faults may break. */
@@ -90,10 +90,9 @@ export function readEverything(world: World): void {
   }
 }
 
-const GIVEN_UP = "sim: search given up";
-
 /** Runs the history checkers on every key. @throws {Violation} at the first violated guarantee */
 export function judge(world: World, promises: Promises): void {
+  world.keepsEntries = true;
   const registers = new Map<string, Recorded[]>();
   const expiring = new Map<string, Recorded[]>();
   const conditional = new Map<string, Recorded[]>();
@@ -107,19 +106,26 @@ export function judge(world: World, promises: Promises): void {
     if (kind === "t") expiring.set(key, operations);
     if (kind === "a") conditional.set(key, operations);
     if (kind === "m" && (promises.isLinearizable ?? true) && checkChanges(key, operations))
-      world.eventCounts.set(GIVEN_UP, (world.eventCounts.get(GIVEN_UP) ?? 0) + 1);
-    if (kind === "n")
-      checkCounter(
-        key,
-        operations,
-        (promises.isSharedCounterExact ?? true) && world.evicted.of(key).length === 0,
-      );
-    if (kind === "o") checkCounter(key, operations, world.evicted.of(key).length === 0);
+      world.count(UNDECIDED);
+    if (kind !== "n" && kind !== "o") continue;
+    const isExact = kind === "o" || (promises.isSharedCounterExact ?? true);
+    world.checkOrExcuse(
+      "counter evicted",
+      world.evicted.of(key).length > 0,
+      () => checkCounter(key, operations, isExact),
+      () => checkCounter(key, operations, false),
+    );
   }
   checkNoPhantoms(new Map([...registers, ...expiring, ...conditional]));
   const isInTime = (recorded: Recorded) => recorded.operation.f !== "get" || !world.isClockLate(recorded);
   const timed = [...expiring].map(([key, operations]) => [key, operations.filter(isInTime)] as const);
-  checkNoExpiredReads(new Map(timed), promises.expiryAllowanceMs ?? 1000);
+  const { expiryAllowanceMs = 1000 } = promises;
+  world.checkOrExcuse(
+    "expired read, late clock",
+    true,
+    () => checkNoExpiredReads(expiring, expiryAllowanceMs),
+    () => checkNoExpiredReads(new Map(timed), expiryAllowanceMs),
+  );
   const isBinding = ({ operation }: Recorded) => "write" in operation && operation.write !== "async";
   checkNoStaleReads("no acknowledged write lost", registers, {
     isWriteBinding: isBinding,
@@ -127,8 +133,7 @@ export function judge(world: World, promises: Promises): void {
   });
   if (promises.isLinearizable ?? true) {
     const unknown = checkLinearizable(quorumOnly(registers));
-    const givenUp = world.eventCounts.get(GIVEN_UP) ?? 0;
-    if (unknown.length > 0) world.eventCounts.set(GIVEN_UP, givenUp + unknown.length);
+    if (unknown.length > 0) world.count(UNDECIDED, unknown.length);
   }
 }
 

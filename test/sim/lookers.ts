@@ -106,7 +106,10 @@ export function judgeLookers(world: World): void {
   const touched = new Map<string, Recorded[]>();
   for (const recorded of operations) {
     const { key, f } = recorded.operation;
-    if (f === "scan") checkScan(recorded, operations, (evicted) => world.evicted.of(evicted).length > 0);
+    if (f === "scan")
+      checkScan(recorded, operations, (missing) =>
+        world.excuses("key not listed, evicted", world.evicted.of(missing).length > 0),
+      );
     if (f === "count")
       checkCount(recorded, operations, (world.transfers === undefined ? 0 : ACCOUNTS) + world.fillersWritten);
     if (!key.startsWith(`${NAME}-x`)) continue;
@@ -116,7 +119,12 @@ export function judgeLookers(world: World): void {
   }
   for (const [key, list] of touched) {
     const isEvicting = world.evicted.of(key).length > 0;
-    checkTouched(list, { isEvicting, isClockLate: (recorded) => world.isClockLate(recorded) });
+    world.checkOrExcuse(
+      "touched key, evicted or late clock",
+      true,
+      () => checkTouched(list, { isEvicting: false, isClockLate: () => false }),
+      () => checkTouched(list, { isEvicting, isClockLate: (recorded) => world.isClockLate(recorded) }),
+    );
   }
 }
 

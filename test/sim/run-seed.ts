@@ -1,7 +1,8 @@
 // Runs one scenario with one seed. `runSeed` runs it twice and requires equal fingerprints.
 
 import type { Hashes } from "../../src/base/hash.ts";
-import { Violation } from "./violation.ts";
+import { checkDefaultReads } from "./checkers/default-reads.ts";
+import { UNDECIDED, Violation } from "./violation.ts";
 import { World, type WorldOptions } from "./world.ts";
 
 /** Creates the simulated cluster of a run, with the options that the scenario needs. */
@@ -45,6 +46,7 @@ export function runOnce(seed: number, scenario: Scenario, options: RunOptions): 
   };
   try {
     scenario.run(make, seed);
+    if (world !== undefined) checkEveryRun(world);
   } catch (error) {
     if (!(error instanceof Violation)) throw error;
     violation = error;
@@ -61,6 +63,16 @@ export function runOnce(seed: number, scenario: Scenario, options: RunOptions): 
     operations,
     eventCounts: world?.eventCounts ?? new Map(),
   };
+}
+
+/** A search may reach its step limit on this many keys of a run. More would leave the run unchecked. */
+const UNDECIDED_MAX = 1;
+
+function checkEveryRun(world: World): void {
+  checkDefaultReads(world);
+  const undecided = world.eventCounts.get(UNDECIDED) ?? 0;
+  if (undecided > UNDECIDED_MAX)
+    throw new Violation("histories are checked", `${undecided} linearizability searches were undecided`);
 }
 
 /** Runs a scenario twice with one seed. A different fingerprint is itself a violation. */

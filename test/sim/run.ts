@@ -38,6 +38,7 @@ const { values } = parseArgs({
     "twice-every": { type: "string" },
     "codec-every": { type: "string" },
     "keep-going": { type: "boolean" },
+    marks: { type: "boolean" },
     minimise: { type: "boolean" },
     nodes: { type: "string" },
     news: { type: "string" },
@@ -59,6 +60,7 @@ const HELP = `npm run sim -- [options]
   --twice-every N       run only every Nth seed twice
   --codec-every N       only every Nth frame crosses the codec: a fifth less time
   --control NAME        with a deliberately broken part, which must be caught
+  --marks               print the marks (src/base/marks.ts) that each seed reaches
   --minimise            with --seed of swarm, dense, pressure, forgetful or clearing: shrinks the failure and writes its plan to a file
   --plan FILE           with --seed: runs such a plan
   --nodes A,B           membership alone at these sizes, as a table; --seeds seeds each (default 1),
@@ -126,6 +128,8 @@ async function campaign(): Promise<number> {
   }
   const take = (result: JobResult): boolean => {
     tally.add(result);
+    for (const [name] of values.marks ? result.eventCounts : [])
+      if (name.startsWith("mark: ")) console.log(`${result.scenario} ${result.seed} ${name}`);
     if (result.failure !== "") console.log(`\n${result.failure}\n`);
     const nowMs = performance.now();
     if (nowMs - lastMs >= PROGRESS_MS) {

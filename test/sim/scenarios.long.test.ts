@@ -6,8 +6,13 @@ import { swarm } from "./scenarios/swarm.ts";
 
 /** scenarios.test.ts has seed 1. Even seeds run with full stores. */
 const SEED = 2;
-/** The scenarios that neither scenarios.test.ts nor a regression seed runs. */
+/** The scenarios that scenarios.test.ts does not run. */
 const OTHERWISE_UNTESTED = [
+  "behind",
+  "pause",
+  "forgetful",
+  "clearing",
+  "dense",
   "surge",
   "gray",
   "evicted-pair",
@@ -52,7 +57,7 @@ describe("a simulated cluster", () => {
     },
   );
 
-  test.each(SWARM_SEEDS)("breaks no promise in a swarm of faults with seed %i", { tags: "soak" }, (seed) => {
+  test.each(SWARM_SEEDS)("breaks no promise in a swarm of faults with seed %i", (seed) => {
     const result = runOnce(seed, swarm, options);
 
     expectHolds(result);

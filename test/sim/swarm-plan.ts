@@ -228,6 +228,8 @@ export function runPlan(make: WorldMaker, plan: SwarmPlan): void {
   world.bootCluster(plan.nodes);
   for (let count = 1; count <= plan.clients; count++) world.startClient(`c${count}`);
   world.startWorkload(plan.workload);
+  if (plan.workload.weights?.set === undefined && world.hasDefaultReaders)
+    world.startWorkload({ name: "plain", callers: 1, weights: { set: 1 } });
   if (plan.hasLookers === true) world.startLookers();
   if (plan.hasChangers === true) world.startWorkload(CHANGERS);
   if (plan.hasLoaders === true) world.startLoaders();

@@ -8,7 +8,7 @@ import { Callers } from "./callers.ts";
 import type { CommitItem, Operation, Settled } from "./client-adapter.ts";
 import type { ClientProcess } from "./client-process.ts";
 import { prngFor } from "./randomness.ts";
-import { Violation } from "./violation.ts";
+import { UNDECIDED, Violation } from "./violation.ts";
 import type { World } from "./world.ts";
 
 /** The number of account keys. Their writes are recorded here, not in the run's shared history. */
@@ -128,7 +128,7 @@ export class Transfers extends Callers {
   check(): void {
     const done = [...this.#done, ...this.#plainReads()];
     const verdict = checkKey(toKeyOperations(withoutUnread(done)), START);
-    if (verdict === "unknown") this.count("search given up");
+    if (verdict === "unknown") this.world.count(UNDECIDED);
     if (verdict !== "violated") return;
     const story = shortestViolation(done).map(describe).join("\n");
     throw new Violation("transactions are strictly serializable", story);

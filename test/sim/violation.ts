@@ -15,3 +15,8 @@ export class Violation extends Error {
     this.event = event;
   }
 }
+
+/** The prefix of the counters of checkers' excuses. */
+export const EXCUSED = "excused: ";
+/** The counter of linearizability searches that reached their step limit. */
+export const UNDECIDED = `${EXCUSED}undecided search`;

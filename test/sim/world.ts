@@ -4,6 +4,7 @@
 // All randomness comes from generators derived from the run's seed, one per concern. Nothing reads real time.
 
 import type { Hashes } from "../../src/base/hash.ts";
+import { listenToMarks } from "../../src/base/marks.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
 import type { Message } from "../../src/core/messages/message.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
@@ -23,6 +24,7 @@ import { ClientProcess } from "./client-process.ts";
 import type { Sleep } from "./clock.ts";
 import { CheckedCodec, type Codec } from "./codec.ts";
 import { Connections } from "./connections.ts";
+import { DefaultReaders } from "./default-readers.ts";
 import { TraceDigest } from "./digest.ts";
 import { EventQueue } from "./event-queue.ts";
 import { drawsFullStores, FullLoad, fullStoreOf, isPinnedWhenFull } from "./full-load.ts";
@@ -38,7 +40,7 @@ import { prngFor } from "./randomness.ts";
 import type { Release } from "./releases.ts";
 import { createCoreClient, createCoreNode, WIRE_CODEC } from "./subjects.ts";
 import { Transfers } from "./transfers.ts";
-import { Violation } from "./violation.ts";
+import { EXCUSED, Violation } from "./violation.ts";
 import { WORKLOAD, Workload, type WorkloadOptions } from "./workload.ts";
 
 /** The parameters for creating a simulated client. */
@@ -72,6 +74,8 @@ export interface WorldOptions {
   readonly Store?: typeof ObservedStore;
   /** How often nodes write snapshots. @default never: they have none */
   readonly snapshotEveryMs?: number;
+  /** Whether writes are read back by default reads. @default true */
+  readonly hasDefaultReaders?: boolean;
   /** Whether some callers read through a near cache. @default chosen by the seed */
   readonly hasNearReaders?: boolean;
   /** How long near caches keep a value. A mutant sets this above the bound that is checked. */
@@ -125,6 +129,11 @@ export class World implements NodeObserver {
   readonly names = new Map<string, (host: string) => readonly string[]>();
   /** When a network cut that involves each host last began or ended (virtual ms). */
   readonly lastCutMs = new Map<string, number>();
+  /** Every network cut so far. */
+  readonly cuts: { readonly hosts: readonly string[]; readonly fromMs: number; untilMs: number }[] = [];
+  readonly defaultReaders: DefaultReaders;
+  /** Whether the scenario has promised that its faults lose no acknowledged entry. */
+  keepsEntries = false;
   /** The values that stores have evicted for lack of memory. */
   readonly evicted = new EvictedValues();
   /** Whether stores are kept full. Always false if the scenario sets its own store size. */
@@ -160,6 +169,9 @@ export class World implements NodeObserver {
     this.connections = new Connections({ queue, network, codec, digest });
     this.rings = new RingRegistry(options.hashes);
     this.#auditor = new AcknowledgementAuditor(this);
+    listenToMarks((name) => this.count(`mark: ${name}`));
+    this.defaultReaders = new DefaultReaders(this);
+    if (this.hasDefaultReaders) this.history.onSuccess = (call) => this.defaultReaders.follow(call);
     this.#env = {
       seed: options.seed,
       queue,
@@ -179,6 +191,10 @@ export class World implements NodeObserver {
 
   get hashes(): Hashes {
     return this.#options.hashes;
+  }
+
+  get hasDefaultReaders(): boolean {
+    return this.#options.hasDefaultReaders ?? true;
   }
 
   get replicas(): number {
@@ -371,7 +387,7 @@ export class World implements NodeObserver {
    * `sinceMs` may be lost, so their outcome becomes unknown. Reads since then are no longer checked.
    */
   forgetSince(sinceMs: number): void {
-    for (const recorded of this.history.operations) {
+    for (const recorded of [...this.history.operations, ...this.defaultReaders.history.operations]) {
       if (recorded.type !== "ok" || recorded.returnMs < sinceMs) continue;
       const isRead = ["get", "scan", "count"].includes(recorded.operation.f);
       recorded.type = isRead ? "fail" : "info";
@@ -453,10 +469,13 @@ export class World implements NodeObserver {
       for (const host of hosts) this.lastCutMs.set(host, this.nowMs);
     };
     mark();
+    const cut = { hosts, fromMs: this.nowMs, untilMs: Number.POSITIVE_INFINITY };
+    this.cuts.push(cut);
     const marked = () => {
       if (!this.#standingHeals.delete(marked)) return;
       this.trace("world", () => `heal ${hosts.join()}`);
       mark();
+      cut.untilMs = this.nowMs;
       heal();
     };
     this.#standingHeals.add(marked);
@@ -565,9 +584,27 @@ export class World implements NodeObserver {
     if (message.kind === "absenceReply") this.count(`sim: absent, ${message.cause}`);
   }
 
-  /** Adds one to {@link eventCounts}. */
-  count(name: string): void {
-    this.eventCounts.set(name, (this.eventCounts.get(name) ?? 0) + 1);
+  /** Adds to {@link eventCounts}. */
+  count(name: string, amount = 1): void {
+    this.eventCounts.set(name, (this.eventCounts.get(name) ?? 0) + amount);
+  }
+
+  /**
+   * Returns `applies`. A checker calls this where it would otherwise fail, so that its excuses are counted.
+   */
+  excuses(name: string, applies: boolean): boolean {
+    if (applies) this.count(`${EXCUSED}${name}`);
+    return applies;
+  }
+
+  /** Runs `strict`. If that fails and the excuse applies, counts the excuse and runs `relaxed` instead. */
+  checkOrExcuse(name: string, applies: boolean, strict: () => void, relaxed: () => void): void {
+    try {
+      strict();
+    } catch (error) {
+      if (!(error instanceof Violation) || !this.excuses(name, applies)) throw error;
+      relaxed();
+    }
   }
 
   #createStore(watch: StoreWatch, node: NodeProcess): Store {

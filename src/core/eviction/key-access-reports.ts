@@ -12,6 +12,7 @@
 // 5. A node that pre-copies a slot takes part too, because it may hold the copy for a whole probation.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
+import { mark } from "../../base/marks.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
@@ -91,6 +92,7 @@ export class AccessReports {
     const byPeer = this.#pending[kind];
     const { peers, view } = this.#parts;
     const newcomers = kind === "used" ? view.newcomers(slot) : [];
+    mark("reads reported to a pre-copying node", newcomers.length > 0);
     for (const peer of newcomers.length === 0 ? peers.of(slot) : new Set([...peers.of(slot), ...newcomers])) {
       if (peer === view.self) continue;
       let keys = byPeer.get(peer);

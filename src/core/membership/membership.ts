@@ -19,6 +19,7 @@
 // 3. Time during which this node was stalled never counts against another member.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
+import { mark } from "../../base/marks.ts";
 import type { Prng } from "../../base/prng.ts";
 import {
   configuredPlace,
@@ -280,6 +281,7 @@ export class Membership {
     if (this.#maybeStandBy(message, step)) return;
     const sender = { id: from, address: fromAddress };
     if (!this.hasTable && mayPredateEviction(message, this.self.id)) {
+      mark("kept place in a queued member table");
       this.#messenger.sendSync(sender, true, step);
       return;
     }

@@ -7,6 +7,7 @@
 import { isRestarted, successorId } from "../../base/cluster-id.ts";
 import type { Hashes } from "../../base/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { mark } from "../../base/marks.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import { FounderElection } from "../membership/bootstrap-election.ts";
@@ -221,6 +222,7 @@ export class Bootstrap {
     const haveAllAnswered = results.every(({ isWhole }) => isWhole);
     const others = results.flatMap(({ met }) => met);
     const hadCluster = this.hasFormerCluster || others.some(({ standing }) => standing?.isUnused === false);
+    mark("founder outlived a cluster", haveAllAnswered && hadCluster && !loaded.isKept);
     // Silent nodes or an earlier cluster may have granted locks, so each lock first waits out a lease.
     if ((!haveAllAnswered || hadCluster) && !loaded.isKept) this.#forgetAll(now);
     const id = loaded.successorIdOf(this.#randomId(now));

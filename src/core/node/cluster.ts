@@ -9,6 +9,7 @@
 
 import type { Hashes } from "../../base/hash.ts";
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
+import { mark } from "../../base/marks.ts";
 import type { Prng } from "../../base/prng.ts";
 import { type ClusterView, majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
 import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
@@ -489,7 +490,10 @@ export class Cluster implements ClusterView {
 
   #evictionPace(): EvictionPace {
     if (this.#parts.isAwaitingRecovery()) return "paused";
-    if (this.#parts.isAwaitingFormerMembers() && this.#membership.records().some(isAwaited)) return "paused";
+    if (this.#parts.isAwaitingFormerMembers() && this.#membership.records().some(isAwaited)) {
+      mark("eviction waits for snapshots");
+      return "paused";
+    }
     return this.allSupport(RECOVERY) ? "prompt" : "delayed";
   }
 
@@ -545,6 +549,7 @@ export class Cluster implements ClusterView {
       const isRestarted = record.generation !== before.generation;
       // A former member whose slots have all moved on has lost no copy, like a node with a new name.
       const isNewcomer = this.#isSettled && isOut(before.ringState) && record.ringState === "joining";
+      mark("former member rejoins as a newcomer", isRestarted && isNewcomer);
       if (isRestarted && !isNewcomer) this.#restartedUntilMs.set(record.id, now.monoMs + CLEAR_SPREAD_MS);
       if (isGone || isRestarted)
         this.#listener.memberChanged(record.id, { isGone, isRestarted, ringBefore }, now);

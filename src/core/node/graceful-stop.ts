@@ -9,6 +9,7 @@
 // - If no node is staying, or no majority answers, the slots cannot be transferred, and the node exits.
 
 import type { MemberId } from "../../base/ids.ts";
+import { mark } from "../../base/marks.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
 import { RECOVERY } from "../messages/capabilities.ts";
@@ -126,8 +127,11 @@ export class GracefulStop {
     const isOverdue = waitedMs >= SETTLE_MS_MAX;
     const staying = others.filter((id) => !this.#stopping.has(id) && !cluster.isMissing(id));
     // All nodes are stopping. Finish copying slots first, so that this node's snapshot is complete.
-    if (staying.length === 0)
-      return isOverdue || (slots.warmingCount === 0 && !this.#isAnyJoining()) ? "exit" : "wait";
+    if (staying.length === 0) {
+      if (isOverdue || (slots.warmingCount === 0 && !this.#isAnyJoining())) return "exit";
+      mark("stop waits for a joining node", slots.warmingCount === 0);
+      return "wait";
+    }
     if (now.monoMs - this.#majorityMs >= SETTLE_MS_MAX) return "exit";
     const members = others.filter((id) => cluster.isMember(id));
 

@@ -13,6 +13,7 @@
 
 import { mix32 } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
+import { mark } from "../../base/marks.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import { headerOf } from "../collections/collection-format.ts";
 import { OUTLINE } from "../collections/selection.ts";
@@ -256,11 +257,11 @@ export class PrepareRound implements Task, WriteRoundOwner {
     const open =
       asked?.isPlain === true && retryOutcomes[0] === "cannotTell" ? asked.operations[0] : undefined;
     // A later write can still settle a plain write whose version a coordinator chose (`isReplaced`).
+    const wasAboveHeld = answers.some(({ reply }) => reply.kind === "promised" && reply.wasAboveHeld);
     const mayBeReplaced =
-      open !== undefined &&
-      now.monoMs - (asked?.begunAt ?? 0) < LATER_WRITE_MS_MAX &&
-      answers.some(({ reply }) => reply.kind === "promised" && reply.wasAboveHeld);
+      open !== undefined && now.monoMs - (asked?.begunAt ?? 0) < LATER_WRITE_MS_MAX && wasAboveHeld;
     this.#isWitnessLost = isDivided && isOfThisRing && !mayBeReplaced && this.#haveOthersEnded(list, answers);
+    mark("unknown outcome given up", this.#isWitnessLost && open !== undefined && wasAboveHeld);
     const isAnyToAsk = !isComplete && list.filter((member) => view.isUsable(member)).length > answers.length;
     const needsNewVersion = this.#needsNewVersion || newest?.version === this.#plan.rejectedVersion;
     if (isDivided && isAnyToAsk && !askedAll) this.#promise(now, true);

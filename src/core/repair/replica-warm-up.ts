@@ -14,6 +14,7 @@
 // the slot is emptied: the remaining copies may hold values that were overwritten or deleted.
 
 import type { Slot } from "../../base/ids.ts";
+import { mark } from "../../base/marks.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
 import { SNAPSHOTS } from "../messages/capabilities.ts";
 import { canVouch } from "../recovery/copy-trust-rules.ts";
@@ -230,11 +231,13 @@ export class ReplicaWarmUp {
     const holders = this.#holders;
     const unsourced = this.#unsourcedSlots;
     const isOtherRing = holders.previous !== undefined;
+    mark("snapshots merged during a stuck copy", this.copy?.isDone === false && !isOtherRing);
     const others = ring.members.map(({ id }) => id).filter((id) => id !== view.self);
     // Any member may have held the slot under a ring that this node never saw: if the nodes stopped one by
     // one, or if the restarted cluster had evicted this node just before it took its place again.
     const mayHaveMoved = loaded?.isTrusted !== true || view.isRestoreWindowOpen === true;
     const asksAll = isOtherRing || (loaded?.isFullRestart === true && mayHaveMoved);
+    mark("trusted snapshot merged with all members", asksAll && !isOtherRing && loaded?.isTrusted === true);
     this.#unsourcedSlots = [];
     this.copy = new Copy(this.#parts, {
       ringId: ring.id,

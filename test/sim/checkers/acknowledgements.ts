@@ -29,6 +29,7 @@ interface Watched {
 
 /** The parts of the simulation that this checker reads. */
 export interface AuditedWorld {
+  excuses(name: string, applies: boolean): boolean;
   readonly nodes: ReadonlyMap<string, NodeProcess>;
   readonly rings: RingRegistry;
   readonly nowMs: number;
@@ -89,10 +90,10 @@ export class AcknowledgementAuditor {
     const isDisturbed = replicas.some(
       (replica) => replica?.store === undefined || replica.startedAtMs >= sinceMs,
     );
-    if (isDisturbed) return;
+    if (world.excuses("acknowledgement unchecked, replica down", isDisturbed)) return;
     // On a replica with a wrong clock, a value with a TTL may expire as soon as it is stored.
     const wasClockOff = replicas.some((replica) => replica!.loop.clock.wasOff);
-    if ("ttlMs" in request.change && request.change.ttlMs > 0 && wasClockOff) return;
+    const mayHaveExpired = "ttlMs" in request.change && request.change.ttlMs > 0 && wasClockOff;
     const held = replicas.map((replica) => this.#heldBy(replica!, request.key));
     // If one write has several versions, the oldest is the acknowledged one. The others are abandoned or
     // later copies of it.
@@ -111,7 +112,7 @@ export class AcknowledgementAuditor {
       (entry, index) => (entry !== undefined && isAtLeast(entry, oldest)) || isCleared(replicas[index]!),
     ).length;
     const needed = copiesNeeded(request.write, replicas.length);
-    if (holders < needed) {
+    if (holders < needed && !world.excuses("too few copies, wrong clock", mayHaveExpired)) {
       const where = replicas.map((replica, index) => `${replica!.id}:${held[index]?.version ?? "-"}`);
       throw new Violation(
         "acknowledged means stored",

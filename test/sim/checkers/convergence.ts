@@ -12,7 +12,10 @@ export function findDivergence(world: World, keys: Iterable<string>): string[] {
   for (const key of keys) {
     const held = world.rings.replicasOf(ringId, key).map((id) => {
       const entry = world.nodes.get(id)?.store?.peek(slotOfKey(key), key);
-      const text = wasEvictedIndependently(world, entry)
+      const text = world.excuses(
+        "copy evicted elsewhere in an upgrade",
+        wasEvictedIndependently(world, entry),
+      )
         ? NOTHING
         : describeEntry(entry, EPOCH_MS + world.nowMs);
       return { id, text };

@@ -51,8 +51,21 @@ export function withoutEvictedMisses(
     if (read.operation.f !== "get" || read.type !== "ok" || read.value !== undefined) return true;
     const last = lastAcknowledged(writes, read);
     const current = writes.filter((write) => write.callMs <= read.returnMs && !isReplaced(write, last));
-    if (current.some((write) => wasEvicted(world, write, read))) return false;
-    if (last === undefined || !isBound(read) || current.some((write) => leavesNothing(world, write, read)))
+    if (
+      world.excuses(
+        "miss, evicted",
+        current.some((write) => wasEvicted(world, write, read)),
+      )
+    )
+      return false;
+    if (last === undefined || !isBound(read) || current.some((write) => leavesNothing(write, read)))
+      return true;
+    if (
+      world.excuses(
+        "miss, wrong clock",
+        current.some((write) => mayExpireEarly(world, write)),
+      )
+    )
       return true;
     const text = `${describeRecorded(read)}\nalthough nothing deleted, expired or evicted ${describeRecorded(last)}`;
     throw new Violation("every miss has a cause", text);
@@ -78,11 +91,12 @@ function wasEvicted(world: World, { operation }: Recorded, read: Recorded): bool
     .some(({ value, atMs }) => value === operation.value && atMs <= read.returnMs);
 }
 
-function leavesNothing(world: World, write: Recorded, read: Recorded): boolean {
-  const { operation } = write;
+function leavesNothing({ operation, callMs }: Recorded, read: Recorded): boolean {
   if (operation.f !== "set") return true;
-  if (operation.ttlMs === 0) return false;
-  const isClockWrong =
-    world.isClockLate(write) || [...world.nodes.values()].some(({ loop }) => loop.clock.wasOff);
-  return isClockWrong || write.callMs + operation.ttlMs - EXPIRY_ALLOWANCE_MS <= read.returnMs;
+  return operation.ttlMs > 0 && callMs + operation.ttlMs - EXPIRY_ALLOWANCE_MS <= read.returnMs;
+}
+
+function mayExpireEarly(world: World, write: Recorded): boolean {
+  if (write.operation.f !== "set" || write.operation.ttlMs === 0) return false;
+  return world.isClockLate(write) || [...world.nodes.values()].some(({ loop }) => loop.clock.wasOff);
 }

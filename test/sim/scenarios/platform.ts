@@ -214,7 +214,8 @@ class PlatformRun {
     const registers = [...this.#world.history.byKey()].filter(([key]) => key.startsWith("w-r"));
     checkNoStaleReads("no old value is read", new Map(registers), {
       isWriteBinding: () => true,
-      isReadBound: (read) => read.value !== undefined && !isInSplit(read),
+      isReadBound: (read) =>
+        read.value !== undefined && !this.#world.excuses("read unchecked, two clusters", isInSplit(read)),
     });
   }
 }
