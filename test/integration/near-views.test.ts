@@ -55,3 +55,13 @@ test("view with near: true keeps no read that overlaps a write from before the v
 test("view throws ERR_INVALID_ARGUMENT for near settings, which belong to the client", () => {
   expect(() => open().view("a:", { near: { staleFor: 5 } as never })).toThrow(/near must be true or false/);
 });
+
+test("getOrSet returns a copy of its own to each caller, when the near cache answers", async () => {
+  const cache = open({ near: { staleFor: "1h" } });
+  const read = () => cache.getOrSet("menu", () => [{ items: ["tea"] }], "1h");
+
+  for (let call = 0; call < 4; call++) (await read())[0]!.items.push("changed");
+
+  expect(await read()).toEqual([{ items: ["tea"] }]);
+  expect(cache.stats().near?.hits).toBe(3);
+});

@@ -113,7 +113,7 @@ export class ReadThrough {
       }
       plan.onHit?.();
       if (this.#isDueToRenew(reply)) this.#loader.renewals.start(plan);
-      return this.decode(reply.format, reply.value);
+      return near === undefined ? this.decode(reply.format, reply.value) : near.copy(this.decode);
     } finally {
       inFlight.end();
     }

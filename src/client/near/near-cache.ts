@@ -58,6 +58,11 @@ export interface Following {
   untilMs(wallMs: number): number;
 }
 
+export interface NearHit extends GetReply {
+  /** Returns the value, which the caller may change. Plain data is decoded only the first time. */
+  copy(decode: Decode): unknown;
+}
+
 interface NearEntry {
   readonly format: GetReply["format"];
   readonly version: number;
@@ -153,22 +158,18 @@ export class NearCache {
   }
 
   /** Returns the cached entry as a reply; `undefined` on a miss. */
-  get(key: string): GetReply | undefined {
+  get(key: string): NearHit | undefined {
     const entry = this.#find(key);
     if (entry === undefined) return undefined;
     const { format, version, expiresAt } = entry;
-    return { kind: "got", id: 0, found: true, format, value: bytesOf(entry), version, expiresAt };
+    const copy = (decode: Decode): unknown => decodedCopy(entry, decode);
+    return { kind: "got", id: 0, found: true, format, value: bytesOf(entry), version, expiresAt, copy };
   }
 
   /** Returns the decoded value, or `undefined` on a miss. Throws ERR_PROTOCOL for undecodable bytes. */
   value(key: string, decode: Decode = decodeValue): unknown {
     const entry = this.#find(key);
-    if (entry === undefined) return undefined;
-    if (entry.value !== undefined) return copyOf(entry.value);
-    const value = decode(entry.format, bytesOf(entry));
-    // Keep the decoded value for later reads. If it equals `content`, share that string to save memory.
-    if (isPlainTree(value)) entry.value = value === entry.content ? entry.content : copyOf(value);
-    return value;
+    return entry && decodedCopy(entry, decode);
   }
 
   #find(key: string): NearEntry | undefined {
@@ -334,6 +335,14 @@ export class NearCache {
 function contentOf(bytes: Uint8Array): NearEntry["content"] {
   if (bytes.length > TEXT_BYTES_MAX) return bytes.slice();
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
+}
+
+function decodedCopy(entry: NearEntry, decode: Decode): unknown {
+  if (entry.value !== undefined) return copyOf(entry.value);
+  const value = decode(entry.format, bytesOf(entry));
+  // Keep the decoded value for later reads. If it equals `content`, share that string to save memory.
+  if (isPlainTree(value)) entry.value = value === entry.content ? entry.content : copyOf(value);
+  return value;
 }
 
 function bytesOf({ content }: NearEntry): Uint8Array {
