@@ -330,7 +330,7 @@ describe("ringhold", () => {
     }
   });
 
-  test("names no flag that there is not when a secret is too short", async () => {
+  test("names only existing flags when a secret is too short", async () => {
     const file = join(root, "short");
     writeFileSync(file, "hush\n");
     const inFile = await ringhold(["node", "--secret-file", file]);

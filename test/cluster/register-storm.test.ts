@@ -31,7 +31,7 @@ async function verdictOn(target: StormTarget, calls: number) {
 }
 
 describe("RegisterStorm", () => {
-  test("finds nothing wrong with a map", async () => {
+  test("reports no violation for a linearizable store", async () => {
     const verdict = await verdictOn(memory(), 200);
 
     expect(verdict).toMatchObject({ violatedKeys: [], undecidedKeys: [], unknown: 0, failed: 0 });

@@ -174,7 +174,7 @@ test("a missing lock is taken again, unless another node has used the folder mea
   await folder.close();
 });
 
-test("a lock that was left over is taken", async () => {
+test("DataFolder.open takes over a stale lock", async () => {
   const path = await newFolder();
   await writeFile(join(path, "ringhold.lock"), "not even JSON");
 
@@ -204,7 +204,7 @@ test("snapshots of another cluster, or of a newer release, are refused and stay"
   await folder.close();
 });
 
-test("a file is not a folder", async () => {
+test("DataFolder.open rejects a path that is a file or lies below one", async () => {
   const file = join(await newFolder(), "file");
   await writeFile(file, "");
 

@@ -94,7 +94,9 @@ test("entries come out of a store and into it as they do one by one", async () =
   );
 });
 
-test("a full disk is the system's error, and not a silent loss", { tags: "linux" }, async () => {
+test("writing a snapshot rejects with the system's error when the disk is full", {
+  tags: "linux",
+}, async () => {
   const store = newStore();
   fill(store, [entry("a", 1)]);
 
@@ -174,7 +176,7 @@ test("a store that is smaller than the snapshot takes what fits", async () => {
   expect(bytes).toBeLessThanOrEqual(bytesMax);
 });
 
-test("what was invalidated is known before any entry", async () => {
+test("loading a snapshot applies its invalidations before any entry", async () => {
   const file = join(await newFolder(), "rules");
   const store = newStore();
   fill(store, [entry("user:1", 10), entry("user:2", 30)]);
@@ -196,7 +198,7 @@ test("what was invalidated is known before any entry", async () => {
   expect(copy.get(slotOfKey("user:2"), "user:2", WALL_MS)?.version).toBe(30);
 });
 
-test("what has expired since is left for a clock that was compared", async () => {
+test("loading a snapshot keeps expired entries until the clock has been checked", async () => {
   const file = join(await newFolder(), "expiring");
   const store = newStore();
   fill(store, [entry("soon", 1, { expiresAt: WALL_MS + 5 })]);

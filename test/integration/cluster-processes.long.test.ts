@@ -138,7 +138,7 @@ describe("ringhold cluster start", () => {
 });
 
 describe("A cluster that was stopped from another terminal", () => {
-  test("takes nothing with it of the one that was started in its place", async () => {
+  test("leaves the state of a replacement cluster intact when it ends", async () => {
     const { child } = await folder.startForeground("--nodes", "1", "--memory", "16mb");
     // Suspend the foreground command, as Ctrl-Z does, so that it does not notice that its nodes stop.
     child.kill("SIGSTOP");
@@ -165,7 +165,7 @@ describe("Ports of nodes and of their Redis servers", () => {
 });
 
 describe("ringhold cluster pause, resume, remove, status", () => {
-  test("do that to the node, and the table shows it", async () => {
+  test("change the node's state, which cluster status then shows", async () => {
     await cluster("start", "--nodes", "3", "--port", "0", "--detach");
     await cluster("pause", "node-3");
     expect((await cluster("status")).stdout).toMatch(/\nnode-3 +paused /);

@@ -67,7 +67,7 @@ describe("The Redis server", () => {
     ]);
   });
 
-  test("speaks RESP3 to who asks for it, and RESP2 again", async () => {
+  test("HELLO switches a connection to RESP3 and back to RESP2", async () => {
     await fresh();
 
     expect(await redis.ask("hello 3")).toMatch(/^%7\r\n\$6\r\nserver\r\n\$5\r\nredis\r\n/);
@@ -91,7 +91,7 @@ describe("The Redis server", () => {
     expect(await redis.ask("info server")).toContain(`redis_version:${version}.`);
   });
 
-  test("lets a subscriber of RESP2 do little else", async () => {
+  test("refuses ordinary commands while a RESP2 connection is subscribed", async () => {
     await fresh();
 
     expect(await redis.ask("psubscribe a*")).toBe("*3\r\n$10\r\npsubscribe\r\n$2\r\na*\r\n:1\r\n");
@@ -153,7 +153,7 @@ describe("The Redis server", () => {
     expect(await redis.ask("pexpiretime timed")).toBe(":4000000001000\r\n");
   });
 
-  test("counts on where the SDK counted, beyond what a double holds", async () => {
+  test("increments a counter of the SDK exactly, beyond the precision of a double", async () => {
     await fresh();
     await node.cache().increment("count", 9_007_199_254_740_990);
 
@@ -194,7 +194,7 @@ describe("The Redis server", () => {
     expect(await redis.ask("get w")).toBe("$2\r\n10\r\n");
   });
 
-  test("refuses a transaction whose promise it could not keep", async () => {
+  test("refuses a transaction that it cannot run atomically", async () => {
     await fresh();
     const writes = Array.from({ length: 101 }, (_, index) => `set w${index} 1`);
     for (const line of ["watch w", "multi", ...writes]) await redis.ask(line);
@@ -231,7 +231,7 @@ describe("The Redis server", () => {
     expect(await redis.ask("scan 0 type hash count 1000")).toBe("*2\r\n$1\r\n0\r\n*0\r\n");
   });
 
-  test("closes what cannot be parsed, after the answers before it", async () => {
+  test("answers earlier commands and closes the connection after a parse error", async () => {
     await fresh();
     redis.write("PING\r\n*1\r\n$3\r\nSET\r\n*1\r\n:1\r\n");
 
@@ -412,7 +412,7 @@ describe("A Redis server with a secret", () => {
     node = await start({ secret });
   });
 
-  test("answers nothing before it is proved, and closes", async () => {
+  test("refuses commands before authentication, and closes the connection", async () => {
     for (const line of ["get k", "info", "ping", "client id", "nosuch", "set k v"]) {
       const redis = await dial(node);
       expect(await redis.ask(line)).toBe("-NOAUTH Authentication required.\r\n");
@@ -422,7 +422,7 @@ describe("A Redis server with a secret", () => {
     expect(await redis.ask("hello 3")).toMatch(/^-NOAUTH HELLO must be called/);
   });
 
-  test("lets in with AUTH and with HELLO AUTH", async () => {
+  test("authenticates a client by AUTH or HELLO AUTH", async () => {
     const [a, b] = [await dial(node), await dial(node)];
 
     expect(await a.ask(`auth ${secret}`)).toBe("+OK\r\n");
@@ -440,7 +440,7 @@ describe("A Redis server with a secret", () => {
     expect(await node.cache().has("behind")).toBe(false);
   });
 
-  test("takes only small requests before it is proved", async () => {
+  test("refuses large requests before authentication", async () => {
     const redis = await dial(node);
     redis.write("*11\r\n");
 

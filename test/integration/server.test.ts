@@ -139,7 +139,7 @@ describe("openServer", () => {
     expect(Math.abs(coreOptions.generation - Date.now())).toBeLessThan(60_000);
   });
 
-  test("leaves the genesis to the seeds when it has some", async () => {
+  test("does not bootstrap a cluster when join is set", async () => {
     const seed = await closedAddress();
 
     const { coreOptions } = await open({ join: seed });

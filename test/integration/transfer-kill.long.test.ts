@@ -25,7 +25,7 @@ const [MIDDLE_MIN, MIDDLE_MAX] = [0.15, 0.8];
 const DEAD_GRACE = "30s";
 
 describe("A transfer that is interrupted by SIGKILL", () => {
-  test("goes on where it was when a sending node is killed and comes back", async () => {
+  test("resumes the transfer when a sending node is killed and restarted", async () => {
     await withKeys(3, {}, async ({ cluster, reader }) => {
       const adding = cluster.add();
       const atKill = await untilMiddle(cluster, "node-4", (3 / 4) * KEYS);

@@ -251,7 +251,7 @@ describe("Users of the SDK", () => {
     await expect(as("cluster-all")).rejects.toMatchObject({ code: "ERR_CONFLICT" });
   });
 
-  test("act as who they proved to be, whatever else they hold", async () => {
+  test("have only the rights of the user that they authenticated as", async () => {
     // Each connection has one identity: the permissions of user B do not extend to user A's connection.
     const [a, b] = [await connectAs("read-a"), await connectAs("write-all")];
 
@@ -480,7 +480,7 @@ describe("Users of collections", () => {
 });
 
 describe("Users of the pages", () => {
-  test("read them if they are of the class admin", async () => {
+  test("GET /status returns 200 only to a user of the class admin", async () => {
     const { address } = nodes[0]!.status();
     const status = async (user: string, secret: string) =>
       (await httpGet(address, "/status", { user, secret, timeoutMs: TIMEOUT_MS })).status;

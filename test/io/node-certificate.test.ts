@@ -114,7 +114,7 @@ describe("isCertifiedFor", () => {
       expect(isCertifiedFor(socket, address)).toBe(false);
   });
 
-  test("takes what is no address for one that is not certified", () => {
+  test("treats a malformed address as not certified", () => {
     const socket = shown("DNS:a.example");
 
     for (const address of ["", "a.example:99999", ":::", "[::", "a.example:x", "%zz"])

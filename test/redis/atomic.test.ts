@@ -155,7 +155,7 @@ describe("runAtomically", () => {
     expect(outcome).toEqual({ kind: "done", result: [undefined, "v"] });
   });
 
-  test("answers several keys out of one state", async () => {
+  test("reads several keys from one consistent state", async () => {
     const keys = new MapKeyspace();
     for (const key of ["a", "b"]) keys.put(key, "0");
     let changes = 0;

@@ -30,7 +30,7 @@ function writtenBy(name: string, ...words: string[]): Change[] {
 }
 
 describe("The EXPIRE family", () => {
-  test("lets the coordinator's clock count a usual ttl", () => {
+  test("sends an ordinary TTL as a duration, for the coordinator's clock", () => {
     expect(writtenBy("expire", "100")).toEqual([{ type: "touch", ttlMs: 100_000 }]);
     expect(writtenBy("pexpire", "100")).toEqual([{ type: "touch", ttlMs: 100 }]);
   });

@@ -39,7 +39,7 @@ describe("estimateFreeCapacity", () => {
 });
 
 describe("planCapacity", () => {
-  test("takes as many nodes as there have to be copies", () => {
+  test("plans at least as many nodes as replicas", () => {
     expect(planCapacity(DEMAND)).toMatchObject({ nodes: 3, replicas: 3, because: "copies" });
     expect(planCapacity({ ...DEMAND, survive: 0 })).toMatchObject({ nodes: 1, replicas: 1 });
     expect(planCapacity({ ...DEMAND, survive: 2 })).toMatchObject({ nodes: 5, replicas: 5 });
@@ -54,7 +54,7 @@ describe("planCapacity", () => {
     expect((nodes - 2) * 16 * GIB).toBeLessThan(1.2 * 3 * 500e6 * entryBytes);
   });
 
-  test("does all calls with the nodes that are left, and has room for peaks", () => {
+  test("plans enough nodes for the peak call rate after a failure", () => {
     const plan = planCapacity({ ...DEMAND, readsPerSecond: 200_000, writesPerSecond: 20_000 })!;
 
     // Reads and writes each need 2 s of CPU time per second, so 4 cores in total.
@@ -69,7 +69,7 @@ describe("planCapacity", () => {
     expect(planCapacity({ ...DEMAND, keys: 1e12 })).toBeUndefined();
   });
 
-  test("knows what the store takes for an entry", async () => {
+  test("estimates an entry's size as the store counts it", async () => {
     const store = new SegmentStore({ bytesMax: 512 * 1024 ** 2 }, await loadHashes());
     const [keys, value] = [100_000, new Uint8Array(100)];
     for (let index = 0; index < keys; index++) {

@@ -107,7 +107,7 @@ describe("planChange", () => {
     expect(guessed.rate.measuredAt).toBeUndefined();
   });
 
-  test("goes by the others' mean for a member that did not answer", () => {
+  test("uses the other members' mean when a member did not answer", () => {
     const silent = loads(16_384);
     silent.delete(member(2).id);
 

@@ -158,7 +158,7 @@ describe("ClientCore with sets of its own", () => {
     expect(harness.error(callId)).toMatchObject({ code: "ERR_FORBIDDEN", applied: "no" });
   });
 
-  test("leaves a key to coordinators for a while that others write as well", () => {
+  test("set uses a coordinator for a while when other clients write the key", () => {
     const harness = connected();
     const [first] = harness.replicasOf("k");
     first!.answer = (request) => (request.kind === "replicate" ? refuse("newer")(request) : 0);
@@ -292,7 +292,7 @@ describe("ClientCore with sets of its own", () => {
     expect(writesIn(harness).map(({ key }) => key)).toEqual(["k"].slice(0, writes));
   });
 
-  test("sends sets to all replicas again when the trouble is over", () => {
+  test("set returns to the fast path when the replicas have recovered", () => {
     const harness = connected();
     for (const node of harness.nodes)
       node.answer = (request) => (request.kind === "replicate" ? refuse("ring")(request) : 0);
@@ -418,7 +418,7 @@ describe("ClientCore with sets of its own", () => {
     expect(requestsTo(second, "confirm").at(-1)).toMatchObject({ lacking: [], namedBefore: 0 });
   });
 
-  test("counts those names from nothing on a connection that it has made anew", () => {
+  test("restarts its count of sent names after a reconnection", () => {
     const harness = connected({ nodes: 3 });
     const [first, , third] = harness.replicasOf("k") as [ScriptedNode, ScriptedNode, ScriptedNode];
     const { answer } = third;
@@ -439,7 +439,7 @@ describe("ClientCore with sets of its own", () => {
     expect(confirms.at(-1)).toMatchObject({ namedBefore: 0 });
   });
 
-  test("is quiet when everything is confirmed", () => {
+  test("sends nothing more when all writes are confirmed", () => {
     const harness = connected({ nodes: 3 });
     harness.set("k");
     harness.advance(1_000);

@@ -321,7 +321,7 @@ describe("Membership and its own record", () => {
     expect(again).toEqual([]);
   });
 
-  test("Membership leaves the telling to gossip beyond 32 live peers", () => {
+  test("Membership gossips instead of broadcasting when it has over 32 live peers", () => {
     const node = nodeWith(...Array.from({ length: 33 }, (_, index) => `p${index}`));
 
     const effects = node.setSelf({ ringState: "leaving" });
@@ -375,7 +375,7 @@ describe("Membership of a node that starts", () => {
     expect(self).toMatchObject({ zone: "a", weight: 3, placeSeq: 0, wanted: { zone: "b", weight: 4 } });
   });
 
-  test("Membership has the place that it asks for at once while it waits to join", () => {
+  test("Membership applies a requested placement at once while the node is joining", () => {
     const node = new Node({ startsInRing: false, seeds: ["a:7400"] });
     node.sync("a", false, recordOf("a"));
 
@@ -384,7 +384,7 @@ describe("Membership of a node that starts", () => {
     expect(node.membership.self).toMatchObject({ zone: "b", weight: 1, wanted: { zone: "b", weight: 1 } });
   });
 
-  test("Membership tells its wish once, and takes the place that others give it", () => {
+  test("Membership announces a requested placement once, and adopts the one that it is assigned", () => {
     const node = new Node();
     node.sync("a", false, recordOf("a"));
 
@@ -440,7 +440,7 @@ describe("Membership of a node that starts", () => {
     expect(sends(node.link("c", true, "c:7400"))).toEqual([]);
   });
 
-  test("Membership goes on looking for the named that are not in view", () => {
+  test("Membership keeps dialling named members that are missing from its view", () => {
     const node = new Node({ startsInRing: false, seeds: ["a:7400", "late:7400"] });
     node.run(0);
     node.looked("a");
@@ -489,7 +489,7 @@ describe("Membership and others", () => {
     expect(sends(other)).toEqual([]);
   });
 
-  test("Membership tells a suspect in the probe what is held against it", () => {
+  test("Membership includes the suspicion in its probe of a suspect", () => {
     const node = nodeWith("a", "b", "c");
     node.gossip("b", recordOf("a", { liveness: "suspect" }));
 
@@ -536,7 +536,7 @@ describe("Membership and others", () => {
     expect(effects.some((effect) => effect.kind === "redial" && effect.member === "a")).toBe(true);
   });
 
-  test("Membership takes dead in a full sync for suspect, and in gossip for dead", () => {
+  test("Membership treats a dead record as a suspicion in a full sync, and as a death in gossip", () => {
     const node = nodeWith("a", "b", "c", "d");
 
     node.sync("d", false, recordOf("a", { liveness: "dead" }));
@@ -791,7 +791,7 @@ describe("Membership after standing still", () => {
     expect(node.livenessOf("a")).toBe("suspect");
   });
 
-  test("Membership puts a verdict that is a little late off by 20 ms, once", () => {
+  test("Membership postpones declaring a death once, by 20 ms, when its timer is slightly late", () => {
     const node = suspicious();
     node.run(1_990);
     const lateMs = 150;

@@ -59,7 +59,7 @@ describe("Admission", () => {
     expect(admission.consider(TARGET_MS, STANDING_MS + CALM_MS + 1)).toBe(0);
   });
 
-  test("does not take a process that stood still for an overloaded one", () => {
+  test("sheds no request after an event loop stall", () => {
     const admission = new Admission();
     admission.consider(TARGET_MS, 0);
     admission.stalled();

@@ -165,7 +165,7 @@ describe("planOf", () => {
 });
 
 describe("planOf, of a ring that is nearly full,", () => {
-  test("lets in as many as there is room for", () => {
+  test("planOf admits joining nodes up to the limit of 1,024 members", () => {
     const names = Array.from({ length: 1_020 }, (_, index) => `m${String(index).padStart(4, "0")}`);
     const joiners = Array.from({ length: 10 }, (_, index) => member(`z${index}`, { ringState: "joining" }));
 
@@ -182,7 +182,7 @@ describe("changesToEnact", () => {
   const withLate = (late: MemberRecord) =>
     [...RING, JOINER].map((record) => (record.id === late.id ? late : record));
 
-  test("only the arbiter enacts, and only what is planned", () => {
+  test("commits a ring change only on the arbiter, and only when it is planned", () => {
     expect(changesToEnact(viewOf("a", [...RING, JOINER]))).toEqual([{ id: "d", ringState: "warming" }]);
     expect(isEnacted("b", [...RING, JOINER])).toBe(false);
     expect(isEnacted("a", RING)).toBe(false);
@@ -281,7 +281,7 @@ describe("ownNextState", () => {
 });
 
 describe("arbiterOf", () => {
-  test("is the lowest id alive in the ring", () => {
+  test("arbiterOf returns the live ring member with the lowest ID", () => {
     expect(arbiterOf([member("b"), member("a", { liveness: "suspect" }), member("c")])).toBe("b");
     expect(arbiterOf([{ ...JOINER, id: "0" as MemberId }, member("c")])).toBe("c");
     expect(arbiterOf([JOINER])).toBeUndefined();

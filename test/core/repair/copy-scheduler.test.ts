@@ -104,7 +104,7 @@ function ringOf(members: readonly string[]): Ring {
 }
 
 describe("Fill", () => {
-  test("makes warming slots count once they are copied", () => {
+  test("counts a warming slot in quorums once it is copied", () => {
     const { fill, slots, ring, store, node, run, now } = makeFill();
     slots.reset();
     slots.adopt(ring, SELF, false);
@@ -449,7 +449,7 @@ describe("Fill", () => {
     expect(usable.size).toBe(3);
   });
 
-  test("rehearses a planned ring once, however often it hears of the plan", () => {
+  test("pre-copies a planned ring once when the plan is announced repeatedly", () => {
     const { fill, slots, outbox, now } = makeFill();
     slots.reset();
     const plan = () => fill.preCopy(ringOf(["a", "b"]), now());
@@ -473,7 +473,7 @@ describe("Fill", () => {
     expect([fill.preparedRingId, sent(outbox.take())]).toEqual([next.id, []]);
   });
 
-  test("leaves slots that are filling under the present ring out of a rehearsal", () => {
+  test("omits a slot from the pre-copy while it is warming under the current ring", () => {
     const { fill, slots, ring, outbox, now } = makeFill();
     slots.reset();
     slots.adopt(ring, SELF, false);

@@ -169,7 +169,7 @@ describe("Copy", () => {
     expect(pulls.map(([to]) => to)).toEqual(["b"]);
   });
 
-  test("moves no entry of a slot that is the same", () => {
+  test("transfers no entry when the slot's digests are equal", () => {
     const { node, store, copy, advance } = makeCopy();
     for (const one of [store, node("b").store, node("c").store]) one.merge(SLOT, entry(), at(1).wallMs);
 
@@ -201,7 +201,7 @@ describe("Copy", () => {
     expect(done).toEqual([[SLOT, 1]]);
   });
 
-  test("waits for nobody absent when told so, but for one answer", () => {
+  test("needs one reply when it is told not to wait for unreachable sources", () => {
     const { usable, done, advance } = makeCopy(COMPARISON);
     usable.delete("b");
     usable.delete("c");
@@ -243,7 +243,7 @@ describe("Copy", () => {
     expect(copy.deadline()).toBe(at(80).monoMs);
   });
 
-  test("asks again, after a rest, who answered for another ring", () => {
+  test("retries after a pause when a source replied for another ring", () => {
     const { node, done, advance } = makeCopy();
     const c = node("c");
     Object.assign(c.view, { ring: undefined });
@@ -380,7 +380,7 @@ describe("Copy", () => {
     expect(done).toHaveLength(2_000);
   });
 
-  test("takes over floors and clears", () => {
+  test("copies a slot's eviction floor and cleared version from its source", () => {
     const { node, store, advance } = makeCopy({ needed: () => 1 });
     store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
     node("b").store.clear(SLOT, version(4));

@@ -316,7 +316,7 @@ describe("SegmentStore", () => {
     ]);
   });
 
-  test("keeps what was read as it was, whatever happens to the store meanwhile", () => {
+  test("returns values that later changes of the store do not alter", () => {
     const store = tiny(40_000);
     const lengths = [0, 1, 31, 100, 2_000];
     for (const [index, length] of lengths.entries())
@@ -365,7 +365,7 @@ describe("SegmentStore", () => {
     expect(store.stats().bytes).toBeLessThanOrEqual(2 * 512);
   });
 
-  test("holds a hundred thousand keys of one slot, and lets them go again", () => {
+  test("stores and removes 100,000 keys of one slot", () => {
     const store = new SegmentStore({ bytesMax: 32 * 1024 * 1024 }, TEST_HASHES);
     const count = 100_000;
     for (let index = 0; index < count; index++) store.merge(SLOT, value(`{tag}${index}`, 1), T0);
@@ -588,7 +588,7 @@ describe("SegmentStore with a watch", () => {
     return { told, store: new SegmentStore({ bytesMax, segmentBytes: 1024 }, TEST_HASHES, watch) };
   }
 
-  test("tells of every version that is stored, and of none that is refused", () => {
+  test("notifies its listener of stored versions, and not of refused ones", () => {
     const { store, told } = setUp();
 
     store.merge(SLOT, value("k", 2), T0);
@@ -601,7 +601,7 @@ describe("SegmentStore with a watch", () => {
     expect(told).toEqual(["k 2", "k 3", `slot ${SLOT}`]);
   });
 
-  test("tells of values that expire or are evicted, by their keys", () => {
+  test("notifies its listener of the key when a value expires or is evicted", () => {
     const { store, told } = setUp(64 * 1024);
     store.merge(SLOT, value("short", 1, { expiresAt: T0 + 10 }), T0);
     store.sweep(T0 + 11, 1_000);

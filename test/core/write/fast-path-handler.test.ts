@@ -74,7 +74,7 @@ describe("FastPathHandler.take", () => {
     expect(trio.a.slots.needsRepair(slotOfKey(other))).toBe(true);
   });
 
-  test("leaves a key alone whose changes are being decided here", () => {
+  test("take refuses a key while this node coordinates a change of it", () => {
     const trio = new Trio(hashes);
     const request = directWrite(trio);
     trio.held.add("b").add("c");

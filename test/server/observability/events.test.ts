@@ -59,7 +59,7 @@ describe("describe", () => {
     ]);
   });
 
-  test("keeps what can happen with each request at debug", () => {
+  test("logs per-request events at the debug level", () => {
     const perRequest = [
       "hintStored",
       "readRepaired",
@@ -207,7 +207,7 @@ describe("RequestMetrics", () => {
 });
 
 describe("MetricWriter", () => {
-  test("escapes what labels and help may hold", () => {
+  test("escapes special characters in labels and help texts", () => {
     const writer = new MetricWriter();
 
     writer.metric("m", "gauge", "a\\b\nc");
