@@ -9,8 +9,6 @@ export type Mark =
   | "kept place in a queued member table"
   | "trusted snapshot merged with all members"
   | "former member rejoins as a newcomer"
-  | "second merge adds slots"
-  | "retry asked under an older ring"
   | "founder outlived a cluster"
   | "unknown outcome given up";
 

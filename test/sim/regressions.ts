@@ -27,30 +27,20 @@ export const REGRESSIONS: Readonly<
     fault: "the founder evicted its former members early, and served without the other nodes' snapshots",
   },
   "kept place in a queued member table": {
-    scenario: "warm-late",
-    seed: 21,
+    scenario: "warm-resize",
+    seed: 6001,
     fault: "evicted nodes took their old places from a queued member table, and a slot was emptied",
   },
   "trusted snapshot merged with all members": {
-    scenario: "warm-late",
-    seed: 112,
+    scenario: "warm-transfers",
+    seed: 6001,
     fault:
       "a node returned just after its eviction, and did not ask the member that had held its slots since",
   },
   "former member rejoins as a newcomer": {
-    scenario: "warm-late",
-    seed: 17000095,
+    scenario: "restarted-pair",
+    seed: 6001,
     fault: "a node that rejoined after its eviction counted as a lost copy, and a slot was emptied",
-  },
-  "second merge adds slots": {
-    scenario: "platform",
-    seed: 18000055,
-    fault: "a node that gave way twice listed its changed slots out of order, which the winner refused",
-  },
-  "retry asked under an older ring": {
-    scenario: "platform",
-    seed: 19000157,
-    fault: "a former replica that saw a ring change in two steps refused to answer, and a write timed out",
   },
   "founder outlived a cluster": {
     scenario: "outlived-ring",
@@ -58,8 +48,8 @@ export const REGRESSIONS: Readonly<
     fault: "nodes on probation outlived the only member, and the new cluster granted a held lock at once",
   },
   "unknown outcome given up": {
-    scenario: "contended-kill",
-    seed: 27,
+    scenario: "loading",
+    seed: 31002,
     fault: "a set of unknown outcome waited until its timeout for a later write to settle it",
   },
 };

@@ -123,6 +123,7 @@ export class Membership {
   readonly #syncs: FullSyncs;
   #sweepAtMs: number;
   #namesake: MemberRecord | undefined;
+  #hasLostName = false;
   /** The cached result of {@link deadline}. Handling a message, a tick or any other event resets it. */
   #deadlineMs: number | undefined;
   /** The cached result of {@link isClusterDead}, and the member table version that it is valid for. */
@@ -227,6 +228,11 @@ export class Membership {
   /** The later process that has taken this node's name. While there is one, other gossip is ignored. */
   get namesake(): MemberRecord | undefined {
     return this.#namesake;
+  }
+
+  /** Whether a later process took this node's name after it had left. The members then talk only to that. */
+  get hasLostName(): boolean {
+    return this.#hasLostName;
   }
 
   /** The last record of this node's previous run, if that left the ring or was evicted. */
@@ -467,8 +473,12 @@ export class Membership {
 
   #maybeStandBy(message: GossipMessage, step: Step): boolean {
     const { self, namesake: known } = this;
-    if (isOut(self.ringState)) return false;
-    this.#namesake = namesakeAfter(message, { known, self, wallMs: step.now.wallMs });
+    const namesake = namesakeAfter(message, { known, self, wallMs: step.now.wallMs });
+    if (isOut(self.ringState)) {
+      this.#hasLostName ||= namesake !== undefined;
+      return false;
+    }
+    this.#namesake = namesake;
     if (this.#namesake === undefined) return false;
     if (known === undefined) step.out.push({ kind: "unlink", hasClients: true });
     this.#view.reportDuplicate(this.#namesake.address, step);

@@ -223,7 +223,7 @@ export class RingLifecycle {
     );
     if (isTaken) this.#takenMs = Math.min(this.#takenMs, now.monoMs);
     const isUnneeded = isTaken && (others.length === 0 || now.monoMs - this.#takenMs >= RETRY_WINDOW_MS);
-    if (isUnneeded || now.monoMs - this.#leftMs >= RELEASE_PATIENCE_MS) {
+    if (isUnneeded || cluster.membership.hasLostName || now.monoMs - this.#leftMs >= RELEASE_PATIENCE_MS) {
       this.#release();
       return;
     }

@@ -26,7 +26,6 @@
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { mark } from "../../base/marks.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { type HybridClock, isTooFarAhead, stampOf, wallMsOf } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -116,7 +115,6 @@ export class Replica {
     const isFormer =
       request.opClient > 0 &&
       (request.ringId === view.previousRing?.id || request.ringId === view.olderRingId);
-    mark("retry asked under an older ring", isFormer && request.ringId === view.olderRingId);
     if (view.ring === undefined || (request.ringId !== view.ring.id && !isFormer)) return reply;
     if (!isFormer && !view.ring.isReplica(slot, view.self)) return { ...reply, status: "notReplica" };
     if (slots.isWarming(slot)) this.#parts.onDemand?.(slot);

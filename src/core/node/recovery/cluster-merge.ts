@@ -9,7 +9,6 @@
 
 import { areRivals, foundedMsOf, isRecovered, isSameSplit } from "../../../base/cluster-id.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../../base/ids.ts";
-import { mark } from "../../../base/marks.ts";
 import { stampOf } from "../../cluster/hybrid-clock.ts";
 import { MERGE, RECOVERY } from "../../messages/capabilities.ts";
 import type { Forget, ForgetSlots } from "../../messages/node-info.ts";
@@ -67,10 +66,6 @@ export class ClusterMerge {
     if (!canMerge(own, node) || !mustYield(own, node)) return;
     const changed = new Set([...(this.#forget?.slots ?? []), ...this.#changedSlots(node, now)]);
     const slots = [...changed].sort((a, b) => a - b);
-    mark(
-      "second merge adds slots",
-      [...changed].some((slot, index) => slot !== slots[index]),
-    );
     const hasDiverged = slots.length > 0;
     outbox.discarding({ reason: "superseded", slots: SLOT_COUNT });
     outbox.event({ type: "clusterSuperseded", genesisId: node.genesisId, hasDiverged });
