@@ -421,14 +421,18 @@ const createLoneReader: NodeFactory = (options, ports, now) => {
   return core;
 };
 
-/** A broken node that answers default reads from its store, even while it is copying the slot. */
-const createOwnCopyReader: NodeFactory = (options, ports, startedAt) =>
+/** A broken node that answers default reads with what it found at the first read of that second. */
+const createCachingReader: NodeFactory = (options, ports, startedAt) =>
   new (class extends WrappedNode {
+    readonly #found = new Map<string, ReturnType<typeof ports.store.get>>();
+
     override step(input: Input, now: Now): readonly Effect[] {
       if (input.kind !== "client" || input.request.kind !== "get" || input.request.read !== "one")
         return super.step(input, now);
       const { id, key, want } = input.request;
-      const entry = ports.store.get(slotOfKey(key), key, now.wallMs);
+      const name = `${Math.floor(now.monoMs / 1_000)} ${key}`;
+      const entry = this.#found.get(name) ?? ports.store.get(slotOfKey(key), key, now.wallMs);
+      this.#found.set(name, entry);
       return [{ kind: "reply", client: input.client, message: getReplyOf(id, want, entry?.value && entry) }];
     }
   })(options, ports, startedAt);
@@ -442,9 +446,9 @@ export const CONTROLS: readonly Control[] = [
     catches: ["no acknowledged write lost"],
   },
   {
-    name: "own-copy-reads",
-    title: "a node answers default reads from its own store, whatever its state",
-    overrides: { createNode: createOwnCopyReader, hasDefaultReaders: true, hasNearReaders: false },
+    name: "cached-reads",
+    title: "a node answers default reads with values up to a second old",
+    overrides: { createNode: createCachingReader, hasDefaultReaders: true, hasNearReaders: false },
     scenario: "ring-changes",
     catches: ["default reads are current"],
   },
