@@ -3,8 +3,8 @@
 // Baseline and ideal: one Valkey server with node-redis, connect-redis and rate-limit-redis. It is compared
 // with three nodes and with a local cache, each with and without a near cache for the queries.
 //
-// Run with `npm run bench -- express [--rounds 3] [--warmup 12] [--seconds 8] [--only REGEXP]`. With
-// `--baseline FOLDER`, another build of Ringhold runs in the same rounds. Needs Linux, and the libraries that
+// Run with `npm run bench -- express [--rounds 3] [--warmup 25] [--seconds 3] [--only REGEXP]`. With
+// `--baseline FOLDER`, another build of Ringhold is measured as well. Needs Linux, and the libraries that
 // `test/adapters/run.sh --install` installs.
 
 import { fork } from "node:child_process";
@@ -27,6 +27,8 @@ import type { ServerPlan } from "./express/server.ts";
 import { Visitors } from "./express/visitors.ts";
 
 const LIBRARIES = join(packageFolder(), "test", "adapters", "node_modules");
+/** Short turns give both sides the same machine speed, which can change within seconds. */
+const TURN_SECONDS = 0.5;
 const LOCAL_CACHE = `express-${process.pid}`;
 
 interface Setup extends Pick<ServerPlan, "build" | "isNear"> {
@@ -34,13 +36,20 @@ interface Setup extends Pick<ServerPlan, "build" | "isNear"> {
   readonly kind: "redis" | "three nodes" | "local cache";
 }
 
-type Result = Record<"requests/s" | "application µs" | "servers µs" | "failed", number>;
+interface Application {
+  readonly visitors: Visitors;
+  readonly pid: number;
+  readonly serverPids: readonly number[];
+}
+
+/** Requests a second, and microseconds of processor time per request in the application and the servers. */
+type Result = Record<"rate" | "own" | "servers", number>;
 
 const { values: flags } = parseArgs({
   options: {
     rounds: { type: "string", default: "3" },
-    warmup: { type: "string", default: "12" },
-    seconds: { type: "string", default: "8" },
+    warmup: { type: "string", default: "25" },
+    seconds: { type: "string", default: "3" },
     only: { type: "string", default: "" },
     baseline: { type: "string" },
   },
@@ -66,7 +75,11 @@ async function startServers({ kind, build }: Setup): Promise<Servers | undefined
     : startRingholdNodes(3, [], join(build, "dist/src/cli/main.js"));
 }
 
-async function measure(setup: Setup): Promise<Result> {
+/** Starts the application with its servers, warms it up, and stops both after `use`. */
+async function withApplication(
+  setup: Setup,
+  use: (application: Application) => Promise<void>,
+): Promise<void> {
   const servers = await startServers(setup);
   const port = (await findFreePorts(1))[0]!;
   const address = servers?.addresses.join();
@@ -81,15 +94,8 @@ async function measure(setup: Setup): Promise<Result> {
     const visitors = new Visitors(port);
     await visitors.logIn();
     await visitors.browse(Number(flags.warmup));
-    const pids = servers?.pids ?? backgroundPids(LOCAL_CACHE);
-    const [appBefore, serversBefore] = [cpuMicrosOf([app.pid!]), cpuMicrosOf(pids)];
-    const count = await visitors.browse(Number(flags.seconds));
-    return {
-      "requests/s": Math.round(count / Number(flags.seconds)),
-      "application µs": Math.round((cpuMicrosOf([app.pid!]) - appBefore) / count),
-      "servers µs": Math.round((cpuMicrosOf(pids) - serversBefore) / count),
-      failed: visitors.failed,
-    };
+    await use({ visitors, pid: app.pid!, serverPids: servers?.pids ?? backgroundPids(LOCAL_CACHE) });
+    if (visitors.failed > 0) throw new Error(`${visitors.failed} requests failed with ${setup.name}`);
   } finally {
     if (app.connected) app.disconnect();
     await exited;
@@ -98,29 +104,48 @@ async function measure(setup: Setup): Promise<Result> {
   }
 }
 
+/** Runs one round, in which the applications take turns. Returns the result of each. */
+async function measure(applications: readonly Application[]): Promise<Result[]> {
+  const totals = applications.map(() => ({ count: 0, ms: 0, own: 0, servers: 0 }));
+  for (let seconds = 0; seconds < Number(flags.seconds); seconds += TURN_SECONDS) {
+    for (const [index, { visitors, pid, serverPids }] of applications.entries()) {
+      const total = totals[index]!;
+      const [own, servers, startMs] = [cpuMicrosOf([pid]), cpuMicrosOf(serverPids), performance.now()];
+      total.count += await visitors.browse(TURN_SECONDS);
+      total.ms += performance.now() - startMs;
+      total.own += cpuMicrosOf([pid]) - own;
+      total.servers += cpuMicrosOf(serverPids) - servers;
+    }
+  }
+  return totals.map(({ count, ms, own, servers }) => ({
+    rate: Math.round((1_000 * count) / ms),
+    own: Math.round(own / count),
+    servers: Math.round(servers / count),
+  }));
+}
+
+function describe(results: readonly Result[]): string {
+  const middle = (name: keyof Result): number => median(results.map((result) => result[name]));
+  return `${middle("rate")}/s, ${middle("own")} + ${middle("servers")} µs`;
+}
+
+async function compare(name: string, pair: readonly [own: Application, peer: Application]): Promise<void> {
+  const rounds: Result[][] = [];
+  while (rounds.length < Number(flags.rounds)) rounds.push(await measure(pair));
+  const ratios = rounds.map(([own, peer]) => own!.rate / peer!.rate);
+  const [own, peer] = [0, 1].map((index) => describe(rounds.map((round) => round[index]!)));
+  const each = ratios.map((ratio) => ratio.toFixed(2)).join(", ");
+  console.log(`${name}: ${own} against ${peer}; ratio ${median(ratios).toFixed(2)} (${each})`);
+}
+
 if (!existsSync(LIBRARIES)) throw new Error("The libraries are missing: run test/adapters/run.sh --install");
+const redis: Setup = { name: requireRedis().title, kind: "redis", build: packageFolder() };
 const setups: readonly Setup[] = [
-  { name: requireRedis().title, kind: "redis", build: packageFolder() },
   ...setupsOf(packageFolder(), ""),
   ...(flags.baseline === undefined ? [] : setupsOf(resolve(flags.baseline), "baseline, ")),
 ];
-const rounds: Result[][] = [];
-while (rounds.length < Number(flags.rounds)) {
-  const results: Result[] = [];
-  for (const setup of setups) {
-    results.push(await measure(setup));
-    console.log(`round ${rounds.length + 1}, ${setup.name}: ${JSON.stringify(results.at(-1))}`);
-  }
-  rounds.push(results);
-}
-const rows = setups.map(({ name }, index) => {
-  const columns = ["requests/s", "application µs", "servers µs"] as const;
-  const medians = columns.map((column) => [column, median(rounds.map((round) => round[index]![column]))]);
-  const ratio = median(rounds.map((round) => round[index]!["requests/s"] / round[0]!["requests/s"]));
-  return [name, { ...Object.fromEntries(medians), ratio: Number(ratio.toFixed(2)) }];
+console.log(`Node.js ${process.version}, against ${redis.name}; medians of ${flags.rounds} rounds`);
+console.log("Requests a second, and processor time per request in the application + the servers");
+await withApplication(redis, async (peer) => {
+  for (const setup of setups) await withApplication(setup, (own) => compare(setup.name, [own, peer]));
 });
-console.log(
-  `Node.js ${process.version}; medians of ${rounds.length} rounds, with processor time per request`,
-);
-console.table(Object.fromEntries(rows));
-process.exitCode = rounds.flat().some(({ failed }) => failed > 0) ? 1 : 0;
