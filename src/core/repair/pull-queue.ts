@@ -14,6 +14,25 @@ import type { KeyFingerprints } from "./key-fingerprints.ts";
 const SLOTS_MIN = 4;
 const SLOTS_MAX = 256;
 
+/** The pause after a pull, and the bounds on the work in one turn of the event loop. */
+export interface Pace {
+  readonly pausePerDelay: number;
+  /** The most pulls in flight, over all sources. A pull that a client waits for is exempt. */
+  readonly pullsMax: number;
+  readonly slotsMax: number;
+}
+
+/**
+ * A pre-copy can take its time. After the ring change, reads cost more until the slots have settled, and a
+ * lost copy is more urgent still.
+ */
+export const PACES: Readonly<Record<"preCopy" | "settling" | "degraded" | "unthrottled", Pace>> = {
+  preCopy: { pausePerDelay: 4, pullsMax: 1, slotsMax: SLOTS_MAX / 4 },
+  settling: { pausePerDelay: 4, pullsMax: 3, slotsMax: SLOTS_MAX },
+  degraded: { pausePerDelay: 0.25, pullsMax: 3, slotsMax: SLOTS_MAX },
+  unthrottled: { pausePerDelay: 0, pullsMax: Number.POSITIVE_INFINITY, slotsMax: SLOTS_MAX },
+};
+
 /** The `SLOT_` constants give a slot's copy status at one source. `SLOT_UNKNOWN`: not requested yet. */
 export const SLOT_UNKNOWN = 0;
 export const SLOT_COPIED = 1;
@@ -110,12 +129,13 @@ export class PullQueue {
    * clients are waiting for are never requested together with other slots. All returned slots stay queued
    * until {@link taken} removes them.
    */
-  next(): readonly Slot[] {
+  next(slotsMax: number = SLOTS_MAX): readonly Slot[] {
     // A reply ends when it is full, so other slots with much data would crowd out the awaited ones. But light
     // pulls stay whole: under steady load some slot is always awaited, and the others would never be reached.
     const front = this.isAwaited ? this.#bringForward() : 0;
     // The first pull is small, to measure the round-trip time.
-    const useful = this.#quickestMs === Number.POSITIVE_INFINITY ? SLOTS_MIN : this.#slotsUseful;
+    const useful =
+      this.#quickestMs === Number.POSITIVE_INFINITY ? SLOTS_MIN : Math.min(slotsMax, this.#slotsUseful);
     const sizeMax = front > 0 && this.#wasFull ? front : Math.max(front, useful);
     const todo = this.#todo;
     const head = this.#head;

@@ -29,6 +29,8 @@ import type { EntryHead, MergeResult } from "../store/store.ts";
 import { KeyFingerprints } from "./key-fingerprints.ts";
 import {
   type Asked,
+  PACES,
+  type Pace,
   type PartialSlot,
   PullQueue,
   SLOT_COPIED,
@@ -44,10 +46,6 @@ const SOURCE_REST_MS = 100;
 const ASK_AGAIN_MS = 1_000;
 /** The retry interval for a slot that could not be copied yet, if a client request is waiting for it. */
 const ASK_AGAIN_DEMANDED_MS = 50;
-/** While clients are served, a pull is followed by a pause of this many times its delay (`pull-queue.ts`). */
-const PAUSE_PER_DELAY = { planned: 4, degraded: 0.25 } as const;
-/** While clients are served, further sources wait, which bounds the work in one turn of the event loop. */
-const PULLS_IN_FLIGHT_MAX = 3;
 /** A longer pause would answer a stall rather than load. */
 const PAUSE_MS_MAX = 100;
 /** Above this many entries, sizing a new slot's index at once is cheaper than letting it grow. */
@@ -190,8 +188,8 @@ export class Copy {
   #assignMs = Number.NEGATIVE_INFINITY;
   /** Unfinished slots that are not being requested from any member, for example as none is reachable. */
   readonly #idle = new Set<Slot>();
-  /** Whether the last reply was followed by a pause for the sake of clients. */
-  #yields = false;
+  /** Chosen anew after each reply. */
+  #pace: Pace = PACES.unthrottled;
   #askAgainMs = Number.NEGATIVE_INFINITY;
   #remaining: number;
   #entriesReceived = 0;
@@ -319,7 +317,7 @@ export class Copy {
       const canBeAsked = source.asked === undefined && source.hasWork;
       if (canBeAsked && (next === undefined || source.nextMs < next.nextMs)) next = source;
     }
-    return this.#yields && inFlight >= PULLS_IN_FLIGHT_MAX ? undefined : next;
+    return inFlight < this.#pace.pullsMax || next?.isAwaited ? next : undefined;
   }
 
   /**
@@ -382,7 +380,7 @@ export class Copy {
   #ask(source: PullQueue, now: Now): void {
     const { store, outbox, nextId } = this.#parts;
     const { ringId, isPreCopy, isOfLoaded, since } = this.#job;
-    const slots = source.next();
+    const slots = source.next(this.#pace.slotsMax);
     const id = nextId();
     const digests = slots.map((slot) => store.digest(slot));
     const question = { id, ringId, slots, digests, after: source.after };
@@ -410,8 +408,10 @@ export class Copy {
     this.#refreshSources();
     const delayMs = source.answered(asked, reply, now.monoMs);
     const isUrgent = isHurried || source.isAwaited || this.#job.isUrgent(asked.slots[0]!);
-    this.#yields = !isUrgent && (reply.isBusy || this.#parts.isServing(now));
-    source.nextMs = now.monoMs + (this.#yields ? this.#pauseMsAfter(delayMs) : 0);
+    const yields = !isUrgent && (reply.isBusy || this.#parts.isServing(now));
+    this.#pace = yields ? this.#throttledPace() : PACES.unthrottled;
+    // Timers round up to whole milliseconds.
+    source.nextMs = now.monoMs + Math.min(PAUSE_MS_MAX, Math.floor(this.#pace.pausePerDelay * delayMs));
     // Ask before the merge, while a new slot is still empty.
     const differs = reply.isSame.map((isSame, index) => !isSame && this.#holdsAny(asked.slots[index]!));
     this.#merge(source, reply.entries, asked.sentMs, now);
@@ -421,10 +421,9 @@ export class Copy {
     return true;
   }
 
-  #pauseMsAfter(delayMs: number): number {
-    const pace = this.#job.isPlanned && !this.#isAnySourceDown() ? "planned" : "degraded";
-    // Timers round up to whole milliseconds.
-    return Math.min(PAUSE_MS_MAX, Math.floor(PAUSE_PER_DELAY[pace] * delayMs));
+  #throttledPace(): Pace {
+    if (!this.#job.isPlanned || this.#isAnySourceDown()) return PACES.degraded;
+    return this.#job.isPreCopy ? PACES.preCopy : PACES.settling;
   }
 
   #isAnySourceDown(): boolean {

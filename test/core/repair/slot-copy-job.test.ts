@@ -341,18 +341,31 @@ describe("Copy", () => {
     expect(isSent ? 0 : copy.deadline() - at(10).monoMs).toBe(pauseMs);
   });
 
-  test("pulled keeps three pulls in flight when many sources serve clients", () => {
-    const lists = [..."bcdefg"].map((id) => [id as MemberId]);
-    const slots = [...Array(120).keys()] as Slot[];
-    const { copy, node, outbox, usable } = makeCopy({ slots, candidates: (slot) => lists[slot % 6]! });
-    for (const id of lists.flat()) usable.add(id);
-    copy.advance(at(0));
+  test.each([
+    [3, 256, false],
+    [1, 64, true],
+  ])(
+    "pulled keeps %i pulls of %i slots in flight when sources serve clients, with isPreCopy %s",
+    (pulls, size, isPreCopy) => {
+      const lists = [..."bcdefg"].map((id) => [id as MemberId]);
+      const slots = [...Array(2_000).keys()] as Slot[];
+      const { copy, node, outbox, usable } = makeCopy({
+        slots,
+        isPreCopy,
+        isPlanned: true,
+        candidates: (slot) => lists[slot % 6]!,
+      });
+      for (const id of lists.flat()) usable.add(id);
+      for (let ms = 0; ms < 4; ms++) copy.advance(at(ms));
 
-    for (const [to, pull] of sent(outbox.take()))
-      copy.pulled(to as MemberId, answerPull(pull as Pull, node("b"), true), at(1));
+      for (const [to, pull] of sent(outbox.take()))
+        copy.pulled(to as MemberId, answerPull(pull as Pull, node("b"), true), at(4));
 
-    expect(sent(outbox.take())).toHaveLength(3);
-  });
+      expect(sent(outbox.take()).map(([, pull]) => (pull as Pull).slots.length)).toEqual(
+        Array(pulls).fill(size),
+      );
+    },
+  );
 
   test.each([
     [1, false],
