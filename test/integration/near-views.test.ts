@@ -60,7 +60,10 @@ test("getOrSet returns a copy of its own to each caller, when the near cache ans
   const cache = open({ near: { staleFor: "1h" } });
   const read = () => cache.getOrSet("menu", () => [{ items: ["tea"] }], "1h");
 
-  for (let call = 0; call < 4; call++) (await read())[0]!.items.push("changed");
+  await cache.set("menu", [{ items: ["tea"] }]);
+  await cache.get("menu");
+
+  for (let call = 0; call < 2; call++) (await read())[0]!.items.push("changed");
 
   expect(await read()).toEqual([{ items: ["tea"] }]);
   expect(cache.stats().near?.hits).toBe(3);

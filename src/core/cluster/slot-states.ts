@@ -27,6 +27,7 @@
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { Ring } from "../ring/ring.ts";
+import { replicaSlots } from "../ring/ring-diff.ts";
 
 const NONE = 0;
 const IN_SYNC = 1;
@@ -268,7 +269,7 @@ export class SlotStates {
    * become unreachable. That member may have acknowledged writes that this node lacks.
    */
   flagShared(ring: Ring, member: MemberId): void {
-    for (const slot of ring.replicaSlots(member)) this.flagForRepair(slot);
+    for (const slot of replicaSlots(ring, member)) this.flagForRepair(slot);
   }
 
   /**

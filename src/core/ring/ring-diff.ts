@@ -12,8 +12,10 @@ export interface RingDiff {
 
 /** Compares a member's slots in two rings; without a `from`, all its slots are gained. */
 export function ringDiff(from: Ring | undefined, to: Ring, member: MemberId): RingDiff {
-  const gained = to.replicaSlots(member).filter((slot) => !(from?.isReplica(slot, member) ?? false));
-  const lost = (from?.replicaSlots(member) ?? []).filter((slot) => !to.isReplica(slot, member));
+  const gained = replicaSlots(to, member).filter((slot) => !(from?.isReplica(slot, member) ?? false));
+  const lost = (from === undefined ? [] : replicaSlots(from, member)).filter(
+    (slot) => !to.isReplica(slot, member),
+  );
   return { gained, lost };
 }
 
@@ -47,4 +49,12 @@ export function idealMovedCopiesShare(from: Ring, to: Ring): number {
 
 function copiesOf(ring: Ring): number {
   return Math.min(ring.replicas, ring.members.length);
+}
+
+/** The slots that `id` replicates, ascending; empty for non-members. Scans the whole table. */
+export function replicaSlots(ring: Ring, id: MemberId): readonly Slot[] {
+  const places = ring.placesOf(id);
+  const slots: Slot[] = [];
+  for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++) if (places[slot] !== 0) slots.push(slot);
+  return slots;
 }

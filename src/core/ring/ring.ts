@@ -189,14 +189,6 @@ export class Ring {
     this.#lastPlaces = { id, places };
     return places;
   }
-
-  /** The slots that `id` replicates, ascending; empty for non-members. Scans the whole table. */
-  replicaSlots(id: MemberId): readonly Slot[] {
-    const places = this.placesOf(id);
-    const slots: Slot[] = [];
-    for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++) if (places[slot] !== 0) slots.push(slot);
-    return slots;
-  }
 }
 
 /** Computes the ring id of these members, in any order, without building the ring: one sort and one hash. */

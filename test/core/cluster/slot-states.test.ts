@@ -3,6 +3,7 @@ import type { Hashes } from "../../../src/base/hash.ts";
 import type { MemberId, Slot } from "../../../src/base/ids.ts";
 import { SlotStates } from "../../../src/core/cluster/slot-states.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
+import { replicaSlots } from "../../../src/core/ring/ring-diff.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 
 const SELF = "a" as MemberId;
@@ -78,7 +79,7 @@ describe("SlotStates", () => {
     expect(slots.isInSync(lost)).toBe(false);
     expect(slots.isCopySource(lost)).toBe(true);
     expect(slots.isInSync(kept)).toBe(true);
-    expect(slots.lostCount).toBe(16_384 - six.replicaSlots(SELF).length);
+    expect(slots.lostCount).toBe(16_384 - replicaSlots(six, SELF).length);
     slots.adopt(seven, SELF, false);
     expect(slots.isCopySource(lost)).toBe(true);
     slots.releaseFormer(lost);

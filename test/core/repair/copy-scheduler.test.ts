@@ -10,6 +10,7 @@ import { answerPull } from "../../../src/core/repair/pull-handler.ts";
 import { PROMISE_MS } from "../../../src/core/replica/paxos-promises.ts";
 import { prepareChange, preparedOver, recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
+import { replicaSlots } from "../../../src/core/ring/ring-diff.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture, SELF, sent, version } from "../fixture.ts";
 
@@ -95,7 +96,7 @@ function gain({ slots, ring, view }: Node): void {
 
 /** Marks all of the node's slots as in sync. */
 function settle({ slots, ring, view }: Node): void {
-  for (const slot of ring.replicaSlots(view.self)) slots.settle(slot, 0);
+  for (const slot of replicaSlots(ring, view.self)) slots.settle(slot, 0);
 }
 
 function ringOf(members: readonly string[]): Ring {

@@ -8,6 +8,7 @@ import {
   idealMovedShare,
   movedCopiesShare,
   movedShare,
+  replicaSlots,
   ringDiff,
 } from "../../../src/core/ring/ring-diff.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
@@ -24,7 +25,7 @@ describe("ringDiff", () => {
   test("gains everything a member keeps when there was no ring before", () => {
     const id = "node-2" as MemberId;
 
-    expect(ringDiff(undefined, five, id)).toEqual({ gained: five.replicaSlots(id), lost: [] });
+    expect(ringDiff(undefined, five, id)).toEqual({ gained: replicaSlots(five, id), lost: [] });
   });
 
   test("is empty when the rings are equal", () => {
@@ -46,7 +47,7 @@ describe("ringDiff", () => {
   test("loses everything a member kept when it leaves the ring", () => {
     const id = "node-6" as MemberId;
 
-    expect(ringDiff(six, five, id)).toEqual({ gained: [], lost: six.replicaSlots(id) });
+    expect(ringDiff(six, five, id)).toEqual({ gained: [], lost: replicaSlots(six, id) });
   });
 });
 

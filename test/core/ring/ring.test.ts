@@ -4,6 +4,7 @@
 import { describe, expect, test } from "vitest";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";
 import { computeRingId, Ring, ringParameters } from "../../../src/core/ring/ring.ts";
+import { replicaSlots } from "../../../src/core/ring/ring-diff.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { member, plainMembers } from "./members.ts";
 
@@ -112,7 +113,7 @@ describe("Ring lookups", () => {
       expect(ring.has(id)).toBe(true);
       expect(ring.slotsOwnedBy(id)).toBe(owned.length);
       expect(ring.slotsReplicatedBy(id)).toBe(replicated.length);
-      expect(ring.replicaSlots(id)).toEqual(replicated);
+      expect(replicaSlots(ring, id)).toEqual(replicated);
       expect(slots.filter((slot) => ring.isReplica(slot, id))).toEqual(replicated);
     }
   });
@@ -124,7 +125,7 @@ describe("Ring lookups", () => {
     expect(ring.isReplica(0 as Slot, stranger)).toBe(false);
     expect(ring.slotsOwnedBy(stranger)).toBe(0);
     expect(ring.slotsReplicatedBy(stranger)).toBe(0);
-    expect(ring.replicaSlots(stranger)).toEqual([]);
+    expect(replicaSlots(ring, stranger)).toEqual([]);
     expect(ring.idealShare(stranger)).toBe(0);
   });
 
