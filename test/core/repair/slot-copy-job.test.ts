@@ -342,17 +342,17 @@ describe("Copy", () => {
   });
 
   test.each([
-    [3, 256, false],
-    [1, 64, true],
+    [3, 256, { isPlanned: false }],
+    [3, 256, { isPlanned: true }],
+    [1, 64, { isPlanned: true, isPreCopy: true }],
   ])(
-    "pulled keeps %i pulls of %i slots in flight when sources serve clients, with isPreCopy %s",
-    (pulls, size, isPreCopy) => {
+    "pulled keeps %i pulls of %i slots in flight when sources serve clients, with %j",
+    (pulls, size, job) => {
       const lists = [..."bcdefg"].map((id) => [id as MemberId]);
       const slots = [...Array(2_000).keys()] as Slot[];
       const { copy, node, outbox, usable } = makeCopy({
         slots,
-        isPreCopy,
-        isPlanned: true,
+        ...job,
         candidates: (slot) => lists[slot % 6]!,
       });
       for (const id of lists.flat()) usable.add(id);
