@@ -1,12 +1,11 @@
 // Finds the background processes of `createCache` by their title. Needs Linux.
 
 import { readdirSync } from "node:fs";
-import { HOST_TITLE } from "../../src/hosting/channel/host-process.ts";
 import { readSystemFile } from "../../src/server/resources/memory-limits.ts";
 
 /** Returns the processes that run a node of the cache with this RINGHOLD_CLUSTER. */
 export function backgroundPids(cluster: string): number[] {
   const isOwn = (pid: string): boolean =>
-    readSystemFile(`/proc/${pid}/cmdline`).split("\0")[0]?.trim() === `${HOST_TITLE} ${cluster}`;
+    readSystemFile(`/proc/${pid}/cmdline`).split("\0")[0]?.trim() === `ringhold cache of ${cluster}`;
   return readdirSync("/proc").filter(isOwn).map(Number);
 }
