@@ -75,9 +75,12 @@ test("instrument records a span for publish, lock and each call of a collection"
   ).toBe("hash.set hash.get setOf.add sortedSet.range publish lock");
 });
 
-test("What getOrSet loads is a part of its span", async () => {
+test("getOrSet makes the span of a shared load a child of its own", async () => {
   await cache.delete("loaded");
-  const load = () => trace.getTracer("test").startActiveSpan("query", (span) => span.end());
+  const load = () => {
+    trace.getTracer("test").startSpan("query").end();
+    return "row";
+  };
 
   await Promise.all([1, 2].map(() => cache.getOrSet("loaded", load)));
 
