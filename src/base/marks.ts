@@ -10,6 +10,7 @@ export type Mark =
   | "trusted snapshot merged with all members"
   | "former member rejoins as a newcomer"
   | "founder outlived a cluster"
+  | "namesake at the same address"
   | "unknown outcome given up";
 
 let listener: ((name: Mark) => void) | undefined;

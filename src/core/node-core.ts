@@ -98,10 +98,13 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#parts.cluster.linkGeneration;
   }
 
-  /** If a later process has taken the peer's name: the message to send before refusing the peer's link. */
-  noticeIfSuperseded(peer: NodeBoot): Gossip | undefined {
+  /**
+   * If a later process has taken the peer's name: the message to send before refusing the peer's link. A
+   * process at the peer's own address counts only while it is connected (`isLaterLinked`).
+   */
+  noticeIfSuperseded(peer: NodeBoot, isLaterLinked: boolean): Gossip | undefined {
     const record = this.#parts.cluster.membership.get(peer.id);
-    if (record === undefined || !supersedes(record, peer)) return undefined;
+    if (record === undefined || !supersedes(record, peer, isLaterLinked)) return undefined;
     return { kind: "gossip", updates: [{ record, accuser: "" }] };
   }
 

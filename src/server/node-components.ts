@@ -381,7 +381,7 @@ export class NodeComponents {
       nowMs: monotonicMs,
       refusal: (id) => nodeStopping(options.name, id),
       self: () => ({ id: options.name, generation: generation(), genesisId: this.#core.genesisId }),
-      noticeIfSuperseded: (peer) => this.#core.noticeIfSuperseded?.(peer),
+      noticeIfSuperseded: (peer, isLaterLinked) => this.#core.noticeIfSuperseded?.(peer, isLaterLinked),
       standing: () => this.#core.standing?.(readNow()),
       wouldJoin: (genesisId) => this.#core.wouldJoin?.(genesisId, readNow()) ?? true,
       dial: (address, path, onLink, ip) => this.#endpoint.dial({ address, path, onLink, ip }),

@@ -107,8 +107,7 @@ export class Channels {
   opened(connection: Connection, peer: Peer): void {
     const path = connection.path as "peer" | "gossip";
     const channel = this.#channel({ to: peer.id, address: peer.address, path });
-    const generations = channel.links.map((link) => this.#peers.get(link.id)!.generation);
-    if (generations.some((generation) => generation > peer.generation)) {
+    if (this.isLaterLinked(connection, peer)) {
       this.#parts.connections.close(connection, this.#sideOf(connection));
       return;
     }
@@ -122,6 +121,12 @@ export class Channels {
     channel.openedMs = this.#parts.queue.nowMs;
     this.#parts.news(peer.id, path, true, connection.capabilities, peer);
     this.#flush(channel);
+  }
+
+  /** Whether a later process with the peer's name has a link on the connection's path. */
+  isLaterLinked(connection: Connection, peer: Peer): boolean {
+    const links = this.#byName.get(`${connection.path} ${peer.id}`)?.links ?? [];
+    return links.some((link) => this.#peers.get(link.id)!.generation > peer.generation);
   }
 
   /** Handles a closed connection. */

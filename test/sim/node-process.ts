@@ -353,7 +353,8 @@ export class NodeProcess implements Endpoint {
       const peer = endpoint as NodeProcess;
       const { genesisId } = side === 0 ? connection : peer;
       const identity = { ...peer.introduce(), genesisId };
-      const notice = genesisId === "" ? undefined : this.#core?.noticeIfSuperseded?.(identity);
+      const isLaterLinked = this.#channels.isLaterLinked(connection, identity);
+      const notice = genesisId === "" ? undefined : this.#core?.noticeIfSuperseded?.(identity, isLaterLinked);
       if (notice === undefined) return this.#channels.opened(connection, identity);
       const { connections, queue } = this.#env;
       connections.send(connection, side, [notice]);

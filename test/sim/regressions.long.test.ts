@@ -7,7 +7,10 @@ import { scenarioNamed } from "./scenarios/index.ts";
 test.each(Object.entries(REGRESSIONS))(
   "a simulation keeps every guarantee when it reaches: %s",
   async (mark, { scenario, seed }) => {
-    const result = runOnce(seed, scenarioNamed(scenario), { hashes: await loadHashes() });
+    const result = runOnce(seed, scenarioNamed(scenario), {
+      hashes: await loadHashes(),
+      overrides: { codecEvery: 64 },
+    });
 
     expectHolds(result);
     const advice = `find another seed with: npm run sim -- --once --marks --seeds 100 --scenario ${scenario}`;

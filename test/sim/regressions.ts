@@ -47,6 +47,11 @@ export const REGRESSIONS: Readonly<
     seed: 6001,
     fault: "nodes on probation outlived the only member, and the new cluster granted a held lock at once",
   },
+  "namesake at the same address": {
+    scenario: "twin",
+    seed: 33009,
+    fault: "A process whose name and address a later one took went on acknowledging writes.",
+  },
   "unknown outcome given up": {
     scenario: "loading",
     seed: 31002,

@@ -233,16 +233,18 @@ export class World implements NodeObserver {
 
   /**
    * Starts a second process with the node's ID on another host, like an orchestrator that mistakes a slow
-   * node for dead. From then on `id` refers to the new process, and `<id>-old` to the old one.
+   * node for dead. From then on `id` refers to the new process, and `<id>-old` to the old one. With
+   * `takesAddress`, new connections to the old address reach the new process, as after a DNS update.
    */
-  startTwin(id: string): NodeProcess {
+  startTwin(id: string, { takesAddress = false } = {}): NodeProcess {
     const old = this.node(id);
     this.nodes.set(`${id}-old`, old);
     const host = `${id}-twin`;
     const twin = new NodeProcess(host, this.#env, id);
     this.nodes.set(id, twin);
     const seeds = this.running.filter((node) => node !== old && node !== twin).map(({ address }) => address);
-    twin.start({ ...this.#options.node, address: `${host}:7400`, seeds, genesisId: "" });
+    const address = takesAddress ? old.address : `${host}:7400`;
+    twin.start({ ...this.#options.node, address, seeds, genesisId: "" });
     this.trace("world", () => `start a twin of ${id}`);
     return twin;
   }

@@ -34,8 +34,8 @@ export class WrappedNode implements NodeMachine {
     return this.core.linkGeneration;
   }
 
-  noticeIfSuperseded(peer: NodeBoot) {
-    return this.core.noticeIfSuperseded?.(peer);
+  noticeIfSuperseded(peer: NodeBoot, isLaterLinked: boolean) {
+    return this.core.noticeIfSuperseded?.(peer, isLaterLinked);
   }
 
   standing(now: Now) {

@@ -472,8 +472,8 @@ export class Membership {
   }
 
   #maybeStandBy(message: GossipMessage, step: Step): boolean {
-    const { self, namesake: known } = this;
-    const namesake = namesakeAfter(message, { known, self, wallMs: step.now.wallMs });
+    const { self, hasTable, namesake: known } = this;
+    const namesake = namesakeAfter(message, { self, known, hasTable, wallMs: step.now.wallMs });
     if (isOut(self.ringState)) {
       this.#hasLostName ||= namesake !== undefined;
       return false;

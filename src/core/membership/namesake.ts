@@ -4,16 +4,31 @@
 // The earlier process therefore *stands by* once it hears of its namesake. It leaves its ring, and answers no
 // probes, which would keep the namesake's record alive. It goes on dialling the members, which tell it that
 // record. When the namesake has died or left, it rejoins as a restarted node does (`node/cluster.ts`).
+//
+// Both may advertise one address, such as a DNS name that now leads to the later process. But a higher
+// generation at a node's own address may also be its predecessor, whose clock was ahead. A node finds that
+// one in its first member table, so only a record that arrives afterwards is a namesake.
 
+import { mark } from "../../base/marks.ts";
 import { type GossipMessage, type MemberRecord, recordsOf } from "../messages/members.ts";
 import { absentRecord, isOut, isPlausible, mergeRecords } from "./record-merge.ts";
 
 /** A process, as its member record or its handshake describes it. */
 export type NodeBoot = Pick<MemberRecord, "id" | "address" | "generation">;
 
-/** Whether `record` is of a later process with the same name, at another address. */
-export function supersedes(record: MemberRecord, boot: NodeBoot): boolean {
-  return record.id === boot.id && record.generation > boot.generation && record.address !== boot.address;
+interface Receiver {
+  readonly self: NodeBoot;
+  /** The record of its namesake so far. */
+  readonly known: MemberRecord | undefined;
+  /** Whether it has received the member table of its cluster. */
+  readonly hasTable: boolean;
+  readonly wallMs: number;
+}
+
+/** Whether `record` is of a later process with the same name: at another address, unless `isAnyAddress`. */
+export function supersedes(record: MemberRecord, boot: NodeBoot, isAnyAddress = false): boolean {
+  const isLater = record.id === boot.id && record.generation > boot.generation;
+  return isLater && (isAnyAddress || record.address !== boot.address);
 }
 
 /** Whether the namesake has given up the name. */
@@ -24,11 +39,14 @@ export function hasEnded({ liveness, ringState }: MemberRecord): boolean {
 /** Merges what a message says about this node's namesake into the `known` record, if there is either. */
 export function namesakeAfter(
   message: GossipMessage,
-  { known, self, wallMs }: { known: MemberRecord | undefined; self: NodeBoot; wallMs: number },
+  { self, known, hasTable, wallMs }: Receiver,
 ): MemberRecord | undefined {
   const records = recordsOf(message);
   const told = records.find((record) => record.id === self.id && isPlausible(record, wallMs));
-  if (told !== undefined && supersedes(told, self)) return mergeRecords(known ?? told, told);
+  if (told !== undefined && supersedes(told, self, hasTable || known !== undefined)) {
+    mark("namesake at the same address", told.address === self.address);
+    return mergeRecords(known ?? told, told);
+  }
   const isForgotten = message.kind === "sync" && records.length > 0 && told === undefined;
   return known !== undefined && isForgotten ? absentRecord(known, "left") : known;
 }

@@ -58,7 +58,7 @@ export interface PeerLinksPorts {
   /** Whether this node, which has no cluster yet, would join the cluster with this ID. If omitted: yes. */
   wouldJoin?(genesisId: string): boolean;
   /** The message that tells a peer that a later process has taken its name; `undefined` if none has. */
-  noticeIfSuperseded?(peer: NodeIdentity): Gossip | undefined;
+  noticeIfSuperseded?(peer: NodeIdentity, isLaterLinked: boolean): Gossip | undefined;
   /** Connects to `address`, at `ip` if that is given. Calls `onLink` once, before any message arrives. */
   dial(address: string, path: NodePath, onLink: (link: Link) => LinkHandlers, ip?: string): Promise<unknown>;
   /** Passes an input to the node's state machine at once, or queues it while another is being processed. */
@@ -279,13 +279,12 @@ export class PeerLinks {
     if (self.genesisId !== "" && genesisId !== "" && genesisId !== self.genesisId) {
       return permanent(`belongs to another cluster (cluster ID ${genesisId}, expected ${self.genesisId})`);
     }
-    const notice = genesisId === "" ? undefined : this.#ports.noticeIfSuperseded?.(introductionOf(link));
-    if (notice !== undefined) return { ...temporary(`has lost the name ${id} to a later process`), notice };
     const current = this.#members[link.path as NodePath].get(id)?.link;
-    if (current !== undefined && current.remote.generation > generation) {
-      return temporary(`is an older process of ${id} than the one connected`);
-    }
-    return undefined;
+    const isLaterLinked = current !== undefined && current.remote.generation > generation;
+    const notice =
+      genesisId === "" ? undefined : this.#ports.noticeIfSuperseded?.(introductionOf(link), isLaterLinked);
+    if (notice !== undefined) return { ...temporary(`has lost the name ${id} to a later process`), notice };
+    return isLaterLinked ? temporary(`is an older process of ${id} than the one connected`) : undefined;
   }
 
   #reject(link: Link, rejection: Rejection): LinkHandlers {

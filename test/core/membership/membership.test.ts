@@ -219,6 +219,17 @@ describe("Membership and its own record", () => {
     expect(node.membership.self).toMatchObject({ generation: GENERATION + 9_001, ringState: "warming" });
   });
 
+  test("Membership stands by for a later boot at its own address that appears after it joined", () => {
+    const node = nodeWith("a");
+    const later = recordOf("me", { generation: GENERATION + 9, address: "me:7400" });
+
+    const effects = node.gossip("a", later);
+
+    expect(effects).toContainEqual({ kind: "unlink", hasClients: true });
+    expect(node.membership.namesake).toEqual(later);
+    expect(node.membership.self.generation).toBe(GENERATION);
+  });
+
   test("Membership reports its own id at another address in the same boot", () => {
     const node = nodeWith("a");
 

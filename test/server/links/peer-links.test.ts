@@ -40,6 +40,7 @@ function setUp(genesisId = "g1") {
   const dials: Dial[] = [];
   const links = new PeerLinks({
     self: () => self,
+    noticeIfSuperseded: (_, isLaterLinked) => (isLaterLinked ? GOSSIP : undefined),
     dial: (address, path, onLink: (link: Link) => LinkHandlers, ip) =>
       new Promise((resolve, reject) => {
         dials.push({
@@ -228,14 +229,14 @@ describe("PeerLinks", () => {
     expect(inputs).toEqual([up("n2"), down("n2"), up("n2")]);
   });
 
-  test("turns an older process of a member away while a newer one is connected", () => {
+  test("sends a notice to an older process of a member, and turns it away, while a newer one is connected", () => {
     const { accept, inputs } = setUp();
     accept(new FakeLink("peer", { generation: 2 }));
 
     const old = accept(new FakeLink("peer", { generation: 1 }));
     old.receive(PING);
 
-    expect(old.isOpen).toBe(false);
+    expect([old.isOpen, old.sent]).toEqual([false, [GOSSIP]]);
     expect(inputs).toEqual([up("n2")]);
   });
 

@@ -74,7 +74,7 @@ export const twin: Scenario = {
       const old = world.node(id);
       // In half of the cases, pause the old process, as if it had been replaced for being unresponsive.
       if (chance.chance(0.5)) world.pause(id, chance.below(3000));
-      world.startTwin(id);
+      world.startTwin(id, { takesAddress: seed % 3 === 0 });
       world.run(chance.pick([10, 200, 2000, 6000])!);
       old.crash(chance.chance(0.3));
       world.nodes.delete(`${id}-old`);
@@ -105,10 +105,10 @@ export const stoppedTwin: Scenario = {
     const original = chance.pick(world.running)!;
     const { id } = original;
     if (chance.chance(0.3)) world.pause(id, chance.below(3000));
-    const second = world.startTwin(id);
+    const end = chance.pick(["stop", "leave", "crash", "stall"]);
+    const second = world.startTwin(id, { takesAddress: seed % 3 === 0 && end !== "stall" });
     const awaitSwap = (from: NodeProcess, to: NodeProcess) =>
       world.await(`only ${to.host} to be ready`, () => !from.status!.isReady && to.status!.isReady, 30_000);
-    const end = chance.pick(["stop", "leave", "crash", "stall"]);
     if (end === "stall" || chance.chance(0.5)) awaitSwap(original, second);
     world.run(chance.pick([10, 200, 2000])!);
     if (end === "stall") {
@@ -123,6 +123,7 @@ export const stoppedTwin: Scenario = {
     world.await("the second process to end", () => !second.isRunning, 60_000);
     world.nodes.delete(`${id}-old`);
     world.nodes.set(id, original);
+    world.connections.listen(original.address, original);
     world.awaitSettled(`${id} to be back`, 30_000);
     finish(world);
   },
