@@ -74,7 +74,6 @@ export class PreCopy {
     this.copy = new Copy(this.#parts, {
       ringId: ring.id,
       isPreCopy: true,
-      isPlanned: true,
       slots: wanted,
       candidates: (slot) => this.#holders.of(slot, view.ring, view.ring),
       needed: (slot) => sourcesNeeded(view.ring?.preferenceList(slot).length ?? 1),

@@ -23,11 +23,11 @@ export interface Pace {
 }
 
 /**
- * A pre-copy can take its time. After the ring change, reads cost more until the slots have settled, and a
- * lost copy is more urgent still.
+ * A pre-copy is the slowest, even for a dead member, because all nodes may copy and be copied from at once.
+ * After the ring change, reads cost more until the slots have settled, and a lost copy is more urgent still.
  */
 export const PACES: Readonly<Record<"preCopy" | "settling" | "degraded" | "unthrottled", Pace>> = {
-  preCopy: { pausePerDelay: 4, pullsMax: 1, slotsMax: SLOTS_MAX / 4 },
+  preCopy: { pausePerDelay: 2, pullsMax: 1, slotsMax: SLOTS_MAX / 4 },
   settling: { pausePerDelay: 4, pullsMax: 3, slotsMax: SLOTS_MAX },
   degraded: { pausePerDelay: 0.25, pullsMax: 3, slotsMax: SLOTS_MAX },
   unthrottled: { pausePerDelay: 0, pullsMax: Number.POSITIVE_INFINITY, slotsMax: SLOTS_MAX },

@@ -108,7 +108,7 @@ export interface CopyJob {
   readonly since?: number;
   /** Whether this is anti-entropy: this node already holds the slots and compares them with its peers. */
   readonly isComparison?: boolean;
-  /** Whether the job belongs to a ring change, and so can take its time unless a source fails. */
+  /** Whether the job follows a ring change, and so can take its time unless a source fails. */
   readonly isPlanned?: boolean;
   readonly slots: readonly Slot[];
   /** Members that may hold the slot, best first, without this node. */
@@ -190,6 +190,8 @@ export class Copy {
   readonly #idle = new Set<Slot>();
   /** Chosen anew after each reply. */
   #pace: Pace = PACES.unthrottled;
+  /** A pre-copy pauses as a whole, or its other sources would fill each pause. */
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #askAgainMs = Number.NEGATIVE_INFINITY;
   #remaining: number;
   #entriesReceived = 0;
@@ -233,7 +235,10 @@ export class Copy {
       this.#unassigned.length > 0 ? this.#assignMs : never,
       this.#unmatched.isBacklogged
         ? never
-        : Math.min(this.#walks.deadline(), this.#nextSource()?.nextMs ?? never),
+        : Math.min(
+            this.#walks.deadline(),
+            Math.max(this.#pausedUntilMs, this.#nextSource()?.nextMs ?? never),
+          ),
     );
   }
 
@@ -291,7 +296,7 @@ export class Copy {
     this.#retryDemanded(now);
     if (now.monoMs >= this.#assignMs) this.#assignSome(now);
     if (!this.#unmatched.isBacklogged) this.#walks.tick(now);
-    while (!this.#unmatched.isBacklogged) {
+    while (!this.#unmatched.isBacklogged && now.monoMs >= this.#pausedUntilMs) {
       const source = this.#nextSource();
       if (source === undefined || source.nextMs > now.monoMs) return;
       this.#ask(source, now);
@@ -412,6 +417,7 @@ export class Copy {
     this.#pace = yields ? this.#throttledPace() : PACES.unthrottled;
     // Timers round up to whole milliseconds.
     source.nextMs = now.monoMs + Math.min(PAUSE_MS_MAX, Math.floor(this.#pace.pausePerDelay * delayMs));
+    if (this.#pace === PACES.preCopy) this.#pausedUntilMs = source.nextMs;
     // Ask before the merge, while a new slot is still empty.
     const differs = reply.isSame.map((isSame, index) => !isSame && this.#holdsAny(asked.slots[index]!));
     this.#merge(source, reply.entries, asked.sentMs, now);
@@ -422,8 +428,8 @@ export class Copy {
   }
 
   #throttledPace(): Pace {
-    if (!this.#job.isPlanned || this.#isAnySourceDown()) return PACES.degraded;
-    return this.#job.isPreCopy ? PACES.preCopy : PACES.settling;
+    if (this.#job.isPreCopy) return PACES.preCopy;
+    return this.#job.isPlanned && !this.#isAnySourceDown() ? PACES.settling : PACES.degraded;
   }
 
   #isAnySourceDown(): boolean {

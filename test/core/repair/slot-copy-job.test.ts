@@ -324,6 +324,7 @@ describe("Copy", () => {
     ["a planned copy", { isPlanned: true }, 32],
     ["a restore", {}, 2],
     ["a planned copy with a source down", { isPlanned: true, isDown: true }, 2],
+    ["a pre-copy with a source down", { isPreCopy: true, isDown: true }, 16],
     ["a slot without a quorum", { isPlanned: true, isUrgent: () => true }, 0],
     ["an idle source", { isPlanned: true, isIdle: true }, 0],
   ])("pulled sets the pause after a reply that is 8 ms late for %s", (_, job, pauseMs) => {
@@ -341,10 +342,30 @@ describe("Copy", () => {
     expect(isSent ? 0 : copy.deadline() - at(10).monoMs).toBe(pauseMs);
   });
 
+  test("pulled pauses all sources of a pre-copy after a late reply, and then asks another one", () => {
+    const lists = [..."bc"].map((id) => [id as MemberId]);
+    const slots = [...Array(400).keys()] as Slot[];
+    const { copy, node, outbox } = makeCopy({
+      isPreCopy: true,
+      slots,
+      candidates: (slot) => lists[slot % 2]!,
+    });
+    copy.advance(at(0));
+
+    for (const ms of [1, 10])
+      for (const [to, pull] of sent(outbox.take()))
+        copy.pulled(to as MemberId, answerPull(pull as Pull, node(to), true), at(ms));
+
+    expect(sent(outbox.take())).toEqual([]);
+    expect(copy.deadline()).toBe(at(26).monoMs);
+    copy.pump(at(26));
+    expect(sent(outbox.take()).map(([to]) => to)).toEqual(["c"]);
+  });
+
   test.each([
     [3, 256, { isPlanned: false }],
     [3, 256, { isPlanned: true }],
-    [1, 64, { isPlanned: true, isPreCopy: true }],
+    [1, 64, { isPreCopy: true }],
   ])(
     "pulled keeps %i pulls of %i slots in flight when sources serve clients, with %j",
     (pulls, size, job) => {
