@@ -13,7 +13,7 @@ export const REGRESSIONS: Readonly<
   },
   "stop waits for a joining node": {
     scenario: "zombie",
-    seed: 6001,
+    seed: 35022,
     fault: "stopping members had no link to the new nodes yet, and exited as if all nodes were stopping",
   },
   "snapshots merged during a stuck copy": {
@@ -50,7 +50,7 @@ export const REGRESSIONS: Readonly<
   "namesake at the same address": {
     scenario: "twin",
     seed: 33009,
-    fault: "A process whose name and address a later one took went on acknowledging writes.",
+    fault: "a process whose name and address a later one took went on acknowledging writes",
   },
   "unknown outcome given up": {
     scenario: "loading",
