@@ -33,14 +33,14 @@ interface Dial {
   refuse(error: Error): Promise<void>;
 }
 
-function setUp(genesisId = "g1") {
+function setUp(genesisId = "g1", notice?: Gossip) {
   const self = { id: "n1" as MemberId, generation: 5, genesisId };
   const inputs: Input[] = [];
   const events: NodeEvent[] = [];
   const dials: Dial[] = [];
   const links = new PeerLinks({
     self: () => self,
-    noticeIfSuperseded: (_, isLaterLinked) => (isLaterLinked ? GOSSIP : undefined),
+    noticeIfSuperseded: (_, isLaterLinked) => (isLaterLinked ? notice : undefined),
     dial: (address, path, onLink: (link: Link) => LinkHandlers, ip) =>
       new Promise((resolve, reject) => {
         dials.push({
@@ -229,14 +229,17 @@ describe("PeerLinks", () => {
     expect(inputs).toEqual([up("n2"), down("n2"), up("n2")]);
   });
 
-  test("sends a notice to an older process of a member, and turns it away, while a newer one is connected", () => {
-    const { accept, inputs } = setUp();
+  test.each([
+    ["without a notice", []],
+    ["with a notice", [GOSSIP]],
+  ])("turns an older process of a member away %s while a newer one is connected", (_, notices) => {
+    const { accept, inputs } = setUp("g1", notices[0]);
     accept(new FakeLink("peer", { generation: 2 }));
 
     const old = accept(new FakeLink("peer", { generation: 1 }));
     old.receive(PING);
 
-    expect([old.isOpen, old.sent]).toEqual([false, [GOSSIP]]);
+    expect([old.isOpen, old.sent]).toEqual([false, notices]);
     expect(inputs).toEqual([up("n2")]);
   });
 
