@@ -152,7 +152,8 @@ export function makeFixture(
     purges,
     isTimeKnown: () => change.isTimeKnown,
   };
-  const replica = new Replica(copies);
+  const demanded: number[] = [];
+  const replica = new Replica({ ...copies, onDemand: (slot) => demanded.push(slot) });
   const acceptor = new Acceptor(copies, replica);
   const hints = new HintedHandoff({
     ...{ store, view, outbox, options, nextId },
@@ -191,6 +192,7 @@ export function makeFixture(
     acceptor,
     replicate,
     repaired,
+    demanded,
     log,
     purges,
     suspects,

@@ -142,6 +142,8 @@ export class WriteRouter {
     } else if (coordinator !== view.self) {
       this.#parts.forwards.send(request, replyTo, coordinator, now);
     } else if (!this.#hasQuorum(request, slot)) {
+      // This node's own copy may be the one that is missing, and the client will retry.
+      this.#context.replica.demand(slot);
       outbox.event({ type: "noQuorum", write: true });
       replies.fail(replyTo, "ERR_NO_QUORUM", TOO_FEW_REPLICAS, { elsewhere: true });
     } else if (request.write !== "async" && !state.hasLease(now)) {

@@ -117,7 +117,7 @@ export class Replica {
       (request.ringId === view.previousRing?.id || request.ringId === view.olderRingId);
     if (view.ring === undefined || (request.ringId !== view.ring.id && !isFormer)) return reply;
     if (!isFormer && !view.ring.isReplica(slot, view.self)) return { ...reply, status: "notReplica" };
-    if (slots.isWarming(slot)) this.#parts.onDemand?.(slot);
+    this.demand(slot);
     const known = operations.find(request.opClient, request.opSeq);
     if (request.opClient > 0) operations.fence(request.opClient, request.opSeq, request.attempt);
     // An older coordinator passes any selection on, and would take a head for the value.
@@ -146,6 +146,11 @@ export class Replica {
       clearedVersion,
       known: knowledge,
     };
+  }
+
+  /** Notes that a client needs the slot, so that it is copied first if it is not in sync yet. */
+  demand(slot: Slot): void {
+    if (this.#parts.slots.isWarming(slot)) this.#parts.onDemand?.(slot);
   }
 
   /** Says why this replica lacks a version that others hold. Schedules anti-entropy if it missed a write. */
@@ -210,7 +215,7 @@ export class Replica {
     const reply = this.check(request, { from, slot }, now);
     const { store, operations, clock, slots, promises, purges } = this.#parts;
     const { entry } = request;
-    if (request.purpose === "client" && slots.isWarming(slot)) this.#parts.onDemand?.(slot);
+    if (request.purpose === "client") this.demand(slot);
     // Advance the logical clock even if the version is refused. Another replica may store that version, and
     // this node's later writes must be newer.
     if (mayBeHeld(reply.status)) clock.observe(entry.version, now.wallMs);

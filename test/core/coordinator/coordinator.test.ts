@@ -580,3 +580,15 @@ describe("a pinned write that a replica has no room for", () => {
     expect(trio.reply(id)).toMatchObject({ code: "ERR_FULL", applied });
   });
 });
+
+test("write has its slot copied first if it fails because the coordinator's own copy is not in sync", () => {
+  const trio = new Trio(hashes, ["a", "b"]);
+  const { slots, ring, view, demanded } = trio.a;
+  slots.reset();
+  slots.adopt(ring, view.self, false);
+
+  const id = trio.write("k", setTo("v"), { attempt: 2 });
+
+  expect(trio.reply(id)).toMatchObject({ code: "ERR_NO_QUORUM", applied: "no" });
+  expect(demanded).toEqual([slotOfKey("k")]);
+});
