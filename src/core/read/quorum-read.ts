@@ -29,7 +29,7 @@ import { attemptAbove, newestAlive } from "../quorum/abandoned-write-versions.ts
 import { PurgeAwareRead } from "../quorum/eviction-aware-read.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
 import { holdsValue, PrepareRound } from "../quorum/paxos-prepare-phase.ts";
-import type { Answer, ReadRoundResult } from "../quorum/read-round.ts";
+import { type Answer, LAST_REPLICA_WAIT_MS, type ReadRoundResult } from "../quorum/read-round.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import type { Now } from "../state-machine.ts";
 import { compareVersions, isBatched } from "../store/entry.ts";
@@ -90,7 +90,9 @@ export class ReadTask implements Task {
     this.#rounds++;
     this.#waiting.clear();
     const { key, slot, mode, deadlineMs, othersWaitMs } = this.#request;
-    const patience = othersWaitMs === undefined ? {} : { wantsAll: true, othersWaitMs };
+    // If a replica refuses the repair again, the result depends on whether the others are in sync.
+    const waitMs = othersWaitMs ?? (this.#refusedEmpty.size > 0 ? LAST_REPLICA_WAIT_MS : undefined);
+    const patience = waitMs === undefined ? {} : { wantsAll: true, othersWaitMs: waitMs };
     const select = this.#selection();
     this.#select = select;
     const request = {
@@ -296,8 +298,17 @@ export class ReadTask implements Task {
   #canOthersHold(): boolean {
     const { view } = this.#context;
     const list = view.ring?.preferenceList(this.#request.slot) ?? [];
-    const able = list.filter((member) => !this.#refusing.has(member) && view.isUsable(member));
+    const able = list.filter(
+      (member) => !this.#refusing.has(member) && view.isUsable(member) && !this.#willDiscard(member),
+    );
     return able.length >= majorityOf(list.length);
+  }
+
+  /**
+   * A replica that is still copying discards what a source may have evicted (`purge/stale-value-check.ts`).
+   */
+  #willDiscard(member: MemberId): boolean {
+    return this.#isBelowFloor && this.#answers.some((each) => each.member === member && !each.reply.counts);
   }
 
   memberLost(member: MemberId, now: Now): void {

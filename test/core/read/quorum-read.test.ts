@@ -142,6 +142,18 @@ describe("ReadTask", () => {
     },
   );
 
+  test("get misses at once if a replica without an eviction log evicted the key and the third is still copying", () => {
+    const trio = new Trio(hashes);
+    const key = trio.keyOf("a", "b");
+    trio.put("a", valued(key, "v", 1));
+    trio.node("b").store.raiseFloor(slotOfKey(key), version(1));
+    const { slots, ring, view } = trio.node("c");
+    slots.reset();
+    slots.adopt(ring, view.self, false);
+
+    expect(textOf(trio.reply(trio.get(key)))).toBeUndefined();
+  });
+
   test("a background repair gives a value to a replica that rejects its version, even if that replica is slow", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a", "b");
