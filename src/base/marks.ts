@@ -11,6 +11,7 @@ export type Mark =
   | "former member rejoins as a newcomer"
   | "founder outlived a cluster"
   | "namesake at the same address"
+  | "warm-up cancelled by a rejoin"
   | "unknown outcome given up";
 
 let listener: ((name: Mark) => void) | undefined;

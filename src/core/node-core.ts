@@ -487,6 +487,7 @@ export class NodeCore implements Machine<Input, Effect> {
       recordsChanged: () => this.#parts.clients.topologyChanged(),
       ringChanged: (ring, previous, now) => this.#ringChanged(ring, previous, now),
       ringPlanned: (planned, now) => this.#parts.fill.preCopy(planned, now),
+      ringForgotten: (now) => this.#parts.fill.cancel(now),
       memberChanged: (member, { isGone, isRestarted, ringBefore }, now) => {
         if (isRestarted) {
           this.#parts.heartbeats.restarted(member);

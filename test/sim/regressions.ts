@@ -52,6 +52,11 @@ export const REGRESSIONS: Readonly<
     seed: 33009,
     fault: "a process whose name and address a later one took went on acknowledging writes",
   },
+  "warm-up cancelled by a rejoin": {
+    scenario: "swarm",
+    seed: 36017,
+    fault: "a node learned of its eviction while it copied slots, found no sources, and emptied the slots",
+  },
   "unknown outcome given up": {
     scenario: "loading",
     seed: 31002,

@@ -62,6 +62,8 @@ export interface ClusterListener {
   ringChanged(ring: Ring, previous: Ring | undefined, now: Now): void;
   /** The planned next ring changed. `planned` is `undefined` if there is none or this node is not in it. */
   ringPlanned(planned: Ring | undefined, now: Now): void;
+  /** This node starts over, without a ring or members. */
+  ringForgotten(now: Now): void;
   /** Another member died or restarted. */
   memberChanged(member: MemberId, change: MemberChange, now: Now): void;
 }
@@ -451,7 +453,7 @@ export class Cluster implements ClusterView {
     this.#previousRing = undefined;
     this.#olderRingId = undefined;
     this.#seen = new Map();
-    this.#listener.ringPlanned(undefined, now);
+    this.#listener.ringForgotten(now);
     this.#membership = this.#newMembership(boot, now);
     this.#viewVersion = -1;
     this.refresh(now);

@@ -5,6 +5,7 @@
 // - pre-copy: a planned ring would assign slots to this node (`pre-copy.ts`).
 
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
+import { mark } from "../../base/marks.ts";
 import type { AbsenceReply } from "../messages/eviction-notices.ts";
 import type { PullReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
@@ -84,6 +85,14 @@ export class CopyScheduler {
     this.#antiEntropy.copy = undefined;
     this.#preCopy.ringChanged(now);
     this.advance(now);
+  }
+
+  /** Ends all jobs when this node starts over. They would take the forgotten members for lost replicas. */
+  cancel(now: Now): void {
+    mark("warm-up cancelled by a rejoin", this.#warming.copy !== undefined);
+    this.#warming.restart();
+    this.#antiEntropy.copy = undefined;
+    this.#preCopy.begin(undefined, now);
   }
 
   /** Starts copying this node's slots of the planned ring `target` in advance. `undefined` stops that. */
