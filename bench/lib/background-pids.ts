@@ -5,7 +5,10 @@ import { readSystemFile } from "../../src/server/resources/memory-limits.ts";
 
 /** Returns the processes that run a node of the cache with this RINGHOLD_CLUSTER. */
 export function backgroundPids(cluster: string): number[] {
+  // The title of a cluster member goes on with " at ADDRESS".
   const isOwn = (pid: string): boolean =>
-    readSystemFile(`/proc/${pid}/cmdline`).split("\0")[0]?.trim() === `ringhold cache of ${cluster}`;
+    readSystemFile(`/proc/${pid}/cmdline`)
+      .split(/\0| at /)[0]
+      ?.trim() === `ringhold cache of ${cluster}`;
   return readdirSync("/proc").filter(isOwn).map(Number);
 }
