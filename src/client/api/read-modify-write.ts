@@ -5,7 +5,7 @@
 import { CacheError } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Change, ReadMode } from "../../core/messages/values.ts";
-import { freshUntil, hasMetadata, staleMsOf } from "../../core/shared/entry-metadata.ts";
+import { freshUntil, keptUntil } from "../../core/shared/entry-metadata.ts";
 import { sleep } from "../../io/real-timers.ts";
 import { amended } from "../driver/call-errors.ts";
 
@@ -70,9 +70,7 @@ async function pauseAfter(round: number): Promise<void> {
 
 /** Builds a compare-and-set that replaces the entry that was read, and keeps its expiry. */
 function over(held: GetReply, { value, format }: Set): Put {
-  const freshMs = freshUntil(held);
-  const staleMs = hasMetadata(format, value) ? staleMsOf(value) : 0;
-  const expiresAt = freshMs === 0 ? 0 : freshMs + staleMs;
+  const expiresAt = keptUntil({ format, value }, freshUntil(held));
   return { type: "put", value, format, expiresAt, condition: "version", ifVersion: held.version };
 }
 

@@ -1,6 +1,6 @@
 // A revision is the compare-and-set of a large collection that carries only the difference: an edit that
 // contains up to three ordinary edits. They are validated as usual, so a wrong one cannot corrupt the order.
-// In the edit, `by` is the expected version, and `ttlMs` is the new expiry time, or 0 for none.
+// In the edit, `by` is the expected version, and `ttlMs` is when the result turns stale, or 0 for never.
 
 import { type CollectionEdit, type Content, type Entry, VALUE_FORMAT } from "../messages/values.ts";
 import {

@@ -8,9 +8,9 @@ import { type Change, type Entry, type Outcome, VALUE_FORMAT, type ValueFormat }
 import {
   asPinned,
   bareValue,
-  freshUntil,
   hasMetadata,
   isNegativeOrPlaceholder,
+  keptUntil,
   withMetadataOf,
 } from "../shared/entry-metadata.ts";
 import { isKept, isLive, isPrepared } from "../store/entry.ts";
@@ -80,9 +80,7 @@ export function decide(change: Change, current: Current | undefined, wallMs: num
       return DELETE;
     case "touch": {
       if (current === undefined) return KEEP;
-      // A `touch` changes the TTL but keeps the length of the stale-while-revalidate period.
-      const staleMs = current.expiresAt - freshUntil(current);
-      const expiresAt = instantAfter(change.ttlMs === 0 ? 0 : change.ttlMs + staleMs, wallMs);
+      const expiresAt = keptUntil(current, instantAfter(change.ttlMs, wallMs));
       return { type: "write", outcome: true, value: current.value, format: current.format, expiresAt };
     }
     case "increment":
@@ -95,10 +93,8 @@ export function decide(change: Change, current: Current | undefined, wallMs: num
       if (change.condition !== "version" || hasMetadata(format, value) || isNegativeOrPlaceholder(current!))
         return { type: "write", outcome: true, value, format, expiresAt };
       // A compare-and-set keeps the entry's metadata, such as tags, unless the new value has its own.
-      const staleMs = current!.expiresAt - freshUntil(current!);
       const edited = withMetadataOf(current!, { value, format });
-      const keptUntil = expiresAt === 0 ? 0 : expiresAt + staleMs;
-      return { type: "write", outcome: true, ...edited, expiresAt: keptUntil };
+      return { type: "write", outcome: true, ...edited, expiresAt: keptUntil(edited, expiresAt) };
     }
     case "commit":
     case "edit":

@@ -32,6 +32,8 @@ export const TAGS_MAX = 64;
 export const METADATA_BYTES_MAX = HASHES_AT + 4 * TAGS_MAX;
 /** The longest tag, in UTF-8 bytes. */
 export const TAG_BYTES_MAX = 255;
+/** A stale period ends here at the latest. The next number marks a write intent (`store/entry.ts`). */
+const KEPT_UNTIL_MAX = Number.MAX_SAFE_INTEGER - 2;
 
 /** Header flag for a cached miss: the data source has no value. Only `getOrSet` sees such an entry. */
 const NEGATIVE = 128;
@@ -302,6 +304,15 @@ export function withMetadataOf(before: Pick<Entry, "format" | "value">, next: En
 /** When the entry turns stale, in Unix ms on the clock that the nodes agree on; 0 for never. */
 export function freshUntil({ expiresAt, format, value }: Content): number {
   return expiresAt !== 0 && hasMetadata(format, value) ? expiresAt - staleMsOf(value) : expiresAt;
+}
+
+/**
+ * The `expiresAt` to store with a value that turns stale at `freshMs`: the inverse of {@link freshUntil}.
+ * The stale period comes from the value's header, which keeps it even while the entry has no TTL.
+ */
+export function keptUntil({ format, value }: Pick<Entry, "format" | "value">, freshMs: number): number {
+  if (freshMs === 0 || !hasMetadata(format, value)) return freshMs;
+  return Math.min(KEPT_UNTIL_MAX, freshMs + staleMsOf(value));
 }
 
 function uint16(bytes: Uint8Array, at: number): number {

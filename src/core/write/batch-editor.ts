@@ -15,7 +15,7 @@ import { patchOf } from "../collections/collection-patch.ts";
 import { type OpenCollection, outlineOf, wholeValueOf } from "../collections/open-collection.ts";
 import { type CollectionEdit, VALUE_FORMAT } from "../messages/values.ts";
 import { type Current, type Decision, instantAfter } from "../replica/compute-write-effect.ts";
-import { bareValue, withMetadataOf } from "../shared/entry-metadata.ts";
+import { bareValue, keptUntil, withMetadataOf } from "../shared/entry-metadata.ts";
 import { applyEdit, type CollectionLimits, KIND_NAMES, MALFORMED, refusal } from "./collection-edits.ts";
 
 export interface EditedValue {
@@ -53,8 +53,11 @@ export class BatchEditor {
     this.#open = open;
     collection.removeExpired(wallMs);
     if (collection.size === 0) return { type: "write", outcome, value: undefined, format: 0, expiresAt: 0 };
-    const expiresAt = isRevision ? edit.ttlMs : (current?.expiresAt ?? instantAfter(edit.ttlMs, wallMs));
-    return { type: "write", outcome, value: placeholder, format: VALUE_FORMAT.msgpack, expiresAt };
+    const edited = { value: placeholder, format: VALUE_FORMAT.msgpack };
+    const expiresAt = isRevision
+      ? keptUntil(edited, edit.ttlMs)
+      : (current?.expiresAt ?? instantAfter(edit.ttlMs, wallMs));
+    return { type: "write", outcome, ...edited, expiresAt };
   }
 
   /** Replaces `value` by the edited collection if it is the placeholder. */

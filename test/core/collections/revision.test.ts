@@ -9,6 +9,7 @@ import {
   scorePayload,
 } from "../../../src/core/collections/collection-format.ts";
 import { revisionOf } from "../../../src/core/collections/revision.ts";
+import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 import { BatchEditor } from "../../../src/core/write/batch-editor.ts";
 import { applyEdit, MALFORMED } from "../../../src/core/write/collection-edits.ts";
 
@@ -72,6 +73,16 @@ test.each(["hash", "set", "sortedSet", "list"] as const)(
     fc.assert(property, { seed: 1, numRuns: 200, maxSkipsPerRun: 1 });
   },
 );
+
+test("A revision keeps the expiry when the collection has a stale period", () => {
+  const read = entryOf(filled("set"), 600_000);
+  const value = withMetadata(read.value!, read.format, { staleMs: 60_000, loadMs: 0, tags: [] });
+  const stored = { ...read, value, expiresAt: 660_000 };
+
+  const decision = new BatchEditor(LIMITS).decide(revisionOf(read, read)!, stored, 0);
+
+  expect(decision).toMatchObject({ type: "write", expiresAt: stored.expiresAt });
+});
 
 test("A revision changes nothing when the key is absent or has another version", () => {
   const read = entryOf(filled("set"));
