@@ -6,7 +6,7 @@ import type { Hashes } from "../../src/base/hash.ts";
 import type { MemberId, RingId } from "../../src/base/ids.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
-import { TOPOLOGY_NEWS } from "../../src/core/messages/capabilities.ts";
+import { MERGE, TOPOLOGY_NEWS } from "../../src/core/messages/capabilities.ts";
 import { type GossipMessage, isGossip } from "../../src/core/messages/members.ts";
 import type { Message, PeerMessage } from "../../src/core/messages/message.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
@@ -35,7 +35,7 @@ import type { Connection, Connections, Endpoint, SideIndex } from "./connections
 import type { EventQueue } from "./event-queue.ts";
 import { ProcessLoop } from "./process.ts";
 import { prngFor } from "./randomness.ts";
-import { downgraded, type Release } from "./releases.ts";
+import { downgraded, type Release, supports } from "./releases.ts";
 import { load, type Snapshot, SnapshotWriting } from "./snapshots.ts";
 import { Violation } from "./violation.ts";
 
@@ -608,7 +608,7 @@ export class NodeProcess implements Endpoint {
   introduce(): NodeIdentity {
     const generation = this.#core?.linkGeneration ?? this.#generation;
     const { id, address, genesisId, founds, isWarm } = this;
-    const standing = this.release === undefined ? this.#core?.standing?.(this.loop.now) : undefined;
+    const standing = supports(this.release, MERGE) ? this.#core?.standing?.(this.loop.now) : undefined;
     return { id, generation, address, genesisId, founds, isWarm, standing };
   }
 

@@ -59,6 +59,43 @@ export const RELEASE_0_2: Release = {
   ]),
 };
 
+/** Commit 72e0b97. */
+export const RELEASE_0_3: Release = {
+  name: "0.3.0",
+  capabilities: [
+    ...RELEASE_0_2.capabilities,
+    ...["collections", "purges", "safety", "lock-queues", "invalidate-up-to", "recovery", "databases"],
+    "events",
+  ],
+  messageKinds: new Set([
+    ...RELEASE_0_2.messageKinds,
+    ...["absenceQuery", "absenceReply", "countDatabase", "forget", "idle", "invalidateUpTo", "pinnedRoom"],
+    ...["poll", "polled", "post", "purgeAck", "purged", "queue", "queued", "recover", "relay", "safetyQuery"],
+    ...["safetyReply", "shardListeners", "shardPublish", "stopping", "use", "used"],
+  ]),
+};
+
+/** Commit 42ecb47. */
+export const RELEASE_0_4: Release = {
+  name: "0.4.0",
+  capabilities: [...RELEASE_0_3.capabilities, "merge", "proxy", "patches"],
+  messageKinds: new Set([...RELEASE_0_3.messageKinds, "forgetSlots", "proxy", "scanOwned"]),
+};
+
+/** Commit 8f03f2b2. */
+export const RELEASE_0_5: Release = {
+  name: "0.5.0",
+  capabilities: [
+    ...RELEASE_0_4.capabilities,
+    ...["zone-groups", "tag-checksums", "hash-order", "counter-expiry", "heads"],
+  ],
+  messageKinds: new Set([...RELEASE_0_4.messageKinds, "invalidateRules", "invalidateTags", "memoryInfo"]),
+};
+
+export function supports(release: Release | undefined, capability: string): boolean {
+  return release?.capabilities.includes(capability) ?? true;
+}
+
 /** The capabilities that two processes share; `undefined` if both run the current build. */
 export function sharedCapabilities(
   a: Release | undefined,

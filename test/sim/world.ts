@@ -6,6 +6,7 @@
 import type { Hashes } from "../../src/base/hash.ts";
 import { listenToMarks } from "../../src/base/marks.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
+import { PURGES } from "../../src/core/messages/capabilities.ts";
 import type { Message } from "../../src/core/messages/message.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";
@@ -37,7 +38,7 @@ import { CALM, type Heal, Network, type NetworkProfile } from "./network.ts";
 import { type NodeEnvironment, type NodeFactory, type NodeObserver, NodeProcess } from "./node-process.ts";
 import { ObservedStore } from "./observed-store.ts";
 import { prngFor } from "./randomness.ts";
-import type { Release } from "./releases.ts";
+import { type Release, supports } from "./releases.ts";
 import { createCoreClient, createCoreNode, WIRE_CODEC } from "./subjects.ts";
 import { Transfers } from "./transfers.ts";
 import { EXCUSED, Violation } from "./violation.ts";
@@ -497,9 +498,9 @@ export class World implements NodeObserver {
     return [...this.nodes.values()].filter(({ isRunning }) => isRunning);
   }
 
-  /** Whether a member, running or not, is of an earlier release. */
-  get isMixed(): boolean {
-    return [...this.nodes.values()].some(({ release, hasLeft }) => release !== undefined && !hasLeft);
+  /** Whether a member, running or not, is of a release that tells nobody what it evicts. */
+  get evictsIndependently(): boolean {
+    return [...this.nodes.values()].some(({ release, hasLeft }) => !supports(release, PURGES) && !hasLeft);
   }
 
   get statuses(): NodeStatus[] {
@@ -620,13 +621,13 @@ export class World implements NodeObserver {
     const segmentBytes = bytesMax < 64 * 1024 ? 512 : this.isFull ? 2048 : 4096;
     const evicted = (key: string, value: string) => {
       this.trace(node.host, () => `evicts ${key}`);
-      this.evicted.add(key, { value, atMs: this.nowMs, isIndependent: this.isMixed });
+      this.evicted.add(key, { value, atMs: this.nowMs, isIndependent: this.evictsIndependently });
       this.count("sim: checked keys evicted");
       this.#fullLoad?.evicted(node, key);
     };
     // During an upgrade, old nodes log no evictions, so replicas cannot tell a missed write from an eviction.
     const discarded = (key: string, value: string) => {
-      if (!this.isFull || !this.isMixed) return;
+      if (!this.isFull || !this.evictsIndependently) return;
       this.evicted.add(key, { value, atMs: this.nowMs, isIndependent: true });
       this.count("sim: checked keys discarded during an upgrade");
     };

@@ -16,7 +16,7 @@ import { INVALIDATION_SCENARIOS } from "./invalidation.ts";
 import { lateRetries } from "./late-retries.ts";
 import { LATE_SNAPSHOT_SCENARIOS } from "./late-snapshots.ts";
 import { joinAndLeave, stoppedTwin, twin } from "./membership.ts";
-import { mixedVersions } from "./mixed-versions.ts";
+import { mixedVersions, recentVersions } from "./mixed-versions.ts";
 import { nearest } from "./nearest.ts";
 import { overlap } from "./overlap.ts";
 import { evictedPair, longCut, oneWay, partition } from "./partitions.ts";
@@ -90,6 +90,7 @@ export const SCENARIOS: readonly Scenario[] = [
   nearest,
   watch,
   mixedVersions,
+  recentVersions,
   clockOffset,
   clockOfPair,
   swarm,

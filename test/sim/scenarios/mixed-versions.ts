@@ -1,7 +1,8 @@
 // Rolling upgrade and rollback under load, by the procedure of docs/operations.md, "Upgrading".
 //
-// Every run starts on 0.1.0, and so on the write engine without Paxos. It upgrades to the current build, in
-// half of the seeds by way of 0.2.0, rolls some nodes back one step, and upgrades them again. Checked:
+// `mixed-versions` starts on 0.1.0, and so on the write engine without Paxos. It upgrades to the current
+// build, in half of the seeds by way of 0.2.0, rolls some nodes back one step, and upgrades them again.
+// `recent-versions` does the same from one of the later releases. Checked:
 // 1. Throughout: no acknowledged write is lost, registers are linearizable, no write is applied twice, and
 //    transactions are strictly serializable.
 // 2. While no node runs 0.1.0: conditional writes are atomic, and a lock has one holder.
@@ -12,7 +13,7 @@
 // 6. The load ran on both write engines, and switched between them at each upgrade from or rollback
 //    to 0.1.0.
 //
-// The protections for a full cache start when the last node is upgraded. Until then a hot key may be evicted
+// The protections for a full cache start when all nodes have 0.3.0. Until then a hot key may be evicted
 // (`full-load.ts`), a value that anti-entropy discards below a floor counts as evicted (`world.ts`), and a
 // value that one replica evicted may stay on the others (`checkers/convergence.ts`).
 
@@ -28,7 +29,15 @@ import { finish } from "../judge.ts";
 import { loadKeys } from "../load.ts";
 import type { NodeProcess } from "../node-process.ts";
 import { prngFor } from "../randomness.ts";
-import { RELEASE_0_1, RELEASE_0_2, type Release } from "../releases.ts";
+import {
+  RELEASE_0_1,
+  RELEASE_0_2,
+  RELEASE_0_3,
+  RELEASE_0_4,
+  RELEASE_0_5,
+  type Release,
+  supports,
+} from "../releases.ts";
 import type { Scenario } from "../run-seed.ts";
 import { CHANGERS, drawPlan } from "../swarm-plan.ts";
 import { drawsTransfers } from "../transfers.ts";
@@ -84,6 +93,31 @@ export const mixedVersions: Scenario = {
     finish(world, { isSharedCounterExact: false });
     checkSwitches(engines, previous === RELEASE_0_1 ? 3 : 1);
     if (!hasFaults) checkNoFailure(world);
+  },
+};
+
+export const recentVersions: Scenario = {
+  name: "recent-versions",
+  title: "The same from 0.3.0, 0.4.0 or 0.5.0, with locks, loads and exact counters throughout.",
+  run(make, seed) {
+    const chance = prngFor(seed, "scenario");
+    const previous = [RELEASE_0_3, RELEASE_0_4, RELEASE_0_5][seed % 3]!;
+    const network = drawNetwork(seed);
+    const world = make({ network: { ...network, lossChance: 0 } });
+    world.release = previous;
+    world.bootCluster(chance.pick([3, 3, 4])!);
+    startLoad(world, true);
+    world.startLockers();
+    world.startLoaders();
+    world.network.profile = { ...world.network.profile, ...network };
+    const rollout = new Rollout(world, chance, true);
+    rollout.startChangers("x");
+
+    rollout.roll(undefined);
+    rollout.roll(previous, 1 + chance.below(world.running.length));
+    rollout.roll(undefined);
+
+    finish(world);
   },
 };
 
@@ -248,7 +282,7 @@ function members(world: World): NodeProcess[] {
 
 function lacking(world: World, capability: string): string[] {
   return members(world)
-    .filter(({ release }) => release?.capabilities.includes(capability) === false)
+    .filter(({ release }) => !supports(release, capability))
     .map(({ id }) => id);
 }
 
