@@ -12,10 +12,11 @@ import type { TraceDigest } from "./digest.ts";
 import type { EventQueue } from "./event-queue.ts";
 import { LateDeliveries } from "./late-deliveries.ts";
 import type { Network } from "./network.ts";
+import type { ChargedProcess, Processors } from "./processors.ts";
 import { checkDecodable, type Release, sharedCapabilities } from "./releases.ts";
 
 /** A process at one end of connections. */
-export interface Endpoint {
+export interface Endpoint extends ChargedProcess {
   /** The name of the simulated machine that the process runs on. */
   readonly host: string;
   /** A node's member ID, or a client's name. Two hosts may claim the same member ID. */
@@ -40,6 +41,7 @@ export interface Endpoint {
   wouldJoin?(genesisId: string): boolean;
   /** A connection is ready for use. */
   opened(connection: Connection, side: SideIndex): void;
+  /** No messages stand for a part of a large frame that has crossed the connection, in either direction. */
   received(connection: Connection, side: SideIndex, messages: readonly Message[]): void;
   /** The other side, or the network, closed it. */
   closed(connection: Connection, side: SideIndex): void;
@@ -80,8 +82,12 @@ const RETRANSMIT_MS = 200;
 const RETRANSMIT_MS_MAX = 10_000;
 /** Bytes that may wait in one direction of a stuck connection; past it the connection breaks. */
 const HELD_BYTES_MAX = 8 * 1024 * 1024;
+/** How often both ends of a connection learn that a large frame is moving, as in io/transfer-progress.ts. */
+const PROGRESS_MS = 25;
 
 export class Connections {
+  /** Set by a scenario that charges for processor time. */
+  processors: Processors | undefined;
   readonly late = new LateDeliveries();
   readonly #queue: EventQueue;
   readonly #network: Network;
@@ -303,9 +309,12 @@ export class Connections {
     const side = connection.sides[from];
     const [source, target] = this.#hosts(connection, from);
     const delayMs = this.#network.delayMs(source, target, connection.path);
-    const atMs = Math.max(this.#queue.nowMs + delayMs, side.arrivesAfterMs + 0.001);
-    side.arrivesAfterMs = atMs;
     const size = () => this.#codec.sizeOf(frame);
+    const firstByteMs = Math.max(this.#queue.nowMs + delayMs, side.arrivesAfterMs + 0.001);
+    const atMs = firstByteMs + this.#network.transferMs(source, target, size);
+    side.arrivesAfterMs = atMs;
+    for (let ms = firstByteMs + PROGRESS_MS; ms < atMs; ms += PROGRESS_MS)
+      this.#queue.at(ms, () => this.#reportProgress(connection));
     const isLost = this.#network.isLost(source, target, connection.path, size);
     this.#queue.at(atMs, () => {
       if (side.held.length === 0 && !isLost && !this.#network.isCut(source, target)) {
@@ -319,6 +328,14 @@ export class Connections {
       if (side.heldBytes > HELD_BYTES_MAX) this.#breakSide(connection, from);
       else if (side.held.length === 1) this.#retransmitLater(connection, from);
     });
+  }
+
+  #reportProgress(connection: Connection): void {
+    const isMoving =
+      connection.sides.every(({ isOpen, endpoint }) => isOpen && endpoint.isResponsive) &&
+      this.#network.isConnected(...this.#hosts(connection, 0));
+    if (!isMoving) return;
+    for (const index of [0, 1] as const) connection.sides[index].endpoint.received(connection, index, []);
   }
 
   #retransmitLater(connection: Connection, from: SideIndex): void {
@@ -382,7 +399,10 @@ export class Connections {
     this.#digest.addNumber(this.#queue.nowMs);
     if (frame.bytes !== undefined) this.#digest.addBytes(frame.bytes);
     const sender = connection.sides[from].endpoint.role;
-    side.endpoint.received(connection, to, this.#codec.decode(frame, connection.path, sender));
+    const messages = this.#codec.decode(frame, connection.path, sender);
+    const deliver = () => side.endpoint.received(connection, to, messages);
+    if (this.processors === undefined) deliver();
+    else this.processors.receive(side.endpoint, { connectionId: connection.id, messages, deliver });
   }
 
   /** Answers a frame for an unknown connection with a RST, unless the host has no power. */

@@ -49,6 +49,8 @@ export class Network {
   readonly #slow = new Map<string, number>();
   /** For each direction "from>to": the number of active faults that drop its large frames. */
   readonly #thin = new Map<string, number>();
+  /** For each direction "from>to" of limited bandwidth: the milliseconds that a megabyte takes. */
+  readonly #throttled = new Map<string, number>();
 
   constructor(seed: number, profile: NetworkProfile) {
     this.#seed = seed;
@@ -81,7 +83,7 @@ export class Network {
   isDisturbed(host: string): boolean {
     if (this.profile.lossChance > 0 || this.#slow.has(host)) return true;
     const touches = (pair: string) => pair.startsWith(`${host}>`) || pair.endsWith(`>${host}`);
-    return [...this.#cuts.keys(), ...this.#loss.keys(), ...this.#thin.keys()].some(touches);
+    return [...this.#cuts.keys(), ...this.#loss.keys(), ...this.#thin.keys(), ...this.#throttled.keys()].some(touches);
   }
 
   /** Splits hosts into groups that cannot reach each other. A host in no group still reaches all hosts. */
@@ -108,6 +110,17 @@ export class Network {
   /** Adds a delay to everything a host sends or receives. */
   slowDown(host: string, ms: number): Heal {
     return counted(this.#slow, [host], ms);
+  }
+
+  /** Limits the bandwidth of each connection between two hosts, in each direction. */
+  throttle(one: string, other: string, megabitsPerSecond: number): Heal {
+    return counted(this.#throttled, [`${one}>${other}`, `${other}>${one}`], 8_000 / megabitsPerSecond);
+  }
+
+  /** The time from a frame's first byte to its last. */
+  transferMs(from: string, to: string, bytes: () => number): number {
+    const msPerMegabyte = this.#throttled.size === 0 ? undefined : this.#throttled.get(`${from}>${to}`);
+    return msPerMegabyte === undefined ? 0 : (msPerMegabyte * bytes()) / 1e6;
   }
 
   delayMs(from: string, to: string, path: Path): number {
