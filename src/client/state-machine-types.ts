@@ -108,6 +108,13 @@ export interface Claimed extends ClaimReply {
   readonly address: string;
 }
 
+/** Totals since the client started, for `stats()`. */
+export interface TroubleCounts {
+  retries: number;
+  failovers: number;
+  timeouts: number;
+}
+
 export type ClientInput =
   /** Starts a call. `callId` is above 0 and unique in flight; `deadlineMs` is on the monotonic clock. */
   | {
@@ -146,6 +153,8 @@ export type ClientInput =
       readonly messages: readonly ClientReply[];
       readonly ownMs?: number;
     }
+  /** A part of a large frame has crossed the connection, in either direction. */
+  | { readonly kind: "progress"; readonly address: string }
   /** A connection attempt succeeded or failed, or a connection closed. */
   | {
       readonly kind: "link";
