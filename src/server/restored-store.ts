@@ -144,4 +144,8 @@ class LateWatch implements StoreWatch {
   cleared(...change: Parameters<StoreWatch["cleared"]>): void {
     this.target.cleared(...change);
   }
+
+  invalidated(...change: Parameters<StoreWatch["invalidated"]>): void {
+    this.target.invalidated(...change);
+  }
 }

@@ -97,6 +97,11 @@ export class SlotWatchers implements StoreWatch {
   }
 
   cleared(_slot: Slot): void {
+    this.invalidated();
+  }
+
+  invalidated(): void {
+    if (this.#watchers.size === 0) return;
     this.#isCleared = true;
     this.#flushSoon();
   }

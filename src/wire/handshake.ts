@@ -40,6 +40,7 @@ import {
   EVENTS,
   EXACT,
   FOLLOW,
+  FOLLOW_RULES,
   HASH_ORDER,
   HEADS,
   INVALIDATE_UP_TO,
@@ -111,8 +112,11 @@ const REPORTS = "reports";
 /** The node can bootstrap a new cluster jointly with other nodes (core/membership/bootstrap-election.ts). */
 export const FORMATION = "formation";
 
-/** Release 0.1.0 refuses a hello with over 32 capabilities, so those new in 0.5.0 travel under one name. */
-const BUNDLE = { name: "0.5", capabilities: [ZONE_GROUPS, TAG_CHECKSUMS, HASH_ORDER, COUNTER_EXPIRY, HEADS] };
+/** Release 0.1.0 refuses a hello with over 32 capabilities, so a release's new ones travel under one name. */
+const BUNDLES: ReadonlyMap<string, readonly string[]> = new Map([
+  ["0.5", [ZONE_GROUPS, TAG_CHECKSUMS, HASH_ORDER, COUNTER_EXPIRY, HEADS]],
+  ["0.6", [FOLLOW_RULES]],
+]);
 
 /**
  * The optional features (capabilities) that this release supports. A connection uses those that both ends
@@ -147,7 +151,7 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   PROXY,
   EVENTS,
   PATCHES,
-  ...BUNDLE.capabilities,
+  ...[...BUNDLES.values()].flat(),
 ]);
 
 /** The kinds that a receiver understands only with the capability, apart from client requests. */
@@ -278,14 +282,16 @@ export type HandshakeMessage = Hello | Challenge | Proof | Ready | Refused;
 const capabilityNames = list(text(64, 1), 128);
 const capabilities: Field<readonly string[]> = {
   pack: (names) => capabilityNames.pack(bundleCapabilities(names)),
-  parse: (raw) =>
-    capabilityNames.parse(raw).flatMap((name) => (name === BUNDLE.name ? BUNDLE.capabilities : name)),
+  parse: (raw) => capabilityNames.parse(raw).flatMap((name) => BUNDLES.get(name) ?? name),
 };
 
 /** Returns the names under which these capabilities are sent. */
 export function bundleCapabilities(names: readonly string[]): readonly string[] {
-  if (!BUNDLE.capabilities.every((name) => names.includes(name))) return names;
-  return [...new Set(names.map((name) => (BUNDLE.capabilities.includes(name) ? BUNDLE.name : name)))];
+  const complete = [...BUNDLES].filter(([, bundled]) => bundled.every((name) => names.includes(name)));
+  if (complete.length === 0) return names;
+  return [
+    ...new Set(names.map((name) => complete.find(([, bundled]) => bundled.includes(name))?.[0] ?? name)),
+  ];
 }
 const version = integer(1, 0xffff);
 const releasedIdentity = struct<Omit<Identity, "standing">>({

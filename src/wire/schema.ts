@@ -16,7 +16,7 @@ import type { Forwarded, ForwardedRequest } from "../core/messages/forwarding.ts
 import type { GossipMessage } from "../core/messages/members.ts";
 import type { Message, Path, PeerMessage } from "../core/messages/message.ts";
 import type { Listeners } from "../core/messages/redis-server.ts";
-import type { ClientReply } from "../core/messages/replies.ts";
+import type { ClientReply, InvalidatedNames } from "../core/messages/replies.ts";
 import type { ClientRequest, WriteRequest } from "../core/messages/requests.ts";
 import type { FeedItem, FeedPlan, PollReply, PollRequest } from "../core/messages/subscriptions.ts";
 import { PACKED_ITEMS_MAX, PACKED_KEY_BYTES, PACKED_VERSION_BYTES } from "../core/purge/packed-keys.ts";
@@ -138,7 +138,10 @@ function schema<K extends Message["kind"]>(
   kind: K,
   code: number,
   fields: Fields<
-    Omit<MessageOf<K>, "kind" | "select" | "patch" | (K extends "written" ? "expiresAt" : never)>
+    Omit<
+      MessageOf<K>,
+      "kind" | "select" | "patch" | "invalidated" | (K extends "written" ? "expiresAt" : never)
+    >
   >,
   isConsistent: (message: MessageOf<K>) => boolean = () => true,
 ): Schema<MessageOf<K>> {
@@ -172,7 +175,9 @@ const rules = {
   prefixes: list(rule(keyPart), RULES_MAX),
   taggedVersion: count,
 };
-const invalidation = { id, tags: list(uint32, RULES_MAX), prefixes: list(keyPart, RULES_MAX) };
+const names = { tags: list(uint32, RULES_MAX), prefixes: list(keyPart, RULES_MAX) };
+const invalidatedNames = struct<InvalidatedNames>(names);
+const invalidation = { id, ...names };
 const pulledSlots = { slots: slotList, digests: list(digest, SLOTS_MAX), after: keyPart };
 const read = { id, ringId, key, ...operation, begunAt: millis };
 const readReply = {
@@ -498,6 +503,7 @@ const EXTENDED: Readonly<Record<string, Schema<Message>>> = {
   decide: extended(PEER.decide, 106, ["patch", bytes]),
   promise: extended(PEER.promise, 107, ["select", bytes]),
   written: extended(REPLIES.written, 108, ["expiresAt", millis]),
+  followed: extended(REPLIES.followed, 109, ["invalidated", invalidatedNames]),
 };
 const BY_CODE: (Schema<Message> | undefined)[] = [];
 for (const each of [...Object.values(BY_KIND), ...Object.values(EXTENDED)]) BY_CODE[each.code] = each;
@@ -518,6 +524,12 @@ export function partOf(message: Message): Uint8Array | undefined {
     : undefined;
 }
 
+/** The value of the field that {@link EXTENDED} adds to the message, if it has one. */
+function extensionOf(message: Message): unknown {
+  if (message.kind === "written") return message.expiresAt;
+  return message.kind === "followed" ? message.invalidated : partOf(message);
+}
+
 /** The wire number of a message kind: 1 to 127. */
 export function codeOf(kind: Message["kind"]): number {
   return BY_KIND[kind]!.code;
@@ -531,8 +543,7 @@ export function kindOf(code: number): Message["kind"] | undefined {
 /** Converts a message to the array `[wire number, ...fields]`. */
 export function packMessage(message: Message): unknown[] {
   if (message.kind === "write") return packWrite(message);
-  const added = message.kind === "written" ? message.expiresAt : partOf(message);
-  const { code, fields } = (added === undefined ? BY_KIND : EXTENDED)[message.kind]!;
+  const { code, fields } = (extensionOf(message) === undefined ? BY_KIND : EXTENDED)[message.kind]!;
   const packed: unknown[] = [code];
   const values = message as unknown as Readonly<Record<string, unknown>>;
   for (const [name, field] of fields) packed.push(field.pack(values[name]));
@@ -612,6 +623,8 @@ function weighMessage(message: Message, cost: FrameCost): void {
       if (message.entry.value !== undefined) bytes.weigh?.(message.entry.value, cost);
       return;
     default: {
+      if (message.kind === "followed" && message.invalidated !== undefined)
+        invalidatedNames.weigh?.(message.invalidated, cost);
       const values = message as unknown as Readonly<Record<string, unknown>>;
       for (const [name, field] of BY_KIND[message.kind]!.varying) field.weigh?.(values[name], cost);
     }

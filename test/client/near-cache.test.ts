@@ -9,7 +9,8 @@ import { NearCache } from "../../src/client/near/near-cache.ts";
 import type { CallRequest } from "../../src/client/state-machine-types.ts";
 import { decodeValue, encodeValue } from "../../src/client/values/value-codec.ts";
 import type { Waiter } from "../../src/client/waiters.ts";
-import type { GetReply } from "../../src/core/messages/replies.ts";
+import type { GetReply, InvalidatedNames } from "../../src/core/messages/replies.ts";
+import { withMetadata } from "../../src/core/shared/entry-metadata.ts";
 import { ChangeLog } from "../../src/core/store/change-log.ts";
 import { TEST_HASHES } from "../contract/store-contract.ts";
 
@@ -30,9 +31,17 @@ const got = (version: number, bytes = 1): GetReply => ({
 });
 const write = (key: string): CallRequest => ({ kind: "write", key, change: { type: "delete" } });
 
+const TAG = { hash: 7, text: Uint8Array.of(116) };
+const TAGGED = {
+  format: 0,
+  value: withMetadata(new Uint8Array(1), 2, { staleMs: 0, loadMs: 0, tags: [TAG] }),
+} as const;
+
 /** An action by this client or another one, `gapMs` after the previous step. */
 interface Step {
   readonly type: "read" | "own write" | "write of others" | "question" | "new term";
+  /** Makes a write an invalidation of the key's tag or prefix. The key then has a new version. */
+  readonly rule?: InvalidatedNames | undefined;
   readonly gapMs: number;
   /** The delay until the step takes effect in the cluster. `backMs` is the delay of the reply. */
   readonly thereMs: number;
@@ -47,11 +56,17 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
       fc.constantFrom("own write" as const, "write of others" as const, "write of others" as const),
       { weight: 1, arbitrary: fc.constantFrom("new term" as const, "read" as const) },
     ),
+    rule: fc.constantFrom(
+      undefined,
+      undefined,
+      { tags: [TAG.hash], prefixes: [] },
+      { tags: [], prefixes: ["k"] },
+    ),
     gapMs: fc.nat({ max: 30 }),
     thereMs: fc.nat({ max: 40 }),
     backMs: fc.nat({ max: 40 }),
   }),
-  { minLength: 3, maxLength: 40 },
+  { minLength: 3, maxLength: 40, size: "max" },
 );
 
 /** A race: a read's reply arrives after the node has reported that the value changed. */
@@ -75,6 +90,8 @@ interface Use {
   readonly countsFromEnd?: boolean;
   /** Injected bug: the node fails to report every second change. */
   readonly missesChanges?: boolean;
+  /** Injected bug: the client ignores the invalidations in the change log. */
+  readonly ignoresRules?: boolean;
   /** Injected bug: assume that the node reports changes even for values read before it was first polled. */
   readonly followsAll?: boolean;
 }
@@ -104,10 +121,16 @@ function run(
   });
   const slot = 0 as Slot;
   /** Simulates a write of the key in the cluster. */
-  const change = () => {
+  const change = (rule: Step["rule"]) => {
     sinceMs.push(nowMs);
     const isTold = !use.missesChanges || sinceMs.length % 2 === 0;
-    if (log.watches(slot) && isTold) log.changed(slot, { key: "k" });
+    if (rule !== undefined)
+      log.invalidated({
+        tags: rule.tags.map((hash) => [hash, 1]),
+        prefixes: rule.prefixes.map((prefix) => [prefix, 1]),
+        taggedVersion: 0,
+      });
+    else if (log.watches(slot) && isTold) log.changed(slot, { key: "k" });
   };
   /** The time at which each version was written. The last version is the current one. */
   const sinceMs = [0, 0];
@@ -122,10 +145,10 @@ function run(
     if (ended.some((other) => other.ms < begunMs && other.version > version)) broken.push("back in time");
     ended.push({ ms: nowMs, version });
   };
-  const begin = ({ type, thereMs, backMs }: Step) => {
+  const begin = ({ type, rule, thereMs, backMs }: Step) => {
     const begunMs = nowMs;
     if (type === "write of others") {
-      at(nowMs + thereMs, change);
+      at(nowMs + thereMs, () => change(rule));
       return;
     }
     if (type === "new term") {
@@ -142,15 +165,17 @@ function run(
             isFirst: () => true,
             unsettled: [],
           });
-          at(nowMs + backMs, () => near.changed(changes.told(address, reply, begunMs, nowMs)));
+          const invalidated = use.ignoresRules ? undefined : reply.invalidated;
+          at(nowMs + backMs, () => near.changed(changes.told(address, reply, begunMs, nowMs), invalidated));
         });
       }
       return;
     }
     if (type === "own write") {
-      const waiter = tellsWrites ? near.calling(write("k"), IGNORED) : IGNORED;
+      const request: CallRequest = rule === undefined ? write("k") : { kind: "invalidateAll", ...rule };
+      const waiter = tellsWrites ? near.calling(request, IGNORED) : IGNORED;
       at(nowMs + thereMs, () => {
-        change();
+        change(rule);
         const version = sinceMs.length - 1;
         at(nowMs + backMs, () => {
           waiter.settle({ kind: "written", id: 0, outcome: true });
@@ -168,7 +193,10 @@ function run(
     at(nowMs + thereMs, () => {
       const version = sinceMs.length - 1;
       at(nowMs + backMs, () => {
-        (countsFromEnd ? near.reading("k", { want: "entry" }, IGNORED) : early).settle(got(version), "n1:1");
+        (countsFromEnd ? near.reading("k", { want: "entry" }, IGNORED) : early).settle(
+          { ...got(version), ...TAGGED },
+          "n1:1",
+        );
         judge(version, begunMs);
       });
     });
@@ -203,11 +231,12 @@ describe("NearCache", () => {
     ["is not told of writes", { tellsWrites: false }],
     ["takes a read for as young as its end", { countsFromEnd: true }],
     ["is not told of all changes", { missesChanges: true }],
+    ["ignores the invalidations of other clients", { ignoresRules: true }],
     ["takes every value for one that is followed", { followsAll: true }],
   ])("is caught when it %s", (_, use) => {
     const result = fc.check(
       fc.property(steps, (list) => run(list, use) === undefined),
-      { numRuns: 2_000, seed: 1, examples: [[[...LATE_READ]]] },
+      { endOnFailure: true, numRuns: 2_000, seed: 1, examples: [[[...LATE_READ]]] },
     );
 
     expect(result.failed).toBe(true);
@@ -230,6 +259,20 @@ describe("NearCache", () => {
 
     expect(afterwards).toEqual([undefined, undefined]);
     expect(near.get("b")?.version).toBe(2);
+  });
+
+  test.each([0, 1_500, 5_000])("get misses only the invalidated keys when %i other rules follow", (count) => {
+    const near = new NearCache({ bytesMax: 10_000, staleMs: STALE_MS }, TEST_HASHES.hash32, () => 0);
+    for (const key of ["kept", "user:1"]) near.reading(key, { want: "entry" }, IGNORED).settle(got(1));
+    near.reading("tagged", { want: "entry" }, IGNORED).settle({ ...got(1), ...TAGGED });
+
+    near.changed([], { tags: [TAG.hash], prefixes: ["user:"] });
+    for (let index = 0; index < count; index++) {
+      near.changed([], { tags: [100 + index], prefixes: [] });
+      if (index % 1_000 === 0) near.get("kept");
+    }
+
+    expect(["kept", "user:1", "tagged"].filter((key) => near.get(key))).toEqual(["kept"]);
   });
 
   test("keeps all keys of an aborted transaction again", () => {

@@ -57,7 +57,7 @@ class NearClient implements ClientMachine {
       call: (...call) => this.#start(...call),
       takeUsed: () => this.#near.takeUsed(),
       wasUsed: () => this.#near.wasUsed(),
-      changed: (changed) => this.#near.changed(changed),
+      changed: (...changes) => this.#near.changed(...changes),
     });
     this.#near = new NearCache({ bytesMax: MEMORY_BYTES, staleMs }, hashes.hash32, nowMs, {
       changes: this.#follower.changes,

@@ -51,6 +51,7 @@ export class ObservedStore extends SegmentStore {
         evicted(key, value.text);
       },
       cleared: () => {},
+      invalidated: () => {},
     };
     super(options, hashes, watchBoth(watch, onlooker));
     this.#told = told;

@@ -562,15 +562,22 @@ export const MESSAGE_ARBITRARIES = {
     version: count,
   }),
   follow: fc.record({ kind: kind("follow"), id, ringId: ringIdOrNone, term: id, next: count }),
-  followed: fc.record({
-    kind: kind("followed"),
-    id,
-    term: id,
-    next: count,
-    status: fc.constantFrom("current", "behind", "lost"),
-    ageMs: id,
-    changed: fc.array(id, { maxLength: 5 }),
-  }),
+  followed: fc.record(
+    {
+      kind: kind("followed"),
+      id,
+      term: id,
+      next: count,
+      status: fc.constantFrom("current", "behind", "lost"),
+      ageMs: id,
+      changed: fc.array(id, { maxLength: 5 }),
+      invalidated: fc.record({
+        tags: fc.array(id, { maxLength: 5 }),
+        prefixes: fc.array(key, { maxLength: 5 }),
+      }),
+    },
+    { requiredKeys: ["kind", "id", "term", "next", "status", "ageMs", "changed"] },
+  ),
   release: fc.record({ kind: kind("release"), id, key, version: positive, restMs: millis }),
   invalidateAll: fc.record({
     kind: kind("invalidateAll"),

@@ -494,5 +494,7 @@ export function isValidMessage(message: unknown): boolean {
   const shape = SHAPES[String(message.kind)];
   const name = { get: "select", read: "select", promise: "select", decide: "patch" }[String(message.kind)];
   const part = name !== undefined && name in message ? { [name]: bytes } : {};
-  return shape !== undefined && shaped({ kind: among(message.kind), ...shape, ...part })(message);
+  const names = shaped({ tags: listOf(uint32, 1000), prefixes: listOf(text, 1000) });
+  const rules = message.kind === "followed" && "invalidated" in message ? { invalidated: names } : {};
+  return shape !== undefined && shaped({ kind: among(message.kind), ...shape, ...part, ...rules })(message);
 }

@@ -3,6 +3,7 @@
 
 import { CacheError } from "../../base/errors.ts";
 import type { RingId } from "../../base/ids.ts";
+import type { InvalidatedNames } from "../../core/messages/replies.ts";
 import type { PackedKeys } from "../../core/purge/packed-keys.ts";
 import { clearInterval, setInterval } from "../../io/real-timers.ts";
 import type { CallRequest } from "../state-machine-types.ts";
@@ -28,8 +29,8 @@ export interface InvalidationPollerPorts {
   /** Whether the near cache has served or stored a value since this function was last called. */
   wasUsed(): boolean;
   takeUsed(): ReadonlyMap<string, PackedKeys>;
-  /** Invalidates the keys with these hashes. */
-  changed(hashes: readonly number[]): void;
+  /** Invalidates the keys with these hashes, and the entries with these tags or prefixes. */
+  changed(hashes: readonly number[], invalidated?: InvalidatedNames): void;
 }
 
 export class InvalidationPoller {
@@ -72,7 +73,8 @@ export class InvalidationPoller {
       const request = { kind: "follow", target: address, ringId, term, next } as const;
       const settle = (result: CallResult) => {
         if (result instanceof CacheError || result.kind !== "followed") changes.failed(address);
-        else this.#ports.changed(changes.told(address, result, nowMs, this.#ports.nowMs()));
+        else
+          this.#ports.changed(changes.told(address, result, nowMs, this.#ports.nowMs()), result.invalidated);
       };
       this.#ports.call(request, nowMs + PAUSE_MS_MAX, { neverShed: true, settle });
     }

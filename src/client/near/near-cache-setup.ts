@@ -25,7 +25,7 @@ export function startNearCache(
     call,
     wasUsed: () => near.wasUsed(),
     takeUsed: () => near.takeUsed(),
-    changed: (changed) => near.changed(changed),
+    changed: (...changes) => near.changed(...changes),
   });
   const near: NearCache = new NearCache(options, hashes.hash32, fastMonotonicMs, {
     changes: follower.changes,

@@ -13,7 +13,7 @@
 import { LRUCache } from "lru-cache";
 import { slotOfKey } from "../../base/hash.ts";
 import { NumberMap } from "../../base/number-map.ts";
-import type { GetReply } from "../../core/messages/replies.ts";
+import type { GetReply, InvalidatedNames } from "../../core/messages/replies.ts";
 import { PackedKeys } from "../../core/purge/packed-keys.ts";
 import { REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
 import { freshUntil } from "../../core/shared/entry-metadata.ts";
@@ -22,10 +22,16 @@ import type { CallRequest, GetOptions } from "../state-machine-types.ts";
 import { type Decode, decodeValue } from "../values/value-codec.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
 import type { ChangeLogCursors, Source } from "./change-log-cursors.ts";
-import { copyOf, isPlainTree } from "./deep-copy.ts";
+import { copyBytesOf, copyOf } from "./deep-copy.ts";
+import { RecentInvalidations } from "./recent-invalidations.ts";
 
 /** The memory overhead of a near cache entry, in addition to its key and value. */
 const ENTRY_BYTES = 280;
+/**
+ * Decoded values take this share of the memory limit on top of it; beyond that, each hit decodes. They can be
+ * twenty times as large as their bytes, so inside the limit they would displace most entries.
+ */
+const DECODED_SHARE_MAX = 0.5;
 /** Values up to this size are kept as Latin-1 strings, larger ones as byte arrays. */
 const TEXT_BYTES_MAX = 4_096;
 /** The minimum interval between updates of an entry's LRU position, which is the costliest part of a hit. */
@@ -59,7 +65,7 @@ export interface Following {
 }
 
 export interface NearHit extends GetReply {
-  /** Returns the value, which the caller may change. Plain data is decoded only the first time. */
+  /** Returns the value, which the caller may change. Plain data is usually decoded only once. */
   copy(decode: Decode): unknown;
 }
 
@@ -77,8 +83,17 @@ interface NearEntry {
   readonly begunMs: number;
   /** The decoded value, kept if it is plain data that is cheap to copy. Otherwise each read decodes it. */
   value: unknown;
+  /** The heap that `value` takes or would take; 0 until the first hit has decoded it. */
+  valueBytes: number;
+  /** The number of the latest invalidation that is known not to cover this entry. */
+  checkedUpTo: number;
   /** When the entry was last moved to the front of the LRU list, in whole milliseconds. */
   usedMs: number;
+}
+
+/** What was true when a read began, and the node that answered it. */
+interface Read extends Pick<NearEntry, "begunMs" | "checkedUpTo"> {
+  readonly address: string | undefined;
 }
 
 interface Called {
@@ -101,11 +116,13 @@ export class NearCache {
   readonly #called = new Map<string, Called>();
   /** Reads that began before this time are not cached: they may have overlapped a write or a clear. */
   #floorMs = Number.NEGATIVE_INFINITY;
-  /** The number of `clear` and invalidation calls in flight. Nothing is cached while there are any. */
+  /** The number of `clear` requests in flight. Nothing is cached while there are any. */
   #clearsInFlight = 0;
   readonly #seen = new Uint32Array(SEEN_MAX);
   /** Keys that were served since {@link takeUsed}. */
   readonly #used = new Set<string>();
+  readonly #invalidations = new RecentInvalidations();
+  #decodedBytes = 0;
   #hits = 0;
   #wasUsed = false;
 
@@ -123,7 +140,8 @@ export class NearCache {
     this.#entries = new LRUCache({
       maxSize: options.bytesMax,
       sizeCalculation: ({ content }, key) => ENTRY_BYTES + key.length + content.length,
-      dispose: (_, key, reason) => {
+      dispose: (entry, key, reason) => {
+        if (entry.value !== undefined) this.#decodedBytes -= entry.valueBytes;
         if (reason === "set") return;
         const hash = this.#hashOf(key);
         if (this.#byHash.get(hash) === key) this.#byHash.delete(hash);
@@ -162,14 +180,34 @@ export class NearCache {
     const entry = this.#find(key);
     if (entry === undefined) return undefined;
     const { format, version, expiresAt } = entry;
-    const copy = (decode: Decode): unknown => decodedCopy(entry, decode);
+    const copy = (decode: Decode): unknown => this.#decodedCopy(key, entry, decode);
     return { kind: "got", id: 0, found: true, format, value: bytesOf(entry), version, expiresAt, copy };
   }
 
   /** Returns the decoded value, or `undefined` on a miss. Throws ERR_PROTOCOL for undecodable bytes. */
   value(key: string, decode: Decode = decodeValue): unknown {
     const entry = this.#find(key);
-    return entry && decodedCopy(entry, decode);
+    return entry && this.#decodedCopy(key, entry, decode);
+  }
+
+  #decodedCopy(key: string, entry: NearEntry, decode: Decode): unknown {
+    if (entry.value !== undefined) return copyOf(entry.value);
+    const { format, content } = entry;
+    const value = decode(format, bytesOf(entry));
+    // ASCII text equals its bytes, and shares their string.
+    if (value === content) {
+      entry.value = content;
+      return value;
+    }
+    const { bytesMax } = this.#options;
+    // A decoded string can be a slice that keeps the text of the whole value alive.
+    entry.valueBytes ||= Math.min(content.length + copyBytesOf(value), bytesMax);
+    const hasRoom = this.#decodedBytes + entry.valueBytes <= bytesMax * DECODED_SHARE_MAX;
+    if (hasRoom && value !== undefined && this.#entries.peek(key) === entry) {
+      entry.value = copyOf(value);
+      this.#decodedBytes += entry.valueBytes;
+    }
+    return value;
   }
 
   #find(key: string): NearEntry | undefined {
@@ -178,10 +216,10 @@ export class NearCache {
     const nowMs = this.#nowMs();
     const { begunMs, source, endsMs } = entry;
     const currentMs = source === undefined ? begunMs : Math.max(begunMs, source.currentMs);
-    const isOver = endsMs !== undefined && nowMs >= endsMs;
+    const isOver = (endsMs !== undefined && nowMs >= endsMs) || this.#isInvalidated(key, entry);
     if (isOver || nowMs - currentMs >= this.#options.staleMs) {
-      // Keep a stale entry if its node is polled, because the next poll may confirm it. An ended TTL is
-      // final.
+      // Keep a stale entry if its node is polled, because the next poll may confirm it. An ended TTL or an
+      // invalidation is final.
       if (isOver || source === undefined) this.#entries.delete(key);
       return undefined;
     }
@@ -198,17 +236,25 @@ export class NearCache {
     return entry;
   }
 
+  #isInvalidated(key: string, entry: NearEntry): boolean {
+    const { count } = this.#invalidations;
+    if (entry.checkedUpTo === count) return false;
+    if (this.#invalidations.latestFor(key, entry.format, bytesOf(entry)) > entry.checkedUpTo) return true;
+    entry.checkedUpTo = count;
+    return false;
+  }
+
   /** Wraps a read's result callback to cache the result, if it includes the version and expiry. */
   reading(key: string, { want, skipsNear }: NearGetOptions, waiter: Waiter): Waiter {
     const begunMs = this.#nowMs();
+    const checkedUpTo = this.#invalidations.count;
     return follow(waiter, (result, address) => {
       if (result !== undefined && !(result instanceof Error) && result.kind === "got")
-        this.#read(
-          key,
-          want === "entry" && skipsNear !== true ? result : { ...result, found: false },
+        this.#read(key, want === "entry" && skipsNear !== true ? result : { ...result, found: false }, {
           begunMs,
+          checkedUpTo,
           address,
-        );
+        });
     });
   }
 
@@ -226,6 +272,8 @@ export class NearCache {
       case "claim":
         return this.#writing(request.key, waiter);
       default:
+        // The rule also covers the reads that are in flight when the invalidation ends.
+        if ("prefixes" in request) return follow(waiter, () => this.#invalidations.add(request));
         return REQUEST_KINDS[request.kind].changesAnyKey ? this.#clearing(waiter) : waiter;
     }
   }
@@ -236,39 +284,34 @@ export class NearCache {
     this.#floorMs = this.#nowMs();
   }
 
-  /** Invalidates the keys with these hashes. */
-  changed(hashes: readonly number[]): void {
+  /** Invalidates the keys with these hashes, and the entries with these tags or prefixes. */
+  changed(hashes: readonly number[], invalidated?: InvalidatedNames): void {
+    if (invalidated !== undefined) this.#invalidations.add(invalidated);
     for (const hash of hashes) {
       const key = this.#byHash.get(hash);
       if (key !== undefined) this.#entries.delete(key);
     }
   }
 
-  #read(key: string, reply: GetReply, begunMs: number, address: string | undefined): void {
+  #read(key: string, reply: GetReply, read: Read): void {
     const before = this.#entries.peek(key);
     const called = this.#called.get(key);
-    const isAlone = begunMs > Math.max(this.#floorMs, called?.endedMs ?? Number.NEGATIVE_INFINITY);
+    const isAlone = read.begunMs > Math.max(this.#floorMs, called?.endedMs ?? Number.NEGATIVE_INFINITY);
     const isWriting = this.#clearsInFlight > 0 || (called !== undefined && called.writes > 0);
     this.#ended(key, 0);
     if (!reply.found) this.#entries.delete(key);
     if (!reply.found || isWriting) return;
     if (!isAlone && (before === undefined || reply.version < before.version)) return;
     const hash = this.#hashOf(key);
-    if (before !== undefined || this.#admits(hash)) this.#keep(key, hash, reply, { begunMs, address });
+    if (before !== undefined || this.#admits(hash)) this.#keep(key, hash, reply, read);
   }
 
-  #keep(
-    key: string,
-    hash: number,
-    reply: GetReply,
-    { begunMs, address }: { readonly begunMs: number; readonly address: string | undefined },
-  ): void {
+  #keep(key: string, hash: number, reply: GetReply, { begunMs, checkedUpTo, address }: Read): void {
     const following = this.#following;
     const isFirst = address !== undefined && following?.firstOf(key) === address;
     const source = isFirst ? following?.changes.sourceOf(address, begunMs) : undefined;
     const other = this.#byHash.get(hash);
     if (other !== undefined && other !== key) this.#entries.delete(other);
-    this.#byHash.set(hash, key);
     this.#wasUsed = true;
     const { format, version, expiresAt } = reply;
     const wholeMs = Math.floor(begunMs);
@@ -281,9 +324,12 @@ export class NearCache {
       endsMs: expiresAt === 0 ? undefined : this.#endsMs(reply),
       begunMs: wholeMs,
       value: undefined,
+      valueBytes: 0,
+      checkedUpTo,
       usedMs: wholeMs,
     };
-    this.#entries.set(key, entry);
+    // An entry that is larger than the whole cache is not stored.
+    if (this.#entries.set(key, entry).has(key)) this.#byHash.set(hash, key);
   }
 
   #endsMs(reply: GetReply): number {
@@ -335,14 +381,6 @@ export class NearCache {
 function contentOf(bytes: Uint8Array): NearEntry["content"] {
   if (bytes.length > TEXT_BYTES_MAX) return bytes.slice();
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
-}
-
-function decodedCopy(entry: NearEntry, decode: Decode): unknown {
-  if (entry.value !== undefined) return copyOf(entry.value);
-  const value = decode(entry.format, bytesOf(entry));
-  // Keep the decoded value for later reads. If it equals `content`, share that string to save memory.
-  if (isPlainTree(value)) entry.value = value === entry.content ? entry.content : copyOf(value);
-  return value;
 }
 
 function bytesOf({ content }: NearEntry): Uint8Array {

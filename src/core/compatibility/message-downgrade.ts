@@ -1,10 +1,10 @@
 // Backward compatibility: strips entry metadata (such as tags) from messages to older nodes and clients,
-// which would take it for part of the value, and adapts key scans to them.
+// which would take it for part of the value, and adapts key scans and the change log to them.
 
 import { isReservedKey } from "../../base/redis-key-encoding.ts";
-import { DATABASES, HASH_ORDER, LOADS } from "../messages/capabilities.ts";
+import { DATABASES, FOLLOW_RULES, HASH_ORDER, LOADS } from "../messages/capabilities.ts";
 import type { Message } from "../messages/message.ts";
-import type { GetReply, ScanReply } from "../messages/replies.ts";
+import type { FollowReply, GetReply, ScanReply } from "../messages/replies.ts";
 import type { Entry } from "../messages/values.ts";
 import { inKeyOrder } from "../read/hash-cursor.ts";
 import { asHeldWithoutMetadata, bareValue, freshUntil, hasMetadata } from "../shared/entry-metadata.ts";
@@ -21,6 +21,8 @@ export function downgradeFor<M extends Message>({ remote }: Link, message: M): M
     !remote.capabilities.includes(HASH_ORDER)
   )
     return { ...message, request: { ...message.request, after: inKeyOrder(message.request.after) } };
+  if (message.kind === "followed" && !remote.capabilities.includes(FOLLOW_RULES))
+    return withoutRules(message) as M;
   if (!carriesMetadata(message) || remote.capabilities.includes(LOADS)) return message;
   return withoutMetadata(message) as M;
 }
@@ -29,6 +31,12 @@ export function downgradeFor<M extends Message>({ remote }: Link, message: M): M
 export function downgradeScan({ remote }: Link, reply: ScanReply): ScanReply {
   if (remote.capabilities.includes(DATABASES)) return reply;
   return { ...reply, keys: reply.keys.filter((key) => !isReservedKey(key)) };
+}
+
+/** After an invalidation, a near cache that cannot apply its rule must distrust all its entries. */
+function withoutRules(reply: FollowReply): FollowReply {
+  const { invalidated, ...rest } = reply;
+  return invalidated === undefined ? reply : { ...rest, status: "lost" };
 }
 
 function carriesMetadata(message: Message): boolean {

@@ -99,6 +99,9 @@ export const COUNTER_EXPIRY = "counter-expiry";
  */
 export const HEADS = "heads";
 
+/** The client's near cache takes invalidated tags and prefixes from the change log, and keeps the rest. */
+export const FOLLOW_RULES = "follow-rules";
+
 /**
  * A node announces this capability if it loaded a snapshot at startup. Such a node has priority when nodes
  * choose which of them founds a cluster. Other capabilities depend only on the software release.

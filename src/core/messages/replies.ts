@@ -78,6 +78,14 @@ export interface FollowReply {
   readonly ageMs: number;
   /** The hashes of the keys that changed since the previous poll. */
   readonly changed: readonly number[];
+  /** What was invalidated since the previous poll, if anything. Needs the capability `follow-rules`. */
+  readonly invalidated?: InvalidatedNames;
+}
+
+export interface InvalidatedNames {
+  /** The hashes of the tags. */
+  readonly tags: readonly number[];
+  readonly prefixes: readonly string[];
 }
 
 /** Answers a lock waiter's long poll (`AwaitRequest`). */

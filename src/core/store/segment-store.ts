@@ -18,7 +18,7 @@
 import { assert } from "../../base/assert.ts";
 import { invalidOption } from "../../base/errors.ts";
 import type { Hashes } from "../../base/hash.ts";
-import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import type { Slot } from "../../base/ids.ts";
 import { databaseOf, isDatabasePrefix } from "../../base/redis-key-encoding.ts";
 import { emptyAtOf, headerOf } from "../collections/collection-format.ts";
 import { type OpenCollection, wholeValueOf } from "../collections/open-collection.ts";
@@ -636,9 +636,7 @@ export class SegmentStore implements Store {
       if (prefix === "" || isDatabasePrefix(prefix))
         this.#recordTable.noteFlushed(databaseOf(prefix), version);
     this.#sweeper.invalidated();
-    for (let slot = 0; slot < SLOT_COUNT; slot++) {
-      if (this.#watch.watches(slot as Slot)) this.#watch.cleared(slot as Slot);
-    }
+    this.#watch.invalidated(rules);
     return true;
   }
 

@@ -148,8 +148,10 @@ export interface StoreWatch {
   changed(slot: Slot, entry: Entry): void;
   /** The value under the key expired or was evicted. */
   gone(slot: Slot, key: string): void;
-  /** Called when a clear or an invalidation has removed the slot's entries up to some version. */
+  /** Called when a clear has removed the slot's entries up to some version. */
   cleared(slot: Slot): void;
+  /** Called when at least one of these rules is new. They apply to all slots, watched or not. */
+  invalidated(rules: InvalidationRules): void;
 }
 
 export const NO_WATCH: StoreWatch = Object.freeze({
@@ -157,6 +159,7 @@ export const NO_WATCH: StoreWatch = Object.freeze({
   changed: () => {},
   gone: () => {},
   cleared: () => {},
+  invalidated: () => {},
 });
 
 /** Combines two watches into one that notifies both. */
@@ -174,6 +177,10 @@ export function watchBoth(one: StoreWatch, other: StoreWatch): StoreWatch {
     cleared(slot) {
       if (one.watches(slot)) one.cleared(slot);
       if (other.watches(slot)) other.cleared(slot);
+    },
+    invalidated(rules) {
+      one.invalidated(rules);
+      other.invalidated(rules);
     },
   };
 }

@@ -584,6 +584,7 @@ describe("SegmentStore with a watch", () => {
       changed: (_slot, { key, version }) => told.push(`${key} ${version}`),
       gone: (_slot, key) => told.push(`${key} gone`),
       cleared: (slot) => told.push(`slot ${slot}`),
+      invalidated: () => told.push("invalidated"),
     };
     return { told, store: new SegmentStore({ bytesMax, segmentBytes: 1024 }, TEST_HASHES, watch) };
   }
