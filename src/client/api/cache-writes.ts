@@ -223,8 +223,7 @@ export class CacheWrites {
       incrementChange: (by, keep) => this.#incrementChange(by, keep),
       wallMs: this.#driver.wallMs,
       commit: async (record, items) =>
-        outcomeIn(await call(this.#writeRequest(record, { type: "commit", items }, { write: "quorum" }))) ===
-        true,
+        outcomeIn(await call(this.#writeRequest(record, { type: "commit", items }, {}))) === true,
       bytesMax: () => this.#driver.core.view.valueBytesMax,
       queues: this.#transactions,
     };

@@ -1,7 +1,7 @@
 // Clears whole slots, in two quorum phases.
 //
 //   ask a majority for their newest version --> send a higher one to every replica
-//   --> done when in-sync replicas that form a majority of each slot have cleared
+//   --> done when in-sync replicas that form a majority of each slot have cleared; all with `--write all`
 //
 // 1. The clear's version must exceed every acknowledged write, even if this node's clock is behind. Asking a
 //    majority is enough, because one of its members has each such write.
@@ -214,11 +214,12 @@ export class ClearTask implements Task {
     const { ring } = this.#context.view;
     if (ring === undefined) return false;
     const acknowledged = [...this.#acknowledged.values()];
-    const majority = majorityOf(ring.copies);
+    // The version query stores nothing, and a replica that has restarted since cannot answer a retry of it.
+    const needed = this.#context.writesToAll && this.#version > 0 ? ring.copies : majorityOf(ring.copies);
     return this.#request.slots.every((slot) => {
       let count = 0;
       for (const flags of acknowledged) count += flags[slot]!;
-      return count >= majority;
+      return count >= needed;
     });
   }
 

@@ -97,8 +97,8 @@ export class InvalidateTask implements Task {
   }
 
   #progress(now: Now): void {
-    const { view, clock } = this.#context;
-    if (this.#waiting.size > 0 || view.ring === undefined || !hasMajorities(view.ring, this.#answered)) {
+    const { clock } = this.#context;
+    if (this.#waiting.size > 0 || !this.#hasEnough()) {
       this.#context.wake(this, Math.min(now.monoMs + ASK_AGAIN_MS, this.#deadlineMs));
       return;
     }
@@ -110,6 +110,14 @@ export class InvalidateTask implements Task {
     this.#version = clock.next(now.wallMs, this.#newest);
     if (this.#request.kind !== "invalidateAll") this.#end(true, now);
     else this.#sendRules(this.#version, now);
+  }
+
+  #hasEnough(): boolean {
+    const { view, writesToAll } = this.#context;
+    if (view.ring === undefined) return false;
+    if (view.ring.members.every(({ id }) => this.#answered.has(id))) return true;
+    // With `--write all` it still takes effect where it can, but is not acknowledged.
+    return !(writesToAll && this.#rules !== NO_RULES) && hasMajorities(view.ring, this.#answered);
   }
 
   #sendRules(version: number, now: Now): void {
@@ -168,7 +176,6 @@ export function rulesMessage(
 
 /** Whether a majority of every slot's replicas is among the members. */
 function hasMajorities(ring: Ring, members: ReadonlySet<MemberId>): boolean {
-  if (ring.members.every(({ id }) => members.has(id))) return true;
   let last: readonly MemberId[] | undefined;
   for (let slot = 0; slot < SLOT_COUNT; slot++) {
     const list = ring.preferenceList(slot as Slot);

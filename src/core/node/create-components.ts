@@ -291,6 +291,7 @@ function createCoordinator(
       keyChanges,
       ...{ ...shared, replica, acceptor, transactions, hints, quota, options: options.replication, origin },
       isBusy: (at) => later().clients.isBusy(at),
+      writesToAll: options.defaultWrite === "all",
       originOf,
       isSilentSince: (member, sinceMs) => later().heartbeats.isSilentSince(member, sinceMs),
       isRefusing: (member) => later().cluster.membership.isRefusing(member),

@@ -73,6 +73,8 @@ export interface TaskContext {
   readonly keyChanges: AcknowledgementListener;
   readonly outbox: Outbox;
   readonly options: ReplicationOptions;
+  /** Whether the nodes run with `--write all`, which clears and invalidations follow. @default false */
+  readonly writesToAll?: boolean;
   /** A hash of this node's ID. It breaks ties between writes that have the same version. */
   readonly origin: number;
 

@@ -317,7 +317,7 @@ export class WriteRound implements Task {
 
   /** Reports success once a quorum has stored the write. Ends the round when all replicas have replied. */
   #progress(now: Now): void {
-    if (!this.#isAcknowledged && this.#isEnough()) {
+    if (!this.#isAcknowledged && this.isReplicated) {
       if (this.#isFirstSkipped) this.#sendToReturnedFirst(now);
       if (this.#waitsForFirst(now)) {
         this.#context.wake(this, this.#sentMs + FIRST_REPLICA_MS);
@@ -374,7 +374,8 @@ export class WriteRound implements Task {
     return isFallback && this.#waiting.has(first) && now.monoMs < this.#sentMs + FIRST_REPLICA_MS;
   }
 
-  #isEnough(): boolean {
+  /** Whether as many in-sync replicas as the write mode requires have stored the current version. */
+  get isReplicated(): boolean {
     return this.#storedInSync.size >= this.#needed();
   }
 
@@ -394,7 +395,7 @@ export class WriteRound implements Task {
   timer(now: Now): void {
     if (this.#isAcknowledged) {
       this.end(now);
-    } else if (this.#isEnough()) {
+    } else if (this.isReplicated) {
       this.#progress(now);
     } else if (now.monoMs >= this.#plan.deadlineMs) {
       this.#owner.late(now);

@@ -529,7 +529,7 @@ export class Proposer implements WriteRoundOwner {
 
   acknowledged(now: Now): void {
     this.#round = undefined;
-    this.#answerAll(this.#outcomes, now);
+    this.#answerAll(this.#outcomes, now, true);
   }
 
   overtaken(heldVersion: number): void {
@@ -565,13 +565,13 @@ export class Proposer implements WriteRoundOwner {
     else this.#failAll("ERR_TIMEOUT", REASONS.notAcknowledged, now);
   }
 
-  #answerAll(outcomes: Outcomes, now: Now): void {
+  #answerAll(outcomes: Outcomes, now: Now, isReplicated = false): void {
     const changes = this.#changes;
     this.#changes = [];
     for (const change of changes) {
       const outcome = outcomes.get(change);
       assert(outcome !== undefined, "an outcome for each change");
-      change.answer(resultOf(outcome), now);
+      change.answer(resultOf(outcome, isReplicated), now);
     }
     this.#finish([], now);
   }
@@ -621,6 +621,8 @@ const CANNOT_TELL = Object.freeze(
 );
 const NO_WRITER = Object.freeze({ opClient: 0, opSeq: 0, opAttempt: 0 });
 
-function resultOf(outcome: ChangeOutcome): WriteResult {
-  return outcome.status === "ok" ? outcome : refusal(outcome);
+function resultOf(outcome: ChangeOutcome, isReplicated = false): WriteResult {
+  return outcome.status === "ok"
+    ? { status: "ok", outcome: outcome.outcome, isReplicated }
+    : refusal(outcome);
 }

@@ -145,7 +145,7 @@ export class QuorumWrite implements WriteRoundOwner {
   }
 
   acknowledged(now: Now): void {
-    this.#answer({ status: "ok", outcome: this.#outcome }, now);
+    this.#answer({ status: "ok", outcome: this.#outcome, isReplicated: this.#round.isReplicated }, now);
   }
 
   overtaken(heldVersion: number, now: Now): void {

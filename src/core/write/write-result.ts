@@ -5,7 +5,12 @@ import type { Outcome } from "../messages/values.ts";
 
 /** `applied: "no"` means that no replica can have stored the write; every other failure is "maybe". */
 export type WriteResult =
-  | { readonly status: "ok"; readonly outcome: Outcome }
+  | {
+      readonly status: "ok";
+      readonly outcome: Outcome;
+      /** Whether as many replicas as the write mode requires have just confirmed that they stored it. */
+      readonly isReplicated?: boolean;
+    }
   | {
       readonly status: "failed";
       readonly code: ErrorCode;
