@@ -13,51 +13,42 @@ const EMPTY = -1;
 /** The multiplier of the hash: an odd number near the table size divided by the golden ratio. */
 const SPREAD = 20_251;
 
-/** A flat table with one row per slot. A row lists the slot's `copies` replicas as indexes into `ids`. */
-export interface ReplicaRows {
-  readonly table: Uint16Array;
-  readonly copies: number;
-  readonly ids: readonly MemberId[];
-}
-
 /** A preference list, and the number of slots that have it. */
 export interface ListCount {
   readonly list: readonly MemberId[];
   slots: number;
 }
 
-export interface InternedLists {
-  /** The preference list of each slot. Equal lists share one array. */
-  readonly bySlot: readonly (readonly MemberId[])[];
-  readonly distinct: readonly Readonly<ListCount>[];
-}
+/** Numbers the distinct preference lists of one ring. */
+export class ListInterner {
+  /** The caller counts the slots. */
+  readonly distinct: ListCount[] = [];
+  readonly #ids: readonly MemberId[];
+  readonly #buckets = new Int16Array(BUCKET_MASK + 1).fill(EMPTY);
 
-export function internLists(rows: ReplicaRows): InternedLists {
-  const { table, copies, ids } = rows;
-  const bySlot: (readonly MemberId[])[] = [];
-  const distinct: ListCount[] = [];
-  const buckets = new Int32Array(BUCKET_MASK + 1).fill(EMPTY);
-  for (let slot = 0, row = 0; slot < SLOT_COUNT; slot++, row += copies) {
-    let bucket = 0;
-    for (let place = 0; place < copies; place++)
-      bucket = ((bucket + table[row + place]!) * SPREAD) & BUCKET_MASK;
-    for (; ; bucket = (bucket + 1) & BUCKET_MASK) {
-      if (buckets[bucket] === EMPTY)
-        buckets[bucket] = distinct.push({ list: idsOf(rows, slot), slots: 0 }) - 1;
-      const known = distinct[buckets[bucket]!]!;
-      let place = 0;
-      while (place < copies && known.list[place] === ids[table[row + place]!]) place++;
-      if (place < copies) continue;
-      known.slots++;
-      bySlot.push(known.list);
-      break;
-    }
+  constructor(ids: readonly MemberId[]) {
+    this.#ids = ids;
   }
-  return { bySlot, distinct };
-}
 
-function idsOf({ table, copies, ids }: ReplicaRows, slot: number): MemberId[] {
-  const list: MemberId[] = [];
-  for (let place = slot * copies; place < (slot + 1) * copies; place++) list.push(ids[table[place]!]!);
-  return list;
+  /**
+   * Returns the index in {@link distinct} of the list with these member indexes, and adds it if it is new.
+   */
+  intern(row: readonly number[]): number {
+    const ids = this.#ids;
+    const copies = row.length;
+    let bucket = 0;
+    for (let place = 0; place < copies; place++) bucket = ((bucket + row[place]!) * SPREAD) & BUCKET_MASK;
+    for (let index = this.#buckets[bucket]!; index !== EMPTY; index = this.#buckets[bucket]!) {
+      const { list } = this.distinct[index]!;
+      let place = 0;
+      while (place < copies && list[place] === ids[row[place]!]) place++;
+      if (place === copies) return index;
+      bucket = (bucket + 1) & BUCKET_MASK;
+    }
+    // Unlike `push`, a slice reserves no spare room.
+    const list = ids.slice(0, copies);
+    for (let place = 0; place < copies; place++) list[place] = ids[row[place]!]!;
+    this.#buckets[bucket] = this.distinct.length;
+    return this.distinct.push({ list, slots: 0 }) - 1;
+  }
 }

@@ -11,29 +11,37 @@
 // Cassandra's NetworkTopologyStrategy, and CASSANDRA-3810 for the danger of a small zone.
 
 import { assert } from "../../base/assert.ts";
-import { SLOT_COUNT } from "../../base/ids.ts";
+import { type MemberId, SLOT_COUNT } from "../../base/ids.ts";
 import { computeZoneRule, type Zoned } from "../shared/zone-placement-rule.ts";
-import { countByMember } from "./slot-owners.ts";
+import { type ListCount, ListInterner } from "./intern-preference-lists.ts";
 
 export interface WalkInput {
   /** Owner of each slot, an index into `members`. */
   readonly owners: Uint16Array;
-  readonly members: readonly Zoned[];
+  readonly members: readonly (Zoned & { readonly id: MemberId })[];
   /** Replicas per slot, from 1 to the number of members. */
   readonly copies: number;
 }
 
-/** Returns `copies` distinct member indexes for each slot, in preference order with the owner first. */
-export function computeReplicaTable({ owners, members, copies }: WalkInput): Uint16Array {
+export interface PreferenceLists {
+  readonly distinct: readonly Readonly<ListCount>[];
+  /** For each slot, the index of its list in `distinct`. */
+  readonly indexes: Uint16Array;
+}
+
+/** Returns `copies` distinct members for each slot, in preference order with the owner first. */
+export function computePreferenceLists({ owners, members, copies }: WalkInput): PreferenceLists {
   const zones = numberZones(members);
-  const ownedCounts = countByMember(owners, members.length);
-  const owning = [...ownedCounts.keys()].filter((member) => ownedCounts[member]! > 0);
+  const owning = [...members.keys()].filter((member) => owners.includes(member));
   // A member with a tiny weight may own no slot. Replicas are chosen among slot owners, so it holds no data.
   assert(owning.length >= copies, "at least as many slot owners as replicas");
   const zonesOwning = new Set(owning.map((owner) => zones[owner])).size;
   const wantedApart = computeZoneRule(members, copies) === "distinct" ? copies : 2;
   const placesApart = Math.min(copies, wantedApart, zonesOwning);
-  return walkSlots({ owners, zones, placesApart, copies });
+  const memberSlots = new Int32Array(members.length).fill(-1);
+  const row = owning.slice(0, copies);
+  const walk = { owners, zones, placesApart, row, memberSlots, zoneSlots: memberSlots.slice() };
+  return walkSlots(walk, new ListInterner(members.map(({ id }) => id)));
 }
 
 /** Numbers the zones, and returns each member's zone number. */
@@ -50,28 +58,50 @@ interface Walk {
   readonly zones: Uint16Array;
   /** The first this many replicas of a slot must be in different zones. At most the number of zones. */
   readonly placesApart: number;
-  readonly copies: number;
+  /** The replicas of the current slot, as member indexes. */
+  readonly row: number[];
+  /** The last slot for which each member, and each zone, was chosen. */
+  readonly memberSlots: Int32Array;
+  readonly zoneSlots: Int32Array;
 }
 
-/** Makes no calls, because rings are built too rarely for the JIT compiler to inline them. */
-function walkSlots({ owners, zones, placesApart, copies }: Walk): Uint16Array {
-  const table = new Uint16Array(SLOT_COUNT * copies);
-  // The last slot for which each member, and each zone, was chosen.
-  const memberSlots = new Int32Array(zones.length).fill(-1);
-  const zoneSlots = memberSlots.slice();
-  let place = 0;
-  for (let slot = 0; slot < SLOT_COUNT; slot++) {
-    for (let taken = 0, step = slot; taken < copies; step++) {
-      const candidate = owners[step % SLOT_COUNT]!;
-      if (taken < placesApart) {
-        if (zoneSlots[zones[candidate]!] === slot) continue;
-        zoneSlots[zones[candidate]!] = slot;
-      } else if (memberSlots[candidate] === slot) continue;
-      memberSlots[candidate] = slot;
-      table[place++] = candidate;
-      // The remaining replicas may be members that were skipped for their zone.
-      if (++taken === placesApart) step = slot;
+/**
+ * If one rule chooses all replicas, a slot's list follows from its owner and the next slot's list. A small
+ * ring has few such pairs, so going counterclockwise, most slots need one lookup instead of a walk.
+ */
+function walkSlots(walk: Walk, lists: ListInterner): PreferenceLists {
+  const { owners, zones, placesApart, row } = walk;
+  const { distinct } = lists;
+  const memberCount = zones.length;
+  const pairsMax = placesApart === 1 || placesApart === row.length ? SLOT_COUNT : 0;
+  const byPair = new Int16Array(pairsMax).fill(-1);
+  const indexes = new Uint16Array(SLOT_COUNT);
+  const result = { distinct, indexes };
+  for (let slot = SLOT_COUNT - 1, index = pairsMax; slot >= 0; slot--) {
+    const pair = index * memberCount + owners[slot]!;
+    index = pair < pairsMax ? byPair[pair]! : -1;
+    if (index === -1) {
+      index = lists.intern(walkFrom(slot, walk));
+      if (pair < pairsMax) byPair[pair] = index;
     }
+    indexes[slot] = index;
+    distinct[index]!.slots++;
   }
-  return table;
+  return result;
+}
+
+/** Returns the slot's replicas, in an array that the next call overwrites. */
+function walkFrom(slot: number, { owners, zones, placesApart, row, memberSlots, zoneSlots }: Walk): number[] {
+  for (let taken = 0, step = slot, copies = row.length; taken < copies; step++) {
+    const candidate = owners[step & (SLOT_COUNT - 1)]!;
+    if (taken < placesApart) {
+      if (zoneSlots[zones[candidate]!] === slot) continue;
+      zoneSlots[zones[candidate]!] = slot;
+    } else if (memberSlots[candidate] === slot) continue;
+    memberSlots[candidate] = slot;
+    row[taken] = candidate;
+    // The remaining replicas may be members that were skipped for their zone.
+    if (++taken === placesApart) step = slot;
+  }
+  return row;
 }

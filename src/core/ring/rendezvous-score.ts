@@ -16,6 +16,7 @@ import { SLOT_COUNT } from "../../base/ids.ts";
 /** Scores are spread evenly within blocks of this many slots. 64 or 256 would balance equally well. */
 export const BLOCK_SIZE = 128;
 const BLOCK_BITS = 7;
+const BLOCK_MASK = BLOCK_SIZE - 1;
 /** How many low bits of a 32-bit score come from a hash. The top 7 bits come from a permutation. */
 const HASH_BITS = 32 - BLOCK_BITS;
 const BLOCK_COUNT = SLOT_COUNT / BLOCK_SIZE;
@@ -25,12 +26,8 @@ const GOLDEN = 0x9e3779b1;
 /** The distance between a member's hash seeds. A member has one seed per unit of weight. */
 const COPY_STEP = 0x61c88647;
 
-const SLOT_SEEDS = seeds(0, SLOT_COUNT);
-const BLOCK_SEEDS = seeds(SLOT_COUNT, BLOCK_COUNT);
-
-function seeds(first: number, count: number): Uint32Array {
-  return Uint32Array.from({ length: count }, (_, index) => mix32(Math.imul(first + index + 1, GOLDEN)));
-}
+/** Undoes `place ^= place >>> 3` on 7 bits. */
+const UNSHIFTED = Array.from({ length: BLOCK_SIZE }, (_, place) => place ^ (place >>> 3) ^ (place >>> 6));
 
 /** The inputs of a member's rendezvous hashing score. */
 export interface Scorer {
@@ -39,46 +36,86 @@ export interface Scorer {
   readonly weight: number;
 }
 
-/** The score of one slot for one member: an unsigned 32-bit integer. Costs two hashes per unit of weight. */
+/** The score of one slot for one member: an unsigned 32-bit integer. Costs four hashes per unit of weight. */
 export function score(slot: number, { seed, weight }: Scorer): number {
   let best = 0;
   for (let copy = 0; copy < weight; copy++) {
     const seedOfCopy = copySeed(seed, copy);
     const stratum = permuteInBlock(slot, blockKey(slot >>> BLOCK_BITS, seedOfCopy));
-    const value = join(stratum, slot, seedOfCopy);
+    const value = stratum * 2 ** HASH_BITS + lowBits(slot, seedOfCopy);
     if (value > best) best = value;
   }
   return best;
 }
 
-/** The highest score of each slot so far, and the member that has that score. */
-export interface BestScores {
-  readonly scores: Uint32Array;
-  /** For each slot, the index of the highest-scoring member. */
-  readonly owners: Uint16Array;
+/**
+ * One unit of a member's weight, with the inverse of its {@link permuteInBlock} in the current block: two
+ * affine maps modulo 128.
+ */
+interface Claimant {
+  readonly member: number;
+  readonly seed: number;
+  innerFactor: number;
+  innerOffset: number;
+  outerFactor: number;
+  outerOffset: number;
+}
+
+/** Returns the index of each slot's highest-scoring member, and the lower index on a tie. */
+export function computeFirstChoices(members: readonly Scorer[]): Uint16Array {
+  const claimants: Claimant[] = [];
+  members.forEach(({ seed: memberSeed, weight }, member) => {
+    for (let copy = 0; copy < weight; copy++) {
+      const seed = copySeed(memberSeed, copy);
+      claimants.push({ member, seed, innerFactor: 0, innerOffset: 0, outerFactor: 0, outerOffset: 0 });
+    }
+  });
+  const owners = new Uint16Array(SLOT_COUNT);
+  for (let block = 0; block < BLOCK_COUNT; block++) {
+    for (const claimant of claimants) invertPermutation(claimant, blockKey(block, claimant.seed));
+    claimBlock(block * BLOCK_SIZE, claimants, owners);
+  }
+  return owners;
 }
 
 /**
- * Makes member `index` the owner of every slot for which it beats the best score so far. Most slots are ruled
- * out by the score's top 7 bits, which need no hash. That at least halves the cost of building a ring.
+ * Goes through the strata (the top 7 bits) from the highest down, and lets each claimant take its slot of
+ * that stratum if it is free. Only two claims in one stratum need hashes. All slots are taken after about
+ * five claims each (the coupon collector's problem), where comparing all scores would cost one per member.
  */
-export function claimSlots(index: number, { seed, weight }: Scorer, best: BestScores): void {
-  const { scores, owners } = best;
-  for (let copy = 0; copy < weight; copy++) {
-    const seedOfCopy = copySeed(seed, copy);
-    for (let block = 0; block < BLOCK_COUNT; block++) {
-      const key = blockKey(block, seedOfCopy);
-      const end = (block + 1) * BLOCK_SIZE;
-      for (let slot = block * BLOCK_SIZE; slot < end; slot++) {
-        const stratum = permuteInBlock(slot, key);
-        if (stratum < scores[slot]! >>> HASH_BITS) continue;
-        const value = join(stratum, slot, seedOfCopy);
-        if (value <= scores[slot]!) continue;
-        scores[slot] = value;
-        owners[slot] = index;
-      }
+function claimBlock(first: number, claimants: readonly Claimant[], owners: Uint16Array): void {
+  const strata = new Array<number>(BLOCK_SIZE).fill(-1);
+  const seeds = strata.slice();
+  const count = claimants.length;
+  for (let stratum = BLOCK_MASK, free = BLOCK_SIZE; free > 0; stratum--) {
+    const unshifted = stratum ^ (stratum >> 4);
+    for (let index = 0; index < count; index++) {
+      const claimant = claimants[index]!;
+      const inner = UNSHIFTED[(unshifted * claimant.innerFactor + claimant.innerOffset) & BLOCK_MASK]!;
+      const place = (inner * claimant.outerFactor + claimant.outerOffset) & BLOCK_MASK;
+      const held = strata[place]!;
+      if (held > stratum) continue;
+      const slot = first + place;
+      if (held < stratum) free--;
+      else if (lowBits(slot, claimant.seed) <= lowBits(slot, seeds[place]!)) continue;
+      strata[place] = stratum;
+      seeds[place] = claimant.seed;
+      owners[slot] = claimant.member;
     }
   }
+}
+
+function invertPermutation(claimant: Claimant, key: number): void {
+  claimant.innerFactor = inverseOf((key >>> 14) | 1);
+  claimant.innerOffset = Math.imul(-claimant.innerFactor, key >>> 21) & BLOCK_MASK;
+  claimant.outerFactor = inverseOf(key | 1);
+  claimant.outerOffset = Math.imul(-claimant.outerFactor, key >>> 7) & BLOCK_MASK;
+}
+
+/** The inverse modulo 128. An odd number is its own inverse in 3 bits, and a Newton step doubles the bits. */
+function inverseOf(odd: number): number {
+  const inSixBits = Math.imul(odd, 2 - (Math.imul(odd, odd) & BLOCK_MASK));
+  return Math.imul(inSixBits, 2 - (Math.imul(odd, inSixBits) & BLOCK_MASK)) & BLOCK_MASK;
 }
 
 function copySeed(seed: number, copy: number): number {
@@ -86,18 +123,22 @@ function copySeed(seed: number, copy: number): number {
 }
 
 function blockKey(block: number, seed: number): number {
-  return mix32(BLOCK_SEEDS[block]! ^ seed);
+  return hashAt(SLOT_COUNT + block, seed);
 }
 
-function join(stratum: number, slot: number, seed: number): number {
-  return ((stratum << HASH_BITS) | (mix32(SLOT_SEEDS[slot]! ^ seed) >>> BLOCK_BITS)) >>> 0;
+function lowBits(slot: number, seed: number): number {
+  return hashAt(slot, seed) >>> BLOCK_BITS;
+}
+
+function hashAt(position: number, seed: number): number {
+  return mix32(mix32(Math.imul(position + 1, GOLDEN)) ^ seed);
 }
 
 /** Maps a slot to a pseudo-random position from 0 to 127. Slots of one block get distinct positions. */
 function permuteInBlock(slot: number, key: number): number {
-  let place = slot & (BLOCK_SIZE - 1);
-  place = (Math.imul(place, key | 1) + (key >>> 7)) & (BLOCK_SIZE - 1);
+  let place = slot & BLOCK_MASK;
+  place = (Math.imul(place, key | 1) + (key >>> 7)) & BLOCK_MASK;
   place ^= place >>> 3;
-  place = (Math.imul(place, (key >>> 14) | 1) + (key >>> 21)) & (BLOCK_SIZE - 1);
+  place = (Math.imul(place, (key >>> 14) | 1) + (key >>> 21)) & BLOCK_MASK;
   return place ^ (place >>> 4);
 }

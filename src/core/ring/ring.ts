@@ -14,12 +14,13 @@
 
 import { assert } from "../../base/assert.ts";
 import { type Hashes, mix32 } from "../../base/hash.ts";
-import { allSlots, compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { interned } from "../../base/string-interning.ts";
 import { computeZoneRule, type ZoneRule } from "../shared/zone-placement-rule.ts";
-import { internLists, type ListCount } from "./intern-preference-lists.ts";
-import { computeReplicaTable } from "./preference-lists.ts";
+import type { ListCount } from "./intern-preference-lists.ts";
+import { computePreferenceLists } from "./preference-lists.ts";
 import { computeSlotTable } from "./slot-owners.ts";
+import { slotsWith } from "./slots-with.ts";
 import { computeCaps, computeShares, type Shares } from "./weighted-shares.ts";
 
 /** Version of the placement algorithm: raise it if placement changes. The handshake rejects a mismatch. */
@@ -66,18 +67,17 @@ export class Ring {
   /** Each preference list once. A small cluster has a few dozen. */
   readonly distinctLists: readonly Readonly<ListCount>[];
   readonly #indexes: ReadonlyMap<string, number>;
-  /** A flat table of every slot's replicas, with `copies` indexes into `members` for each slot. */
-  readonly #table: Uint16Array;
-  /** The preference list of each slot. Equal lists share one array. */
-  readonly #lists: readonly (readonly MemberId[])[];
+  /** Each slot's owner, as an index into `members`. */
+  readonly #owners: Uint16Array;
+  /** Each slot's preference list, as an index into `distinctLists`. */
+  readonly #listIndexes: Uint16Array;
   readonly #ownedCounts: Uint32Array;
   readonly #ownedSlots = new Map<MemberId, readonly Slot[]>();
-  readonly #replicaCounts: Uint32Array;
+  #replicaCounts: Uint32Array | undefined;
   #lastPlaces: { readonly id: MemberId; readonly places: Uint16Array } | undefined;
 
   /**
-   * Builds the ring of these members, given in any order. Costs about 2 ms at 5 members of weight 1 and 7 ms
-   * at 50, and grows with the sum of weights.
+   * Builds the ring of these members, given in any order. Costs a few milliseconds.
    *
    * @param members At least one, at most {@link RING_MEMBERS_MAX}, with unique ids. Copied.
    */
@@ -102,14 +102,14 @@ export class Ring {
     const { owners, counts } = computeSlotTable(scorers, caps);
     this.#ownedCounts = counts;
     this.zoneRule = computeZoneRule(this.members, this.copies);
-    this.#table = computeReplicaTable({ owners, members: this.members, copies: this.copies });
-    const ids = this.members.map(({ id }) => id);
-    const { bySlot, distinct } = internLists({ table: this.#table, copies: this.copies, ids });
-    this.#lists = bySlot;
+    const { distinct, indexes } = computePreferenceLists({
+      owners,
+      members: this.members,
+      copies: this.copies,
+    });
+    this.#owners = owners;
+    this.#listIndexes = indexes;
     this.distinctLists = distinct;
-    this.#replicaCounts = new Uint32Array(ids.length);
-    for (const { list, slots } of distinct)
-      for (const id of list) this.#replicaCounts[this.#indexes.get(id)!]! += slots;
   }
 
   /** The configured replication factor. A slot has fewer replicas while there are fewer members. */
@@ -122,9 +122,9 @@ export class Ring {
    * replica is the nearest member in another zone. The array is shared, so the call allocates nothing.
    */
   preferenceList(slot: Slot): readonly MemberId[] {
-    const list = this.#lists[slot];
-    assert(list !== undefined, "a slot from 0 to 16383");
-    return list;
+    const index = this.#listIndexes[slot];
+    assert(index !== undefined, "a slot from 0 to 16383");
+    return this.distinctLists[index]!.list;
   }
 
   /** The slot's first replica. */
@@ -136,7 +136,7 @@ export class Ring {
   ownedSlots(id: MemberId): readonly Slot[] {
     let slots = this.#ownedSlots.get(id);
     if (slots === undefined) {
-      slots = allSlots().filter(this.ownership(id));
+      slots = slotsWith(this.#owners, this.#indexes.get(id) ?? -1);
       this.#ownedSlots.set(id, slots);
     }
     return slots;
@@ -145,7 +145,7 @@ export class Ring {
   /** Returns a test of whether `id` owns a slot. Over many slots it is faster than {@link ownerOf}. */
   ownership(id: MemberId): (slot: Slot) => boolean {
     const index = this.#indexes.get(id);
-    return (slot) => this.#table[slot * this.copies] === index;
+    return (slot) => this.#owners[slot] === index;
   }
 
   has(id: MemberId): boolean {
@@ -164,7 +164,15 @@ export class Ring {
 
   /** The number of slots that `id` replicates, owned ones included; 0 for non-members. */
   slotsReplicatedBy(id: MemberId): number {
+    this.#replicaCounts ??= this.#countReplicas();
     return this.#replicaCounts[this.#indexes.get(id) ?? -1] ?? 0;
+  }
+
+  #countReplicas(): Uint32Array {
+    const counts = new Uint32Array(this.members.length);
+    for (const { list, slots } of this.distinctLists)
+      for (let place = 0; place < list.length; place++) counts[this.#indexes.get(list[place]!)!]! += slots;
+    return counts;
   }
 
   /**
@@ -182,10 +190,8 @@ export class Ring {
    */
   placesOf(id: MemberId): Readonly<Uint16Array> {
     if (this.#lastPlaces?.id === id) return this.#lastPlaces.places;
-    const [table, copies, member] = [this.#table, this.copies, this.#indexes.get(id) ?? -1];
-    const places = new Uint16Array(SLOT_COUNT);
-    for (let at = table.indexOf(member); at !== -1; at = table.indexOf(member, at + 1))
-      places[(at - (at % copies)) / copies] = 1 + (at % copies);
+    const byList = this.distinctLists.map(({ list }) => list.indexOf(id) + 1);
+    const places = this.#listIndexes.map((index) => byList[index]!);
     this.#lastPlaces = { id, places };
     return places;
   }

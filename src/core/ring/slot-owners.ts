@@ -15,7 +15,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
-import { claimSlots, type Scorer, score } from "./rendezvous-score.ts";
+import { computeFirstChoices, type Scorer, score } from "./rendezvous-score.ts";
 
 /** Each slot's owner as a member index, and the number of slots that each member owns. */
 export interface SlotTable {
@@ -24,7 +24,7 @@ export interface SlotTable {
 }
 
 interface Assignment extends SlotTable {
-  /** The score of each slot for its current owner. */
+  /** The score of each slot for its current owner; 0 until that owner exceeds its cap. */
   readonly scores: Uint32Array;
 }
 
@@ -35,47 +35,38 @@ interface Assignment extends SlotTable {
  * @param caps The most slots that each member may own. The sum must be at least the number of slots.
  */
 export function computeSlotTable(members: readonly Scorer[], caps: readonly number[]): SlotTable {
-  const table = assignFirstChoices(members);
+  const owners = computeFirstChoices(members);
+  const table = {
+    owners,
+    counts: countByMember(owners, members.length),
+    scores: new Uint32Array(SLOT_COUNT),
+  };
   for (;;) {
-    const rejected = rejectBeyondCaps(table, caps);
+    const rejected = members.flatMap((member, index) => {
+      const excess = table.counts[index]! - caps[index]!;
+      return excess > 0 ? Array.from(rankSlots(index, member, table).subarray(0, excess), slotOf) : [];
+    });
     if (rejected.length === 0) return table;
     for (const slot of rejected) proposeToNext(slot, members, table);
   }
 }
 
-function assignFirstChoices(members: readonly Scorer[]): Assignment {
-  const owners = new Uint16Array(SLOT_COUNT);
-  const scores = new Uint32Array(SLOT_COUNT);
-  // Members are processed in ID order, so the smaller ID wins a slot when scores are equal.
-  members.forEach((member, index) => {
-    claimSlots(index, member, { scores, owners });
-  });
-  return { owners, counts: countByMember(owners, members.length), scores };
-}
-
 /** Counts how often each member occurs in a table of member indexes. */
-export function countByMember(table: Uint16Array, memberCount: number): Uint32Array {
+function countByMember(table: Uint16Array, memberCount: number): Uint32Array {
   const counts = new Uint32Array(memberCount);
-  for (let place = 0; place < table.length; place++) counts[table[place]!]! += 1;
+  for (let place = 0, end = table.length; place < end; place++) counts[table[place]!]! += 1;
   return counts;
 }
 
-/** Returns the lowest-scored slots of each member that owns more slots than its cap. */
-function rejectBeyondCaps(table: Assignment, caps: readonly number[]): number[] {
-  const held = new Map<number, number[]>();
-  table.counts.forEach((count, member) => {
-    if (count > caps[member]!) held.set(member, []);
-  });
-  if (held.size === 0) return [];
-  for (let slot = 0; slot < SLOT_COUNT; slot++) {
-    held.get(table.owners[slot]!)?.push(rankOf(slot, table.scores[slot]!));
+/** Returns the ranks of the member's slots, the lowest first. */
+function rankSlots(index: number, member: Scorer, { owners, counts, scores }: Assignment): Float64Array {
+  const ranks = new Float64Array(counts[index]!);
+  for (let found = 0, slot = -1; found < ranks.length; found++) {
+    slot = owners.indexOf(index, slot + 1);
+    scores[slot] ||= score(slot, member);
+    ranks[found] = rankOf(slot, scores[slot]!);
   }
-  const rejected: number[] = [];
-  for (const [member, ranks] of held) {
-    const worstFirst = Float64Array.from(ranks).sort();
-    for (const rank of worstFirst.subarray(0, ranks.length - caps[member]!)) rejected.push(slotOf(rank));
-  }
-  return rejected;
+  return ranks.sort();
 }
 
 /** Packs score and slot into one number that sorts lowest score first and, on a tie, highest slot first. */

@@ -1,8 +1,8 @@
 // Tests replica selection (clockwise, in distinct zones) on small hand-made tables of slot owners.
 
 import { describe, expect, test } from "vitest";
-import { SLOT_COUNT } from "../../../src/base/ids.ts";
-import { computeReplicaTable } from "../../../src/core/ring/preference-lists.ts";
+import { type MemberId, SLOT_COUNT } from "../../../src/base/ids.ts";
+import { computePreferenceLists } from "../../../src/core/ring/preference-lists.ts";
 import { computeZoneRule } from "../../../src/core/shared/zone-placement-rule.ts";
 
 const member = (zone: string, weight = 1) => ({ zone, weight });
@@ -13,9 +13,9 @@ function repeated(pattern: readonly number[]): Uint16Array {
 }
 
 function replicasOf(slot: number, pattern: readonly number[], zones: string, copies = 3): number[] {
-  const members = [...zones].map((zone) => member(zone));
-  const table = computeReplicaTable({ owners: repeated(pattern), members, copies });
-  return [...table.subarray(slot * copies, (slot + 1) * copies)];
+  const members = [...zones].map((zone, index) => ({ ...member(zone), id: `${index}` as MemberId }));
+  const { distinct, indexes } = computePreferenceLists({ owners: repeated(pattern), members, copies });
+  return distinct[indexes[slot]!]!.list.map(Number);
 }
 
 describe("computeZoneRule", () => {
@@ -43,7 +43,7 @@ describe("computeZoneRule", () => {
   });
 });
 
-describe("computeReplicaTable", () => {
+describe("computePreferenceLists", () => {
   test("takes the next owners clockwise, each once, when there is one zone", () => {
     expect(replicasOf(0, [0, 0, 1, 0, 1, 2, 3, 0], "zzzz")).toEqual([0, 1, 2]);
     expect(replicasOf(6, [0, 0, 1, 0, 1, 2, 3, 0], "zzzz")).toEqual([3, 0, 1]);

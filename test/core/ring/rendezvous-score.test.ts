@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { SLOT_COUNT } from "../../../src/base/ids.ts";
-import { BLOCK_SIZE, claimSlots, score } from "../../../src/core/ring/rendezvous-score.ts";
+import { BLOCK_SIZE, computeFirstChoices, score } from "../../../src/core/ring/rendezvous-score.ts";
 
 const MASK = 0xffff_ffffn;
 const slots = Array.from({ length: SLOT_COUNT }, (_, slot) => slot);
@@ -67,18 +67,19 @@ describe("score", () => {
   });
 });
 
-describe("claimSlots", () => {
-  test("keeps the highest score and its first member for every slot", () => {
-    const members = SEEDS.map((seed, index) => ({ seed, weight: 1 + (index % 3) }));
-    const scores = new Uint32Array(SLOT_COUNT);
-    const owners = new Uint16Array(SLOT_COUNT);
+describe("computeFirstChoices", () => {
+  test.each([1, 2, 6, 40])(
+    "returns the first member with the highest score for %i members and a twin",
+    (length) => {
+      const members = Array.from({ length }, (_, index) => ({
+        seed: SEEDS[index] ?? index,
+        weight: 1 + (index % 3),
+      }));
 
-    [...members, members[0]!].forEach((each, index) => {
-      claimSlots(index, each, { scores, owners });
-    });
+      const owners = computeFirstChoices([...members, members[0]!]);
 
-    const expected = slots.map((slot) => members.map((each) => score(slot, each)));
-    expect([...scores]).toEqual(expected.map((all) => Math.max(...all)));
-    expect([...owners]).toEqual(expected.map((all) => all.indexOf(Math.max(...all))));
-  });
+      const scores = slots.map((slot) => members.map((each) => score(slot, each)));
+      expect([...owners]).toEqual(scores.map((all) => all.indexOf(Math.max(...all))));
+    },
+  );
 });
