@@ -27,7 +27,7 @@
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { Ring } from "../ring/ring.ts";
-import { replicaSlots } from "../ring/ring-diff.ts";
+import { slotsWith } from "../ring/slots-with.ts";
 
 const NONE = 0;
 const IN_SYNC = 1;
@@ -181,10 +181,7 @@ export class SlotStates {
   // The next three do the work of `where` without a call per slot, because a ring change waits for them.
 
   warming(): readonly Slot[] {
-    const [states, slots]: [Uint8Array, Slot[]] = [this.#states, []];
-    for (let at = states.indexOf(WARMING); at !== -1; at = states.indexOf(WARMING, at + 1))
-      slots.push(at as Slot);
-    return slots;
+    return slotsWith(this.#states, WARMING);
   }
 
   /** The in-sync slots that need anti-entropy. */
@@ -224,9 +221,10 @@ export class SlotStates {
       if (places[slot] !== 0) {
         if (state === IN_SYNC || state === WARMING) continue;
         this.#heldSinceMs[slot] = Number.POSITIVE_INFINITY;
-        this.#set(slot, isFounding ? IN_SYNC : WARMING);
-        this.#gained[slot] = Number(isChange);
+        states[slot] = isFounding ? IN_SYNC : WARMING;
+        this.#gained[slot] = isChange ? 1 : 0;
         if (isFounding) continue;
+        this.#warmingCount++;
         this.#gainedCount++;
         if (state !== FORMER) added.push(slot);
       } else if (state === IN_SYNC) {
@@ -269,7 +267,12 @@ export class SlotStates {
    * become unreachable. That member may have acknowledged writes that this node lacks.
    */
   flagShared(ring: Ring, member: MemberId): void {
-    for (const slot of replicaSlots(ring, member)) this.flagForRepair(slot);
+    const [states, repairStates, places] = [this.#states, this.#repairStates, ring.placesOf(member)];
+    for (let slot = 0; slot < SLOT_COUNT; slot++) {
+      if (places[slot] === 0 || (states[slot] !== IN_SYNC && states[slot] !== WARMING)) continue;
+      if (repairStates[slot] === 0) this.#repairCount++;
+      repairStates[slot] = FLAGGED;
+    }
   }
 
   /**
@@ -290,7 +293,7 @@ export class SlotStates {
 
   /** Notes that anti-entropy starts to compare a flagged slot. */
   compare(slot: Slot): void {
-    if (this.#repairStates[slot] === FLAGGED) this.#setRepairState(slot, COMPARED);
+    if (this.#repairStates[slot] === FLAGGED) this.#repairStates[slot] = COMPARED;
   }
 
   /** Stops offering a slot's data to other nodes, if this node is no longer a replica of the slot. */

@@ -26,8 +26,13 @@ export class CopySourceCandidates {
   #previous: Ring | undefined;
   /** The rings before the previous one, newest first. Reset once all members are in sync with a ring. */
   #olderRings: readonly Ring[] = [];
-  /** For each slot that this node is still copying: its replicas under earlier rings. */
+  /**
+   * For each slot that this node is still copying: its replicas under earlier rings. Empty in the usual case,
+   * in which they are just those of the previous ring.
+   */
   #earlier: (EarlierLists | undefined)[] = [];
+  /** The slots that this node has been copying since the last ring change. */
+  readonly #isFilling = new Uint8Array(SLOT_COUNT);
   /** Merges a slot's current and earlier replicas, omitting this node. Memoized per ring. */
   #others: (list: readonly MemberId[], earlier: readonly MemberId[]) => readonly MemberId[];
 
@@ -58,8 +63,8 @@ export class CopySourceCandidates {
   ringChanged(previous: Ring, filling: readonly Slot[], wasSettled: boolean): void {
     const isKept = this.#previous !== undefined && !wasSettled;
     this.#olderRings = isKept ? [this.#previous!, ...this.#olderRings].slice(0, OLDER_RINGS_MAX) : [];
-    this.#previous = previous;
     this.#noteEarlierLists(previous, filling);
+    this.#previous = previous;
     this.#others = othersThan(this.#self);
     this.#sources = sourcesFor(this.#self);
   }
@@ -73,6 +78,7 @@ export class CopySourceCandidates {
   started(): void {
     this.#previous = undefined;
     this.#earlier = [];
+    this.#isFilling.fill(0);
     this.#olderRings = [];
     this.#others = othersThan(this.#self);
     this.#sources = sourcesFor(this.#self);
@@ -83,35 +89,48 @@ export class CopySourceCandidates {
    * quick succession, the data may exist only on the replicas of a ring before the previous one.
    */
   #noteEarlierLists(previous: Ring, filling: readonly Slot[]): void {
+    const isOverlapping = this.#olderRings.length > 0 || this.#isFilling.includes(1);
+    this.#earlier = isOverlapping ? this.#overlappingLists(previous, filling) : [];
+    const isFilling = this.#isFilling.fill(0);
+    for (let index = 0; index < filling.length; index++) isFilling[filling[index]!] = 1;
+  }
+
+  #overlappingLists(previous: Ring, filling: readonly Slot[]): (EarlierLists | undefined)[] {
     const joined = rememberByLists((list, earlier) => [...new Set([...list, ...earlier])]);
-    const before = this.#earlier;
     const earlier = new Array<EarlierLists | undefined>(filling.length === 0 ? 0 : SLOT_COUNT);
     for (const slot of filling) {
       const list = previous.preferenceList(slot);
-      const known = before[slot];
+      const known = this.#earlierOf(slot);
       if (known !== undefined)
         earlier[slot] = { required: joined(list, known.required), all: joined(list, known.all) };
-      else if (this.#olderRings.length === 0) earlier[slot] = { required: list, all: list };
       else earlier[slot] = { required: list, all: listsOf(this.#olderRings, slot).reduce(joined, list) };
     }
-    this.#earlier = earlier;
+    return earlier;
+  }
+
+  #earlierOf(slot: Slot): EarlierLists | undefined {
+    if (this.#isFilling[slot] === 0) return undefined;
+    if (this.#earlier.length > 0) return this.#earlier[slot];
+    const list = this.#previous!.preferenceList(slot); // only a ring change marks slots
+    return { required: list, all: list };
   }
 
   /** The members that may hold entries of a slot that this node is still copying. */
   ofFilling(slot: Slot, ring: Ring): readonly MemberId[] {
-    const earlier = this.#earlier[slot];
+    const earlier = this.#earlierOf(slot);
     if (earlier === undefined) return this.of(slot, ring, this.#previous);
     return this.#sources(ring.preferenceList(slot), earlier.all);
   }
 
-  /** Whether the member is a required source for copying the slot: it may hold writes that others lack. */
+  /** Whether a candidate is a required source for the slot: it may hold writes that others lack. */
   isRequired(slot: Slot, member: MemberId, ring: Ring): boolean {
-    const required = this.#earlier[slot]?.required;
+    const required = this.#earlier.length > 0 ? this.#earlier[slot]?.required : undefined;
     return required === undefined || required.includes(member) || ring.preferenceList(slot).includes(member);
   }
 
   /** Forgets the earlier replicas of a slot that this node has finished copying. */
   filled(slot: Slot): void {
+    this.#isFilling[slot] = 0;
     if (slot < this.#earlier.length) this.#earlier[slot] = undefined;
   }
 
