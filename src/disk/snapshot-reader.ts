@@ -7,6 +7,7 @@ import { open } from "node:fs/promises";
 import type { InvalidationRules } from "../core/store/invalidation-rules.ts";
 import type { Store } from "../core/store/store.ts";
 import { readNow } from "../io/clock.ts";
+import type { MemoryShortage } from "./memory-shortage.ts";
 import {
   checkFormat,
   checkPreamble,
@@ -47,6 +48,8 @@ export interface Loaded {
   readonly bytes: number;
   /** Slots skipped as damaged, including all those after the point where the file becomes unreadable. */
   readonly slotsDamaged: number;
+  /** Set if entries that may not be evicted were left out. */
+  readonly shortage: MemoryShortage | undefined;
 }
 
 /** An open snapshot file whose header, invalidation rules and end frame have been validated. */
@@ -91,10 +94,10 @@ export class SnapshotReader {
     for (const each of rules) store.invalidate(each);
     const loader = new SlotLoader(store, { writtenMs: this.head.wallMs, loadedMs: readNow().wallMs });
     for await (const piece of this.pieces()) loader.take(piece);
-    const { entries, preparedKeys } = loader;
+    const { entries, preparedKeys, shortage } = loader;
     const bytes = (await this.#handle.stat()).size;
     const slotsDamaged = loader.finish(this.#frames.at >= this.#end.rulesAt);
-    return { head: this.head, rules, preparedKeys, entries, bytes, slotsDamaged };
+    return { head: this.head, rules, preparedKeys, entries, bytes, slotsDamaged, shortage };
   }
 
   /** Yields the content of each hash slot frame in file order. Stops where the file becomes unreadable. */

@@ -2,11 +2,15 @@
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Entry } from "../core/messages/values.ts";
-import { isPrepared } from "../core/store/entry.ts";
+import { isExpired, isPrepared } from "../core/store/entry.ts";
 import type { PackedEntry } from "../core/store/packed-entry.ts";
 import type { Store } from "../core/store/store.ts";
 import { asLoaded } from "../core/transactions/commit-participant.ts";
+import type { MemoryShortage } from "./memory-shortage.ts";
 import { DamagedSnapshot, type SlotPiece } from "./snapshot-format.ts";
+
+/** The most memory that a stored entry takes beside its key and value. */
+const ENTRY_EXTRA_BYTES = 64;
 
 /** Marks a frame of the snapshot file that is damaged, so that its slot is dropped. */
 export interface DamagedPiece {
@@ -25,6 +29,7 @@ export class SlotLoader {
   /** The hash slot that is partly loaded (it spans several frames), and its entry count so far. */
   #open: { readonly slot: Slot; readonly entries: number } | undefined;
   #last = -1;
+  #refusedBytes = 0;
   entries = 0;
   /** The loaded keys that hold a value of a transaction that was prepared but not yet committed. */
   readonly preparedKeys: string[] = [];
@@ -32,6 +37,13 @@ export class SlotLoader {
   constructor(store: Store, times: LoadTimes) {
     this.#store = store;
     this.#times = times;
+  }
+
+  /** Set if the store had no room for an entry that may not be evicted. */
+  get shortage(): MemoryShortage | undefined {
+    if (this.#refusedBytes === 0) return undefined;
+    const { bytesMax, pinnedBytes = 0 } = this.#store.stats();
+    return { memoryBytes: bytesMax, unevictableBytes: pinnedBytes + this.#refusedBytes };
   }
 
   take(piece: SlotPiece | DamagedPiece): void {
@@ -55,13 +67,15 @@ export class SlotLoader {
   /** Adds one frame's entries to the store. Returns their count; `undefined` if an entry is invalid. */
   #merge({ slot, count, entries }: SlotPiece): number | undefined {
     const store = this.#store;
-    const { writtenMs } = this.#times;
+    const { writtenMs, loadedMs } = this.#times;
     store.expect?.(slot, count);
     try {
       for (const entry of entries) {
         if (store.mergePacked?.(slot, entry, writtenMs) === true) continue;
         const whole = asLoaded(unpack(entry), this.#times);
-        store.merge(slot, whole, writtenMs, { cold: true, belowFloor: true });
+        const { status } = store.merge(slot, whole, writtenMs, { cold: true, belowFloor: true });
+        if (status === "full" && store.isUnevictable(whole) && !isExpired(whole, loadedMs))
+          this.#refusedBytes += entry.keyBytes + (entry.valueBytes ?? 0) + ENTRY_EXTRA_BYTES;
         if (isPrepared(whole)) this.preparedKeys.push(whole.key);
       }
     } catch (error) {

@@ -4,6 +4,7 @@
 
 import type { Store } from "../core/store/store.ts";
 import { readNow } from "../io/clock.ts";
+import type { MemoryShortage } from "./memory-shortage.ts";
 import {
   checkFormat,
   checkPreamble,
@@ -32,6 +33,11 @@ export class SnapshotStream {
   /** @param store Must be empty. */
   constructor(store: Store) {
     this.#store = store;
+  }
+
+  /** Set if entries that may not be evicted were left out. */
+  get shortage(): MemoryShortage | undefined {
+    return this.#open?.loader.shortage;
   }
 
   /** @throws {DamagedSnapshot} for invalid bytes; {NewerFormat} for a newer format */

@@ -8,6 +8,7 @@ import { isPrepared, isRecordKey } from "../core/store/entry.ts";
 import { SegmentStore } from "../core/store/segment-store.ts";
 import { NO_WATCH, type Store, type StoreWatch } from "../core/store/store.ts";
 import { asLoaded } from "../core/transactions/commit-participant.ts";
+import { memoryShortageError } from "../disk/memory-shortage.ts";
 import type { SnapshotHead } from "../disk/snapshot-metadata.ts";
 import type { SnapshotReader } from "../disk/snapshot-reader.ts";
 import { monotonicMs, wallMs } from "../io/clock.ts";
@@ -60,16 +61,25 @@ export class RestoredStore {
     this.store = new SegmentStore(storeOptionsOf(setup.options), setup.hashes, this.#watch, memory);
   }
 
-  /** Fills the store, which must be empty, and closes the snapshot. */
+  /**
+   * Fills the store, which must be empty, and closes the snapshot.
+   *
+   * @throws {CacheError} ERR_INVALID_OPTION if `memory` is too small for the entries that may not be evicted
+   */
   async load({ reader, stop: recorded }: OpenSnapshot): Promise<void> {
     const { logger } = this.#setup;
     const beganMs = monotonicMs();
     const loaded = await reader.load(this.store).finally(() => reader.close());
-    const { head, rules, entries, bytes, slotsDamaged, preparedKeys } = loaded;
+    const { head, rules, entries, bytes, slotsDamaged, preparedKeys, shortage } = loaded;
+    // If the system refused memory, no option is wrong, and a node that refused to start would stay down.
+    if (shortage !== undefined && !this.isShortOfMemory)
+      throw memoryShortageError(shortage, `the snapshot ${reader.file}`);
     const facts = { file: reader.file, entries, bytes, ms: Math.round(monotonicMs() - beganMs) };
     if (slotsDamaged === 0) logger.info(facts, "snapshot loaded");
     else logger.error({ ...facts, slotsDamaged }, "snapshot loaded, except for damaged slots");
-    const stop = recorded === "clean" && slotsDamaged > 0 ? undefined : recorded;
+    if (shortage !== undefined)
+      logger.error(shortage, "the system refused memory: locks or pinned entries of the snapshot are lost");
+    const stop = recorded === "clean" && (slotsDamaged > 0 || shortage !== undefined) ? undefined : recorded;
     this.#setWarm({ head, stop }, { rules, preparedKeys });
   }
 

@@ -211,6 +211,25 @@ describe.concurrent.for(["a member", "a local cache"])("Changed options of %s", 
 });
 
 describe.concurrent("The local cache", () => {
+  test.for([
+    ["its pinned entries", "all"],
+    ["the entries that a new eviction policy pins", "volatile"],
+  ] as const)(
+    "stays, and names the size needed, when a new memory cannot hold %s",
+    async ([, eviction], context) => {
+      const { app, variables, first } = await startMember(context, { RINGHOLD_JOIN: "" });
+      const entries = 'Array.from({ length: 100 }, (_, index) => ["large" + index, "x".repeat(40000)])';
+      await first.run(`cache.setMany(${entries}, { pinned: ${eviction === "all"} })`);
+      const second = await app.repl({ ...variables, RINGHOLD_MEMORY: "2mb", RINGHOLD_EVICTION: eviction });
+
+      await first.end("SIGTERM");
+
+      await vi.waitFor(() => expect(second.output).toMatch(/memory \(2.0 MiB\).*at least 8mb/), PATIENCE);
+      const lengths = `cache.getMany(${entries}.map(([key]) => key)).then((values) => values.join("").length)`;
+      expect(await second.run(lengths)).toBe(4_000_000);
+    },
+  );
+
   test("loads its data folder although a script without one has started the node", async (context) => {
     const { app, variables, first } = await startMember(context, {
       RINGHOLD_JOIN: "",

@@ -121,7 +121,8 @@ export type HostMessage =
   | { readonly kind: "startSuccessor"; readonly redis?: NodeOptions }
   | { readonly kind: "taken" | "heartbeat" | "keepWatching" }
   // Between a host and its successor (`host/handover.ts`).
-  | { readonly kind: "vacate"; readonly configuration?: Configuration }
+  | { readonly kind: "vacate"; readonly configuration?: Configuration; readonly memoryBytes?: number }
+  | { readonly kind: "refused"; readonly text: string }
   | { readonly kind: "loaded" | "vacated" | "claimed" }
   | { readonly kind: "offer"; readonly predecessor: Predecessor | undefined; readonly isLastCopy: boolean }
   | { readonly kind: "chunk"; readonly base64: string }

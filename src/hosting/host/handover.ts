@@ -6,7 +6,8 @@
 //
 // The successor loads each chunk into its store, and the host keeps its own until `claimed`. The successor
 // serves only after that, so a host that resumes has missed no write. With 0.4.0 on either side, `vacated`
-// and `claimed` come first, and nothing confirms the load.
+// and `claimed` come first, and nothing confirms the load. A successor whose `memory` cannot hold the
+// locks and pinned entries answers `refused` in place of `loaded`.
 
 import { type SnapshotOutput, writeSnapshot } from "../../disk/snapshot-writer.ts";
 import type { FinalState } from "../../server/node-hosting.ts";
@@ -24,6 +25,8 @@ export interface Successor {
   readonly channel: HostChannel;
   /** `undefined` for 0.4.0. */
   readonly configuration: Configuration | undefined;
+  /** Its option `memory`; `undefined` up to 0.5.0. */
+  readonly memoryBytes: number | undefined;
 }
 
 export interface Bequest {
@@ -32,6 +35,7 @@ export interface Bequest {
   readonly isLastCopy: boolean;
   /** Gives up the meeting point. */
   vacate(): void;
+  onRefused(reason: string): void;
 }
 
 /** Resolves to whether the successor has taken over. */
@@ -46,7 +50,9 @@ export async function handOver({ channel, configuration }: Successor, bequest: B
   if (!confirmsLoad && !(await vacate())) return false;
   await sendEntries(channel, bequest);
   if (!confirmsLoad) return !channel.socket.destroyed;
-  return (await channel.receive())?.kind === "loaded" && vacate();
+  const answer = await channel.receive();
+  if (answer?.kind === "refused") bequest.onRefused(answer.text);
+  return answer?.kind === "loaded" && vacate();
 }
 
 async function sendEntries(channel: HostChannel, { predecessor, state, isLastCopy }: Bequest): Promise<void> {
@@ -72,12 +78,16 @@ async function sendEntries(channel: HostChannel, { predecessor, state, isLastCop
  * @param claim Tries to take the meeting point.
  */
 export async function takeOver(
-  { channel, configuration }: Successor & { readonly configuration: Configuration },
+  {
+    channel,
+    configuration,
+    memoryBytes,
+  }: Successor & { readonly configuration: Configuration; readonly memoryBytes: number },
   entries: KeptEntries,
   claim: () => Promise<boolean>,
 ): Promise<boolean> {
   let [isHost, isLastCopy] = [false, false];
-  channel.send({ kind: "vacate", configuration });
+  channel.send({ kind: "vacate", configuration, memoryBytes });
   for await (const message of channel) {
     if (message.kind === "offer") {
       entries.previous = message.predecessor;
@@ -85,6 +95,8 @@ export async function takeOver(
     } else if (message.kind === "chunk") {
       entries.receive(Buffer.from(message.base64, "base64"));
       if (isLastCopy && entries.isShortOfMemory) return false;
+    } else if (message.kind === "transferred" && !isHost && entries.refusal !== undefined) {
+      channel.send({ kind: "refused", text: entries.refusal });
     } else if (message.kind === "transferred") {
       entries.inherit(message.predecessor);
       if (!isHost) channel.send({ kind: "loaded" });

@@ -9,6 +9,7 @@ import { monotonicMs } from "../../io/clock.ts";
 import { loadHashes } from "../../io/hashes.ts";
 import { clearInterval, setInterval } from "../../io/real-timers.ts";
 import { deferred } from "../../server/async-helpers.ts";
+import { resolveNodeOptions } from "../../server/options.ts";
 import { configurationOf, pickOptions } from "../channel/configuration.ts";
 import type { HostChannel } from "../channel/host-channel.ts";
 import { authenticateToHost } from "../channel/host-handshake.ts";
@@ -26,6 +27,7 @@ import {
   newHostState,
 } from "../machine/host-state.ts";
 import {
+  agreeOn,
   CHECKED_OPTIONS,
   IN_PLACE_OPTIONS,
   REDIS_OPTIONS,
@@ -41,6 +43,7 @@ import { inputOf, newcomerOf } from "./user-inputs.ts";
 import { recordUsers, survivedCluster } from "./user-record.ts";
 
 const TICK_MS = 500;
+const STAYING = "The cache's node keeps its earlier release and options, and tries again later";
 
 interface HostSetup {
   readonly point: MeetingPoint;
@@ -124,7 +127,8 @@ export class NodeHost {
     try {
       channel.socket.ref();
       const verdict = await authenticateToHost(channel, keysOf(this.#plan, this.#setup.point));
-      const own = { channel, configuration: this.#state.configuration };
+      const { memoryBytes } = resolveNodeOptions(this.#plan.node, () => "unnamed");
+      const own = { channel, configuration: this.#state.configuration, memoryBytes };
       return verdict === "accepted" && (await takeOver(own, this.#entries, () => this.#maybeClaim()));
     } finally {
       channel.close();
@@ -157,7 +161,11 @@ export class NodeHost {
       const greeting = this.#node?.greeting;
       if (greeting !== undefined) channel.send({ kind: "greeting", ...greeting });
     } else if (request.kind === "vacate") {
-      await this.#serveSuccessor({ channel, configuration: request.configuration });
+      await this.#serveSuccessor({
+        channel,
+        configuration: request.configuration,
+        memoryBytes: request.memoryBytes,
+      });
     } else if (request.kind === "legacy") {
       await this.#serveUser(
         channel,
@@ -190,11 +198,25 @@ export class NodeHost {
   }
 
   async #serveSuccessor(successor: Successor): Promise<void> {
-    if (this.#successor !== undefined) return;
+    if (this.#successor !== undefined || this.#maybeRefuse(successor)) return;
     this.#successor = successor;
     this.#feed({ kind: "successorArrived", configuration: successor.configuration });
     await successor.channel.closed;
     if (this.#successor === successor) this.#feed({ kind: "successorLost" });
+  }
+
+  /** Refuses a `memory` that is too small for the pinned entries, before the node stops for the successor. */
+  #maybeRefuse({ configuration: wanted = {}, memoryBytes }: Successor): boolean {
+    const { configuration, change } = this.#state;
+    // Another eviction policy pins other entries, so only loading them tells whether they fit.
+    const isResized =
+      !agreeOn(["memory"], wanted, configuration) && agreeOn(["eviction"], wanted, configuration);
+    const refusal =
+      isResized && memoryBytes !== undefined ? this.#entries.refusalFor(memoryBytes) : undefined;
+    if (refusal === undefined || change === undefined) return false;
+    this.#users.warn(STAYING, `. ${refusal}`);
+    this.#feed({ kind: "declined", user: change.starter });
+    return true;
   }
 
   #feed(input: HostInput): void {
@@ -305,6 +327,7 @@ export class NodeHost {
       state: hasEntries ? state : undefined,
       isLastCopy,
       vacate: () => point.release(),
+      onRefused: (refusal) => this.#users.warn(STAYING, `. ${refusal}`),
     }).catch(() => false);
     if (!isDone) successor.channel.close();
     const isHost = !isDone && (await point.maybeClaim(this.#listener.accept).catch(() => false));
@@ -337,11 +360,11 @@ export class NodeHost {
   }
 
   #warnOfStaying(reason: "memory" | "successor"): void {
-    const text = "The cache's node keeps its earlier release and options, and tries again later";
-    if (reason === "successor") this.#users.warn(`${text}: its new process ended, stalled or lacked memory`);
+    if (reason === "successor")
+      this.#users.warn(`${STAYING}: its new process ended, stalled or lacked memory`);
     else
       this.#users.warn(
-        `${text}: a copy of its entries does not fit into memory`,
+        `${STAYING}: a copy of its entries does not fit into memory`,
         `. Allow ${formatBytes(this.#entries.copyBytes + RESERVE_BYTES)} of free memory, or stop the application for 10 s, which empties the cache`,
       );
   }

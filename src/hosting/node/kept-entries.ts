@@ -6,8 +6,10 @@ import { familyOf } from "../../base/cluster-id.ts";
 import type { Hashes } from "../../base/hash.ts";
 import { formatBytes } from "../../base/units.ts";
 import { snapshotNames } from "../../disk/data-folder.ts";
+import { type MemoryShortage, memoryShortageError, shortageAt } from "../../disk/memory-shortage.ts";
 import { SnapshotReader } from "../../disk/snapshot-reader.ts";
 import { SnapshotStream } from "../../disk/snapshot-stream.ts";
+import { wallMs } from "../../io/clock.ts";
 import type { RunningServer } from "../../server/node.ts";
 import type { FinalState, NodeHosting } from "../../server/node-hosting.ts";
 import { MEMORY_BYTES_MAX, resolveNodeOptions } from "../../server/options.ts";
@@ -66,6 +68,16 @@ export class KeptEntries {
     return this.#store().store.stats().bytes + PROCESS_BYTES;
   }
 
+  /** Why option `memory` is too small for the entries received; `undefined` if it is not. */
+  get refusal(): string | undefined {
+    return this.isShortOfMemory ? undefined : refusalOf(this.#stream?.shortage);
+  }
+
+  /** Why a successor must not lower `memory` to this size; `undefined` if it may. */
+  refusalFor(memoryBytes: number): string | undefined {
+    return refusalOf(shortageAt(this.#store().store, memoryBytes));
+  }
+
   /** Loads the next bytes of a predecessor's snapshot. */
   receive(bytes: Buffer): void {
     this.#stream ??= new SnapshotStream(this.#store().store);
@@ -78,13 +90,17 @@ export class KeptEntries {
     const isElsewhere =
       previous?.stop === "outlived" || (data !== undefined && data === previous?.options.data);
     const head = this.isShortOfMemory && isElsewhere ? undefined : this.#stream?.end();
+    // Only a host of 0.4.0 gives its entries up before they are known to fit.
+    const hasLoss = head !== undefined && this.#stream?.shortage !== undefined;
+    if (hasLoss)
+      this.#users.warn(`Locks or pinned entries are lost. ${this.refusal ?? "The system refused memory"}`);
     // A store that was refused memory does not ask again while it loads.
     if (head === undefined) this.#restored = undefined;
     this.#stream = undefined;
     this.#inherited = head && { head, stop: previous?.stop };
     this.previous = previous;
     this.clusterIds = previous?.clusterIds ?? [];
-    this.locksLostMs = previous?.locksLostMs ?? 0;
+    this.locksLostMs = hasLoss ? wallMs() : (previous?.locksLostMs ?? 0);
   }
 
   /** Returns the store for the next node. */
@@ -150,6 +166,10 @@ export class KeptEntries {
     );
     return total;
   }
+}
+
+function refusalOf(shortage: MemoryShortage | undefined): string | undefined {
+  return shortage && memoryShortageError(shortage, "the running cache").message;
 }
 
 export function sharedMemoryAdvice(bytes: number): string {
