@@ -33,6 +33,7 @@ import { bareValue, freshUntil } from "../core/shared/entry-metadata.ts";
 import type { Input } from "../core/state-machine.ts";
 import { IN_USE_VERSION } from "../core/store/invalidation-rules.ts";
 import { HEAD } from "../core/store/value-head.ts";
+import { PREPARE_MS_MAX } from "../core/transactions/commit-coordinator.ts";
 import { isLongKey, storedChangeOf, storedKeyOf } from "../io/long-redis-keys.ts";
 import { clearTimeout, setTimeout } from "../io/real-timers.ts";
 import type { CollectionDrafts } from "./atomic/collection-drafts.ts";
@@ -102,6 +103,9 @@ const SWEEP_MS = 50;
 const RETRY_MS_MIN = 5;
 const RETRY_MS_MAX = 100;
 
+/** The further time for a commit of several batches, to prepare its keys and then to settle them. */
+const LONG_COMMIT_MS = 1.5 * PREPARE_MS_MAX;
+
 /** An operation is not retried on ERR_OVERLOADED after this many attempts, which take about 30 ms in all. */
 const OVERLOADED_ATTEMPTS_MAX = 3;
 
@@ -116,7 +120,7 @@ interface Operation {
   /** Whether a read returns the value together with its metadata, such as tags, instead of stripping it. */
   readonly keepsMetadata: boolean;
   readonly sinceMs: number;
-  readonly deadlineMs: number;
+  deadlineMs: number;
   attempts: number;
   mayBeApplied: boolean;
 }
@@ -339,7 +343,7 @@ export class CoreKeyspace implements Keyspace {
 
   #start(request: Request, waiter: Waiter, to?: MemberId, keepsMetadata = false): void {
     const sinceMs = this.#ports.nowMs();
-    const deadlineMs = sinceMs + this.#ports.timeoutMs;
+    const deadlineMs = sinceMs + this.#ports.timeoutMs + (isLongCommit(request) ? LONG_COMMIT_MS : 0);
     this.#send({
       id: 0,
       request,
@@ -406,6 +410,8 @@ export class CoreKeyspace implements Keyspace {
     if (failure.applied === "maybe") operation.mayBeApplied = true;
     const pauseMs =
       Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** (operation.attempts - 1)) * (1 + this.#ports.random());
+    // A retry of a long commit only looks up its outcome, so an outage must not hold it for a minute.
+    operation.deadlineMs = Math.min(operation.deadlineMs, nowMs + this.#ports.timeoutMs);
     const isLate = nowMs + pauseMs >= operation.deadlineMs;
     const isBusy = failure.code === "ERR_OVERLOADED" && operation.attempts < OVERLOADED_ATTEMPTS_MAX;
     if (!(failure.elsewhere || isBusy) || operation.to !== undefined || isLate) {
@@ -432,6 +438,11 @@ export class CoreKeyspace implements Keyspace {
     }
     if (this.#inFlight.size > 0) this.#sweep = setTimeout(() => this.#sweepDeadlines(), SWEEP_MS);
   }
+}
+
+function isLongCommit(request: Request): boolean {
+  const change = request.kind === "write" ? request.change : undefined;
+  return change?.type === "commit" && change.batchStarts !== undefined;
 }
 
 /** Quick test for a key that is stored unchanged: it is short and has no database prefix. */

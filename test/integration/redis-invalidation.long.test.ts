@@ -12,6 +12,7 @@ const EACH = "local n = 0 for _, key in ipairs";
 const DELETE = "n = n + redis.call('del', key)";
 const MEMBERS = `${EACH}(redis.call('smembers', KEYS[1])) do`;
 const DRAIN = `${EACH}(KEYS) do n = n + #(redis.call('get', key) or '') redis.call('del', key) end return n`;
+const SUM = `${EACH}(KEYS) do n = n + (redis.call('get', key) or 0) redis.call('del', key) end return n`;
 const SCAN = `local n, at = 0, '0'
 repeat
   local page = redis.call('scan', at, 'match', ARGV[1])
@@ -135,12 +136,27 @@ describe("With free memory", () => {
     }
   });
 
-  test("A script deletes nothing, and names the limit, when it reads and deletes 1,025 values", async () => {
-    const redis = await dial(nodes[0]!);
-    const [, keys] = await storeGroup(redis, 1_025);
+  test("A script that sums and deletes 3,000 counters counts each concurrent increment once", async () => {
+    const [redis, writer] = [await dial(nodes[0]!), await dial(nodes[1]!)];
+    const keys = Array.from({ length: 3_000 }, (_, index) => `views:${index}`);
+    await nodes[0]!.cache().setMany(keys.map((key) => [key, 1] as const));
+    const sum = async (): Promise<number> =>
+      Number((await send(redis, ["eval", SUM, "3000", ...keys])).slice(1));
 
-    expect(await send(redis, ["eval", DRAIN, "1025", ...keys])).toMatch(/^-ERR .*over 1024/);
-    expect(await send(redis, ["exists", ...keys])).toBe(":1025\r\n");
+    const first = sum();
+    for (let index = 0; index < 100; index++)
+      expect(await writer.ask(`incr views:${30 * index}`)).toMatch(/^:/);
+
+    expect((await first) + (await sum())).toBe(3_100);
+    expect(await redis.ask("keys views:*")).toBe("*0\r\n");
+  });
+
+  test("A script reads and deletes 100,000 values", { tags: "soak" }, async () => {
+    const redis = await dial(nodes[0]!);
+    const [, keys] = await storeGroup(redis, 100_000);
+
+    expect(await send(redis, ["eval", DRAIN, "100000", ...keys])).toBe(":300000\r\n");
+    expect(await send(redis, ["exists", ...keys])).toBe(":0\r\n");
   });
 
   test("MULTI sees a script's deletes, and keeps a key that it sets after them", async () => {

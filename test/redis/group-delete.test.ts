@@ -5,7 +5,6 @@ import { localFailure } from "../../src/redis/protocol/errors.ts";
 
 const PLAN: GroupDeletePlan = {
   entries: ["a", "b"],
-  indexes: [],
   rest: new Map([["index", { value: undefined, format: 0, expiresAt: 0 }]]),
   isRepeatable: true,
 };

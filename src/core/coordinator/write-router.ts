@@ -100,6 +100,8 @@ export class WriteRouter {
   readonly #running = new RunningWrites();
   readonly #uncertain = new Set<string>();
   #isAllUncertain = false;
+  /** The records of long commits, which replicas may not abort (`commit-coordinator.ts`). */
+  readonly #preparing = new Set<string>();
   /** When an earlier node of this machine lost its locks, in Unix ms; 0 for never. */
   locksLostMs = 0;
   /** When this node adopted its current ring. */
@@ -163,6 +165,7 @@ export class WriteRouter {
     if (obstacle !== undefined) return failure("ERR_NO_QUORUM", obstacle, false);
     if (isTooLate(request.notAfter, now) || isFromAhead(request.begunAt, now)) return TOO_LATE;
     const { change } = request;
+    if (change.type === "put" && this.#preparing.has(request.key)) return STILL_PREPARING;
     const size = changeBytes(change);
     const valueBytesMax =
       this.#requestContext.state.valueBytesMax * (isLocalCommit(request) ? LOCAL_COMMIT_VALUES_MAX : 1);
@@ -322,19 +325,26 @@ export class WriteRouter {
     else this.#begin(running, write === "quorum" ? this.#queues.holdForBlindWrite(key) : undefined, now);
   }
 
-  #commit(running: OwnWrite, { items, isQuotaExempt }: Extract<Change, { type: "commit" }>, now: Now): void {
+  #commit(
+    running: OwnWrite,
+    { items, batchStarts, isQuotaExempt }: Extract<Change, { type: "commit" }>,
+    now: Now,
+  ): void {
     const { request, deadlineMs } = running;
-    const untilMs = Math.min(deadlineMs, request.notAfter || Number.POSITIVE_INFINITY);
+    const notAfter = request.notAfter || deadlineMs;
+    const untilMs = batchStarts === undefined ? Math.min(deadlineMs, notAfter) : notAfter;
     const begunAt = knownBegunAt(request.begunAt, now);
     const plan = {
       record: request.key,
-      items,
+      batches: batchStarts?.map((start, index) => items.slice(start, batchStarts[index + 1])) ?? [items],
       isQuotaExempt,
       isRepeat: request.attempt > 1,
       begunAt,
       untilMs,
     };
-    new CommitCoordinator(this.#parts.transactions, this.#parts.call, plan, running.answer).start(now);
+    const { transactions, call } = this.#parts;
+    const parts = { transactions, call, tasks: this.#context, preparing: this.#preparing };
+    new CommitCoordinator(parts, plan, running.answer).start(now);
   }
 
   /**
@@ -508,6 +518,12 @@ const LEASE_OUTLIVED = Object.freeze(failure("ERR_TIMEOUT", OUT_OF_TOUCH, true))
 const LOCK_UNKNOWN = Object.freeze({
   code: "ERR_NO_QUORUM",
   message: "Most nodes failed and the lock may still be held: try again after one lease duration",
+  elsewhere: false,
+} as const);
+
+const STILL_PREPARING = Object.freeze({
+  code: "ERR_CONFLICT",
+  message: "The transaction is still preparing its keys",
   elsewhere: false,
 } as const);
 

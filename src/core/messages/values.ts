@@ -93,6 +93,8 @@ export type Change =
       readonly isLocal?: true;
       /** For a local commit: it frees as much of the quota for entries without a TTL as it takes. */
       readonly isQuotaExempt?: boolean;
+      /** For a long local commit: the index in `items` at which each batch begins. They run in turn. */
+      readonly batchStarts?: readonly number[] | undefined;
     };
 
 /** A change of a collection (`write/collection-edits.ts`). */

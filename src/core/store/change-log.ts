@@ -17,7 +17,7 @@ import type { StoreWatch } from "./store.ts";
 /** Capacity of the log. After this many changes without a poll, logging stops and the buffer is freed. */
 const CHANGES_MAX = 65_536;
 /** The limit on the number of changed keys in one reply. Equals the wire limit `FOLLOWED_MAX`. */
-const REPLY_CHANGES_MAX = 16_384;
+export const REPLY_CHANGES_MAX = 16_384;
 /** Invalidations in the log. A client that has missed more starts over. Equals the wire limit. */
 const RULES_MAX = 1_000;
 

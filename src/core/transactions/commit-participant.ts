@@ -37,6 +37,7 @@ import {
   type TransactionOutcome,
 } from "../replica/write-intents.ts";
 import type { Now } from "../state-machine.ts";
+import { REPLY_CHANGES_MAX } from "../store/change-log.ts";
 import { isPrepared, isRecordKey } from "../store/entry.ts";
 import type { EntryHead, Store } from "../store/store.ts";
 
@@ -67,6 +68,8 @@ const OUTCOMES_MAX = 20_000;
 const OPEN_MAX = 20_000;
 /** The most keys in a `settle` message. A longer list is split. */
 const SETTLED_KEYS_MAX = 100;
+/** The most keys of a transaction that a replica settles unasked at once. The rest follow in ticks. */
+const STEP_KEYS_MAX = 1_024;
 
 const COMMITTED = Uint8Array.of(1);
 const ABORTED = Uint8Array.of(0);
@@ -96,7 +99,7 @@ export interface TransactionsParts {
   repair(key: string, now: Now): void;
 }
 
-/** A transaction that is not decided, as far as this node knows. */
+/** A transaction that is not decided, as far as this node knows, or has keys left to settle. */
 interface Open {
   readonly sinceMs: number;
   readonly preparedMs: number;
@@ -128,7 +131,8 @@ export class CommitParticipant implements PreparedValues {
   }
 
   unsettled(): readonly string[] {
-    return [...this.#open.values()].flatMap(({ keys }) => [...keys]);
+    // More keys than a reply holds make a near cache start over, whichever they are.
+    return [...this.#open.values()].flatMap(({ keys }) => firstOf(keys, REPLY_CHANGES_MAX + 1));
   }
 
   /** Tracks a write intent that was just stored, or resolves it if its transaction is already decided. */
@@ -276,15 +280,19 @@ export class CommitParticipant implements PreparedValues {
     this.#ended(record, isCommitted ? "committed" : "aborted", keys, now);
   }
 
-  #ended(record: string, outcome: TransactionOutcome, keys: Iterable<string>, now: Now): void {
+  #ended(record: string, outcome: TransactionOutcome, keys: readonly string[], now: Now): void {
     this.#outcomes.set(record, outcome);
     if (this.#outcomes.size > OUTCOMES_MAX) this.#outcomes.delete(this.#oldestOutcomes.next().value!);
     for (const key of keys) this.#settle(record, outcome, key, now);
     const open = this.#open.get(record);
     if (open === undefined) return;
-    this.#open.delete(record);
-    for (const key of open.keys) this.#settle(record, outcome, key, now);
-    for (const { then } of open.waiting) then(now);
+    if (open.keys.size > STEP_KEYS_MAX) {
+      for (const key of keys) open.keys.delete(key);
+    } else {
+      this.#open.delete(record);
+      for (const key of open.keys) this.#settle(record, outcome, key, now);
+    }
+    for (const { then } of open.waiting.splice(0)) then(now);
   }
 
   #settle(record: string, outcome: TransactionOutcome, key: string, now: Now): void {
@@ -302,6 +310,11 @@ export class CommitParticipant implements PreparedValues {
   /** Times out waiters and aborts overdue transactions. Called periodically. */
   tick(now: Now): void {
     for (const [record, open] of this.#open) {
+      const outcome = this.#outcomes.get(record);
+      if (outcome !== undefined) {
+        this.#ended(record, outcome, firstOf(open.keys, STEP_KEYS_MAX), now);
+        continue;
+      }
       const late = open.waiting.filter(({ untilMs }) => untilMs <= now.monoMs);
       for (const waiter of late) open.waiting.splice(open.waiting.indexOf(waiter), 1);
       for (const { then } of late) then(now);
@@ -326,10 +339,11 @@ export class CommitParticipant implements PreparedValues {
     open.isAsked = true;
     const heard = (outcome: TransactionOutcome | undefined, at: Now) => {
       open.isAsked = false;
+      const keys = firstOf(open.keys, SETTLED_KEYS_MAX);
       if (outcome === "lost") this.#ended(record, outcome, [], at);
-      else if (outcome !== undefined) this.end(record, outcome === "committed", [...open.keys], at);
+      else if (outcome !== undefined) this.end(record, outcome === "committed", keys, at);
       // Run read repair on the keys: a concurrent read or write may have left their replicas inconsistent.
-      if (outcome !== undefined) for (const key of open.keys) this.#parts.repair(key, at);
+      if (outcome !== undefined) for (const key of keys) this.#parts.repair(key, at);
     };
     const untilMs = now.monoMs + this.#parts.requestMsMax;
     if (!this.#isLost(open.preparedMs, now)) this.decide(record, { isCommitted: false, untilMs }, now, heard);
@@ -346,6 +360,12 @@ export class CommitParticipant implements PreparedValues {
       restartedMs !== undefined && preparedMs < restartedMs && wallMs - restartedMs < RESTART_GRACE_MS;
     return !isInterrupted && wallMs - preparedMs > LOST_MS;
   }
+}
+
+function firstOf(keys: Iterable<string>, count: number): string[] {
+  const first: string[] = [];
+  for (const key of keys) if (first.push(key) === count) break;
+  return first;
 }
 
 /**

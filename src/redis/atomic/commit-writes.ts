@@ -21,6 +21,9 @@ import type { KeyView, PendingWrite } from "./transaction-view.ts";
 const RECORD_NAMES_MAX = 1_000;
 /** A smaller collection is cheaper to send whole than to compare with its earlier version. */
 const REVISED_BYTES_MIN = 8 * 1024;
+/** A batch of a long commit ends at this many keys, or bytes of old values. It takes a few milliseconds. */
+const BATCH_KEYS_MAX = 256;
+const BATCH_BYTES_MAX = 1024 * 1024;
 
 const NOTHING: PendingWrite = Object.freeze({ value: undefined, format: 0, expiresAt: 0 });
 
@@ -50,7 +53,23 @@ export async function commitWrites(
   const isQuotaExempt = !addsPersistentData(items, view) && services.store()?.eviction === "volatile";
   const fitsMessage = items.length <= TRANSACTION_KEYS_MAX && changeBytes(change) <= services.valueBytesMax;
   if (fitsMessage && !isQuotaExempt) return write(keyspace, recordKeyOf(randomUUID()), change);
-  return write(keyspace, ownRecordKey(services.keyspace.view), { ...change, isLocal: true, isQuotaExempt });
+  const batchStarts = items.length > TRANSACTION_KEYS_MAX ? batchStartsOf(items, view) : undefined;
+  const local = { ...change, isLocal: true, isQuotaExempt, batchStarts } as const;
+  return write(keyspace, ownRecordKey(services.keyspace.view), local);
+}
+
+/** Old values count because a key's write intent contains its old value, even for a delete. */
+function batchStartsOf(items: readonly TransactionItem[], view: CommitPorts["view"]): readonly number[] {
+  const starts = [0];
+  let bytes = 0;
+  for (const [index, { key }] of items.entries()) {
+    if (index - starts.at(-1)! === BATCH_KEYS_MAX || bytes >= BATCH_BYTES_MAX) {
+      starts.push(index);
+      bytes = 0;
+    }
+    bytes += view.asRead(key)?.value?.length ?? 0;
+  }
+  return starts;
 }
 
 async function compareAndSet(

@@ -15,6 +15,8 @@ import type { KeyView } from "./transaction-view.ts";
 
 /** Maximum attempts to commit a transaction or script that keeps conflicting with other writes. */
 const ROUNDS_MAX = 64;
+/** A script of very many keys gets fewer attempts: none follows once they have written this many in all. */
+const ATTEMPTED_KEYS_MAX = 300_000;
 const PAUSE_MS_MAX = 32;
 /** Maximum transactions and scripts in one group commit, and the time limit for adding more to it. */
 const BATCH_MAX = 256;
@@ -88,7 +90,7 @@ class GroupCommit {
     const group = new GroupDelete(atomic.keyspace);
     // Only a job that runs alone may give up atomicity.
     const groupDelete = (): GroupDelete | undefined => (this.#count === 1 ? group : undefined);
-    for (let round = 0; round < ROUNDS_MAX; round++) {
+    for (let round = 0; round < ROUNDS_MAX && round * this.#written.length < ATTEMPTED_KEYS_MAX; round++) {
       const reserved = this.#contended.length === 0 ? [] : await reserve(keyspace, this.#contended);
       if (round > 0 && reserved.length === 0)
         await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** (round - 1)));

@@ -8,9 +8,7 @@
 // 3. Delete the entries again. One that was rewritten during step 1 may have left the index unchanged,
 //    because it was already a member, and step 2 has now removed it from there.
 
-import { collectionKindOf } from "../../core/collections/collection-format.ts";
 import type { Failure } from "../../core/messages/replies.ts";
-import type { Change } from "../../core/messages/values.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { askAll, asMaybeApplied, failureOf, retryOnTimeout } from "../command-call.ts";
 import type { Keyspace } from "../keyspace.ts";
@@ -19,13 +17,6 @@ import type { KeyView, PendingWrite } from "./transaction-view.ts";
 
 /** Attempts at step 2. Each runs the whole script again, so there are fewer than for a small script. */
 const COMMITS_MAX = 5;
-
-/**
- * The most keys in step 2, and the size of their old values if they are more than a transaction holds. All
- * must be prepared in the second after which replicas abort a commit. Beyond these the script is refused.
- */
-const CHECKED_KEYS_MAX = 1_024;
-const CHECKED_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Unlike a `delete`, this does not report whether the key existed, so it needs no Paxos round. */
 const TOMBSTONE = {
@@ -49,39 +40,24 @@ const INDEX_CHANGED = localFailure(
 export interface GroupDeletePlan {
   /** The keys to delete whatever they hold. */
   readonly entries: readonly string[];
-  /** Collections that were read and deleted, if too many for `rest`. Each is deleted if it is unchanged. */
-  readonly indexes: readonly (readonly [key: string, version: number])[];
   /** The writes to commit atomically. */
   readonly rest: ReadonlyMap<string, PendingWrite>;
   /** Whether step 1 deletes no entry that the script has fetched, so that the script can run again. */
   readonly isRepeatable: boolean;
 }
 
-/** Divides the writes of a view; `undefined` if too many need to be atomic. */
+/** Divides the writes of a view; `undefined` if too many of them store a value. */
 export function planGroupDelete(
   view: KeyView,
   writeSet: GroupDeletePlan["rest"],
 ): GroupDeletePlan | undefined {
   const entries = [...view.dropped];
-  if (writeSet.size <= TRANSACTION_KEYS_MAX)
-    return { entries, indexes: [], rest: writeSet, isRepeatable: true };
+  if (writeSet.size <= TRANSACTION_KEYS_MAX) return { entries, rest: writeSet, isRepeatable: true };
   const deletes = [...writeSet].filter(([, { value }]) => value === undefined).map(([key]) => key);
   if (writeSet.size - deletes.length > TRANSACTION_KEYS_MAX) return undefined;
   const rest = new Map(writeSet);
   for (const key of deletes) if (view.blindDeletes.has(key) && rest.delete(key)) entries.push(key);
-  const indexes: [string, number][] = [];
-  for (const key of fitsCommit(view, rest) ? [] : deletes) {
-    const read = view.asRead(key)!; // a key is read before it is written
-    if (collectionKindOf(read) !== undefined && rest.delete(key)) indexes.push([key, read.version]);
-  }
-  const isRepeatable = entries.length === view.dropped.size;
-  return fitsCommit(view, rest) ? { entries, indexes, rest, isRepeatable } : undefined;
-}
-
-function fitsCommit(view: KeyView, writes: GroupDeletePlan["rest"]): boolean {
-  if (writes.size <= TRANSACTION_KEYS_MAX) return true;
-  const bytes = [...writes.keys()].reduce((sum, key) => sum + (view.asRead(key)?.value?.length ?? 0), 0);
-  return writes.size <= CHECKED_KEYS_MAX && bytes <= CHECKED_BYTES_MAX;
+  return { entries, rest, isRepeatable: entries.length === view.dropped.size };
 }
 
 /** Runs the steps, and remembers what is deleted across the attempts of one script. */
@@ -101,18 +77,17 @@ export class GroupDelete {
 
   /** Returns `changed` if the script must run again. `commitRest` commits `plan.rest`. */
   async run(
-    { entries, indexes, rest, isRepeatable }: GroupDeletePlan,
+    { entries, rest, isRepeatable }: GroupDeletePlan,
     commitRest: () => Promise<"written" | "changed" | Failure>,
   ): Promise<"written" | "changed" | Failure> {
     this.#commits++;
     const failure = await this.#delete(entries.filter((key) => !this.#deleted.has(key)));
-    if (failure !== undefined || indexes.length + rest.size === 0) return failure ?? "written";
+    if (failure !== undefined || rest.size === 0) return failure ?? "written";
     for (const key of entries) this.#deleted.add(key);
-    const committed = rest.size === 0 ? "written" : await commitRest();
+    const committed = await commitRest();
     if (committed === "changed")
       return isRepeatable && this.#commits < COMMITS_MAX ? "changed" : asMaybeApplied(INDEX_CHANGED);
-    const ofIndexes = committed === "written" ? await this.#deleteUnchanged(indexes) : committed;
-    const problem = (await this.#delete(entries)) ?? ofIndexes;
+    const problem = (await this.#delete(entries)) ?? (committed === "written" ? undefined : committed);
     return problem === undefined ? "written" : asMaybeApplied(problem);
   }
 
@@ -124,14 +99,5 @@ export class GroupDelete {
         (answer) => (answer.kind === "written" ? WRITTEN : answer),
       ),
     );
-  }
-
-  async #deleteUnchanged(indexes: GroupDeletePlan["indexes"]): Promise<Failure | undefined> {
-    const answers = await askAll(indexes, ([key, ifVersion], waiter) => {
-      const change: Change = { ...TOMBSTONE, condition: "version", ifVersion };
-      this.#keyspace.write(key, change, waiter);
-    });
-    const isChanged = answers.some((answer) => answer.kind === "written" && answer.outcome === false);
-    return failureOf(answers) ?? (isChanged ? INDEX_CHANGED : undefined);
   }
 }

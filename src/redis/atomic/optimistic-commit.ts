@@ -99,7 +99,7 @@ export async function attempt<T>(
   const plan = planGroupDelete(view, writeSet);
   if (plan === undefined || (isGroup && (watched.size > 0 || !canWriteSeveral(services, 0))))
     return { kind: "several" };
-  if (plan.entries.length + plan.indexes.length > 0) {
+  if (plan.entries.length > 0) {
     const group = groupDelete();
     if (group === undefined) return { kind: "several" };
     const ended = await group.run(plan, () => commitRebasing(ports, itemsOf(plan.rest)));

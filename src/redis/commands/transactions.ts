@@ -48,7 +48,7 @@ const NOT_READ = new ErrorReply(
 
 /** The error for a script whose writes cannot be committed. */
 export const TOO_MANY_WRITES = new ErrorReply(
-  "ERR the script writes too many keys (over 100, or over 1024 or 16 MiB with deletes of values that it has read), or some nodes must be upgraded to support multi-key writes",
+  "ERR the script writes too many keys (over 100, apart from deletes), or some nodes must be upgraded to support multi-key writes",
 );
 
 const multi: Handler = (_call, { session }) => {

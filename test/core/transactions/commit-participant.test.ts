@@ -47,6 +47,54 @@ function leavePrepared(): void {
 
 const heldBy = (member: string) => keys.map((key) => trio.entryIn(member, key)!);
 
+describe("a commit in batches", () => {
+  const BATCH_KEYS = 5;
+
+  /** Starts a commit of which the trio prepares one batch every 5 ms, for 1.25 s. */
+  function startCommit(last: Partial<TransactionItem> = {}): number {
+    makeTrio();
+    keys = Array.from({ length: 250 * BATCH_KEYS }, (_, index) => `{${keys[0]}}${index}`);
+    const items = keys.map((key) => item(key, key === keys.at(-1) ? last : {}));
+    const batchStarts = Array.from({ length: 250 }, (_, index) => index * BATCH_KEYS);
+    return trio.write(record, { type: "commit", items, isLocal: true, batchStarts });
+  }
+
+  const statesOn = (member: string): ReadonlySet<string> =>
+    new Set(heldBy(member).map((held) => (held?.value ? (isPrepared(held) ? "prepared" : "new") : "absent")));
+
+  it("changes all keys at one instant when it takes longer than replicas wait for a decision", () => {
+    const id = startCommit();
+
+    trio.run(1_200);
+    expect(textOf(trio.reply(trio.get(keys[0]!)))).toBeUndefined();
+    trio.run(50);
+    expect(textOf(trio.reply(trio.get(keys[0]!)))).toBe("new");
+    trio.run(1_300);
+
+    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
+    for (const member of ["a", "b", "c"]) expect(statesOn(member)).toEqual(new Set(["new"]));
+  });
+
+  it("changes nothing when a condition of the last batch does not hold", () => {
+    const id = startCommit({ condition: "present" });
+
+    trio.run(2_600);
+
+    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: false });
+    for (const member of ["a", "b", "c"]) expect(statesOn(member)).toEqual(new Set(["absent"]));
+  });
+
+  it("is settled by a replica over several ticks when the coordinator falls silent after its decision", () => {
+    startCommit();
+    trio.run(1_250);
+    expect(statesOn("b")).toContain("prepared");
+
+    for (let count = 0; count < 2; count++) trio.node("b").transactions.tick(trio.now);
+
+    expect(statesOn("b")).toEqual(new Set(["new"]));
+  });
+});
+
 describe("a transaction", () => {
   it("changes all keys, on all replicas", () => {
     makeTrio();
