@@ -52,6 +52,9 @@ test.each([
   ["ab", "an instance restarts again and again", "abc ab abc ab abc ab"],
   ["abc", "an address is reused", "abc abd abc"],
   ["abc", "the answers are samples", "a b c a b"],
+  ["ab", "the answers are samples of one of two", "a b a b"],
+  ["abcde", "the answers are samples of three", "abc ade bcd abc"],
+  ["ade", "one of two DNS caches is outdated", "abc a abc ad abc ade cba eda abc ade"],
   ["ab", "samples have long lacked an address", `c${" a b".repeat(16)}`],
 ])("SeedAnswers.add returns %s when %s", (expected, _, history) => {
   const answers = new SeedAnswers();
