@@ -6,11 +6,11 @@ import { pemText } from "../../io/pem.ts";
 import type { NodeTls } from "./tls.ts";
 
 /**
- * A certificate expires soon in its last two weeks, or the last fifth of its lifetime if that is shorter.
- * Automatic renewal usually happens with a third left, so short-lived certificates cause no warning.
+ * A certificate expires soon in its last two weeks, or the last 4 % of its lifetime if that is shorter.
+ * Automatic renewal comes earlier: cert-manager's with a third left, and Vault's with about a tenth.
  */
 const WARNING_MS_MAX = 14 * 86_400_000;
-const WARNING_SHARE = 1 / 5;
+const WARNING_SHARE = 0.04;
 
 /** Times are Unix times in milliseconds. */
 export interface CertificateExpiry {

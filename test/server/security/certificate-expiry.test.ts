@@ -26,8 +26,8 @@ function start(tls: Certificate) {
 
 // The authority itself is valid for 30 days.
 test.each([
-  { days: 10, age: 7, subjects: [] },
-  { days: 10, age: 9, subjects: ["CN=node"] },
+  { days: 10, age: 9.5, subjects: [] },
+  { days: 10, age: 9.7, subjects: ["CN=node"] },
   { days: 90, age: 29, subjects: ["CN=ca"] },
 ])(
   "Credentials warn of $subjects when a certificate for $days days is $age days old",
