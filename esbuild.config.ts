@@ -9,6 +9,8 @@
 // `dist/self-contained` is the library for bundlers (export condition `module`) and for Bun. It has the
 // CommonJS dependencies built in, because their `require` calls fail in a bundle of ES modules, and because
 // Bun replaces `ws` with a module of its own. It reads no files, so it runs wherever the bundle is copied.
+//
+// `dist/edge.js` stands in for the library where it cannot run (export condition `edge-light`).
 
 import { execFileSync } from "node:child_process";
 import {
@@ -303,6 +305,7 @@ export const hostProgram = () => brotliDecompressSync(Buffer.from("${packedHost}
 async function buildScripts(): Promise<void> {
   const { page, inputs: inPage } = await buildPage();
   const [builtIn] = await Promise.all([buildSelfContained(page), buildForNode(page)]);
+  await build({ ...shared, platform: "neutral", entryPoints: ["src/edge.ts"], outdir: DIST });
   writeFileSync(join(DIST, "LICENSES"), licensesOf({ inputs: { ...builtIn, ...inPage } }));
 }
 

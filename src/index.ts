@@ -1,4 +1,4 @@
-// The public API: everything an application may import. This and `client-only.ts` are the only barrels.
+// The public API: everything an application may import. Only entry points like this one are barrels.
 
 export { type Applied, CacheError, type ErrorCode, type ErrorDetails } from "./base/errors.ts";
 export type {

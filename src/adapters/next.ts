@@ -12,14 +12,28 @@
 
 import type { Cache } from "../index.ts";
 import { asBuffer } from "./internal/buffers.ts";
-import { NextBuild, type PageValue, tagsOf } from "./internal/next-build.ts";
-import { PrerenderedPages } from "./internal/next-prerendered.ts";
+import { type Lifetime, NextBuild, type Page, type PageValue, tagsOf } from "./internal/next-build.ts";
+import {
+  asStale,
+  noteFirstUse,
+  type PrerenderedOptions,
+  PrerenderedPages,
+} from "./internal/next-prerendered.ts";
 import { nowMs, ownTags, shortened, TagRecords } from "./internal/next-tags.ts";
 import { boundedTtl } from "./internal/ttl.ts";
 
 export interface NextCacheOptions {
   /** Key prefix. @default "next:" */
   readonly prefix?: string | undefined;
+}
+
+export interface PageCacheOptions extends NextCacheOptions {
+  /**
+   * Serves prerendered pages without tags or a `revalidate` period as built, even if the cache is younger
+   * than the build and may have lost a revalidation. For pages that only the build can render.
+   * @default false
+   */
+  readonly keepStaticPages?: boolean | undefined;
 }
 
 /** A Next.js cache entry. Durations are in seconds, `timestamp` is in milliseconds since 1970. */
@@ -119,17 +133,10 @@ export interface PageCacheContext {
   readonly dev?: boolean | undefined;
 }
 
-interface Lifetime {
-  /** Seconds until the page must be revalidated, or `false` for never. */
-  readonly revalidate: number | false;
-  readonly expire?: number | undefined;
-}
-
-interface StoredPage {
-  readonly lastModified: number;
-  readonly value: PageValue | null;
-  readonly cacheControl?: Lifetime | undefined;
+interface StoredPage extends Page {
   readonly tags: readonly string[];
+  /** Whether the build prerendered this page with other content. */
+  readonly isReplacement?: boolean | undefined;
 }
 
 interface ReadContext {
@@ -154,7 +161,7 @@ interface WriteContext {
  */
 export function pageCacheHandler(
   cache: Cache | Promise<Cache>,
-  { prefix = "next:" }: NextCacheOptions = {},
+  { prefix = "next:", keepStaticPages = false }: PageCacheOptions = {},
 ): new (
   context: PageCacheContext,
 ) => PageCacheHandler {
@@ -162,7 +169,7 @@ export function pageCacheHandler(
   let release: Release | undefined;
   return class extends PageCacheHandler {
     constructor(context: PageCacheContext) {
-      release ??= releaseOf(opened, prefix, context);
+      release ??= releaseOf(opened, { prefix, keepStaticPages }, context);
       super(opened, prefix, release);
     }
   };
@@ -176,14 +183,16 @@ interface Release {
 
 function releaseOf(
   cache: Promise<Cache>,
-  prefix: string,
+  options: PrerenderedOptions,
   { serverDistDir, fs, dev }: PageCacheContext,
 ): Release {
   if (serverDistDir === undefined) return { id: "" };
+  // After a failure the entry is missing, which only causes renderings.
+  noteFirstUse(cache, options.prefix).catch(() => undefined);
   const build = new NextBuild(serverDistDir, fs);
   const isServer = fs !== undefined && dev !== true && build.isComplete;
   return isServer
-    ? { id: build.id, prerendered: new PrerenderedPages(cache, prefix, build) }
+    ? { id: build.id, prerendered: new PrerenderedPages(cache, build, options) }
     : { id: build.id };
 }
 
@@ -200,32 +209,40 @@ class PageCacheHandler {
     this.#records = new TagRecords(cache, prefix);
   }
 
-  async get(key: string, context: object = {}): Promise<Omit<StoredPage, "tags"> | null> {
-    const { kind, tags = [], softTags = [] }: ReadContext = context;
-    const isFetched = kind === "FETCH";
-    const prerendered = isFetched || kind === "IMAGE" ? undefined : this.#release.prerendered;
-    try {
-      const kept = await (await this.#cache).get<StoredPage>(this.#nameOf(key, isFetched));
-      const page = kept === undefined ? await prerendered?.get(key, context) : pageOf(kept);
-      if (page === undefined) return null;
-      const allTags = [...(kept?.tags ?? tagsOf(page.value)), ...tags, ...softTags];
-      const state = await this.#records.stateOf(allTags, page.lastModified);
-      if (state === "expired") return null;
-      return state === "stale" ? backdated(page) : page;
-    } catch {
-      return (await prerendered?.getStatic(key, context)) ?? null;
-    }
+  async get(key: string, context: object = {}): Promise<Page | null> {
+    const { kind }: ReadContext = context;
+    const prerendered = kind === "FETCH" || kind === "IMAGE" ? undefined : this.#release.prerendered;
+    const page = await this.#find(key, context, prerendered).catch(() =>
+      prerendered?.getStatic(key, context),
+    );
+    return page ?? (await prerendered?.getListed(key, context)) ?? null;
+  }
+
+  async #find(key: string, context: ReadContext, prerendered?: PrerenderedPages): Promise<Page | undefined> {
+    const { kind, tags = [], softTags = [] } = context;
+    const kept = await (await this.#cache).get<StoredPage>(this.#nameOf(key, kind === "FETCH"));
+    if (kept?.isReplacement) await prerendered?.replacedHere.add(key);
+    const built = kept === undefined ? await prerendered?.get(key, context) : undefined;
+    const page = kept === undefined ? built?.page : pageOf(kept);
+    if (page === undefined) return undefined;
+    const allTags = [...(kept?.tags ?? tagsOf(page.value)), ...tags, ...softTags];
+    const state = await this.#records.stateOf(allTags, page.lastModified);
+    if (state === "expired") return undefined;
+    return state === "stale" || built?.isStale ? asStale(page) : page;
   }
 
   async set(key: string, value: object | null, context: object = {}): Promise<void> {
     const { fetchCache = false, cacheControl, ...rest }: WriteContext = context;
     const page = value as PageValue | null;
     const tags = rest.tags ?? tagsOf(page);
-    const kept: StoredPage = { lastModified: nowMs(), value: page, cacheControl, tags };
+    const lastModified = nowMs();
+    const prerendered = fetchCache ? undefined : this.#release.prerendered;
+    const isReplacement = await prerendered?.isReplacedBy(key, page, context);
+    const kept: StoredPage = { lastModified, value: page, cacheControl, tags, isReplacement };
     const ttl = cacheControl?.expire ? boundedTtl(cacheControl.expire * 1000) : undefined;
     await Promise.all([
       (await this.#cache).set(this.#nameOf(key, fetchCache), kept, { ttl, tags: ownTags(tags) }),
-      fetchCache ? undefined : this.#release.prerendered?.maybeReplace(key, context),
+      isReplacement ? prerendered?.replace(key) : undefined,
     ]);
   }
 
@@ -244,15 +261,8 @@ class PageCacheHandler {
   }
 }
 
-function pageOf({ tags: _, ...page }: StoredPage): Omit<StoredPage, "tags"> {
-  return { ...page, value: withBuffers(page.value) };
-}
-
-/** Backdates a page so that Next.js treats it as stale: it serves the page once more and refreshes it. */
-function backdated(page: Omit<StoredPage, "tags">): Omit<StoredPage, "tags"> {
-  // Cached `fetch` data may have any revalidation period. Use the earliest date, which is always stale.
-  if (page.value?.kind === "FETCH") return { ...page, lastModified: Number.MIN_SAFE_INTEGER };
-  return { ...page, lastModified: nowMs() - 2000, cacheControl: { ...page.cacheControl, revalidate: 1 } };
+function pageOf({ lastModified, value, cacheControl }: StoredPage): Page {
+  return { lastModified, value: withBuffers(value), cacheControl };
 }
 
 /** Converts byte arrays to the Buffers that Next.js expects, in the value's fields and in its Maps. */

@@ -1,10 +1,7 @@
 // An application with sessions and a rate limit runs on two servers while a cache node is killed. Its
 // visitors must see no errors, and the rate limit must not allow extra requests.
 
-import { execFile } from "node:child_process";
 import { once } from "node:events";
-import { join } from "node:path";
-import { promisify } from "node:util";
 import express from "express";
 import { rateLimit } from "express-rate-limit";
 import session from "express-session";
@@ -12,6 +9,7 @@ import { connect } from "ringhold";
 import { RingholdStore } from "ringhold/express-session";
 import { RateLimitStore } from "ringhold/rate-limit";
 import { afterAll, expect, test, vi } from "vitest";
+import { cluster } from "./support.mjs";
 
 const LIMIT = 2000;
 const undo = [];
@@ -20,10 +18,6 @@ const errors = [];
 afterAll(async () => {
   for (const step of undo.reverse()) await step();
 });
-
-const command = join(import.meta.dirname, "../../dist/src/cli/main.js");
-const cluster = (...args) =>
-  promisify(execFile)(process.execPath, [command, "cluster", ...args, "--state", process.env.RINGHOLD_STATE]);
 
 async function start() {
   // A long timeout: all processes share a few cores, so a node may wait a second for CPU time.

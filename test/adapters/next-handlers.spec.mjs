@@ -151,7 +151,7 @@ describe("pageCacheHandler", () => {
   });
 
   /** Writes a build with the pages "/static" and "/periodic", and returns a handler for it. */
-  function handlerOfBuild(client, deploymentId) {
+  function handlerOfBuild(client, deploymentId, options) {
     const folder = mkdtempSync(join(import.meta.dirname, "node_modules/.build-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const write = (name, json) => writeFileSync(join(folder, name), JSON.stringify(json));
@@ -161,7 +161,7 @@ describe("pageCacheHandler", () => {
     write("prerender-manifest.json", { routes: { "/periodic": { initialRevalidateSeconds: 60 } } });
     for (const page of ["static", "periodic"])
       for (const type of ["html", "json", "meta"]) write(`server/pages/${page}.${type}`, {});
-    return new (pageCacheHandler(client))({ serverDistDir: join(folder, "server"), fs: nodeFs });
+    return new (pageCacheHandler(client, options))({ serverDistDir: join(folder, "server"), fs: nodeFs });
   }
   const PAGES = { kind: "PAGES" };
 
@@ -178,6 +178,31 @@ describe("pageCacheHandler", () => {
     expect(await reachable.get("/periodic", PAGES)).toMatchObject({ value: PAGES });
     expect(await away.get("/periodic", PAGES)).toBeNull();
     expect(await away.get("/static", PAGES)).toMatchObject({ value: PAGES });
+  });
+
+  test.each([
+    ["as built when the cache is older than the build", -60_000, {}, [false, false]],
+    ["as stale when the cache is younger than the build", 60_000, {}, [true, true]],
+    ["as stale only if periodic with keepStaticPages", 60_000, { keepStaticPages: true }, [false, true]],
+  ])("serves prerendered pages %s", async (prefix, afterMs, options, expected) => {
+    await cache.set(`${prefix}since`, Date.now() + afterMs);
+    const handler = handlerOfBuild(cache, undefined, { prefix, ...options });
+
+    const pages = [await handler.get("/static", PAGES), await handler.get("/periodic", PAGES)];
+
+    expect(pages.map(({ cacheControl }) => cacheControl?.revalidate === 1)).toEqual(expected);
+  });
+
+  test("misses a prerendered page that another server replaced, after an eviction or in an emptied cache", async () => {
+    const view = cache.view("lost:");
+    const [writer, reader, other] = [1, 2, 3].map(() => handlerOfBuild(view));
+    await writer.set("/static", { ...PAGES, html: "edited" });
+    await reader.get("/static", PAGES);
+
+    await view.view("next:page:").clear();
+    expect(await other.get("/static", PAGES)).toBeNull();
+    await view.clear();
+    expect(await reader.get("/static", PAGES)).toBeNull();
   });
 
   test("remembers that there is no page", async () => {

@@ -4,14 +4,14 @@
 
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { connect } from "ringhold";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { isPrevious, libraries, manual } from "./support.mjs";
+import { downUrl, isPrevious, libraries, manual } from "./support.mjs";
 
 const run = promisify(execFile);
 const app = join(libraries, ".next-app");
@@ -57,6 +57,7 @@ function writeApp() {
     writeFileSync(join(app, name === "next.config.mjs" ? "manual.config.mjs" : name), text);
   }
   if (!isPrevious) return;
+  appendFileSync(join(app, "app/listed/[slug]/page.js"), "export const dynamicParams = false;\n");
   // Next.js 15 has the same functions under other names.
   const stamps = join(app, "app/stamp.js");
   writeFileSync(stamps, readFileSync(stamps, "utf8").replaceAll(/cache(Life|Tag)/g, "unstable_$&"));
@@ -195,5 +196,31 @@ describe("Next.js", () => {
     await cache.invalidateTags("stamp");
 
     expect(await stampAt(`${two}/live`)).not.toBe(before);
+  });
+
+  test.each([
+    ["is down", downUrl],
+    ["has been emptied", () => cache.clear().then(() => env.RINGHOLD_URL)],
+  ])(
+    "a restarted server renders a revalidated page again, and fails none, when the cache %s",
+    async (_, urlOf) => {
+      const server = await serve({ ...env, RINGHOLD_URL: await urlOf() });
+
+      for (let time = 0; time < 2; time++) {
+        expect(await stampAt(`${server}/built`)).toBe("server");
+        expect(await stampAt(`${server}/build-only`)).toBe("build");
+        expect(await stampAt(`${server}/listed/one`)).toBeDefined();
+        await settled(server);
+      }
+    },
+  );
+
+  test("a new container renders a prerendered page in the background when the cache has been emptied", async () => {
+    await cache.clear();
+    rmSync(join(app, ".next/server/ringhold-replaced.txt"));
+    const server = await serve(env);
+
+    await vi.waitFor(async () => expect(await stampAt(`${server}/built`)).toBe("server"), 30_000);
+    expect(await stampAt(`${server}/build-only`)).toBe("build");
   });
 });

@@ -1,7 +1,10 @@
-// Shared by the adapter specs: the library versions under test, and keys that the cluster would reject.
+// Shared by the adapter specs: the library versions under test, the cluster, and keys that it would reject.
 
+import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { promisify } from "node:util";
+import { startNode } from "ringhold";
 
 /** Whether this run tests the previous major versions of the libraries (see vitest.config.mjs). */
 export const isPrevious = process.env.LIBRARIES !== undefined;
@@ -11,6 +14,25 @@ export const libraries = process.env.LIBRARIES ?? import.meta.dirname;
 
 /** The text of docs/adapters.md. */
 export const manual = readFileSync(join(import.meta.dirname, "../../docs/adapters.md"), "utf8");
+
+/** Runs `ringhold cluster` on the cluster that the specs share. */
+export function cluster(...args) {
+  const command = join(import.meta.dirname, "../../dist/src/cli/main.js");
+  return promisify(execFile)(process.execPath, [
+    command,
+    "cluster",
+    ...args,
+    "--state",
+    process.env.RINGHOLD_STATE,
+  ]);
+}
+
+/** Returns the URL of a node that has stopped. */
+export async function downUrl() {
+  const node = await startNode({ listen: "127.0.0.1:0" });
+  await node.stop();
+  return node.url;
+}
 
 /** Distinct keys that an adapter cannot store as they are. Most differ only in their last character. */
 export const AWKWARD_KEYS = [

@@ -293,7 +293,7 @@ const namedExports: Rule = (file) =>
 
 const oneBarrel: Rule = (file) =>
   file.path.startsWith("src/") &&
-  !["src/index.ts", "src/client-only.ts", "src/testing/index.ts"].includes(file.path)
+  !["src/index.ts", "src/client-only.ts", "src/edge.ts", "src/testing/index.ts"].includes(file.path)
     ? findAll(file, file.code, /\bexport\s+(?:type\s+)?[{*]/g, "re-exports; only src/index.ts may")
     : [];
 

@@ -1,42 +1,62 @@
 // Reads the output of `next build`: the build's identity, and the pages that it prerendered. Next.js writes
 // those to files, and never passes them to a cache handler.
 
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 
 /** Next.js' default cache handler. It reads the files, whose layout changes between minor versions. */
 const FILE_CACHE = "next/dist/server/lib/incremental-cache/file-system-cache.js";
+/** The list of prerendered pages, which a build writes after the pages. */
+const MANIFEST = "prerender-manifest.json";
 /** Memory for prerendered pages. Beyond it, the least recently used are read from their files again. */
 const MEMORY_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface PageValue {
   readonly kind: string;
   readonly headers?: Readonly<Record<string, unknown>> | undefined;
+  readonly html?: unknown;
+  readonly body?: unknown;
+  readonly postponed?: unknown;
 }
 
-export interface BuiltPage {
+export interface Lifetime {
+  /** Seconds until the page must be revalidated, or `false` for never. */
+  readonly revalidate: number | false;
+  readonly expire?: number | undefined;
+}
+
+export interface Page {
   readonly lastModified: number;
   readonly value: PageValue | null;
+  readonly cacheControl?: Lifetime | undefined;
 }
 
 interface FileCache {
-  get(key: string, context: object): Promise<BuiltPage | null>;
+  get(key: string, context: object): Promise<Page | null>;
 }
 
-type Routes = Readonly<Record<string, { readonly initialRevalidateSeconds?: number | false }>>;
+interface Route {
+  readonly initialRevalidateSeconds?: number | false;
+  readonly srcRoute?: string | null;
+}
+
+interface Manifest {
+  readonly routes?: Readonly<Record<string, Route>>;
+  readonly dynamicRoutes?: Readonly<Record<string, { readonly fallback?: unknown }>>;
+}
 
 export class NextBuild {
   /** Names the build in keys, with a trailing colon: a page works only with the scripts of its build. */
   readonly id: string;
-  readonly #folder: string;
+  readonly folder: string;
   readonly #files: FileCache | undefined;
-  #routes: Routes | undefined;
+  #manifest: Manifest | undefined;
 
   /** @param fs The file system that Next.js gives a cache handler. Without it, no page is read. */
   constructor(serverDistDir: string, fs: unknown) {
-    this.#folder = serverDistDir;
+    this.folder = serverDistDir;
     // With a `deploymentId`, every build has the same BUILD_ID. A server can also get that ID at its start.
     const { config } = JSON.parse(this.#text("required-server-files.json") ?? "{}") as {
       config?: { deploymentId?: string };
@@ -51,33 +71,46 @@ export class NextBuild {
     return this.#text("BUILD_ID") !== undefined && process.env.NEXT_PHASE !== "phase-production-build";
   }
 
-  async page(key: string, context: object): Promise<BuiltPage | undefined> {
+  /** When the build ended, in Unix milliseconds. */
+  get builtAt(): number {
+    return statSync(join(this.folder, "..", MANIFEST)).mtimeMs;
+  }
+
+  async page(key: string, context: object): Promise<Page | undefined> {
     return (await this.#files?.get(key, context)) ?? undefined;
   }
 
   /** Whether the page has a `revalidate` period. */
   isPeriodic(key: string): boolean {
-    this.#routes ??=
-      (JSON.parse(this.#text("prerender-manifest.json") ?? "{}") as { routes?: Routes }).routes ?? {};
-    // A key is the page's file name, which newer versions put after a namespace that ends in "/$".
-    const path = key.replace(/^.*?\/\$(?=\/)/, "").replace(/^\/index(\/|$)/, "/");
-    return typeof this.#routes[path]?.initialRevalidateSeconds === "number";
+    return typeof this.#routeOf(key)?.initialRevalidateSeconds === "number";
+  }
+
+  /** Whether the page's route allows only the paths that the build listed: `dynamicParams = false`. */
+  isListed(key: string): boolean {
+    const source = this.#routeOf(key)?.srcRoute ?? "";
+    return this.#manifest?.dynamicRoutes?.[source]?.fallback === false;
   }
 
   /** Returns the tags of all prerendered pages. Only the App Router has tags. */
   async tags(): Promise<readonly string[]> {
     const tags = new Set<string>();
-    for (const name of await readdir(this.#folder, { recursive: true })) {
+    for (const name of await readdir(this.folder, { recursive: true })) {
       if (!name.endsWith(".meta")) continue;
-      const page = JSON.parse(await readFile(join(this.#folder, name), "utf8")) as PageValue;
+      const page = JSON.parse(await readFile(join(this.folder, name), "utf8")) as PageValue;
       for (const tag of tagsOf(page)) tags.add(tag);
     }
     return [...tags];
   }
 
+  #routeOf(key: string): Route | undefined {
+    this.#manifest ??= JSON.parse(this.#text(MANIFEST) ?? "{}") as Manifest;
+    // A key is the page's file name, which newer versions put after a namespace that ends in "/$".
+    return this.#manifest.routes?.[key.replace(/^.*?\/\$(?=\/)/, "").replace(/^\/index(\/|$)/, "/")];
+  }
+
   #text(name: string): string | undefined {
     try {
-      return readFileSync(join(this.#folder, "..", name), "utf8");
+      return readFileSync(join(this.folder, "..", name), "utf8");
     } catch {
       // The development server and an unfinished build lack these files.
       return undefined;
