@@ -8,12 +8,6 @@ import { Counters, msLeft } from "./internal/fixed-window-counters.ts";
 import type { Window } from "./internal/flood-guard.ts";
 import { LibraryStore } from "./internal/key-value-store.ts";
 
-/**
- * The shortest window. Rate limiter libraries expect a window of 0 ms to end at once, but this adapter's
- * counters treat 0 as "never ends".
- */
-const WINDOW_MS_MIN = 1;
-
 /** For each cache, the window of the latest express-rate-limit limiter with each prefix. */
 const WINDOWS = new WeakMap<Cache, Map<string, number>>();
 /** Prefixes remembered per cache. Limiters with further ones are not checked for shared counters. */
@@ -67,8 +61,9 @@ export class RateLimitStore {
 
   init({ windowMs, limit, skipFailedRequests, skipSuccessfulRequests }: ExpressLimitOptions): void {
     const mayFall = skipFailedRequests || skipSuccessfulRequests;
-    this.#limit = typeof limit === "number" && !mayFall ? limit : NO_LIMIT;
-    this.#windowMs = Math.max(WINDOW_MS_MIN, windowMs);
+    // express-slow-down passes a limit of 0, and computes its delay from the exact count.
+    this.#limit = typeof limit === "number" && limit > 0 && !mayFall ? limit : NO_LIMIT;
+    this.#windowMs = windowMs;
     warnIfShared(this.#cache, this.prefix, windowMs);
   }
 
@@ -169,8 +164,7 @@ class FastifyStore {
 
   /** Counts one call. @fastify/rate-limit 10 passes the last two arguments, though its types omit them. */
   incr(key: string, done: CountCallback, timeWindow = 60_000, max = 1000): void {
-    const windowMs = Math.max(WINDOW_MS_MIN, timeWindow);
-    this.#count(this.#prefix + key, windowMs, max).then((result) => done(null, result), done);
+    this.#count(this.#prefix + key, timeWindow, max).then((result) => done(null, result), done);
   }
 
   /** Reports the current count without incrementing it. */
@@ -180,7 +174,7 @@ class FastifyStore {
 
   /** Subtracts one call from the client's count. Used by @fastify/rate-limit's `refund: true` option. */
   decr(key: string, done: CountCallback, timeWindow: number): void {
-    report(this.#counters.refund(this.#prefix + key, Math.max(WINDOW_MS_MIN, timeWindow)), done);
+    report(this.#counters.refund(this.#prefix + key, timeWindow), done);
   }
 
   /** Returns one route's store. `route` is an `object`, as @fastify/rate-limit declares the wrong type. */

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import fastifyRateLimit from "@fastify/rate-limit";
 import express from "express";
 import { rateLimit } from "express-rate-limit";
+import { slowDown } from "express-slow-down";
 import Fastify from "fastify";
 import * as flexible from "rate-limiter-flexible";
 import { connect } from "ringhold";
@@ -273,4 +274,18 @@ describe("rate-limiter-flexible", () => {
     await limiter.set("a", 1, 0);
     expect(await limiter.get("a")).toMatchObject({ consumedPoints: 1, msBeforeNext: -1 });
   });
+});
+
+test("express-slow-down delays each request after delayAfter by its exact count, over all servers", async () => {
+  const counts = [];
+  const delayMs = (count) => counts.push(count) && 0;
+  const servers = caches.map((cache) => {
+    const store = new RateLimitStore({ cache, prefix: "slow:" });
+    return slowDown({ delayAfter: 20, delayMs, store, validate: false, keyGenerator: () => "one" });
+  });
+
+  for (let index = 0; index < 40; index++) await new Promise((next) => servers[index % 2]({}, {}, next));
+
+  expect(counts).toEqual(Array.from({ length: 20 }, (_, index) => 21 + index));
+  expect(await caches[0].get("slow:one")).toBe(40);
 });

@@ -6,7 +6,7 @@
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
-for folder in "$here" "$here/previous"; do
+for folder in "$here" "$here/previous" "$here/recipes"; do
   rm -rf "$folder/node_modules/ringhold"
   if [ ! "$folder/node_modules/.package-lock.json" -nt "$folder/package.json" ]; then
     (cd "$folder" && npm install --ignore-scripts --no-audit --no-fund && touch node_modules/.package-lock.json)

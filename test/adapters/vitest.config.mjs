@@ -34,7 +34,14 @@ export default {
     fileParallelism: false,
     projects: [
       // Keyv's own suite is published for Keyv 5 only.
-      { test: { ...common, name: "current", include: ["*.spec.mjs"], exclude: ["keyv-suite.spec.mjs"] } },
+      {
+        test: {
+          ...common,
+          name: "current",
+          include: ["{,recipes/}*.spec.mjs"],
+          exclude: ["keyv-suite.spec.mjs"],
+        },
+      },
       {
         plugins: [previousFirst],
         test: { ...common, name: "previous", include: WITH_PREVIOUS, env: { LIBRARIES: PREVIOUS } },

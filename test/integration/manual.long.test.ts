@@ -18,7 +18,7 @@ import { hasProgram } from "../support/programs.ts";
 
 // Pages that are tested elsewhere. test/cli/security.long.test.ts runs the security page, which starts its
 // own nodes. test/adapters runs the adapter examples, which need third-party libraries.
-const ELSEWHERE = ["docs/security.md", "docs/adapters.md"];
+const ELSEWHERE = ["docs/security.md", "docs/adapters.md", "docs/recipes.md"];
 const pages = allPages().filter(({ path }) => !ELSEWHERE.includes(path));
 
 /** A long timeout: each command starts a process, which can take a second on a busy machine. */

@@ -1,6 +1,6 @@
 // The option `near` of a view.
 
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { type EmbeddedNode, startNode } from "../../src/index.ts";
 
 let node: EmbeddedNode;
@@ -67,4 +67,21 @@ test("getOrSet returns a copy of its own to each caller, when the near cache ans
 
   expect(await read()).toEqual([{ items: ["tea"] }]);
   expect(cache.stats().near?.hits).toBe(3);
+});
+
+test("get hits the near cache for the other keys after this client invalidates a tag and a view", async () => {
+  const cache = open({ near: { staleFor: "1h" } });
+  const keys = ["kept", "tagged", "view:1"];
+  for (const key of keys) await cache.set(key, 1, { tags: [key] });
+  await vi.waitFor(async () => {
+    await cache.getMany(keys);
+    expect(cache.stats().near.entries).toBe(3);
+  });
+
+  await cache.invalidateTags("tagged");
+  await cache.view("view:").clear();
+
+  const { hits } = cache.stats().near;
+  expect(await cache.getMany(keys)).toEqual([1, undefined, undefined]);
+  expect(cache.stats().near.hits).toBe(hits + 1);
 });

@@ -6,10 +6,13 @@ import { FloodGuard, type Window } from "./flood-guard.ts";
 import { nameOf } from "./long-key-hashing.ts";
 import { boundedTtl } from "./ttl.ts";
 
+/** The libraries that call `hit` and `refund` expect a window of 0 ms to end at once. */
+const WINDOW_MS_MIN = 1;
+
 /** A rate limit key. It may be a number, because applications often use a numeric user ID. */
 type Key = string | number;
 
-/** Counters for keys of any length. A `windowMs` of 0 means that the window never ends. */
+/** Counters for keys of any length. For `add` and `set`, a window of 0 ms never ends. */
 export class Counters {
   readonly #cache: Cache;
   readonly #floods = new FloodGuard();
@@ -20,7 +23,9 @@ export class Counters {
 
   /** Counts one call. Far above `limit`, the count may lack other processes' calls of the last second. */
   hit(key: Key, { limit, windowMs }: { readonly limit: number; readonly windowMs: number }): Promise<Window> {
-    return this.#floods.count(String(key), limit, (by) => this.add(key, { by, windowMs }));
+    return this.#floods.count(String(key), limit, (by) =>
+      this.add(key, { by, windowMs: Math.max(WINDOW_MS_MIN, windowMs) }),
+    );
   }
 
   /** Makes the next calls ask the cluster, after the counters were deleted there. */
@@ -62,7 +67,7 @@ export class Counters {
     const window = await this.read(key);
     if (window === undefined || window.count <= 0) return window;
     const name = this.#nameOf(key);
-    const options = { ttl: ttlOf(windowMs) };
+    const options = { ttl: ttlOf(Math.max(WINDOW_MS_MIN, windowMs)) };
     const count = await this.#cache.increment(name, -1, options);
     // Undo a decrement below 0. The window ended, or another refund ran, after the count was read.
     if (count < 0) await this.#cache.increment(name, 1, options);

@@ -50,6 +50,7 @@ import { CallContext } from "./call-context.ts";
 import { type ClusterTopology, topologyOf } from "./cluster-topology.ts";
 import { traceCalls } from "./diagnostics.ts";
 import { CallerQueues } from "./per-key-wait-queues.ts";
+import { ping } from "./ping.ts";
 
 /** The settings of a namespace created by `Cache.view`. */
 interface View {
@@ -564,6 +565,19 @@ export class Cache {
       onGap?.();
       return undefined;
     });
+  }
+
+  /**
+   * Returns the milliseconds of one round trip to a node, and rejects if none answers within the timeout.
+   * Unlike a read, it also rejects before a lazy client has connected.
+   *
+   * @example
+   * ```ts
+   * const isReady = await cache.ping().then(() => true, () => false);
+   * ```
+   */
+  ping(options?: CallOptions): Promise<number> {
+    return ping(this.#context, options);
   }
 
   /**

@@ -1,0 +1,164 @@
+// Compiles the files that docs/recipes.md shows, and uses each with its real library.
+
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { ThrottlerStorageService } from "@nestjs/throttler";
+import { integer, sqliteTable } from "drizzle-orm/sqlite-core";
+import { drizzle } from "drizzle-orm/sqlite-proxy";
+import { connect } from "ringhold";
+import { RingholdThrottlerStorage } from "ringhold/nestjs";
+import initSqlJs from "sql.js";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { cluster, downUrl } from "../support.mjs";
+import { devDependencies } from "./package.json";
+
+const root = join(import.meta.dirname, "../../..");
+const folder = join(import.meta.dirname, ".manual");
+const manual = readFileSync(join(root, "docs/recipes.md"), "utf8");
+// A long timeout: all processes share a few cores, so a node may wait a second for CPU time.
+const cache = await connect(process.env.RINGHOLD_URL, { timeout: 10_000 });
+
+beforeAll(async () => {
+  mkdirSync(folder, { recursive: true });
+  for (const [, text, name] of manual.matchAll(/^```ts\n(\/\/ (\S+).*?)^```$/gms))
+    writeFileSync(
+      join(folder, name),
+      text.replace("createCache()", "createCache({ timeout: Number(process.env.TIMEOUT ?? 10_000) })"),
+    );
+  const compilerOptions = {
+    module: "nodenext",
+    types: ["node"],
+    strict: true,
+    skipLibCheck: true,
+    experimentalDecorators: true,
+  };
+  writeFileSync(join(folder, "tsconfig.json"), JSON.stringify({ compilerOptions }));
+  const compiled = promisify(execFile)(join(root, "node_modules/.bin/tsc"), ["-p", folder]);
+  expect((await compiled.catch((error) => error)).stdout).toBe("");
+});
+afterAll(async () => {
+  rmSync(folder, { recursive: true });
+  await cache.close();
+});
+
+const load = (name) => import(join(folder, name));
+
+async function startNest(env) {
+  const child = spawn(process.execPath, [join(import.meta.dirname, "nest-app.mjs")], {
+    env: { ...process.env, ...env },
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  onTestFinished(() => child.kill("SIGKILL"));
+  return { child, url: String(await once(child.stdout, "data")).trim() };
+}
+
+test("The NestJS install line names the packages and major versions under test", () => {
+  for (const word of /^npm install (.*)/m.exec(manual)[1].split(" ")) {
+    const [name, major = ""] = word.split(/\b@/);
+    expect(devDependencies[name]).toMatch(new RegExp(`^${major}`));
+  }
+});
+
+test("Two NestJS servers share a cached value and a limit through a node kill, and exit when closed", async () => {
+  const servers = await Promise.all([startNest(), startNest()]);
+  const stamp = await (await fetch(servers[0].url)).text();
+  const { value: counter } = await cache.keys({ prefix: "throttler:" }).next();
+  const [owner] = cache.locate(counter).replicas;
+
+  const answers = [];
+  for (let count = 2; count <= 110; count++) {
+    if (count === 50) await cluster("kill", owner);
+    const response = await fetch(servers[count % 2].url);
+    answers.push(response.ok ? await response.text() : response.status);
+  }
+  const health = await fetch(`${servers[0].url}/health`);
+  await cluster("restart", owner);
+
+  expect(answers).toEqual([...Array(99).fill(stamp), ...Array(10).fill(429)]);
+  expect(await health.json()).toBeGreaterThan(0);
+  servers[0].child.kill();
+  expect(await once(servers[0].child, "exit")).toEqual([0, null]);
+});
+
+test("A NestJS server starts and serves while the cache is down, and its health check fails", async () => {
+  const { url } = await startNest({ RINGHOLD_URL: await downUrl(), TIMEOUT: "100" });
+
+  expect([(await fetch(url)).status, (await fetch(`${url}/health`)).status]).toEqual([200, 503]);
+});
+
+test.each([0, 60_000, 6_000_000])(
+  "RingholdThrottlerStorage blocks as NestJS's own storage with a blockDuration of %i",
+  async (block) => {
+    const storages = [new RingholdThrottlerStorage(cache), new ThrottlerStorageService()];
+
+    for (let call = 0; call < 8; call++) {
+      const [own, control] = await Promise.all(
+        storages.map((one) => one.increment(`${block}`, 600_000, 2, block, "default")),
+      );
+
+      expect(own.isBlocked).toBe(control.isBlocked);
+      if (own.isBlocked) expect(Math.abs(own.timeToBlockExpire - control.timeToBlockExpire)).toBeLessThan(20);
+      else expect(own.totalHits).toBe(control.totalHits);
+    }
+  },
+);
+
+test("RingholdThrottlerStorage counts anew when a block has ended", async () => {
+  const storage = new RingholdThrottlerStorage(cache);
+  const hit = () => storage.increment("brief", 600_000, 1, 50, "default");
+
+  expect([await hit(), await hit()]).toMatchObject([{ isBlocked: false }, { isBlocked: true }]);
+
+  await vi.waitFor(async () => expect(await hit()).toMatchObject({ totalHits: 1 }), 10_000);
+});
+
+test("Hono refuses the requests over its limit, and counts them in the cluster", async () => {
+  const { app } = await load("hono.js");
+  app.get("/", (context) => context.text("hello"));
+
+  const responses = await Promise.all(
+    Array.from({ length: 102 }, () => app.request("/", { headers: { "x-api-key": "ada" } })),
+  );
+
+  expect(responses.filter(({ ok }) => !ok).map(({ status }) => status)).toEqual([429, 429]);
+  expect(await cache.get("rl:hono:ada")).toBe(102);
+});
+
+test("Better Auth keeps a session until the user signs out or the cache is emptied", async () => {
+  const { api, options } = (await load("auth.js")).auth;
+  const body = { name: "Ada", email: "ada@example.com", password: "a long password" };
+  const signIn = async (how) => {
+    const { headers } = await how({ body, returnHeaders: true });
+    const request = { headers: new Headers({ cookie: headers.getSetCookie()[0].split(";")[0] }) };
+    expect(await api.getSession(request)).toMatchObject({ user: { name: "Ada" } });
+    return request;
+  };
+  const [first, second] = [await signIn(api.signUpEmail), await signIn(api.signInEmail)];
+
+  await api.signOut(first);
+  expect(await api.getSession(first)).toBeNull();
+  await cache.view("auth:").clear();
+  expect(await api.getSession(second)).toBeNull();
+  const { increment, getAndDelete } = options.secondaryStorage;
+  expect([await increment("n", 60), await getAndDelete("n"), await getAndDelete("n")]).toEqual([1, 1, null]);
+});
+
+test("Drizzle repeats a query only after a write to its table, or an invalidation of its tag", async () => {
+  const sqlite = new (await initSqlJs()).Database().run("create table users (id integer)");
+  const query = async (text, values) => ({ rows: sqlite.exec(text, values)[0]?.values ?? [] });
+  const db = drizzle(query, { cache: (await load("query-cache.js")).queryCache });
+  const users = sqliteTable("users", { id: integer() });
+  const count = async (options) => (await db.select().from(users).$withCache(options)).length;
+  const counts = async () => [await count(), await count({ tag: "all" })];
+  await counts();
+
+  sqlite.run("insert into users values (1)");
+  expect(await counts()).toEqual([0, 0]);
+  await db.$cache.invalidate({ tags: "all" });
+  expect(await counts()).toEqual([0, 1]);
+  await db.insert(users).values({ id: 2 });
+  expect(await counts()).toEqual([2, 2]);
+});
