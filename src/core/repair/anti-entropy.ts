@@ -6,9 +6,10 @@
 // A replica that is still copying the slot cannot be compared yet, and may hold a write that reached no other
 // replica. So slots compared without it are compared again once all members are in sync.
 
-import type { MemberId, Slot } from "../../base/ids.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { sourcesNeeded } from "../cluster/cluster-view.ts";
 import type { Ring } from "../ring/ring.ts";
+import { slotsWith } from "../ring/slots-with.ts";
 import type { Now } from "../state-machine.ts";
 import type { CopySourceCandidates } from "./copy-source-candidates.ts";
 import { Copy, type CopyParts } from "./slot-copy-job.ts";
@@ -18,8 +19,8 @@ export class AntiEntropy {
   readonly #holders: CopySourceCandidates;
   /** The copy job in progress, if any. */
   copy: Copy | undefined;
-  /** For each member: the slots whose comparison skipped it because it was unreachable. */
-  readonly #notCompared = new Map<MemberId, Set<Slot>>();
+  /** For each member: a 1 for the slots whose comparison skipped it because it was unreachable. */
+  readonly #notCompared = new Map<MemberId, Uint8Array>();
   /** Slots that were compared during a ring change. They are compared again when it is complete. */
   readonly #early = new Set<Slot>();
 
@@ -54,17 +55,13 @@ export class AntiEntropy {
       this.copy = new Copy(this.#parts, {
         ringId: ring.id,
         isComparison: true,
-        isPlanned: !view.isSettled,
         slots: wanted,
         candidates: (slot) => this.#holders.of(slot, ring, earlier),
         // Compare with all reachable replicas: any of them may hold a write that this node missed.
-        needed: (slot) => ring.preferenceList(slot).length,
+        needed: () => ring.copies,
         // Compare with enough replicas that, together with this node, they overlap every write quorum. Use at
         // least one, because `async` writes have no quorum.
-        enough: (slot) => {
-          const replicas = Math.max(ring.preferenceList(slot).length, earlier.preferenceList(slot).length);
-          return Math.max(1, sourcesNeeded(replicas) - 1);
-        },
+        enough: () => Math.max(1, sourcesNeeded(Math.max(ring.copies, earlier.copies)) - 1),
         waitsForFilling: () => true,
         done: (slot, _sources, at) => {
           slots.settle(slot, at.monoMs);
@@ -86,13 +83,17 @@ export class AntiEntropy {
     const { view } = this.#parts;
     for (const member of this.#holders.of(slot, ring, ring)) {
       if (view.isUsable(member) || !view.isMember(member)) continue;
-      this.#notCompared.set(member, (this.#notCompared.get(member) ?? new Set<Slot>()).add(slot));
+      const skipped = this.#notCompared.get(member) ?? new Uint8Array(SLOT_COUNT);
+      skipped[slot] = 1;
+      this.#notCompared.set(member, skipped);
     }
   }
 
   /** The member is reachable again: flags the slots that were compared without it. */
   memberBack(member: MemberId): void {
-    for (const slot of this.#notCompared.get(member) ?? []) this.#parts.slots.flagForRepair(slot);
+    const skipped = this.#notCompared.get(member);
+    if (skipped === undefined) return;
+    for (const slot of slotsWith(skipped, 1)) this.#parts.slots.flagForRepair(slot);
     this.#notCompared.delete(member);
   }
 }

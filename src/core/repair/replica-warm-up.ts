@@ -155,8 +155,9 @@ export class ReplicaWarmUp {
     const previous = holders.previous ?? ring;
     const sourceCount = Math.max(sourcesNeeded(previous.copies), sourcesNeeded(ring.copies));
     const needed = () => sourceCount;
-    const [urgent, others]: [Slot[], Slot[]] = [[], []];
-    for (const slot of slots.warming()) (isUrgent(slot) ? urgent : others).push(slot);
+    const warming = slots.warming();
+    const urgent = warming.filter(isUrgent);
+    const others = urgent.length === 0 ? warming : warming.filter((slot) => !isUrgent(slot));
     this.copy = new Copy(this.#parts, {
       ringId: ring.id,
       isPlanned: holders.previous !== undefined && others.every((slot) => slots.isGained(slot)),
@@ -273,6 +274,9 @@ export class ReplicaWarmUp {
   #urgency(ring: Ring): (slot: Slot) => boolean {
     const previous = this.#holders.previous;
     if (previous === undefined) return () => false;
+    // In a small cluster, any two lists overlap enough.
+    const memberCount = new Set([...ring.members, ...previous.members].map(({ id }) => id)).size;
+    if (ring.copies + previous.copies - memberCount >= majorityOf(ring.copies)) return () => false;
     const keepsMajority = rememberByLists(
       (list, earlier) => list.filter((member) => earlier.includes(member)).length >= majorityOf(list.length),
     );

@@ -23,6 +23,7 @@ import { SlotWalkQueue, STEP_PAUSE_MS } from "../purge/slot-walk-queue.ts";
 import { type SourceState, UnmatchedValues, type UnmatchedValuesParts } from "../purge/stale-value-check.ts";
 import type { Promises } from "../replica/paxos-promises.ts";
 import type { PreparedValues } from "../replica/write-intent-resolver.ts";
+import { slotsWith } from "../ring/slots-with.ts";
 import type { Now } from "../state-machine.ts";
 import { isKept } from "../store/entry.ts";
 import type { EntryHead, MergeResult } from "../store/store.ts";
@@ -46,8 +47,6 @@ const SOURCE_REST_MS = 100;
 const ASK_AGAIN_MS = 1_000;
 /** The retry interval for a slot that could not be copied yet, if a client request is waiting for it. */
 const ASK_AGAIN_DEMANDED_MS = 50;
-/** A longer pause would answer a stall rather than load. */
-const PAUSE_MS_MAX = 100;
 /** Above this many entries, sizing a new slot's index at once is cheaper than letting it grow. */
 const PRESIZED_ENTRIES_MIN = 4;
 /** How many slots one step queues at their sources. All at once would stall clients for tens of ms. */
@@ -108,7 +107,7 @@ export interface CopyJob {
   readonly since?: number;
   /** Whether this is anti-entropy: this node already holds the slots and compares them with its peers. */
   readonly isComparison?: boolean;
-  /** Whether the job follows a ring change, and so can take its time unless a source fails. */
+  /** Whether the job follows a ring change, so that a repeated request moves its slot ahead. */
   readonly isPlanned?: boolean;
   readonly slots: readonly Slot[];
   /** Members that may hold the slot, best first, without this node. */
@@ -188,6 +187,8 @@ export class Copy {
   #assignMs = Number.NEGATIVE_INFINITY;
   /** Unfinished slots that are not being requested from any member, for example as none is reachable. */
   readonly #idle = new Set<Slot>();
+  /** The idle slots that the last {@link advance} has yet to retry, the next one last. */
+  #toRetry: Slot[] = [];
   /** Chosen anew after each reply. */
   #pace: Pace = PACES.unthrottled;
   /** A pre-copy pauses as a whole, or its other sources would fill each pause. */
@@ -212,7 +213,7 @@ export class Copy {
 
   /** Whether every unfinished slot is waiting for a source that cannot answer now. */
   get isStuck(): boolean {
-    return this.#remaining > 0 && this.#idle.size === this.#remaining;
+    return this.#remaining > 0 && this.#idle.size === this.#remaining && this.#toRetry.length === 0;
   }
 
   get remaining(): number {
@@ -232,7 +233,7 @@ export class Copy {
     const never = Number.POSITIVE_INFINITY;
     return Math.min(
       this.#demandedIdle.size > 0 ? this.#retryDemandedMs : never,
-      this.#unassigned.length > 0 ? this.#assignMs : never,
+      this.#unassigned.length + this.#toRetry.length > 0 ? this.#assignMs : never,
       this.#unmatched.isBacklogged
         ? never
         : Math.min(
@@ -251,13 +252,24 @@ export class Copy {
     this.#refreshSources();
     this.#requested.clear();
     this.#unmatched.tick(now);
-    const asksAgain = now.monoMs >= this.#askAgainMs;
-    if (asksAgain) this.#askAgainMs = now.monoMs + ASK_AGAIN_MS;
-    for (const slot of this.#idle) {
-      if (asksAgain) this.#askAgain(slot);
-      this.#assign(slot, now);
+    if (now.monoMs >= this.#askAgainMs) {
+      this.#askAgainMs = now.monoMs + ASK_AGAIN_MS;
+      for (const source of this.#sources.values())
+        for (const slot of slotsWith(source.status, SLOT_LATER))
+          if (this.#idle.has(slot)) source.askAgain(slot);
     }
+    this.#toRetry = [...this.#idle].reverse();
+    this.#retrySome(now);
     this.pump(now);
+  }
+
+  /** Slots that stay idle do not count towards the limit, so that {@link isStuck} is known at once. */
+  #retrySome(now: Now): void {
+    const idleMin = this.#idle.size - ASSIGNED_SLOTS_MAX;
+    while (this.#toRetry.length > 0 && this.#idle.size > idleMin) {
+      const slot = this.#toRetry.pop()!;
+      if (this.#idle.has(slot)) this.#assign(slot, now);
+    }
   }
 
   /** A request for the slot has arrived. Copies the slot ahead of the others if the request has to wait. */
@@ -275,17 +287,13 @@ export class Copy {
     if (this.#idle.has(slot)) this.#demandedIdle.add(slot);
   }
 
-  #askAgain(slot: Slot): void {
-    for (const source of this.#sourcesOf(this.#job.candidates(slot))) source.askAgain(slot);
-  }
-
   /** Retries the slots that could not be copied yet and that a client is now waiting for. */
   #retryDemanded(now: Now): void {
     if (this.#demandedIdle.size === 0 || now.monoMs < this.#retryDemandedMs) return;
     this.#retryDemandedMs = now.monoMs + ASK_AGAIN_DEMANDED_MS;
     for (const slot of this.#demandedIdle) {
       if (!this.#idle.has(slot)) continue;
-      this.#askAgain(slot);
+      for (const source of this.#sources.values()) source.askAgain(slot);
       this.#assign(slot, now);
     }
     this.#demandedIdle.clear();
@@ -306,6 +314,7 @@ export class Copy {
   #assignSome(now: Now): void {
     this.#assignMs = now.monoMs + STEP_PAUSE_MS;
     this.#refreshSources();
+    this.#retrySome(now);
     for (let left = Math.min(ASSIGNED_SLOTS_MAX, this.#unassigned.length); left > 0; left--) {
       const slot = this.#unassigned.pop()!;
       if (this.#isBegun[slot] === 0) this.#assign(slot, now);
@@ -411,12 +420,12 @@ export class Copy {
       return true;
     }
     this.#refreshSources();
-    const delayMs = source.answered(asked, reply, now.monoMs);
+    const pauseMs = source.answered(asked, reply, now.monoMs);
     const isUrgent = isHurried || source.isAwaited || this.#job.isUrgent(asked.slots[0]!);
     const yields = !isUrgent && (reply.isBusy || this.#parts.isServing(now));
-    this.#pace = yields ? this.#throttledPace() : PACES.unthrottled;
-    // Timers round up to whole milliseconds.
-    source.nextMs = now.monoMs + Math.min(PAUSE_MS_MAX, Math.floor(this.#pace.pausePerDelay * delayMs));
+    const throttled = this.#job.isPreCopy ? PACES.preCopy : PACES.serving;
+    this.#pace = yields ? throttled : PACES.unthrottled;
+    source.nextMs = now.monoMs + (yields ? pauseMs : 0);
     if (this.#pace === PACES.preCopy) this.#pausedUntilMs = source.nextMs;
     // Ask before the merge, while a new slot is still empty.
     const differs = reply.isSame.map((isSame, index) => !isSame && this.#holdsAny(asked.slots[index]!));
@@ -425,16 +434,6 @@ export class Copy {
     if (reply.after !== "") this.#notePartial(source, asked, reply);
     this.pump(now);
     return true;
-  }
-
-  #throttledPace(): Pace {
-    if (this.#job.isPreCopy) return PACES.preCopy;
-    return this.#job.isPlanned && !this.#isAnySourceDown() ? PACES.settling : PACES.degraded;
-  }
-
-  #isAnySourceDown(): boolean {
-    for (const { isUsable } of this.#sources.values()) if (!isUsable) return true;
-    return false;
   }
 
   #holdsAny(slot: Slot): boolean {
@@ -459,10 +458,10 @@ export class Copy {
 
   #merge(source: PullQueue, entries: readonly Entry[], askedMs: number, now: Now): void {
     const { received } = this.#parts;
-    const slots = entries.map(({ key }) => slotOfKey(key));
-    for (let start = 0, end = 0; start < entries.length; start = end) {
-      while (end < entries.length && slots[end] === slots[start]) end++;
-      this.#mergeSlot(source, entries.slice(start, end), { slot: slots[start]!, askedMs }, now);
+    for (let start = 0, end = 1; start < entries.length; start = end++) {
+      const slot = slotOfKey(entries[start]!.key);
+      while (end < entries.length && slotOfKey(entries[end]!.key) === slot) end++;
+      this.#mergeSlot(source, entries.slice(start, end), { slot, askedMs }, now);
     }
     const bytes = entries.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
     this.#entriesReceived += entries.length;

@@ -3,7 +3,7 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";
-import type { MemberId, Slot } from "../../../src/base/ids.ts";
+import { allSlots, type MemberId, type Slot } from "../../../src/base/ids.ts";
 import type { Pull } from "../../../src/core/messages/replicas.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { answerPull } from "../../../src/core/repair/pull-handler.ts";
@@ -73,6 +73,14 @@ const COMPARISON = { isComparison: true, enough: () => 1 };
 function forget(node: ReturnType<typeof makeFixture>): void {
   node.slots.reset();
   node.slots.adopt(node.ring, node.view.self, false);
+}
+
+/** Stores about two entries in each of the first 400 slots. */
+function fill({ store }: ReturnType<typeof makeFixture>): void {
+  for (let index = 0; index < 40_000; index++) {
+    const key = `key:${index}`;
+    if (slotOfKey(key) < 400) store.merge(slotOfKey(key), entry({ key }), at(0).wallMs);
+  }
 }
 
 describe("Copy", () => {
@@ -321,15 +329,16 @@ describe("Copy", () => {
   });
 
   test.each([
-    ["a planned copy", { isPlanned: true }, 32],
-    ["a restore", {}, 2],
-    ["a planned copy with a source down", { isPlanned: true, isDown: true }, 2],
+    ["a planned copy", { isPlanned: true }, 16],
+    ["a restore", {}, 16],
+    ["copies that agree", { isSame: true }, 0],
     ["a pre-copy with a source down", { isPreCopy: true, isDown: true }, 16],
     ["a slot without a quorum", { isPlanned: true, isUrgent: () => true }, 0],
     ["an idle source", { isPlanned: true, isIdle: true }, 0],
   ])("pulled sets the pause after a reply that is 8 ms late for %s", (_, job, pauseMs) => {
     const slots = [...Array(400).keys()] as Slot[];
     const { copy, node, outbox, usable } = makeCopy({ ...job, slots, needed: () => 1 });
+    if (!("isSame" in job)) fill(node("b"));
     if ("isDown" in job) usable.delete("c");
     copy.advance(at(0));
 
@@ -342,6 +351,32 @@ describe("Copy", () => {
     expect(isSent ? 0 : copy.deadline() - at(10).monoMs).toBe(pauseMs);
   });
 
+  test("advance settles all slots in few pulls, and fetches the one entry that only the second source has", () => {
+    const { copy, node, store, pulls, advance } = makeCopy({ slots: allSlots() });
+    node("c").store.merge(SLOT, entry({ version: version(2) }), at(1).wallMs);
+    for (let ms = 0; ms < 32; ms++) copy.pump(at(ms));
+
+    advance(32);
+
+    expect(copy.isDone).toBe(true);
+    expect(store.peek(SLOT, "k")?.version).toBe(version(2));
+    expect(pulls.length).toBeLessThan(40);
+  });
+
+  test("advance passes a lost source's slots on in several steps", () => {
+    const { copy, usable, done } = makeCopy({ slots: allSlots(), candidates: () => ["gone" as MemberId] });
+    usable.add("gone");
+    for (let ms = 0; ms < 32; ms++) copy.pump(at(ms));
+    usable.delete("gone");
+
+    copy.advance(at(32));
+    expect(done.length).toBeLessThanOrEqual(1_024);
+    expect(copy.isStuck).toBe(false);
+    for (let step = 0; step < 30; step++) copy.pump(at(copy.deadline()));
+
+    expect(copy.isDone).toBe(true);
+  });
+
   test("pulled pauses all sources of a pre-copy after a late reply, and then asks another one", () => {
     const lists = [..."bc"].map((id) => [id as MemberId]);
     const slots = [...Array(400).keys()] as Slot[];
@@ -350,6 +385,7 @@ describe("Copy", () => {
       slots,
       candidates: (slot) => lists[slot % 2]!,
     });
+    for (const id of "bc") fill(node(id));
     copy.advance(at(0));
 
     for (const ms of [1, 10])
@@ -377,6 +413,7 @@ describe("Copy", () => {
         candidates: (slot) => lists[slot % 6]!,
       });
       for (const id of lists.flat()) usable.add(id);
+      fill(node("b"));
       for (let ms = 0; ms < 4; ms++) copy.advance(at(ms));
 
       for (const [to, pull] of sent(outbox.take()))
