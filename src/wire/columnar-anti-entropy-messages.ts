@@ -56,7 +56,7 @@ function readLengths(bytes: PackedReader, count: number, lengthMax: number) {
   let total = 0;
   for (let index = 0; index < count; index++) total += lengths[index]!;
   check(total <= FRAME_ITEMS_MAX, "no more values than a frame may hold");
-  return { lengths, total };
+  return { lengths, total: small(total) };
 }
 
 function readList(bytes: PackedReader, total: number, range: NumberRange): Scratch {
@@ -93,7 +93,7 @@ export const pull: Columns<Pull> = {
     const messages = new Array<Pull>(count);
     let at = 0;
     for (let index = 0; index < count; index++) {
-      const end = at + lengths[index]!;
+      const end = at + small(lengths[index]!);
       const asked: Slot[] = [];
       const digests: SlotDigest[] = [];
       for (; at < end; at++) {
@@ -147,9 +147,9 @@ export const pulled: Columns<PullReply> = {
     let at = 0;
     let entryAt = 0;
     for (let index = 0; index < count; index++) {
-      const slotsDone = lengths[index]!;
+      const slotsDone = small(lengths[index]!);
       const end = at + slotsDone;
-      const entryEnd = entryAt + entryCounts.lengths[index]!;
+      const entryEnd = entryAt + small(entryCounts.lengths[index]!);
       messages[index] = {
         kind: "pulled",
         id: ids[index]! >>> 0,

@@ -131,7 +131,7 @@ export const errorCode: Constant<ErrorCode> = {
 
 export const value: Field<Uint8Array | undefined> = optional(bytes);
 
-export const entry = struct<Entry>({
+const entryFields = struct<Entry>({
   key,
   version: positive,
   origin: uint32,
@@ -142,6 +142,16 @@ export const entry = struct<Entry>({
   opSeq: count,
   opAttempt: uint32,
 });
+
+/** Decodes to the hidden class of all other entries, so that a rare message does not deoptimize the store. */
+export const entry: Field<Entry> = {
+  ...entryFields,
+  parse(raw) {
+    const { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt } =
+      entryFields.parse(raw);
+    return { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt };
+  },
+};
 
 const changeSet = struct<Omit<Extract<Change, { type: "set" }>, "type" | "wantsVersion">>({
   value: bytes,

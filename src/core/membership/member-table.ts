@@ -138,7 +138,8 @@ export class MemberTable {
   }
 
   /** Stores a member's new record, and resets any local timers and death reports that it outdates. */
-  put(record: MemberRecord, nowMs: number): Member {
+  put(given: MemberRecord, nowMs: number): Member {
+    const record = inOneShape(given);
     this.#version++;
     this.#records = undefined;
     const member = this.#members.get(record.id);
@@ -277,4 +278,23 @@ export class MemberTable {
     };
     return this.#lists;
   }
+}
+
+/** Spreads and the decoder give records many hidden classes, and each would deoptimize the request path. */
+function inOneShape(record: MemberRecord): MemberRecord {
+  return {
+    id: record.id,
+    address: record.address,
+    zone: record.zone,
+    weight: record.weight,
+    placeSeq: record.placeSeq,
+    wanted: record.wanted,
+    generation: record.generation,
+    incarnation: record.incarnation,
+    liveness: record.liveness,
+    ringSeq: record.ringSeq,
+    ringState: record.ringState,
+    settledRingId: record.settledRingId,
+    preparedRingId: record.preparedRingId,
+  };
 }

@@ -345,3 +345,12 @@ export type ReplicationMessage =
   | Invalidate
   | InvalidateRules
   | Invalidated;
+
+/** The message that passes an entry on outside a client's write. Its fields are in the decoder's order. */
+export function replicateOf(
+  entry: Entry,
+  purpose: Replicate["purpose"],
+  { id, ringId }: Pick<Replicate, "id" | "ringId">,
+): Replicate {
+  return { kind: "replicate", id, ringId, purpose, entry, over: entry.version - 1, notAfter: 0 };
+}

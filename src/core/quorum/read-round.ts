@@ -254,7 +254,8 @@ export class ReadRound implements Task {
     const begunAt = isOwn ? this.#request.begunAt : toPeerBegunAt(view, member, this.#request.begunAt);
     const id = this.#id;
     const part = select && { select };
-    const message = { kind: "read", id, ringId, key, opClient, opSeq, attempt, begunAt, ...part } as const;
+    const whole = { kind: "read", id, ringId, key, opClient, opSeq, attempt, begunAt } as const;
+    const message = part === undefined ? whole : { ...whole, ...part };
     // A member that is no longer a replica of the key accepts no writes, so it is not asked for a Paxos
     // promise.
     const promising =

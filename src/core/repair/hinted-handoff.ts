@@ -24,12 +24,13 @@ import { compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from ".
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import { EXACT } from "../messages/capabilities.ts";
-import type {
-  ClearReplica,
-  ClearReplicaReply,
-  Decide,
-  Replicate,
-  ReplicateReply,
+import {
+  type ClearReplica,
+  type ClearReplicaReply,
+  type Decide,
+  type Replicate,
+  type ReplicateReply,
+  replicateOf,
 } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import type { ReplicationOptions } from "../options.ts";
@@ -305,11 +306,7 @@ export class HintedHandoff {
   }
 
   #messageWith(entry: Entry, ids: Pick<Replicate, "id" | "ringId">): Replicate | Decide {
-    const { version } = entry;
-    return (
-      this.#batchMessage(entry, ids) ??
-      ({ kind: "replicate", purpose: "hint", entry, over: version - 1, notAfter: 0, ...ids } as const)
-    );
+    return this.#batchMessage(entry, ids) ?? replicateOf(entry, "hint", ids);
   }
 
   /**

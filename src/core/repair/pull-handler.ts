@@ -30,12 +30,12 @@ export function answerPull(
   isBusy: boolean,
 ): PullReply {
   const { store, slots, view, purges } = parts;
-  const reply = { kind: "pulled", id: pull.id, isBusy } as const;
+  const { id } = pull;
   const nothing = { entries: [], slotsDone: 0, floors: [], cleared: [], entitled: [], isSame: [], after: "" };
   const offersLoaded = pull.kind === "pullLoaded" && parts.hasTrustedSnapshot === true;
   const since = pull.kind === "pullNewer" ? pull.since : 0;
   if ((pull.kind !== "pull" || !pull.isRehearsal) && view.ring?.id !== pull.ringId)
-    return { ...reply, status: "ring", ...nothing };
+    return { kind: "pulled", id, status: "ring", ...nothing, isBusy };
 
   const page = new Page(store, {
     since,
@@ -61,7 +61,8 @@ export function answerPull(
   }
   const { entries, after } = page;
   return {
-    ...reply,
+    kind: "pulled",
+    id,
     status: "ok",
     entries,
     slotsDone: floors.length,
@@ -70,6 +71,7 @@ export function answerPull(
     entitled,
     isSame,
     after,
+    isBusy,
   };
 }
 

@@ -224,7 +224,7 @@ export class Replica {
     if (reply.status !== "stored") return reply;
     const merged = store.merge(slot, entry, now.wallMs, request.purpose === "client" ? HOT : COLD);
     const isHeldAsFloor = merged.status === "newer" && this.#isHeldAsFloor(request, merged.heldVersion);
-    if (merged.status === "full") return { ...reply, status: "full" };
+    if (merged.status === "full") return refused(reply, "full");
     const { version, opClient, opSeq, opAttempt: attempt } = entry;
     if (merged.status === "newer" && !isHeldAsFloor) {
       // The store refuses an absent key if it has evicted a newer entry of the same slot, since that entry
@@ -235,7 +235,7 @@ export class Replica {
       // Acknowledge a resent client write that this replica stored earlier, even if it was overwritten since.
       const known = operations.find(opClient, opSeq);
       const isKept = request.purpose === "client" && wasStored(entry, known, slots.isInSync(slot));
-      if (!isKept) return { ...reply, status: "newer", heldVersion: merged.heldVersion };
+      if (!isKept) return refused(reply, "newer", merged.heldVersion);
       operations.record(opClient, opSeq, { ...known, attempt });
       this.#parts.onStored(entry, now);
       return reply;
@@ -270,28 +270,27 @@ export class Replica {
     const isFenced = !isAgain && entry.opAttempt < known.fence; // a retry has superseded it
     const isSuperseded = purpose === "client" ? isFenced : isDead(entry, known);
     const refusal = this.refusalOf(request, { from, slot }, now) ?? (isSuperseded ? "fenced" : undefined);
-    if (refusal !== undefined) return { ...reply, status: refusal };
+    if (refusal !== undefined) return refused(reply, refusal);
     const otherVersion = purpose === "client" && !isAgain ? otherVersionOf(request, held, known) : 0;
-    if (otherVersion > 0)
-      return { ...reply, status: "newer", heldVersion: Math.max(otherVersion, held?.version ?? 0) };
+    if (otherVersion > 0) return refused(reply, "newer", Math.max(otherVersion, held?.version ?? 0));
     // The write applies only if the key's version is at most `request.over`. An absent key has the version of
     // its slot's last clear, unless the writer expects an absent key (`over` is 0).
     const heldVersion = held?.version ?? (request.over > 0 ? store.clearedVersion(slot) : 0);
     const isSame = held !== undefined && (isSameWrite(held, entry) || isEarlierRound(held, entry));
     const isKept = wasStored(entry, known, slots.isInSync(slot)) && !isHidden(entry, held);
     if (!isSame && !isKept && purpose === "client") {
-      if (heldVersion > request.over) return { ...reply, status: "newer", heldVersion };
+      if (heldVersion > request.over) return refused(reply, "newer", heldVersion);
       // A write that follows an invalidation must have a higher version, even if its coordinator has not
       // heard of the invalidation.
       const invalidated = store.invalidations.versionFor(entry.key, entry.format, entry.value);
-      if (invalidated >= entry.version) return { ...reply, status: "newer", heldVersion: invalidated };
+      if (invalidated >= entry.version) return refused(reply, "newer", invalidated);
     }
     if (!isKept && (!this.#mayStore(slot, entry, held) || transactions.blocks(held, entry, now))) {
       // A Paxos promise or a transaction blocks the key. The sender of a repair or hinted handoff must retry
       // later. The status "ring", which normally reports a ring mismatch, has that effect.
-      if (purpose !== "client") return { ...reply, status: "ring" };
+      if (purpose !== "client") return refused(reply, "ring");
       const promised = promises.of(slot, entry.key);
-      return { ...reply, status: "newer", heldVersion: Math.max(promised, held?.version ?? 0) };
+      return refused(reply, "newer", Math.max(promised, held?.version ?? 0));
     }
     return reply;
   }
@@ -388,6 +387,17 @@ export class Replica {
   }
 }
 
+/**
+ * Names each field, because a spread would give the reply another hidden class and deoptimize its readers.
+ */
+function refused(
+  reply: ReplicateReply,
+  status: ReplicateStatus,
+  heldVersion = reply.heldVersion,
+): ReplicateReply {
+  return { kind: "replicated", id: reply.id, status, counts: reply.counts, heldVersion };
+}
+
 /** Whether the version is so recent that a retry of its operation is likely. */
 export function mayBeRepeated(version: number, { wallMs }: Now): boolean {
   return version >= stampOf(wallMs - REPEATED_MS_MAX);
@@ -462,8 +472,9 @@ function mayBeHeld(status: ReplicateStatus): boolean {
   return status === "stored" || status === "newer" || status === "fenced";
 }
 
-const HOT = Object.freeze({ cold: false });
-const COLD = Object.freeze({ cold: true });
+// Not frozen, so that they have the hidden class of the other callers' options.
+const HOT = { cold: false } as const;
+const COLD = { cold: true } as const;
 
 /** Whether both entries are the same write. The version is not enough: a clock set back may reuse it. */
 function isSameWrite(held: EntryHead, entry: Entry): boolean {

@@ -23,7 +23,7 @@ import { mix32, slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { isTooFarAhead, stampOf } from "../cluster/hybrid-clock.ts";
 import { DIRECT } from "../messages/capabilities.ts";
-import type { Replicate, ReplicateReply } from "../messages/replicas.ts";
+import { type Replicate, type ReplicateReply, replicateOf } from "../messages/replicas.ts";
 import type { ConfirmRequest } from "../messages/requests.ts";
 import type { Entry } from "../messages/values.ts";
 import type { RequestContext } from "../quorum/request-context.ts";
@@ -143,8 +143,8 @@ export class FastPathHandler {
     const members = view.newcomers(slot).filter((member) => view.isUsable(member));
     const entry = members.length > 0 && store.head(slot, key)?.version === version && store.peek(slot, key);
     if (!entry) return;
-    const write = { id: 0, ringId: view.ring.id, entry, over: version - 1, notAfter: 0 };
-    for (const member of members) outbox.peer(member, { kind: "replicate", purpose: "rehearsal", ...write });
+    const write = replicateOf(entry, "rehearsal", { id: 0, ringId: view.ring.id });
+    for (const member of members) outbox.peer(member, write);
   }
 
   closed(client: ClientHandle, now: Now): void {
