@@ -42,7 +42,7 @@ export function score(slot: number, { seed, weight }: Scorer): number {
   for (let copy = 0; copy < weight; copy++) {
     const seedOfCopy = copySeed(seed, copy);
     const stratum = permuteInBlock(slot, blockKey(slot >>> BLOCK_BITS, seedOfCopy));
-    const value = stratum * 2 ** HASH_BITS + lowBits(slot, seedOfCopy);
+    const value = ((stratum << HASH_BITS) | lowBits(slot, seedOfCopy)) >>> 0;
     if (value > best) best = value;
   }
   return best;
