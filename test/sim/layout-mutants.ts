@@ -1,4 +1,4 @@
-// Mutants of zone groups and of the standby for a namesake.
+// Mutants of zone groups, of the standby for a namesake, and of settling in bulk.
 
 import { supersedes } from "../../src/core/membership/namesake.ts";
 import { ZONE_GROUPS } from "../../src/core/messages/capabilities.ts";
@@ -31,7 +31,32 @@ class NamesakeIgnorer extends WrappedNode {
   }
 }
 
+/** Takes a reply in which most slots agree for one in which all do. */
+class BulkSettler extends WrappedNode {
+  override step(input: Input, now: Now): readonly Effect[] {
+    if (input.kind !== "peer" || input.message.kind !== "pulled") return super.step(input, now);
+    const { entries, entitled, slotsDone } = input.message;
+    if (4 * entries.length > slotsDone || entitled.includes(false)) return super.step(input, now);
+    return super.step({ ...input, message: { ...input.message, entries: [], isSame: entitled } }, now);
+  }
+}
+
 export const LAYOUT_MUTANTS: readonly Control[] = [
+  {
+    name: "blind-bulk",
+    title: "slots that differ settle together with those that agree",
+    overrides: { createNode: (...given) => new BulkSettler(...given) },
+    scenario: "ring-changes",
+    catches: [
+      "acknowledged means stored",
+      "no acknowledged write lost",
+      "linearizable",
+      "increment lost",
+      "present keys are found",
+      "applied once",
+      "convergence",
+    ],
+  },
   {
     name: "no-zone-groups",
     title: "a small zone is not grouped with another",

@@ -1,6 +1,6 @@
 // Tests the copying of hash slots to one node (`a`) from replicas that run the real request handler.
 
-import { beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test, vi } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import { allSlots, type MemberId, type Slot } from "../../../src/base/ids.ts";
@@ -364,17 +364,17 @@ describe("Copy", () => {
   });
 
   test("advance passes a lost source's slots on in several steps", () => {
-    const { copy, usable, done } = makeCopy({ slots: allSlots(), candidates: () => ["gone" as MemberId] });
-    usable.add("gone");
+    const needed = vi.fn(() => 1);
+    const { copy, usable } = makeCopy({ slots: allSlots(), needed });
     for (let ms = 0; ms < 32; ms++) copy.pump(at(ms));
-    usable.delete("gone");
+    usable.delete("b");
+    needed.mockClear();
 
     copy.advance(at(32));
-    expect(done.length).toBeLessThanOrEqual(1_024);
-    expect(copy.isStuck).toBe(false);
+    expect(needed.mock.calls.length).toBe(1_024);
     for (let step = 0; step < 30; step++) copy.pump(at(copy.deadline()));
 
-    expect(copy.isDone).toBe(true);
+    expect(needed.mock.calls.length).toBe(allSlots().length);
   });
 
   test("pulled pauses all sources of a pre-copy after a late reply, and then asks another one", () => {
