@@ -48,10 +48,9 @@ test("src/benchmarks/failover.ts kills a node and counts what callers noticed", 
 test("bench/cluster/crowd.ts serves active clients alone and beside idle ones, and says what those cost", async () => {
   const result = await measureCrowd({ idle: 20, active: 4, settleMs: 100, serveMs: 200 });
 
-  for (const { callsPerSecond, least, most } of [result.alone, result.beside]) {
+  for (const { callsPerSecond, least } of [result.alone, result.beside]) {
     expect(callsPerSecond).toBeGreaterThan(0);
-    expect(least).toBeLessThanOrEqual(1);
-    expect(most).toBeGreaterThanOrEqual(1);
+    expect(least, "every client completes a call").toBeGreaterThan(0);
   }
-  expect(result.idleCpuMicros).toBeGreaterThanOrEqual(0);
+  expect([result.idleCpuMicros, result.idleKib].every(Number.isFinite)).toBe(true);
 });

@@ -176,13 +176,13 @@ describe("servePages", () => {
     expect((await ask(port, "/status", { headers: { authorization } })).status).toBe(status);
   });
 
-  test.each([
+  test.for([
     ["curl", (url: string) => ["-s", "-u", `:${SECRET}`, url]],
     ["curl", (url: string) => ["-s", "--anyauth", "-u", `default:${SECRET}`, url]],
     ["wget", (url: string) => ["-qO-", "--user=default", `--password=${SECRET}`, url]],
     ["python3", (url: string) => ["-c", PYTHON_LOGIN, url, SECRET]],
-  ])("lets %s log in as it is used to (%#)", async (program, argumentsFor) => {
-    if (!(await hasProgram(program, ["--version"]))) return;
+  ] as const)("accepts the Basic authentication of %s (%#)", async ([program, argumentsFor], { skip }) => {
+    skip(!(await hasProgram(program, ["--version"])), `${program} is not installed`);
     const port = await listen({ secret: SECRET });
 
     expect(await run(program, argumentsFor(`http://127.0.0.1:${port}/status`))).toBe('{"id":"n1"}\n');
