@@ -13,7 +13,7 @@
 // `--peer` measures ioredis on one Valkey server instead, with the same timeout. That client queues without
 // a bound, so keep the run short.
 //
-// Run with `npm run bench:overload -- --seconds 60`.
+// Run with `npm run bench -- overload --seconds 60`.
 
 import { parseArgs } from "node:util";
 import { startRedisServers, startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";

@@ -6,7 +6,7 @@
 // Baseline: the same node and the same 200 clients without the idle ones. Goals: at most 20 KiB per idle
 // connection, and the slowest client completes at least half as many calls as the fastest.
 //
-// Run with `npm run bench:crowd [-- IDLE_CLIENTS]`.
+// Run with `npm run bench -- crowd [IDLE_CLIENTS]`.
 
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";

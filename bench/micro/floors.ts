@@ -4,7 +4,7 @@
 // operation in a frame of n operations costs at least 1/n of an echo, plus the socket-free cost that
 // `bench/micro/path.ts` measures.
 //
-// Run with `npm run bench:floors`.
+// Run with `npm run bench -- floors`.
 
 import { fork } from "node:child_process";
 import { createServer as createHttpServer } from "node:http";

@@ -5,7 +5,7 @@
 // no failed call, and no call that takes longer than 250 ms. Calls follow a fixed schedule (open loop), and
 // each is measured from its scheduled time.
 //
-// Run with `npm run bench:failover` or `ringhold bench failover`. `--quick` skips the slow 15 s case.
+// Run with `npm run bench -- failover` or `ringhold bench failover`. `--quick` skips the slow 15 s case.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";

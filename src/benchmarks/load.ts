@@ -4,7 +4,7 @@
 // Baseline: a third-party client, such as `--client ioredis+auto`, on the servers named by `--server`.
 // `--client null` uses no server, and shows the highest throughput that the benchmark itself can reach.
 //
-// Run with `npm run bench:load -- --help`, or `ringhold bench load`.
+// Run with `npm run bench -- load --help`, or `ringhold bench load`.
 
 import { parseArgs } from "node:util";
 import { parseJoinUrl } from "../base/cluster-url.ts";

@@ -89,7 +89,7 @@ export interface ChangePlan {
 
 /** A transfer must have this many entries to be used for a speed estimate. Set-up time skews smaller ones. */
 const PACE_ENTRIES_MIN = 5_000;
-/** Transfer speed to assume if no node has measured one. Measured by `bench:rebalance` on two cores. */
+/** Transfer speed to assume if no node has measured one. Measured by `bench rebalance` on two cores. */
 const PACE_DEFAULT: CopyPace = Object.freeze({ entries: 20_000, bytes: 2_200_000, ms: 1_000 });
 
 /** Computes how much data a ring change would move. The new ring must have at least one member. */
