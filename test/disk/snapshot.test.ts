@@ -9,6 +9,7 @@ import type { Entry } from "../../src/core/messages/values.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import { SnapshotReader } from "../../src/disk/snapshot-reader.ts";
 import { FIXTURE_HEAD, FIXTURE_RULES, fixtureStore } from "../fixtures/snapshot-1.ts";
+import { budget } from "../support/budget.ts";
 import { contentOf, entry, fill, HEAD, newFolder, newStore, WALL_MS, write } from "./fixture.ts";
 
 /** Loads a snapshot file into a new store, and closes the file. */
@@ -56,7 +57,7 @@ test("a snapshot brings back every entry, delete, floor and clear", async () => 
         entries: store.stats().entries + store.stats().tombstones,
       });
     }),
-    { numRuns: 20 },
+    { numRuns: budget(20) },
   );
 });
 
@@ -90,7 +91,7 @@ test("entries come out of a store and into it as they do one by one", async () =
       expect(await readFile(file)).toEqual(await readFile(slowFile));
       expect(contentOf(copy)).toEqual(contentOf(slow));
     }),
-    { numRuns: 20 },
+    { numRuns: budget(20) },
   );
 });
 
@@ -234,7 +235,7 @@ test("a file that was cut short is refused, wherever it was cut", async () => {
 
       await expect(SnapshotReader.open(file)).rejects.toThrow(/^is (truncated|not a snapshot|empty)$/);
     }),
-    { numRuns: 50, examples: [[0], [bytes.length - 1], [bytes.length - 40]] },
+    { numRuns: budget(50), examples: [[0], [bytes.length - 1], [bytes.length - 40]] },
   );
 });
 
@@ -264,6 +265,6 @@ test("loading a snapshot with a damaged byte drops its slot or fails, and never 
         expect(slots.length + result.loaded.slotsDamaged).toBeGreaterThanOrEqual(before.size);
       },
     ),
-    { numRuns: 100 },
+    { numRuns: budget(100) },
   );
 });

@@ -7,9 +7,10 @@ import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { expect, test } from "vitest";
 import { stepHost } from "../../src/hosting/machine/host-machine.ts";
+import { budget } from "../support/budget.ts";
 import { RULES, type Setup, search } from "./host-model.ts";
 
-const DEPTH = Number(process.env.HOST_DEPTH ?? 7);
+const DEPTH = Number(process.env.HOST_DEPTH ?? budget(7, 5));
 const SOURCE = fileURLToPath(new URL("../../src/hosting/machine/host-machine.ts", import.meta.url));
 
 const SETUPS = {

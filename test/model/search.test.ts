@@ -1,19 +1,22 @@
 import { expect, test } from "vitest";
+import { budget } from "../support/budget.ts";
 import { CURRENT, RELEASE_0_3, RELEASE_0_4 } from "./rules.ts";
 import { search } from "./search.ts";
 import { initialState } from "./state.ts";
+
+const DEPTH = budget(4, 3);
 
 const starts = [1, 2, 3, 4, 5].flatMap((size) =>
   (["list", "name"] as const).map((seeds) => ({ size, seeds })),
 );
 
 test.each(starts)(
-  "search finds no violation in 4 events from $size nodes with seeds by $seeds",
+  `search finds no violation in ${DEPTH} events from $size nodes with seeds by $seeds`,
   ({ size, seeds }) => {
-    const { states, violations } = search(initialState(size, seeds), { rules: CURRENT, depth: 4 });
+    const { states, violations } = search(initialState(size, seeds), { rules: CURRENT, depth: DEPTH });
 
     expect(violations).toEqual({});
-    expect(states).toBeGreaterThan(100);
+    expect(states).toBeGreaterThan(budget(100));
   },
 );
 

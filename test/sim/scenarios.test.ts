@@ -3,9 +3,9 @@ import { loadHashes } from "../../src/io/hashes.ts";
 import { expectHolds, type RunOptions, runOnce } from "./run-seed.ts";
 import { SCENARIOS, scenarioNamed } from "./scenarios/index.ts";
 
-/** `npm run test:long` runs more, and `npm run sim` as many as you like. */
+/** scenarios.long.test.ts runs more, and `npm run sim` as many as you like. */
 const SEED = 1;
-/** The slowest scenarios, which only `npm run test:long` runs. */
+/** The slowest scenarios, which scenarios.long.test.ts runs. */
 const LONG: readonly string[] = [
   ...["long-cut", "surge", "gray", "behind", "evicted-pair", "one-way", "rolling-crash", "async-crash"],
   ...[

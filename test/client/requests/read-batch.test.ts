@@ -5,6 +5,7 @@ import { describe, expect, test } from "vitest";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import { GROUP_READS_MAX } from "../../../src/client/requests/read-batch.ts";
 import type { GetReply } from "../../../src/core/messages/replies.ts";
+import { budget } from "../../support/budget.ts";
 import { type Answer, failure, Harness } from "../core-harness.ts";
 
 const encoder = new TextEncoder();
@@ -326,7 +327,7 @@ describe("A read of a group, whatever nodes do", () => {
             expect(grouped).toEqual(single);
           },
         ),
-        { numRuns: 40 },
+        { numRuns: budget(40) },
       );
     },
   );
@@ -373,7 +374,7 @@ describe("A read of a group, whatever nodes do", () => {
           if (!(result instanceof Error)) expect(valueOfCall(harness, callId)).toBe(`of ${key}`);
         }
       }),
-      { numRuns: 60 },
+      { numRuns: budget(60) },
     );
   });
 });

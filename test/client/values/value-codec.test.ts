@@ -4,6 +4,7 @@ import { Packr } from "msgpackr";
 import { describe, expect, test } from "vitest";
 import { decodeValue, encodeValue } from "../../../src/client/values/value-codec.ts";
 import type { ValueFormat } from "../../../src/core/messages/values.ts";
+import { budget } from "../../support/budget.ts";
 
 const LIMIT = 8 * 1024 * 1024;
 
@@ -107,7 +108,7 @@ describe("encodeValue and decodeValue", () => {
           expect(roundTrip(value)).toStrictEqual(value);
         },
       ),
-      { numRuns: 500 },
+      { numRuns: budget(500) },
     );
   });
 
@@ -377,7 +378,7 @@ describe("decodeValue on hostile bytes", () => {
           }
         },
       ),
-      { numRuns: 3_000 },
+      { numRuns: budget(3_000) },
     );
   });
 

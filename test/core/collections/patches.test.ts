@@ -37,6 +37,7 @@ import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import { applyEdit } from "../../../src/core/write/collection-edits.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { encodeFrame } from "../../../src/wire/codec.ts";
+import { budget } from "../../support/budget.ts";
 import { entry, version, WALL_MS } from "../fixture.ts";
 import { Trio } from "../trio.ts";
 
@@ -131,7 +132,7 @@ describe.each(COLLECTION_KINDS)("A %s", (kind) => {
 
       expect(collection.encode().value?.length ?? 12).toBe(collection.byteLength);
     });
-    fc.assert(property, { numRuns: Number(process.env.FUZZ_RUNS ?? 500) });
+    fc.assert(property, { numRuns: Number(process.env.FUZZ_RUNS ?? budget(500)) });
   });
 
   test.each([false, true])("reads whole after each patch in a full store, pinned: %s", (isPinned) => {

@@ -3,6 +3,7 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { FounderElection, type Verdict } from "../../../src/core/membership/bootstrap-election.ts";
 import type { DiscoveryResult, NodeIdentity } from "../../../src/core/state-machine.ts";
+import { budget } from "../../support/budget.ts";
 import { FormationModel } from "./formation-model.ts";
 
 const SEEDS: readonly string[] = ["a:1", "b:1", "c:1"];
@@ -139,7 +140,7 @@ class Deaf extends FounderElection {
 
 describe("FounderElection in any order of events, while processes die and are replaced", () => {
   test("never founds a second cluster", () => {
-    expect(firstViolation(20_000, FounderElection)).toBeUndefined();
+    expect(firstViolation(budget(20_000), FounderElection)).toBeUndefined();
   });
 
   test.each([Hasty, Superficial, Deaf])("founds one when a rule is left out: %o", (Kind) => {

@@ -9,6 +9,7 @@ import { score } from "../../../src/core/ring/rendezvous-score.ts";
 import { Ring, type RingMember, ringParameters } from "../../../src/core/ring/ring.ts";
 import { computeCaps, computeShares } from "../../../src/core/ring/weighted-shares.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
+import { budget } from "../../support/budget.ts";
 import { arbitraryMembers, member, plainMembers } from "./members.ts";
 import { slowOwners, slowReplicas } from "./slow-ring.ts";
 
@@ -44,7 +45,7 @@ describe("Ring", () => {
         expect(again.id).toBe(ring.id);
         expect(listsOf(again)).toEqual(listsOf(ring));
       }),
-      { numRuns: 15 },
+      { numRuns: budget(15) },
     );
   });
 
@@ -58,7 +59,7 @@ describe("Ring", () => {
           slots.filter((slot) => !isRight(slot) || ring.preferenceList(slot).length !== expected),
         ).toEqual([]);
       }),
-      { numRuns: 30 },
+      { numRuns: budget(30) },
     );
   });
 
@@ -71,7 +72,7 @@ describe("Ring", () => {
         }
         expect(ring.members.reduce((sum, { id }) => sum + ring.slotsOwnedBy(id), 0)).toBe(SLOT_COUNT);
       }),
-      { numRuns: 20 },
+      { numRuns: budget(20) },
     );
   });
 
@@ -85,7 +86,7 @@ describe("Ring", () => {
         expect(movedBetweenOldMembers(fewer, all)).toBeLessThanOrEqual(0.02 * SLOT_COUNT);
         expect(movedBetweenOldMembers(all, fewer)).toBe(movedBetweenOldMembers(fewer, all));
       }),
-      { numRuns: 20 },
+      { numRuns: budget(20) },
     );
     const hundred = plainMembers(100);
     expect(movedBetweenOldMembers(build(hundred.slice(1)), build(hundred))).toBeLessThanOrEqual(
@@ -110,7 +111,7 @@ describe("Ring", () => {
         const zonesOfSlot = (slot: Slot) => new Set(ring.preferenceList(slot).map((id) => zoneOf.get(id)));
         expect(slots.filter((slot) => zonesOfSlot(slot).size !== copies)).toEqual([]);
       }),
-      { numRuns: 15 },
+      { numRuns: budget(15) },
     );
   });
 
@@ -124,7 +125,7 @@ describe("Ring", () => {
           zoneOf.get(first!) === zoneOf.get(second!);
         expect(slots.filter((slot) => isTogether(ring.preferenceList(slot)))).toEqual([]);
       }),
-      { numRuns: 15 },
+      { numRuns: budget(15) },
     );
   });
 
@@ -158,7 +159,7 @@ describe("Ring", () => {
           }
         },
       ),
-      { numRuns: 6 },
+      { numRuns: budget(6) },
     );
   });
 });
