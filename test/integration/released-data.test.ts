@@ -1,4 +1,4 @@
-// Opens the files that release 0.4.0 wrote (`test/fixtures/write-release.mjs`).
+// Opens the files that earlier releases wrote (`test/fixtures/write-release.mjs`).
 
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,12 +10,13 @@ import type { EmbeddedNode } from "../../src/index.ts";
 import { PATIENT_NODE, start, stopNodes } from "../support/redis-nodes.ts";
 import { ringhold } from "../support/run-command.ts";
 
-const FIXTURES = join(import.meta.dirname, "..", "fixtures", "0.4.0");
-const data = mkdtempSync(join(tmpdir(), "ringhold-released-"));
+const FIXTURES = join(import.meta.dirname, "..", "fixtures");
+const RELEASES = ["0.4.0", "0.5.0"];
+const folder = mkdtempSync(join(tmpdir(), "ringhold-released-"));
 
 afterAll(async () => {
   await stopNodes();
-  rmSync(data, { recursive: true, force: true });
+  rmSync(folder, { recursive: true, force: true });
 });
 
 async function expectAllEntries(node: EmbeddedNode) {
@@ -43,20 +44,21 @@ async function expectAllEntries(node: EmbeddedNode) {
   expect(await cache.has("session")).toBe(false);
 }
 
-test("startNode restores every kind of entry from a data folder of 0.4.0", async () => {
-  cpSync(join(FIXTURES, "data"), data, { recursive: true });
+test.each(RELEASES)("startNode restores every kind of entry from a data folder of %s", async (release) => {
+  const data = join(folder, release);
+  cpSync(join(FIXTURES, release, "data"), data, { recursive: true });
 
   expect(await readStopRecord(data)).toBe("clean");
   await expectAllEntries(await start({ ...PATIENT_NODE, name: "n1", data }));
 });
 
-test("snapshot import stores every kind of entry from an export of 0.4.0", async () => {
+test.each(RELEASES)("snapshot import stores every kind of entry from an export of %s", async (release) => {
   const node = await start(PATIENT_NODE);
 
   const { code } = await ringhold([
     "snapshot",
     "import",
-    join(FIXTURES, "export.jsonl"),
+    join(FIXTURES, release, "export.jsonl"),
     "--server",
     node.url,
   ]);
