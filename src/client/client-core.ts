@@ -21,7 +21,7 @@ import { Calls } from "./requests/call-table.ts";
 import { RecentWrites } from "./requests/recent-writes.ts";
 import { type DistanceOf, Router } from "./requests/router.ts";
 import { CLIENT_TIMING, type ClientTiming } from "./requests/timeouts-and-limits.ts";
-import type { CallRequest, ClientEffect, ClientInput } from "./state-machine-types.ts";
+import type { CallRequest, ClientEffect, ClientInput, TroubleCounts } from "./state-machine-types.ts";
 
 export interface ClientCoreOptions {
   /** `host:port` of at least one node. */
@@ -42,11 +42,6 @@ export interface ClientCorePorts {
 const MISMATCH_MS = 3_000;
 /** A timer that fires more than this late means that this process was paused. */
 const STALL_MS_MIN = 100;
-/**
- * For this long after a ring change, a timeout ejects no node. All nodes are briefly slow then, and avoiding
- * one would turn its reads into quorum reads on the others.
- */
-const RING_SWITCH_MS = 1_000;
 
 /** The client's state machine: an input updates the open calls, links and topology, and yields effects. */
 export class ClientCore implements Machine<ClientInput, ClientEffect> {
@@ -87,6 +82,10 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
 
   get pending(): number {
     return this.#calls.pending;
+  }
+
+  get troubleCounts(): Readonly<TroubleCounts> {
+    return this.#calls.counts;
   }
 
   /** Addresses of the nodes that calls can be sent to now, ascending. */
@@ -164,6 +163,9 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
         this.#calls.retryPolicy.received(input.ownMs ?? 0);
         for (const message of input.messages) this.#message(input.address, message, now, out);
         break;
+      case "progress":
+        this.#links.get(input.address)?.progressed(now.monoMs);
+        break;
       case "link":
         this.#link(input, now, out);
         break;
@@ -185,7 +187,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
   #message(address: string, message: ClientReply, now: Now, out: ClientEffect[]): void {
     const link = this.#links.get(address);
     if (link === undefined || link.phase === "waiting" || link.phase === "dialling") return;
-    this.#links.heard(link, now);
+    link.heard(now.monoMs);
     if (message.kind === "claimed" && message.status === "yours") link.leaseGrantedMs = now.monoMs;
     if (message.kind === "pong") {
       this.#clusterAheadMs = message.wallMs - now.wallMs;
@@ -224,10 +226,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
   #tick(now: Now, out: ClientEffect[]): void {
     if (this.#calls.isClosed) return;
     const lateMs = now.monoMs - this.deadline();
-    if (this.#hasStarted && lateMs > STALL_MS_MIN) {
-      this.#links.discountPause(lateMs, now);
-      this.#calls.retryPolicy.stalled(now);
-    }
+    if (this.#hasStarted && lateMs > STALL_MS_MIN) this.#links.discountPause(lateMs, now);
     this.#hasStarted = true;
     this.#links.tick(now, out);
     this.#calls.tick(now, out);
@@ -245,10 +244,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     out.push({ kind: "topology" });
     const addresses = scored.map(({ address }) => address);
     this.#links.setMembers(addresses, now, out);
-    if (this.#ringId !== "" && this.#ringId !== this.view.ringId) {
-      for (const link of this.#links.up) link.circuitBreaker.excuse(now.monoMs + RING_SWITCH_MS);
-      this.#calls.direct.ringChanged(now);
-    }
+    if (this.#ringId !== "" && this.#ringId !== this.view.ringId) this.#calls.direct.ringChanged(now);
     this.#ringId = this.view.ringId;
   }
 }

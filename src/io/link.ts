@@ -109,6 +109,8 @@ export interface LinkHandlers {
    * else the peer's reason, if known.
    */
   onClose(reason: string): void;
+  /** Called at intervals while a large frame is crossing a slow link, in either direction. */
+  onProgress?(): void;
   /** Called for a message that was not sent because it exceeds the frame size limit by itself. */
   onOversized?(message: Message, reason: string): void;
   /** Called with the messages just copied into a large outgoing frame. Their buffers may now be reused. */

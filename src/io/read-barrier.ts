@@ -8,7 +8,7 @@
 // Waiting for such a poll takes two turns of the event loop, and is needed at most once per `LAG_MS_MAX`.
 
 import { EventLoopLag } from "../base/event-loop-lag.ts";
-import { FIRST_REPLICA_MS } from "../core/quorum/write-round.ts";
+import { FIRST_REPLICA_MS } from "../core/shared/failover-timing.ts";
 import { setImmediate } from "./real-timers.ts";
 
 /** The rest of the coordinator's wait is left for the write to travel. */

@@ -35,6 +35,7 @@ import type { ReadBarrier } from "./read-barrier.ts";
 import { clearTimeout, setImmediate, setTimeout } from "./real-timers.ts";
 import type { RoundRobinScheduler } from "./round-robin-scheduler.ts";
 import { SHORT_FRAME_BYTES_MAX, shortFrame } from "./small-websocket-frame.ts";
+import { watchTransfers } from "./transfer-progress.ts";
 
 /** Close codes of RFC 6455, section 7.4.1. */
 export const CLOSE_CODES = { normal: 1000, protocolError: 1002, notBinary: 1003, policy: 1008 } as const;
@@ -151,7 +152,7 @@ export class WebSocketLink implements Link, Writer {
 
   /** Starts receiving. Calls `onLink` first, so that no message arrives before the handlers are set. */
   start(onLink: (link: Link) => LinkHandlers): void {
-    const { webSocket, register, barrier = NO_BARRIER } = this.#parts;
+    const { webSocket, socket, register, barrier = NO_BARRIER } = this.#parts;
     register?.add(this);
     webSocket.on("message", (data: Buffer, isBinary) =>
       barrier.pass(() => this.#receive(data, isBinary), data.length),
@@ -163,6 +164,9 @@ export class WebSocketLink implements Link, Writer {
     webSocket.on("close", (code, reason) =>
       barrier.pass(() => this.#finish(describeClose(code, reason.toString()))),
     );
+    watchTransfers(webSocket, socket, () => {
+      if (this.#state === "open") this.#handlers?.onProgress?.();
+    });
     this.#handlers = onLink(this);
   }
 

@@ -2,7 +2,6 @@ import fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { RingId } from "../../src/base/ids.ts";
 import { TimerWheel } from "../../src/base/timer-wheel.ts";
-import { CLIENT_TIMING } from "../../src/client/requests/timeouts-and-limits.ts";
 import type { CallRequest } from "../../src/client/state-machine-types.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
 import type { WriteRequest } from "../../src/core/messages/requests.ts";
@@ -324,7 +323,7 @@ describe("ClientCore failing over", () => {
     expect(harness.settled.get(callId)!.atMs - startMs).toBeLessThan(155);
   });
 
-  test("ClientCore avoids a node that did not answer, until two seconds have passed and it is heard again", () => {
+  test("ClientCore avoids a node that did not answer, until it is heard again", () => {
     const harness = Harness.connected();
     const [first, second] = harness.replicasOf("a");
     first!.mode = "silent";
@@ -336,7 +335,7 @@ describe("ClientCore failing over", () => {
     expect(harness.requestsOf("a").at(-1)!.node).toBe(second!.id);
 
     first!.mode = "up";
-    harness.advance(2_000);
+    harness.advance(300);
     harness.get("a");
     harness.advance(5);
     expect(harness.requestsOf("a").at(-1)!.node).toBe(first!.id);
@@ -431,6 +430,64 @@ describe("ClientCore failing over", () => {
 
     expect(harness.error(callId)).toMatchObject({ code: "ERR_PROTOCOL", applied: "maybe" });
   });
+});
+
+describe("ClientCore with a write that a node refuses as late", () => {
+  const attemptsOf = (harness: Harness) =>
+    harness
+      .requestsOf("a")
+      .map(({ node, request }) => [node, (request as WriteRequest).opSeq, (request as WriteRequest).attempt]);
+
+  test("set starts over once at the same node, as a new operation, when it had no effect", () => {
+    const harness = Harness.connected();
+    const [first, second] = harness.replicasOf("a");
+    first!.answer = (request) => failure(request, "ERR_TIMEOUT");
+
+    harness.set("a");
+    harness.advance(20);
+
+    expect(attemptsOf(harness)).toEqual([
+      [first!.id, 1, 1],
+      [first!.id, 2, 1],
+      [second!.id, 2, 2],
+    ]);
+  });
+
+  test("set keeps its operation ID when it may have been applied", () => {
+    const harness = Harness.connected();
+    const [first, second] = harness.replicasOf("a");
+    first!.answer = (request) => failure(request, "ERR_TIMEOUT", { applied: "maybe" });
+
+    harness.set("a");
+    harness.advance(20);
+
+    expect(attemptsOf(harness)).toEqual([
+      [first!.id, 1, 1],
+      [second!.id, 1, 2],
+    ]);
+  });
+});
+
+test("ClientCore counts retries, failovers and timeouts as a node dies and the others stop answering", () => {
+  const harness = Harness.connected();
+  const countsAfter = (act: () => void) => {
+    harness.get("a", 100);
+    act();
+    harness.advance(100);
+    return { ...harness.core.troubleCounts };
+  };
+  const ignoreCalls = () => {
+    for (const node of harness.nodes) node.answer = () => undefined;
+  };
+
+  expect(countsAfter(() => {})).toEqual({ retries: 0, failovers: 0, timeouts: 0 });
+  expect(countsAfter(() => harness.kill(harness.replicasOf("a")[0]!))).toEqual({
+    retries: 1,
+    failovers: 1,
+    timeouts: 0,
+  });
+  expect(countsAfter(() => {})).toEqual({ retries: 1, failovers: 2, timeouts: 0 });
+  expect(countsAfter(ignoreCalls)).toEqual({ retries: 1, failovers: 2, timeouts: 1 });
 });
 
 describe("ClientCore deadlines", () => {
@@ -755,7 +812,7 @@ describe("ClientCore and the receiver's clock", () => {
               sent.push({
                 notAfter,
                 offset: node.clockOffsetMs,
-                untilMs: sentMs + CLIENT_TIMING.attemptMsMax + 10,
+                untilMs: sentMs + 1_610,
               });
               return undefined;
             };

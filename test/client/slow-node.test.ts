@@ -40,8 +40,10 @@ function spared(): { harness: Harness; slow: ScriptedNode; keys: string[] } {
   const slow = harness.node("n1");
   const keys = keysOwnedBy(harness, slow, 20);
   slow.answer = () => 800;
-  harness.get(keys[0]!, 5_000);
-  harness.advance(200);
+  for (const ms of [900, 160]) {
+    harness.get(keys[0]!, 5_000);
+    harness.advance(ms);
+  }
   return { harness, slow, keys };
 }
 
@@ -75,7 +77,7 @@ test.each([
 });
 
 describe("ClientCore with one slow node", () => {
-  test("answers 98 of 100 calls at once when the node answers after 800 ms, and none after 150", () => {
+  test("answers 98 of 100 calls at once when the node answers after 800 ms, and none after 300", () => {
     const harness = Harness.connected();
     warmUp(harness);
     harness.node("n1").answer = () => 800;
@@ -83,10 +85,10 @@ describe("ClientCore with one slow node", () => {
     const durations = durationsOf(harness, 5_000);
 
     expect(durations[Math.floor(durations.length * 0.98)]).toBeLessThan(10);
-    expect(durations.at(-1)).toBeLessThan(200);
+    expect(durations.at(-1)).toBeLessThan(300);
   });
 
-  test("asks another node at once when a try there was not answered in its time", () => {
+  test("asks another node at once when two calls in a row were overdue there", () => {
     const { harness, slow, keys } = spared();
 
     harness.get(keys[1]!);
@@ -133,8 +135,9 @@ describe("ClientCore with one slow node", () => {
 
     const pauses = askedMs.slice(1).map((ms, index) => ms - askedMs[index]!);
     expect(pauses.length).toBeGreaterThan(3);
-    expect(Math.min(...pauses)).toBeGreaterThan(3_900);
-    expect(Math.max(...pauses)).toBeLessThan(8_400);
+    expect(pauses[0]).toBeLessThan(1_000);
+    expect(pauses.at(-1)).toBeGreaterThan(7_900);
+    expect(Math.max(...pauses)).toBeLessThan(8_600);
   });
 
   test("has the node that it asks instead decide a write which depends on what is there: it would be handed on", () => {

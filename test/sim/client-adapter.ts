@@ -160,6 +160,7 @@ export type ClientInput =
       /** The negotiated capabilities, if the node runs an earlier release. */
       readonly capabilities?: readonly string[];
     }
+  | { readonly kind: "progress"; readonly address: string }
   | { readonly kind: "message"; readonly address: string; readonly message: ClientReply };
 
 export type ClientEffect =

@@ -158,6 +158,7 @@ export class ClientProcess implements Endpoint {
     this.loop.accept(() => {
       const address = this.#addressOf(connection);
       if (address === undefined) return;
+      if (messages.length === 0) this.#step({ kind: "progress", address });
       for (const message of messages) {
         this.#step({ kind: "message", address, message: message as ClientReply });
       }

@@ -6,6 +6,7 @@
 // address.
 
 import type { Message, Path } from "../../src/core/messages/message.ts";
+import { PROGRESS_MS } from "../../src/core/shared/failover-timing.ts";
 import type { NodeIdentity } from "../../src/core/state-machine.ts";
 import type { CheckedCodec, Frame, Role } from "./codec.ts";
 import type { TraceDigest } from "./digest.ts";
@@ -82,8 +83,6 @@ const RETRANSMIT_MS = 200;
 const RETRANSMIT_MS_MAX = 10_000;
 /** Bytes that may wait in one direction of a stuck connection; past it the connection breaks. */
 const HELD_BYTES_MAX = 8 * 1024 * 1024;
-/** How often both ends of a connection learn that a large frame is moving, as in io/transfer-progress.ts. */
-const PROGRESS_MS = 25;
 
 export class Connections {
   /** Set by a scenario that charges for processor time. */
@@ -155,7 +154,9 @@ export class Connections {
       if (!acceptor.isRunning || this.#listeners.get(target.address) !== acceptor) {
         return fail("refused", backMs);
       }
-      if (!acceptor.isResponsive) return fail("timeout", DIAL_TIMEOUT_MS);
+      // A process that is only working through a turn answers afterwards.
+      if (!acceptor.isResponsive && this.processors?.isBusy(acceptor) !== true)
+        return fail("timeout", DIAL_TIMEOUT_MS);
       if (dialler.id === acceptor.id || !isSameCluster(dialler, acceptor)) {
         const by = dialler.introduce();
         const answering = acceptor.introduce();

@@ -83,7 +83,9 @@ export class Network {
   isDisturbed(host: string): boolean {
     if (this.profile.lossChance > 0 || this.#slow.has(host)) return true;
     const touches = (pair: string) => pair.startsWith(`${host}>`) || pair.endsWith(`>${host}`);
-    return [...this.#cuts.keys(), ...this.#loss.keys(), ...this.#thin.keys(), ...this.#throttled.keys()].some(touches);
+    return [...this.#cuts.keys(), ...this.#loss.keys(), ...this.#thin.keys(), ...this.#throttled.keys()].some(
+      touches,
+    );
   }
 
   /** Splits hosts into groups that cannot reach each other. A host in no group still reaches all hosts. */

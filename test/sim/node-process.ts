@@ -373,6 +373,9 @@ export class NodeProcess implements Endpoint {
         this.#channels.closed(connection);
         return;
       }
+      const from = this.#channels.peerOf(connection)?.id;
+      if (messages.length === 0 && connection.path === "peer" && from !== undefined)
+        this.#step({ kind: "peerBatch", from, messages: [] });
       for (const message of messages) {
         if (this.epoch !== epoch || !this.isRunning) return;
         this.#receive(connection, message);

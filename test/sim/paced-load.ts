@@ -1,5 +1,5 @@
-// An open-loop load with default options: calls start at a fixed rate, however slowly earlier ones end. Unlike
-// callers that wait for their replies, it does not relieve a cluster that has fallen behind.
+// An open-loop load with default options: calls start at a fixed rate, however slowly earlier ones end.
+// Unlike callers that wait for their replies, it does not relieve a cluster that has fallen behind.
 
 import type { Operation } from "./client-adapter.ts";
 import type { ClientProcess } from "./client-process.ts";

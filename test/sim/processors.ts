@@ -46,11 +46,15 @@ export class Processors {
   readonly #queue: EventQueue;
   readonly #cores: number;
   readonly #accounts = new Map<ChargedProcess, Account>();
-  #busyCount = 0;
+  readonly #busy = new Set<ChargedProcess>();
 
   constructor(queue: EventQueue, cores: number) {
     this.#queue = queue;
     this.#cores = cores;
+  }
+
+  isBusy(process: ChargedProcess): boolean {
+    return this.#busy.has(process);
   }
 
   /** Delivers a frame at the end of the process's next turn. */
@@ -74,9 +78,9 @@ export class Processors {
     const arrivals = account.unread.splice(0);
     process.pause();
     for (const { deliver } of arrivals) deliver();
-    const slowdown = Math.max(1, ++this.#busyCount / this.#cores);
+    const slowdown = Math.max(1, this.#busy.add(process).size / this.#cores);
     this.#queue.after(charge(arrivals, account) * slowdown, () => {
-      this.#busyCount--;
+      this.#busy.delete(process);
       if (process.epoch === account.epoch) process.resume();
       this.#queue.after(TURN_GAP_MS, () => this.#schedule(process, account));
     });

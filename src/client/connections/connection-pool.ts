@@ -12,15 +12,15 @@
 //
 // Invariants:
 // 1. A link is in `up`, sorted by address, exactly while its phase is `up`.
-// 2. A link that is up, not resting, and silent for `silenceMsMax` is dropped: TCP takes seconds to notice.
+// 2. A link that is up, not resting, and silent for `RECONNECT_SILENCE_MS` is dropped.
 // 3. Only persistent links are dialled without a call that needs them.
 
 import { compareIds } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
 import { interned } from "../../base/string-interning.ts";
 import type { Pong } from "../../core/messages/replies.ts";
+import { HEARTBEAT_MS, RECONNECT_SILENCE_MS } from "../../core/shared/failover-timing.ts";
 import type { Now } from "../../core/state-machine.ts";
-import type { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
 import type { ClientTiming } from "../requests/timeouts-and-limits.ts";
 import type { ClientEffect } from "../state-machine-types.ts";
 import { type LinkFailure, NodeLink } from "./node-link.ts";
@@ -151,19 +151,6 @@ export class ConnectionPool {
     return soonestMs;
   }
 
-  /**
-   * Whether the circuit breaker has ejected this slow node, so that other nodes are tried first. At most a
-   * third of the nodes are ejected. If more seem slow, the likely cause is general overload or a slow client.
-   */
-  isEjected(link: NodeLink, nowMs: number): boolean {
-    const { circuitBreaker } = link;
-    if (!circuitBreaker.isOpen(nowMs)) return false;
-    const isWorse = (other: CircuitBreaker): boolean =>
-      other.isOpen(nowMs) && other.isWorseThan(circuitBreaker);
-    const worse = this.#up.filter((other) => other !== link && isWorse(other.circuitBreaker)).length;
-    return (worse + 1) * 3 <= this.#up.length;
-  }
-
   /** Replaces the members' addresses. Connections to the first `standingLinksMax` of them stay open. */
   setMembers(addresses: readonly string[], now: Now, out: ClientEffect[]): void {
     this.#members = new Set(addresses);
@@ -183,7 +170,7 @@ export class ConnectionPool {
         this.#giveUp(link, `no answer within ${this.#timing.dialMsMax} ms`, now, out);
     }
     const latencies = this.#up.map((link) => link.latency.value).sort((a, b) => a - b);
-    this.#usualLatencyMs = latencies[latencies.length >> 1] ?? Number.POSITIVE_INFINITY;
+    this.#usualLatencyMs = latencies[(latencies.length - 1) >> 1] ?? Number.POSITIVE_INFINITY;
     const peaks = this.#up.map((link) => link.peakLatency.decay(now.monoMs));
     this.#commonPeakMs = peaks.length === 0 ? 0 : Math.min(...peaks);
     this.reconcile(now, out);
@@ -203,7 +190,7 @@ export class ConnectionPool {
   }
 
   #sendFirstPing(link: NodeLink, now: Now, out: ClientEffect[]): void {
-    link.nextMs = now.monoMs + this.#timing.silenceMsMax;
+    link.nextMs = now.monoMs + RECONNECT_SILENCE_MS;
     link.lastHeardMs = now.monoMs;
     this.#ping(link, now, out);
     this.#dueAt(link.nextMs);
@@ -213,11 +200,6 @@ export class ConnectionPool {
   closed(address: string, failure: LinkFailure, now: Now, out: ClientEffect[]): void {
     const link = this.#links.get(address);
     if (link !== undefined && isConnecting(link)) this.#lost(link, failure, now, out);
-  }
-
-  heard(link: NodeLink, now: Now): void {
-    link.lastHeardMs = now.monoMs;
-    link.isResponsive = true;
   }
 
   pong(link: NodeLink, message: Pong, now: Now, out: ClientEffect[]): void {
@@ -231,7 +213,7 @@ export class ConnectionPool {
     link.phase = "up";
     link.backoffMs = this.#timing.redialMsMin;
     link.failure = undefined;
-    link.nextMs = now.monoMs + this.#timing.pingIntervalMs;
+    link.nextMs = now.monoMs + HEARTBEAT_MS;
     this.#dueAt(link.nextMs);
     this.#up.push(link);
     this.#up.sort((a, b) => compareIds(a.address, b.address));
@@ -329,8 +311,8 @@ export class ConnectionPool {
     }
     // Use the same sum as `#recomputeDeadline`, which sets the timer. Another formula could round
     // differently, and the timer would then fire again and again without this condition becoming true.
-    if (now.monoMs >= link.lastHeardMs + this.#timing.silenceMsMax) {
-      this.#giveUp(link, `no answer to heartbeats for ${this.#timing.silenceMsMax} ms`, now, out);
+    if (now.monoMs >= link.lastHeardMs + RECONNECT_SILENCE_MS) {
+      this.#giveUp(link, `no answer to heartbeats for ${RECONNECT_SILENCE_MS} ms`, now, out);
     } else if (link.nextMs <= now.monoMs) {
       link.nextMs = this.#nextCheckMs(link, now.monoMs);
       this.#ping(link, now, out);
@@ -345,9 +327,8 @@ export class ConnectionPool {
 
   /** When a link's next heartbeat check is due. Links that may rest share one timer tick. */
   #nextCheckMs(link: NodeLink, nowMs: number): number {
-    const { pingIntervalMs } = this.#timing;
-    if (this.#restMs(link, nowMs) === 0) return nowMs + pingIntervalMs;
-    return (Math.floor(nowMs / pingIntervalMs) + 1) * pingIntervalMs;
+    if (this.#restMs(link, nowMs) === 0) return nowMs + HEARTBEAT_MS;
+    return (Math.floor(nowMs / HEARTBEAT_MS) + 1) * HEARTBEAT_MS;
   }
 
   /**
@@ -370,6 +351,7 @@ export class ConnectionPool {
 
   #ping(link: NodeLink, now: Now, out: ClientEffect[]): void {
     link.pingedMs = now.monoMs;
+    link.expectReply(now.monoMs);
     const message = { kind: "ping", sentMs: Math.floor(now.monoMs) } as const;
     out.push({ kind: "send", address: link.address, message });
   }
@@ -409,7 +391,7 @@ export class ConnectionPool {
     for (const link of this.#links.values()) {
       if (link.phase === "unused") continue;
       const isExpected = link.phase === "up" && !link.isResting;
-      const silentMs = isExpected ? link.lastHeardMs + this.#timing.silenceMsMax : Number.POSITIVE_INFINITY;
+      const silentMs = isExpected ? link.lastHeardMs + RECONNECT_SILENCE_MS : Number.POSITIVE_INFINITY;
       this.#dueAt(Math.min(link.nextMs, silentMs));
     }
   }

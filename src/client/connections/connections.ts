@@ -21,7 +21,7 @@ import type { ClientInput } from "../state-machine-types.ts";
 export type Dial = (options: DialOptions) => Promise<Link>;
 
 export interface ConnectionsPorts {
-  feed(input: Extract<ClientInput, { kind: "link" | "message" }>): void;
+  feed(input: Extract<ClientInput, { kind: "link" | "message" | "progress" }>): void;
   /** Delivers the replies of one frame. */
   receive(address: string, replies: readonly ClientReply[]): void;
 }
@@ -160,6 +160,9 @@ export class Connections {
       onMessages: (messages) => {
         // The cast is safe: the decoder rejects any message from a node that is not a reply.
         if (!connection.isDropped) this.#ports.receive(address, messages as readonly ClientReply[]);
+      },
+      onProgress: () => {
+        if (!connection.isDropped) this.#ports.feed({ kind: "progress", address });
       },
       onClose: (reason) => {
         this.#lost(address, connection, { reason });

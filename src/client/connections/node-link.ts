@@ -4,6 +4,12 @@
 import type { ErrorCode } from "../../base/errors.ts";
 import type { RingId } from "../../base/ids.ts";
 import { changeBytes } from "../../core/replica/compute-write-effect.ts";
+import {
+  PATIENCE_MS,
+  SILENCE_MS,
+  STALL_MS,
+  TRANSFER_MS_PER_BYTE,
+} from "../../core/shared/failover-timing.ts";
 import type { Now } from "../../core/state-machine.ts";
 import { CallQueue } from "../flow-control/call-queue.ts";
 import { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
@@ -27,13 +33,11 @@ export interface LinkFailure {
 
 /** The fixed overhead of an attempt in bytes, besides its value. */
 export const ATTEMPT_BYTES = 512;
-/** An attempt's timeout grows by 1 ms per 32 KiB of data, and by 1 ms per call in flight ahead of it. */
-const ATTEMPT_MS_PER_BYTE = 1 / 32_768;
+/** An attempt gets this much more time for each call in flight ahead of it. */
 export const ATTEMPT_MS_PER_CALL_BEFORE = 1;
 export const ATTEMPT_MS_TOTAL_MAX = 2_000;
-
-/** The longest timeout that earlier slow replies cause. It leaves time for a failover by default. */
-const PATIENT_MS_MAX = 450;
+/** The time that an attempt gets until the node's latency has been measured. */
+const ATTEMPT_MS_START = 150;
 
 export interface ClusterLatency {
   /** The median of the connected nodes' tail latencies. */
@@ -56,6 +60,13 @@ export class NodeLink {
   failedMs = Number.NEGATIVE_INFINITY;
   failure: LinkFailure | undefined;
   lastHeardMs = 0;
+  /** When the first request since `lastHeardMs` was sent; `Infinity` if none was. */
+  #owesSinceMs = Number.POSITIVE_INFINITY;
+  /** When the node was last heard from after a stall. */
+  #resumedMs = Number.NEGATIVE_INFINITY;
+  /** When the latest large frame was first and last seen to move. */
+  #transferSinceMs = Number.NEGATIVE_INFINITY;
+  #progressMs = Number.NEGATIVE_INFINITY;
   pingedMs = Number.NEGATIVE_INFINITY;
   /** When the last call was sent to this node. */
   usedMs = Number.NEGATIVE_INFINITY;
@@ -68,7 +79,7 @@ export class NodeLink {
   /** Set while a topology update from this node could not be applied: its ring ID and arrival time. */
   mismatch: { readonly ringId: RingId; readonly sinceMs: number } | undefined;
 
-  /** False from a timed-out attempt until the next message; the node is tried last meanwhile. */
+  /** False while the node is silent (`requests/overdue-attempts.ts`). It is tried last meanwhile. */
   isResponsive = true;
   /** Kept across reconnections, because a bad network path outlives a connection. */
   readonly circuitBreaker = new CircuitBreaker();
@@ -97,7 +108,7 @@ export class NodeLink {
     this.#timing = timing;
     this.nextMs = nowMs;
     this.backoffMs = timing.redialMsMin;
-    this.latency = new SkewedAverage({ start: timing.attemptMsStart / 4, rise: 0.25, fall: 0.01 });
+    this.latency = new SkewedAverage({ start: ATTEMPT_MS_START / 4, rise: 0.25, fall: 0.01 });
   }
 
   /** Resets the per-connection state. */
@@ -111,6 +122,43 @@ export class NodeLink {
     return capability === undefined || this.capabilities === "all" || this.capabilities.includes(capability);
   }
 
+  expectReply(nowMs: number): void {
+    if (nowMs < this.#owesSinceMs) this.#owesSinceMs = nowMs;
+  }
+
+  heard(nowMs: number): void {
+    if (this.#isStalled(nowMs)) this.#resumedMs = nowMs;
+    this.#owesSinceMs = Number.POSITIVE_INFINITY;
+    this.lastHeardMs = nowMs;
+    this.isResponsive = true;
+  }
+
+  /** Records that a part of a large frame has crossed the connection. */
+  progressed(nowMs: number): void {
+    if (this.lastHeardMs > this.#progressMs) this.#transferSinceMs = nowMs;
+    this.#progressMs = nowMs;
+    this.heard(nowMs);
+  }
+
+  /** Whether a large frame is moving that may hold a request sent at `sentMs`, or its reply. */
+  mayBeTransferring(sentMs: number, nowMs: number): boolean {
+    return sentMs <= this.#transferSinceMs && nowMs - this.#progressMs < SILENCE_MS;
+  }
+
+  /** Whether the node is fit to fail over to. Nodes that have stalled together resume one after another. */
+  isRunning(nowMs: number): boolean {
+    return !this.#isStalled(nowMs) && nowMs - this.#resumedMs >= STALL_MS && !this.isEjected(nowMs);
+  }
+
+  #isStalled(nowMs: number): boolean {
+    return nowMs - this.#owesSinceMs >= STALL_MS + this.window.baseMs;
+  }
+
+  /** Whether the node stays much slower than its peers, which are then tried first. */
+  isEjected(nowMs: number): boolean {
+    return this.circuitBreaker.isOpen(nowMs, this.inFlight > 0);
+  }
+
   took(ms: number): void {
     this.latency.sample(ms);
     this.meanLatency.sample(ms);
@@ -120,7 +168,7 @@ export class NodeLink {
     this.usedMs = nowMs;
     this.inFlight += 1;
     this.bytesInFlight += bytes;
-    this.circuitBreaker.sent(nowMs);
+    this.expectReply(nowMs);
   }
 
   /** Frees an ended attempt's share of the congestion window. */
@@ -146,7 +194,7 @@ export class NodeLink {
   answered(sentMs: number, { monoMs }: Now, ownMs: number): void {
     this.took(monoMs - sentMs);
     this.peakLatency.sample(monoMs - sentMs);
-    this.circuitBreaker.answered(sentMs, monoMs);
+    this.circuitBreaker.succeeded(sentMs);
     this.window.answered(sentMs, this.inFlight, monoMs, ownMs);
   }
 
@@ -170,18 +218,20 @@ export class NodeLink {
   }
 
   /**
-   * How long to wait for this node's reply before trying another node. The timeout grows with this node's
-   * latency, up to a cap, so that calls fail over from a slow node. The cap is based on the median latency of
-   * all nodes, and is raised for a node with a long network round trip. If all nodes have recently been
-   * slow, the timeout stays long, because a retry elsewhere would only add load.
+   * After how long an attempt is overdue, and a write may no longer start. The time grows with this node's
+   * latency, up to a cap, so that a slow node shows. The cap is based on the median latency of all nodes, and
+   * is raised for a node with a long network round trip. If all nodes have recently been slow, the time stays
+   * long, so that they need not refuse writes as late.
    */
   attemptMs(bytes: number, { usualLatencyMs, commonPeakMs }: ClusterLatency): number {
-    const { attemptMsMin, attemptMsMax } = this.#timing;
-    const fairMs = Math.max(4 * usualLatencyMs, attemptMsMin + 2 * this.window.baseMs);
-    const usualMs = Math.min(attemptMsMax, Math.max(attemptMsMin, Math.min(4 * this.latency.value, fairMs)));
-    const loadMs = bytes * ATTEMPT_MS_PER_BYTE + this.inFlight * ATTEMPT_MS_PER_CALL_BEFORE;
-    const patientMs = Math.min(PATIENT_MS_MAX, 4 * commonPeakMs);
-    return Math.min(ATTEMPT_MS_TOTAL_MAX, Math.max(usualMs, patientMs) + loadMs);
+    const fairMs = Math.max(4 * usualLatencyMs, SILENCE_MS + 2 * this.window.baseMs);
+    const usualMs = Math.max(
+      SILENCE_MS,
+      Math.min(4 * this.latency.value, fairMs),
+      Math.min(PATIENCE_MS, 4 * commonPeakMs),
+    );
+    const queuedMs = this.inFlight * ATTEMPT_MS_PER_CALL_BEFORE;
+    return Math.min(ATTEMPT_MS_TOTAL_MAX, usualMs + queuedMs) + bytes * TRANSFER_MS_PER_BYTE;
   }
 }
 

@@ -1,10 +1,13 @@
 // Request batching: consecutive reads by synchronous code are sent as one batch, and increments of one key
 // are merged (api/increment-coalescing.ts). Pending reads and increments are sent before any other call
 // starts, which preserves the order of calls.
+//
+// Requests leave the process at the end of the event loop's turn. So a read whose turn has used up much of
+// its timeout gets the whole of it again.
 
 import type { Now } from "../../core/state-machine.ts";
 import { readNow } from "../../io/clock.ts";
-import { queueMicrotask } from "../../io/real-timers.ts";
+import { queueMicrotask, setImmediate } from "../../io/real-timers.ts";
 import { type IncrementRequest, Increments, type StartCall } from "../api/increment-coalescing.ts";
 import type { ClientCore } from "../client-core.ts";
 import { GROUP_READS_MAX } from "../requests/read-batch.ts";
@@ -12,6 +15,17 @@ import type { ClientInput, GetOptions } from "../state-machine-types.ts";
 import type { Waiter } from "../waiters.ts";
 import type { CoreRunner } from "./core-runner.ts";
 import type { PendingCalls } from "./pending-calls.ts";
+
+/** Shorter turns extend no timeout, because extending costs an overloaded client processor time. */
+const BLOCKED_SHARE = 1 / 4;
+
+/** A batch that has started, with consecutive call IDs. */
+interface StartedBatch {
+  readonly callId: number;
+  readonly count: number;
+  readonly startMs: number;
+  readonly timeoutMs: number;
+}
 
 /** Consecutive reads that are passed to the client's state machine as one batch. */
 interface ReadBatch {
@@ -36,6 +50,7 @@ export class Batches {
   readonly #calls: PendingCalls;
   readonly #increments: Increments;
   #readBatch: ReadBatch | undefined;
+  readonly #startedInTurn: StartedBatch[] = [];
 
   constructor(core: ClientCore, ports: BatchesPorts) {
     this.#core = core;
@@ -78,7 +93,23 @@ export class Batches {
     const { get, timeoutMs } = batch;
     const deadlineMs = now.monoMs + timeoutMs;
     const { keys, waiters } = this.#core.mayRefuse ? this.#refuseSome(batch, deadlineMs, now) : batch;
-    if (keys.length > 0) this.enterGets({ keys, get, deadlineMs, neverShed: false }, waiters, now);
+    if (keys.length === 0) return;
+    const callId = this.enterGets({ keys, get, deadlineMs, neverShed: false }, waiters, now);
+    const started = { callId, count: keys.length, startMs: now.monoMs, timeoutMs };
+    if (this.#startedInTurn.push(started) === 1) setImmediate(this.#onTurnEnd);
+  };
+
+  readonly #onTurnEnd = (): void => {
+    const { monoMs } = readNow();
+    const blocked = new Map<number, number[]>();
+    for (const { callId, count, startMs, timeoutMs } of this.#startedInTurn.splice(0)) {
+      if (monoMs - startMs < BLOCKED_SHARE * timeoutMs) continue;
+      const callIds = blocked.get(timeoutMs) ?? [];
+      for (let index = 0; index < count; index++) callIds.push(callId + index);
+      blocked.set(timeoutMs, callIds);
+    }
+    for (const [timeoutMs, callIds] of blocked)
+      this.#stepper.feed({ kind: "extend", callIds, deadlineMs: monoMs + timeoutMs });
   };
 
   /** Starts one read per key now, each with its own result callback. Returns the first of their call IDs. */

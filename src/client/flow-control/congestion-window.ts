@@ -3,8 +3,8 @@
 // would time out and be retried, which adds load.
 //
 // Additive increase, multiplicative decrease (AIMD; Jacobson, "Congestion avoidance and control", 1988), with
-// three congestion signals: an overload rejection, an attempt timeout, and latency far above the unloaded
-// baseline (as in TCP Vegas, delay comes before loss). Queueing delay is proportional to the window, so the
+// two congestion signals: an overload rejection, and latency far above the unloaded baseline
+// (as in TCP Vegas, delay comes before loss). Queueing delay is proportional to the window, so the
 // delay tells how far to shrink it. The window shrinks at most once per round trip: attempts sent before the
 // last decrease say nothing about the new size.
 //
@@ -12,14 +12,10 @@
 // is short of CPU time is slow however few calls it gets, and smaller batches would only make each call cost
 // more.
 
-/** The initial window, in calls: large enough that a few hundred concurrent callers never have to queue. */
-const START = 1_024;
 /**
- * The initial value of the slow-start limit, a second cap on calls in flight that grows by one with each
- * reply. Slow start protects a node that has just started and cannot yet answer hundreds of calls in
- * time. The congestion window itself does not start this small: after a decrease it would regrow too slowly.
+ * The initial window, in calls. It doubles with each round trip in which it is used and replies are prompt.
  */
-const SLOW_START_SIZE = 32;
+const START = 256;
 /** A window of this size carries 1,000 calls/s at a latency of 250 ms. */
 const BATCHING_SIZE = 256;
 /**
@@ -31,7 +27,7 @@ const LONG_DELAY_SIZE = 128;
 const SIZE_MIN = 16;
 /** The largest window: half of the requests that a node allows in flight on one connection. */
 export const WINDOW_MAX = 8_192;
-/** The factor by which the congestion window shrinks after an overload rejection or a timeout. */
+/** The factor by which the congestion window shrinks after an overload rejection. */
 const AFTER_REFUSAL = 0.7;
 const AFTER_DELAY_MAX = 0.85;
 const AFTER_DELAY_MIN = 0.3;
@@ -51,7 +47,6 @@ const ANSWERS_REMEMBERED = 64;
 /** The congestion window of one link. Times are monotonic milliseconds. */
 export class CongestionWindow {
   #size = START;
-  #slowStartSize = SLOW_START_SIZE;
   /** Slow-start threshold: below this size the congestion window grows exponentially, above it linearly. */
   #threshold = WINDOW_MAX;
   #grownMs = Number.NEGATIVE_INFINITY;
@@ -63,11 +58,7 @@ export class CongestionWindow {
 
   /** Calls that may be in flight, from 16 to 8,192. */
   get size(): number {
-    return Math.floor(this.#room());
-  }
-
-  #room(): number {
-    return Math.min(this.#size, this.#slowStartSize);
+    return Math.floor(this.#size);
   }
 
   /** The baseline (unloaded) latency, at most 200 ms. */
@@ -77,9 +68,8 @@ export class CongestionWindow {
 
   /** Estimates the milliseconds needed to answer this many calls at the current rate. */
   drainMs(calls: number, nowMs: number): number {
-    // Slow start reaches the batching size within three round trips, whatever the latency.
-    const windows = calls / Math.max(this.#room(), Math.min(this.#size, BATCHING_SIZE));
-    const isDoubling = this.#room() < this.#threshold && nowMs - this.#grownMs < this.baseMs + GROWTH_MS;
+    const windows = calls / this.#size;
+    const isDoubling = this.#size < this.#threshold && nowMs - this.#grownMs < this.baseMs + GROWTH_MS;
     return this.#answerMs * (isDoubling ? Math.log2(1 + windows) : windows);
   }
 
@@ -98,7 +88,7 @@ export class CongestionWindow {
     const nodeDelayMs = excessMs - ownMs;
     const sizeMin = nodeDelayMs < LONG_DELAY_MS ? BATCHING_SIZE : LONG_DELAY_SIZE;
     // Lag in this process is not congestion: it never shrinks the window, but it does stop the growth.
-    if (excessMs < GROWTH_MS || this.#room() < sizeMin) this.#grow(inFlight, nowMs);
+    if (excessMs < GROWTH_MS || this.#size < sizeMin) this.#grow(inFlight, nowMs);
     else if (nodeDelayMs > DELAY_MS) {
       const factor = Math.max(AFTER_DELAY_MIN, Math.min(AFTER_DELAY_MAX, DELAY_MS / nodeDelayMs));
       const hasShrunk = this.#size > sizeMin;
@@ -113,14 +103,8 @@ export class CongestionWindow {
     this.#cut(sentMs, Math.max(SIZE_MIN, this.#size * AFTER_REFUSAL), nowMs);
   }
 
-  /** Shrinks the window after an attempt timed out. */
-  timedOut(sentMs: number, nowMs: number): void {
-    this.#cut(sentMs, Math.max(BATCHING_SIZE, this.#size * AFTER_REFUSAL), nowMs);
-  }
-
   #grow(inFlight: number, nowMs: number): void {
-    const isUsed = 2 * inFlight >= this.#room();
-    this.#slowStartSize = Math.min(WINDOW_MAX, this.#slowStartSize + 1);
+    const isUsed = 2 * inFlight >= this.#size;
     // Grow the window only if at least half of it is in use: light load does not prove that more would fit.
     if (!isUsed) return;
     this.#grownMs = nowMs;

@@ -1,5 +1,7 @@
 // A client's read and load statistics.
 
+import type { TroubleCounts } from "../state-machine-types.ts";
+
 /** Counters of one client since it connected, and its hit ratio. */
 export interface CacheStats {
   /** Reads that found a fresh value, counted per key. */
@@ -19,6 +21,12 @@ export interface CacheStats {
   readonly loadsAlone: number;
   /** Loaded values that were not stored: a newer write won, they were too large, or the write failed. */
   readonly notKept: number;
+  /** Requests that were sent again, after a delay, a lost connection or a refusal. */
+  readonly retries: number;
+  /** Requests that another node answered in place of the key's first replica. */
+  readonly failovers: number;
+  /** Requests that failed because their time ran out. */
+  readonly timeouts: number;
   /** The near cache's size and hits (option `near` of `connect`). */
   readonly near: NearStats;
 }
@@ -30,6 +38,7 @@ export interface NearStats {
 }
 
 const NO_NEAR: NearStats = Object.freeze({ hits: 0, entries: 0, bytes: 0 });
+const NO_TROUBLE: Readonly<TroubleCounts> = Object.freeze({ retries: 0, failovers: 0, timeouts: 0 });
 
 export class LoadStats {
   #hits = 0;
@@ -46,7 +55,7 @@ export class LoadStats {
     else this.#misses++;
   }
 
-  snapshot(near = NO_NEAR): CacheStats {
+  snapshot(near = NO_NEAR, trouble = NO_TROUBLE): CacheStats {
     const reads = this.#hits + this.#misses;
     return {
       hits: this.#hits,
@@ -58,6 +67,7 @@ export class LoadStats {
       loadMs: Math.round(this.loadMsTotal),
       loadsAlone: this.aloneTotal,
       notKept: this.lostTotal,
+      ...trouble,
       near,
     };
   }

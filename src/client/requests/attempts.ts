@@ -28,9 +28,9 @@ import {
   requestBytes,
 } from "../connections/node-link.ts";
 import type { TopologyView } from "../connections/topology-view.ts";
-import type { CallRequest, ClientEffect, GetOptions } from "../state-machine-types.ts";
+import type { CallRequest, ClientEffect, GetOptions, TroubleCounts } from "../state-machine-types.ts";
 import { type Attempt, buildRequest, type Call, scopeOf } from "./call.ts";
-import { DirectSet } from "./fast-path-writes.ts";
+import { DirectSet } from "./direct-set.ts";
 import { ReadGroup } from "./read-batch.ts";
 import type { Router } from "./router.ts";
 
@@ -46,8 +46,10 @@ const HEDGE_MS_MAX = 50;
 const PLACEHOLDER_MS = 300;
 /** Extra timeout for a transaction commit, because a retry would abort a commit that is still running. */
 const COMMIT_MS = 2_000;
+const TRANSFER_DOUBLINGS_MAX = 5;
 
 export interface AttemptsParts {
+  readonly counts: TroubleCounts;
   readonly clientId: number;
   readonly view: TopologyView;
   readonly links: ConnectionPool;
@@ -98,7 +100,9 @@ export class Attempts {
   send(call: Call, link: NodeLink, now: Now, out: ClientEffect[], isHedge = false): void {
     const { clientId, links, view } = this.#parts;
     const { request } = call;
-    const attemptMs = link.attemptMs(requestBytes(request), links) + waitingMs(request);
+    // Each retry allows for a link of half the bandwidth, since the value may have arrived too late.
+    const slowdown = 2 ** Math.min(call.attemptCount, TRANSFER_DOUBLINGS_MAX);
+    const attemptMs = link.attemptMs(slowdown * requestBytes(request), links) + waitingMs(request);
     const untilMs = Math.min(call.deadlineMs, now.monoMs + attemptMs);
     const id = this.#table.nextId();
     const bytes = link.weightOf(request);
@@ -125,6 +129,7 @@ export class Attempts {
     });
     out.push({ kind: "send", address: link.address, message });
     if (isHedge) return;
+    if (attempt.number > 1) this.#parts.counts.retries++;
     const read = request.kind === "get" ? scopeOf(request, view.defaultRead) : undefined;
     this.#waitFor(attempt, untilMs, this.#hedgeAtMs(read, now.monoMs));
   }

@@ -13,10 +13,11 @@ import type { ConnectionPool } from "../connections/connection-pool.ts";
 import type { TopologyView } from "../connections/topology-view.ts";
 import { LoadShedding } from "../flow-control/load-shedding.ts";
 import { HEDGES, RETRIES, RetryBudget } from "../flow-control/retry-budget.ts";
-import type { CallRequest, ClientEffect, ClientInput } from "../state-machine-types.ts";
+import type { CallRequest, ClientEffect, ClientInput, TroubleCounts } from "../state-machine-types.ts";
 import { Attempts, type ReadTimes } from "./attempts.ts";
 import { type Attempt, Call, scopeOf } from "./call.ts";
-import { type DirectSet, DirectSets, type FallbackReason } from "./fast-path-writes.ts";
+import type { DirectSet } from "./direct-set.ts";
+import { DirectSets, type FallbackReason } from "./fast-path-writes.ts";
 import { ReadGroup } from "./read-batch.ts";
 import type { RecentWrites } from "./recent-writes.ts";
 import { RetryPolicy } from "./retry-policy.ts";
@@ -34,6 +35,7 @@ export interface CallsParts {
 }
 
 export class Calls {
+  readonly counts: TroubleCounts = { retries: 0, failovers: 0, timeouts: 0 };
   readonly retryPolicy: RetryPolicy;
   readonly queues: LoadShedding;
   /** Writes sent straight to all replicas. One becomes a `Call` only if it is retried via a coordinator. */
@@ -52,6 +54,7 @@ export class Calls {
 
   constructor({ clientId, timing, view, links, router, prng, recentWrites }: CallsParts, now: Now) {
     const alarms = this.#alarms;
+    const { counts } = this;
     this.#timing = timing;
     this.#view = view;
     this.#router = router;
@@ -62,12 +65,21 @@ export class Calls {
     const makeCall = this.#make.bind(this);
     const table = new IdTable<Attempt | ReadGroup | DirectSet>();
     const sendDirect = this.#sendDirect.bind(this);
-    const attempts = new Attempts({ clientId, view, links, router, alarms, table, makeCall, sendDirect });
+    const attempts = new Attempts({
+      counts,
+      clientId,
+      view,
+      links,
+      router,
+      alarms,
+      table,
+      makeCall,
+      sendDirect,
+    });
     const direct = new DirectSets({
-      ...{ clientId, view, links, table, bytesMax: timing.directBytesMax },
+      ...{ counts, clientId, view, links, table, bytesMax: timing.directBytesMax },
       roomOn: (link, at, out) => attempts.roomOn(link, at, out),
-      missed: (link, sentMs, at, out) =>
-        this.retryPolicy.missed(link, { sentMs, isNodeAtFault: true }, at, out),
+      maybeGiveUp: (overdue, at, out) => this.retryPolicy.maybeGiveUp(overdue, at, out),
       handOver: (set, reason, at, out) => this.#fallBack(set, reason, at, out),
     });
     const over = (call: Call) => this.#open.delete(call.id);
@@ -77,7 +89,7 @@ export class Calls {
     this.queues = queues;
     this.direct = direct;
     const parts = { timing, links, router, prng, alarms, attempts, direct, queues, budget, hedges, over };
-    this.retryPolicy = new RetryPolicy(parts, now);
+    this.retryPolicy = new RetryPolicy({ ...parts, counts, nextOpSeq: () => ++this.#opSeq }, now);
   }
 
   get pending(): number {
@@ -150,6 +162,8 @@ export class Calls {
       call.note(link.address, outcome, outcome === "refused" ? "no" : "maybe");
       if (outcome === "no answer") call.tried(link);
     }
+    if (set.earlierHolder !== undefined)
+      call.note(set.earlierHolder.address, "stored under another ring", "maybe");
     this.#open.set(callId, call);
     this.retryPolicy.fallBack(call, reason, now, out);
   }

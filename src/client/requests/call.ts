@@ -58,7 +58,7 @@ export class Call implements Alarmed, QueuedCall {
   readonly target: string;
   readonly isWrite: boolean;
   /** The operation ID, by which nodes deduplicate retries of a write; the same for all attempts. */
-  readonly opSeq: number;
+  opSeq: number;
   phase: CallPhase = "waiting";
   isSettled = false;
   /** When the call's timer fires. */
@@ -83,7 +83,6 @@ export class Call implements Alarmed, QueuedCall {
   queuedSinceMs = 0;
   /** The client's count of received frames when the call was queued. Shows whether any has come since. */
   queuedAfter = 0;
-  queuedMs = 0;
   attemptCount = 0;
   /** The number of attempts made in earlier retry rounds. */
   attemptsBefore = 0;
@@ -183,6 +182,14 @@ export class Call implements Alarmed, QueuedCall {
       this.#roundOthers ??= [];
       this.#roundOthers.push(link);
     }
+  }
+
+  /** Makes the next attempt the first of a new operation. No earlier attempt may have been applied. */
+  startOver(opSeq: number): void {
+    this.opSeq = opSeq;
+    this.attemptCount = 0;
+    this.rounds += 1;
+    this.beginRound();
   }
 
   beginRound(): void {

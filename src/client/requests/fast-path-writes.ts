@@ -2,6 +2,7 @@
 // of the key at once, and counts their acks. This takes one round trip instead of a coordinator's two.
 //
 //   sent to all --> a quorum (including the first replica) acks: success --> all have acked: done
+//              |--> refused while the ring changes: send the same version again, under the new ring
 //              \--> anything else: retry the same operation through a coordinator
 //
 // All replicas must be connected, be alive and support the fast path, and a quorum must be in sync. The key's
@@ -18,7 +19,7 @@
 // Invariants:
 // 1. Nothing is acknowledged without the key's first replica, because that replica answers reads without
 //    asking the others.
-// 2. Acks are accepted only within {@link ANSWERED_MS_MAX} of sending. A replica that restarts in between
+// 2. Acks are accepted only within {@link FAST_PATH_MS} of sending. A replica that restarts in between
 //    stays out of quorums for longer than that (`core/replica/paxos-promises.ts`).
 // 3. If a replica may have missed a write, the client tells a replica that has the write. Replicas track each
 //    write until the client reports it as finished, so they can also repair it if the client dies first.
@@ -35,6 +36,7 @@ import type { Change, Entry, WriteMode } from "../../core/messages/values.ts";
 import { REPLICATION_DEFAULTS } from "../../core/options.ts";
 import { decide } from "../../core/replica/compute-write-effect.ts";
 import { hasMetadata } from "../../core/shared/entry-metadata.ts";
+import { ASK_AGAIN_MS, CONFIRM_MS, FAST_PATH_MS, SILENCE_MS } from "../../core/shared/failover-timing.ts";
 import type { Now } from "../../core/state-machine.ts";
 import { originOfClient } from "../../core/write/fast-path-handler.ts";
 import { ClusterClock } from "../connections/cluster-clock.ts";
@@ -42,17 +44,16 @@ import type { ConnectionPool } from "../connections/connection-pool.ts";
 import { ATTEMPT_BYTES, type NodeLink } from "../connections/node-link.ts";
 import type { TopologyView } from "../connections/topology-view.ts";
 import { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
-import type { CallRequest, ClientEffect, ClientInput } from "../state-machine-types.ts";
+import type { CallRequest, ClientEffect, TroubleCounts } from "../state-machine-types.ts";
+import { DirectSet, FIRST, type SetInput } from "./direct-set.ts";
+import { type OverdueAttempt, RECHECK_MS } from "./overdue-attempts.ts";
 
 /** The most replicas to which a client writes directly. With more, going through one node costs less. */
 const COPIES_MAX = 3;
-const ANSWERED_MS_MAX = 500;
 /** An `async` write does not wait for a replica whose round trip is this much longer than the first one's. */
 const FARTHER_MS_MAX = 1;
 /** A write with a TTL takes the fast path only if the client knows the cluster's clock this precisely. */
 const CLOCK_ERROR_MS_MAX = 20;
-/** How often the client reports finished fast-path writes, so that replicas can stop tracking them. */
-const CONFIRM_MS = 250;
 const CONFIRM_SETS_MAX = 1_024;
 /** The most under-replicated writes that the wire format allows in one `confirm` message. */
 const LACKING_MAX = 1_024;
@@ -63,76 +64,14 @@ const CONTESTED_MAX = 1_000;
 
 type SetRequest = Extract<CallRequest, { kind: "write" }>;
 type PlainSet = Extract<Change, { type: "set" }>;
-type SetInput = Extract<ClientInput, { kind: "call" }>;
-
-/** A `set` sent straight to all replicas. It is kept until the last replica answers or times out. */
-export class DirectSet {
-  readonly id: number;
-  readonly opSeq: number;
-  readonly sentMs: number;
-  /** When the client stops waiting for acks. */
-  readonly endMs: number;
-  readonly input: SetInput;
-  /** Changes only when the caller extends the deadline. */
-  deadlineMs: number;
-  /** The connections to the key's replicas, in ring order. */
-  readonly links: readonly NodeLink[];
-  readonly bytes: number;
-  /** Bit mask, by index in `links`, of the replicas that have not answered. */
-  waiting: number;
-  /** Bit masks of the replicas that stored the write, and of the in-sync replicas among them. */
-  stored = 0;
-  counted = 0;
-  /** Bit mask of the replicas that rejected the write. */
-  refused = 0;
-  /** The caller has its result, or the write was handed to a coordinator. */
-  isSettled = false;
-  /** A replica rejected the write with an error that every other node would return too. */
-  isDenied = false;
-
-  constructor(
-    input: SetInput,
-    plan: Pick<DirectSet, "id" | "opSeq" | "sentMs" | "endMs" | "links" | "bytes">,
-  ) {
-    this.input = input;
-    this.deadlineMs = input.deadlineMs;
-    this.id = plan.id;
-    this.opSeq = plan.opSeq;
-    this.sentMs = plan.sentMs;
-    this.endMs = plan.endMs;
-    this.links = plan.links;
-    this.bytes = plan.bytes;
-    this.waiting = this.all;
-  }
-
-  get key(): string {
-    return (this.input.request as SetRequest).key;
-  }
-
-  get all(): number {
-    return (1 << this.links.length) - 1;
-  }
-
-  outcomes(): readonly (readonly [NodeLink, "stored" | "refused" | "no answer"])[] {
-    return this.links.map((link, index) => {
-      const bit = 1 << index;
-      const isRefused = (this.refused & bit) !== 0;
-      return [link, isRefused ? "refused" : (this.stored & bit) !== 0 ? "stored" : "no answer"];
-    });
-  }
-
-  /** Whether the write can be forgotten: it succeeded or was passed to a coordinator, and no ack is due. */
-  get isOver(): boolean {
-    return this.isSettled && this.waiting === 0;
-  }
-}
 
 /** Why a write that was sent straight to the replicas is retried through a coordinator node. */
 export type FallbackReason =
-  | { readonly kind: "refused" | "silent" }
+  | { readonly kind: "failed" | "expired" }
   | { readonly kind: "overloaded"; readonly link: NodeLink; readonly retryAfterMs: number };
 
 export interface DirectSetsParts {
+  readonly counts: TroubleCounts;
   readonly clientId: number;
   readonly view: TopologyView;
   readonly links: ConnectionPool;
@@ -142,8 +81,8 @@ export interface DirectSetsParts {
   readonly bytesMax: number;
   /** Called when a link has room again, to send its queued calls. */
   roomOn(link: NodeLink, now: Now, out: ClientEffect[]): void;
-  /** Called when the first replica has not answered before the attempt's timeout. */
-  missed(link: NodeLink, sentMs: number, now: Now, out: ClientEffect[]): void;
+  /** Called while a write is overdue. Returns whether to retry it through a coordinator. */
+  maybeGiveUp(overdue: OverdueAttempt, now: Now, out: ClientEffect[]): boolean;
   /** Retries the write through a coordinator, as its second attempt. */
   handOver(set: DirectSet, reason: FallbackReason, now: Now, out: ClientEffect[]): void;
 }
@@ -154,7 +93,7 @@ export class DirectSets {
   readonly #origin: number;
   readonly #clock = new HybridClock(REPLICATION_DEFAULTS.clockSkewMsMax);
   readonly #time = new ClusterClock();
-  /** After a replica rejects a write, suspends the fast path for a few seconds and then tests it again. */
+  /** Suspends the fast path while replicas keep rejecting it. */
   readonly #circuitBreaker = new CircuitBreaker();
   /** Keys that other clients also write, each with the time until which it avoids the fast path. */
   readonly #contested = new Map<string, number>();
@@ -163,8 +102,9 @@ export class DirectSets {
   #finishedCount = 0;
   /** The number of fast-path writes whose callers are still waiting. */
   #pending = 0;
-  /** When to check for timeouts next: no later than the earliest timeout of any write. */
-  #endsMs = Number.POSITIVE_INFINITY;
+  /** No later than the earliest `checkMs` of any write. */
+  #checkMs = Number.POSITIVE_INFINITY;
+  #ringChangedMs = Number.NEGATIVE_INFINITY;
   // When the replicas must next be told which fast-path writes have finished.
   #confirmMs = Number.POSITIVE_INFINITY;
   #unconfirmed = 0;
@@ -182,7 +122,7 @@ export class DirectSets {
   }
 
   deadline(): number {
-    return Math.min(this.#endsMs, this.#confirmMs);
+    return Math.min(this.#checkMs, this.#confirmMs);
   }
 
   /** Sends a set to all replicas. Returns false, having sent nothing, if it must go to a coordinator. */
@@ -192,26 +132,23 @@ export class DirectSets {
     if (change === undefined || now.monoMs >= input.deadlineMs) return false;
     const { key, write = this.#parts.view.defaultWrite } = input.request as SetRequest;
     const size = change.value.length;
-    if (size > bytesMax || this.#circuitBreaker.isOpen(now.monoMs) || this.#isContested(key, now.monoMs))
+    if (
+      size > bytesMax ||
+      this.#circuitBreaker.isOpen(now.monoMs, this.#pending > 0) ||
+      this.#isContested(key, now.monoMs)
+    )
       return false;
     if (change.ttlMs > 0 && this.#time.errorMs(now.monoMs) > CLOCK_ERROR_MS_MAX) return false;
     const wallMs = this.#time.wallMs(now.monoMs);
     const links = this.#linksFor(slotOfKey(key), ATTEMPT_BYTES + size, now.monoMs);
     if (wallMs === undefined || links === undefined) return false;
     if (write === "async" && !areEquallyNear(links)) return false;
-    const { table, links: linkTable } = this.#parts;
-    const sentMs = now.monoMs;
-    const attemptMs = Math.min(ANSWERED_MS_MAX, links[0]!.attemptMs(size, linkTable));
-    const endMs = Math.min(input.deadlineMs, sentMs + attemptMs);
-    const id = table.nextId();
-    const set = new DirectSet(input, { id, opSeq, sentMs, endMs, links, bytes: ATTEMPT_BYTES + size });
-    table.add(id, set);
-    this.#sendAll(set, this.#entryOf(key, change, opSeq, wallMs), out);
+    const set = new DirectSet(input, this.#entryOf(key, change, opSeq, wallMs), now.monoMs);
+    this.#sendRound(set, links, now.monoMs, out);
     this.#sets.push(set);
     this.#pending++;
     this.#lastSeq = opSeq;
-    this.#endsMs = Math.min(this.#endsMs, endMs);
-    this.#confirmMs = Math.min(this.#confirmMs, sentMs + CONFIRM_MS);
+    this.#confirmMs = Math.min(this.#confirmMs, now.monoMs + CONFIRM_MS);
     if (++this.#unconfirmed >= CONFIRM_SETS_MAX) this.#confirm(now, out);
     return true;
   }
@@ -225,18 +162,29 @@ export class DirectSets {
     return { key, version, origin: this.#origin, expiresAt, format, value, opClient, opSeq, opAttempt: 1 };
   }
 
-  #sendAll({ id, links, bytes, sentMs, endMs }: DirectSet, entry: Entry, out: ClientEffect[]): void {
-    const ringId = this.#parts.view.ringId as RingId; // there are replicas, so there is a ring
+  #sendRound(set: DirectSet, links: readonly NodeLink[], sentMs: number, out: ClientEffect[]): void {
+    const { table, view } = this.#parts;
+    const { entry, bytes, endMs } = set;
+    const ringId = view.ringId as RingId; // there are replicas, so there is a ring
     const over = entry.version - 1;
-    this.#circuitBreaker.sent(sentMs);
+    const id = table.nextId();
+    table.add(id, set);
+    set.beginRound(id, links);
+    this.#checkAt(set, sentMs + links[0]!.attemptMs(0, this.#parts.links));
     for (const link of links) {
       if (link === links[0]) link.sent(bytes, sentMs);
       else link.sentAside(bytes, sentMs);
+      link.expectReply(sentMs);
       const notAfter = link.clock.toRemoteMs(endMs);
       const message = { kind: "replicate", id, ringId, purpose: "client", entry, over, notAfter } as const;
       out.push({ kind: "send", address: link.address, message });
       if (!this.#lacking.has(link)) this.#lacking.set(link, []);
     }
+  }
+
+  #checkAt(set: DirectSet, atMs: number): void {
+    set.checkMs = Math.min(set.endMs, atMs);
+    this.#checkMs = Math.min(this.#checkMs, set.checkMs);
   }
 
   /** The links to the slot's replicas; `undefined` unless all are fit and have room. */
@@ -254,17 +202,20 @@ export class DirectSets {
       // A replica that is still copying stores the write, but the quorum must do without it.
       const isSpare = index > 0 && member?.ringState === "warming" && member.liveness === "alive";
       if (isSpare ? spare-- === 0 : !view.isHealthy(id)) return undefined;
-      const isFree =
-        index === 0 ? link.hasRoom(bytes) && !table.isEjected(link, nowMs) : link.hasRoomAside(bytes);
+      const isFree = index === 0 ? link.hasRoom(bytes) && !link.isEjected(nowMs) : link.hasRoomAside(bytes);
       if (!isFree) return undefined;
       links[index] = link;
     }
     return links;
   }
 
-  /** Reopens the fast path: the replicas' rejections so far were due to the outdated ring. */
   ringChanged(now: Now): void {
-    this.#circuitBreaker.excuse(now.monoMs);
+    this.#ringChangedMs = now.monoMs;
+  }
+
+  /** Whether some nodes may still have another ring than this client. */
+  #isRingChanging(now: Now): boolean {
+    return now.monoMs - this.#ringChangedMs < FAST_PATH_MS;
   }
 
   /** Updates the estimate of the cluster's wall clock from a heartbeat reply. */
@@ -283,20 +234,22 @@ export class DirectSets {
     if (set === undefined) return false;
     // The write reached the replica after its deadline. Ignore the reply: the client's timeout handles it.
     if (message.kind === "replicated" && message.status === "late") return true;
-    const bit = bitOf(set, link);
+    const bit = set.bitOf(link);
     if (bit === FIRST) link.answered(set.sentMs, now, ownMs);
     if (message.kind === "failed") {
       set.refused |= bit;
+      set.mayResend = false;
       if (!message.elsewhere) set.isDenied = true;
     } else if (message.status === "stored") {
       set.stored |= bit;
       if (message.counts) set.counted |= bit;
     } else {
       set.refused |= bit;
-      if (message.status === "newer") this.#contest(set.key, message.heldVersion, now);
-      else this.#circuitBreaker.missed(set.sentMs, now.monoMs);
+      set.mayResend &&= message.status === "ring";
+      if (message.status === "newer") this.#contest(set.entry.key, message.heldVersion, now);
+      else if (!this.#isRingChanging(now)) this.#circuitBreaker.failed(set.sentMs, now.monoMs);
     }
-    this.#answered(set, link, REFUSED, now, out);
+    this.#answered(set, link, FAILED, now, out);
     return true;
   }
 
@@ -309,7 +262,8 @@ export class DirectSets {
   ): boolean {
     const set = this.#on(link, id);
     if (set === undefined) return false;
-    set.refused |= bitOf(set, link);
+    set.refused |= set.bitOf(link);
+    set.mayResend = false;
     link.window.refused(set.sentMs, now.monoMs);
     this.#answered(set, link, { kind: "overloaded", link, retryAfterMs }, now, out);
     return true;
@@ -318,7 +272,7 @@ export class DirectSets {
   /** Returns the fast-path write with this request ID, if it still awaits a reply on the link. */
   #on(link: NodeLink, id: number): DirectSet | undefined {
     const found = this.#parts.table.get(id);
-    return found instanceof DirectSet && (found.waiting & bitOf(found, link)) !== 0 ? found : undefined;
+    return found instanceof DirectSet && (found.waiting & found.bitOf(link)) !== 0 ? found : undefined;
   }
 
   /** Stops waiting for acks on a lost link. An unacknowledged write may or may not have been stored. */
@@ -326,39 +280,54 @@ export class DirectSets {
     this.#time.forget(link.address);
     this.#lacking.delete(link);
     for (const set of this.#sets) {
-      if ((set.waiting & bitOf(set, link)) !== 0) this.#answered(set, link, REFUSED, now, out);
+      if ((set.waiting & set.bitOf(link)) === 0) continue;
+      set.mayResend = false;
+      this.#answered(set, link, FAILED, now, out);
     }
   }
 
   #answered(set: DirectSet, link: NodeLink, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
     this.#release(set, link);
     if (!set.isSettled) this.#progress(set, reason, now, out);
-    if (set.waiting === 0) this.#end(set);
+    if (set.isOver) this.#end(set);
     this.#parts.roomOn(link, now, out);
   }
 
   /** Stops waiting for this replica. */
   #release(set: DirectSet, link: NodeLink): void {
-    const bit = bitOf(set, link);
+    const bit = set.bitOf(link);
     set.waiting &= ~bit;
     if (bit === FIRST) link.release(set.bytes);
     else link.releaseAside(set.bytes);
   }
 
   #progress(set: DirectSet, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
-    const possible = set.counted | set.waiting;
-    if (this.#hasQuorum(set)) {
+    if (set.isQuorum(set.counted)) {
       this.#settle(set);
-      this.#circuitBreaker.answered(set.sentMs, now.monoMs);
+      this.#circuitBreaker.succeeded(set.sentMs);
       const result = { kind: "written", id: set.id, outcome: true } as const;
       out.push({ kind: "settle", callId: set.input.callId, result, address: set.links[0]!.address });
-    } else if ((possible & FIRST) === 0 || countOf(possible) < majorityOf(set.links.length)) {
+    } else if (!set.isQuorum(set.counted | set.waiting)) {
       // After a rejection that every replica will repeat, await all replies. The caller's error can then say
       // that no replica stored the write.
       if (set.isDenied && set.waiting !== 0) return;
-      this.#settle(set);
-      this.#parts.handOver(set, reason, now, out);
+      if (!this.#mayResend(set, now)) this.#handOver(set, reason, now, out);
+      else if (set.waiting === 0) this.#checkAt(set, now.monoMs + ASK_AGAIN_MS);
     }
+  }
+
+  /** Whether another round may succeed, and soon. A coordinator would have to run Paxos for the retry. */
+  #mayResend(set: DirectSet, now: Now): boolean {
+    return (
+      set.mayResend &&
+      this.#isRingChanging(now) &&
+      now.monoMs - Math.max(set.sentMs, this.#ringChangedMs) < SILENCE_MS
+    );
+  }
+
+  #handOver(set: DirectSet, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
+    this.#settle(set);
+    this.#parts.handOver(set, reason, now, out);
   }
 
   #settle(set: DirectSet): void {
@@ -368,15 +337,19 @@ export class DirectSets {
 
   /** Finishes a fast-path write once every replica has answered or timed out. */
   #end(set: DirectSet): void {
-    this.#parts.table.delete(set.id);
     if (2 * ++this.#finishedCount > this.#sets.length) this.#dropFinished();
+    this.#endRound(set);
+  }
+
+  #endRound(set: DirectSet): void {
+    this.#parts.table.delete(set.id);
     if (set.stored === set.all) return;
-    const isDone = this.#hasQuorum(set);
+    const isDone = set.isQuorum(set.counted);
     // Some replica may lack the write. Ask each replica that may have stored the write to send it to the
     // others. If a quorum has acknowledged the write, asking one replica of that quorum is enough.
     const holding = isDone ? set.stored : set.all & ~set.refused;
     for (const link of set.links) {
-      const lacking = (holding & bitOf(set, link)) === 0 ? undefined : this.#lacking.get(link);
+      const lacking = (holding & set.bitOf(link)) === 0 ? undefined : this.#lacking.get(link);
       lacking?.push(set.opSeq);
       if (isDone && lacking !== undefined) return;
     }
@@ -388,34 +361,44 @@ export class DirectSets {
     this.#finishedCount = 0;
   }
 
-  /**
-   * Whether a majority of the key's replicas stored the write. Only in-sync replicas count, and the key's
-   * first replica must be among them.
-   */
-  #hasQuorum({ counted, links }: DirectSet): boolean {
-    return (counted & FIRST) !== 0 && countOf(counted) >= majorityOf(links.length);
-  }
-
   tick(now: Now, out: ClientEffect[]): void {
-    if (now.monoMs >= this.#endsMs) {
-      this.#endsMs = Number.POSITIVE_INFINITY;
+    if (now.monoMs >= this.#checkMs) {
+      this.#checkMs = Number.POSITIVE_INFINITY;
       for (const set of this.#sets) {
         if (set.isOver) continue;
-        if (now.monoMs >= set.endMs) this.#timedOut(set, now, out);
-        else this.#endsMs = Math.min(this.#endsMs, set.endMs);
+        if (now.monoMs < set.checkMs) this.#checkAt(set, set.checkMs);
+        else if (now.monoMs >= set.endMs) this.#giveUp(set, now, out);
+        else if (set.waiting === 0) this.#resend(set, now, out);
+        else this.#overdue(set, now, out);
       }
     }
     if (now.monoMs >= this.#confirmMs) this.#confirm(now, out);
   }
 
-  #timedOut(set: DirectSet, now: Now, out: ClientEffect[]): void {
-    const silent = set.links.filter((link) => (set.waiting & bitOf(set, link)) !== 0);
-    if ((set.waiting & FIRST) !== 0) this.#parts.missed(set.links[0]!, set.sentMs, now, out);
-    for (const link of silent) this.#release(set, link);
-    if (!set.isSettled) {
-      this.#settle(set);
-      this.#parts.handOver(set, { kind: "silent" }, now, out);
+  #resend(set: DirectSet, now: Now, out: ClientEffect[]): void {
+    const links = this.#linksFor(slotOfKey(set.entry.key), set.bytes, now.monoMs);
+    if (links === undefined) {
+      this.#giveUp(set, now, out);
+      return;
     }
+    this.#parts.counts.retries++;
+    this.#endRound(set);
+    this.#sendRound(set, links, now.monoMs, out);
+  }
+
+  /** Late acks still count after a hand-over, because each saves a hint. */
+  #overdue(set: DirectSet, now: Now, out: ClientEffect[]): void {
+    const { sentMs, deadlineMs, waiting } = set;
+    const link = set.linksIn(waiting)[0]!; // an ack is due
+    const overdue = { link, sentMs, deadlineMs, isNodeAtFault: (waiting & FIRST) !== 0 };
+    if (!set.isSettled && this.#parts.maybeGiveUp(overdue, now, out)) this.#handOver(set, FAILED, now, out);
+    this.#checkAt(set, set.isSettled ? set.endMs : now.monoMs + RECHECK_MS);
+  }
+
+  #giveUp(set: DirectSet, now: Now, out: ClientEffect[]): void {
+    const silent = set.linksIn(set.waiting);
+    for (const link of silent) this.#release(set, link);
+    if (!set.isSettled) this.#handOver(set, { kind: "expired" }, now, out);
     this.#end(set);
     for (const link of silent) this.#parts.roomOn(link, now, out);
   }
@@ -462,7 +445,12 @@ export class DirectSets {
 
   /** Cancels the fast-path writes of these calls. They may still take effect. */
   cancel(callIds: ReadonlySet<number>): void {
-    for (const set of this.#openOf(callIds)) this.#settle(set);
+    for (const set of this.#openOf(callIds)) this.#abandon(set);
+  }
+
+  #abandon(set: DirectSet): void {
+    this.#settle(set);
+    if (set.isOver) this.#end(set);
   }
 
   extend(callIds: ReadonlySet<number>, deadlineMs: number): void {
@@ -477,13 +465,11 @@ export class DirectSets {
   /** Tells the replicas one last time which writes have finished. Returns the IDs of the unfinished calls. */
   close(now: Now, out: ClientEffect[]): readonly number[] {
     const open = this.#sets.filter(({ isSettled }) => !isSettled);
-    for (const set of open) this.#settle(set);
+    for (const set of open) this.#abandon(set);
     if (this.#lacking.size > 0) this.#confirm(now, out);
     return open.map(({ input }) => input.callId);
   }
 }
-
-const FIRST = 1;
 
 /** Returns the request's change if it suits the fast path: a `set` with no condition or metadata. */
 function plainSetOf(request: CallRequest, defaultWrite: WriteMode): PlainSet | undefined {
@@ -499,15 +485,4 @@ function areEquallyNear(links: readonly NodeLink[]): boolean {
   return links.every(({ meanLatency, window }) => meanLatency.ms > 0 && window.baseMs <= limitMs);
 }
 
-const REFUSED: FallbackReason = Object.freeze({ kind: "refused" });
-
-/** Returns the link's bit in the write's masks; 0 if the write was not sent on the link. */
-function bitOf({ links }: DirectSet, link: NodeLink): number {
-  for (let index = 0; index < links.length; index++) if (links[index] === link) return 1 << index;
-  return 0;
-}
-
-/** Counts the set bits in a mask of at most {@link COPIES_MAX} replicas. */
-function countOf(bits: number): number {
-  return (bits & 1) + ((bits >> 1) & 1) + ((bits >> 2) & 1);
-}
+const FAILED: FallbackReason = Object.freeze({ kind: "failed" });

@@ -1,7 +1,8 @@
 // Retry and failover policy: which node a call tries next, and when the call ends.
 //
 // A call goes to the first reachable replica of its key's slot. It fails over to the next candidate node
-// (router.ts) after a timeout, a broken link, or an error that another node might not return. When all
+// (router.ts) after a broken link, an error that another node might not return, or a delay that
+// overdue-attempts.ts judges too long. When all
 // candidates have been tried, a new round begins after a short backoff, until the deadline. The first
 // successful reply to any attempt settles the call.
 //
@@ -17,14 +18,15 @@ import type { TimerWheel } from "../../base/timer-wheel.ts";
 import type { ClientReply, Failure, Overloaded } from "../../core/messages/replies.ts";
 import type { Now } from "../../core/state-machine.ts";
 import type { ConnectionPool } from "../connections/connection-pool.ts";
-import { type NodeLink, requestBytes } from "../connections/node-link.ts";
+import type { NodeLink } from "../connections/node-link.ts";
 import { type LoadShedding, RETRY_AFTER_MS } from "../flow-control/load-shedding.ts";
 import type { RetryBudget } from "../flow-control/retry-budget.ts";
-import type { CallReply, ClientEffect } from "../state-machine-types.ts";
+import type { CallReply, ClientEffect, TroubleCounts } from "../state-machine-types.ts";
 import { type Attempts, isConditionalWrite } from "./attempts.ts";
 import { type Attempt, type Call, capabilityOf, isReplyTo } from "./call.ts";
 import type { DirectSets, FallbackReason } from "./fast-path-writes.ts";
 import { Outage } from "./outage-fail-fast.ts";
+import { judgeOverdue, type OverdueAttempt, RECHECK_MS } from "./overdue-attempts.ts";
 import { PublishOrder } from "./publish-order.ts";
 import type { ReadGroup } from "./read-batch.ts";
 import type { Router } from "./router.ts";
@@ -32,12 +34,9 @@ import type { ClientTiming } from "./timeouts-and-limits.ts";
 
 /** The longest interval between checks of a call that waits for a link or for one specific node. */
 const WAKE_MS_MAX = 500;
-/** When the retry budget is empty, a call waits this long before it asks for a token again. */
-const BUDGET_RETRY_MS = 50;
-/** How often an overdue message checks whether it has become its channel's oldest, which may fail over. */
-const FOLLOWER_CHECK_MS = 50;
 
 export interface RetryPolicyParts {
+  readonly counts: TroubleCounts;
   readonly timing: ClientTiming;
   readonly links: ConnectionPool;
   readonly router: Router;
@@ -48,6 +47,7 @@ export interface RetryPolicyParts {
   readonly queues: LoadShedding;
   readonly budget: RetryBudget;
   readonly hedges: RetryBudget;
+  nextOpSeq(): number;
   /** Removes a settled or cancelled call from the table of open calls. */
   over(call: Call): void;
 }
@@ -65,8 +65,6 @@ export class RetryPolicy {
   readonly #waiting = new Set<Call>();
   /** How much of the last received frame's latency may be event-loop lag in this process. */
   #ownMs = 0;
-  /** When this process last resumed from a stall. */
-  #stalledMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: RetryPolicyParts, now: Now) {
     this.#parts = parts;
@@ -87,11 +85,11 @@ export class RetryPolicy {
     } else if (reason.kind === "overloaded") {
       call.refusedBy = reason.link.address;
       this.#retryLater(call, reason.link, reason.retryAfterMs, now, out);
-    } else if (reason.kind === "refused" || this.#parts.budget.take(now.monoMs)) {
+    } else if (reason.kind === "failed" || this.#parts.budget.take(now.monoMs)) {
       this.#attempt(call, now, out);
     } else {
       call.phase = "backoff";
-      this.#arm(call, now.monoMs + BUDGET_RETRY_MS);
+      this.#arm(call, now.monoMs + RECHECK_MS);
     }
   }
 
@@ -127,9 +125,8 @@ export class RetryPolicy {
       call.queuedOn = link;
       call.queuedSinceMs = now.monoMs;
       call.queuedAfter = this.#parts.queues.frames;
-      call.queuedMs = now.monoMs;
       link.queue.add(call);
-      this.#arm(call, now.monoMs + link.attemptMs(requestBytes(call.request), this.#links));
+      this.#arm(call, call.deadlineMs);
       return;
     }
     this.#parts.attempts.send(call, link, now, out);
@@ -172,7 +169,8 @@ export class RetryPolicy {
         this.#nextRound(call, now, out);
         break;
       case "queued":
-        this.#queuedTooLong(call, now, out);
+        // The caller has extended the deadline.
+        this.#arm(call, call.deadlineMs);
         break;
       case "waiting":
         if (now.monoMs >= this.#outage.endsMs(call.allowedMs)) this.#expire(call, now, out);
@@ -194,27 +192,11 @@ export class RetryPolicy {
     this.#arm(call, call.attemptEndsMs);
   }
 
-  /** Rechecks a long-queued call: it moves to another node if its node is silent or avoided as slow. */
-  #queuedTooLong(call: Call, now: Now, out: ClientEffect[]): void {
-    const link = call.queuedOn;
-    if (link === undefined) return;
-    // Also check the circuit breaker: a node may answer heartbeats while its calls time out.
-    const mayLeave = call.target === "" && this.#links.isEjected(link, now.monoMs);
-    if (link.lastHeardMs > call.queuedMs && !mayLeave) {
-      call.queuedMs = now.monoMs;
-      this.#arm(call, now.monoMs + link.attemptMs(requestBytes(call.request), this.#links));
-      return;
-    }
-    this.unqueue(call);
-    call.tried(link);
-    this.#attempt(call, now, out);
-  }
-
   #attemptTimedOut(call: Call, now: Now, out: ClientEffect[]): void {
     const attempt = call.current;
     if (attempt === undefined) return;
     if (this.publishOrder.isFollower(call)) {
-      this.#arm(call, now.monoMs + FOLLOWER_CHECK_MS);
+      this.#arm(call, now.monoMs + RECHECK_MS);
       return;
     }
     const { link, sentMs } = attempt;
@@ -223,27 +205,21 @@ export class RetryPolicy {
       this.#arm(call, now.monoMs + WAKE_MS_MAX);
       return;
     }
-    this.missed(link, { sentMs, isNodeAtFault: isFaultOfNode(attempt) }, now, out);
-    if (this.#parts.budget.take(now.monoMs)) this.#attempt(call, now, out);
-    else this.#arm(call, now.monoMs + BUDGET_RETRY_MS);
+    const overdue = { link, sentMs, deadlineMs: call.deadlineMs, isNodeAtFault: isFaultOfNode(attempt) };
+    if (this.maybeGiveUp(overdue, now, out)) this.#attempt(call, now, out);
+    else this.#arm(call, now.monoMs + RECHECK_MS);
   }
 
-  /** Records that an attempt on this link timed out. */
-  missed(
-    link: NodeLink,
-    { sentMs, isNodeAtFault }: { readonly sentMs: number; readonly isNodeAtFault: boolean },
-    now: Now,
-    out: ClientEffect[],
-  ): void {
-    // Any message since the attempt was sent shows that the node is alive, only slow.
-    if (link.lastHeardMs <= sentMs) link.isResponsive = false;
-    link.took(now.monoMs - sentMs);
-    // Do not blame the node if this process was paused meanwhile: the reply may be unread in the socket.
-    if (sentMs > this.#stalledMs && isNodeAtFault) link.circuitBreaker.missed(sentMs, now.monoMs);
-    if (link.queue.size > 0 && this.#links.isEjected(link, now.monoMs)) {
-      for (const waiting of link.queue.takeAll() as readonly Call[]) this.#attempt(waiting, now, out);
+  /** Returns whether the attempt's call is to fail over, and has paid for that from the retry budget. */
+  maybeGiveUp(overdue: OverdueAttempt, now: Now, out: ClientEffect[]): boolean {
+    const { link, sentMs } = overdue;
+    if (judgeOverdue(overdue, this.#links.up, now.monoMs) === "wait") return false;
+    if (!link.isResponsive || link.isEjected(now.monoMs)) {
+      for (const queued of link.queue.takeAll() as readonly Call[]) this.#attempt(queued, now, out);
     }
-    link.window.timedOut(sentMs, now.monoMs);
+    if (!this.#parts.budget.take(now.monoMs)) return false;
+    link.took(now.monoMs - sentMs);
+    return true;
   }
 
   #nextRound(call: Call, now: Now, out: ClientEffect[]): void {
@@ -269,11 +245,6 @@ export class RetryPolicy {
   received(ownMs: number): void {
     this.#ownMs = ownMs;
     this.#parts.queues.frames++;
-  }
-
-  /** This process has just resumed from a pause: replies may be unread in the sockets. */
-  stalled(now: Now): void {
-    this.#stalledMs = now.monoMs;
   }
 
   replied(
@@ -302,6 +273,7 @@ export class RetryPolicy {
       if (call.target === "" && !isWaiting) link.answered(attempt.sentMs, now, this.#ownMs);
       if (message.kind === "got") link.answerBytes.sample(message.value.length);
       const result = message.kind === "claimed" ? { ...message, address: link.address } : message;
+      if (this.#parts.router.isFailover(call, link)) this.#parts.counts.failovers++;
       this.#settle(call, result, now, out, link.address);
     } else {
       const failure: Failure = {
@@ -328,7 +300,12 @@ export class RetryPolicy {
     call.lastFailure = failure;
     call.refusedBy = "";
     // Retry only if the latest attempt failed. If an older one failed, the retry is already in flight.
-    if (call.current === attempt) this.#attempt(call, now, out);
+    if (call.current !== attempt) return;
+    if (hasExpiredUnstarted(attempt, failure, now)) {
+      this.#parts.counts.retries++;
+      call.startOver(this.#parts.nextOpSeq());
+    }
+    this.#attempt(call, now, out);
   }
 
   /**
@@ -393,6 +370,7 @@ export class RetryPolicy {
   }
 
   #expire(call: Call, now: Now, out: ClientEffect[]): void {
+    if (call.target === "") this.#parts.counts.timeouts++;
     const isCutOff =
       call.target === "" ? this.#links.up.length === 0 : this.#links.get(call.target)?.phase !== "up";
     const failures = this.#links.failures.filter(
@@ -448,6 +426,17 @@ function isOvertakenRefusal({ call, number }: Attempt, message: ClientReply): bo
  */
 function isFaultOfNode({ call, number }: Attempt): boolean {
   return number === 1 && !isConditionalWrite(call.request);
+}
+
+/**
+ * Whether a write's only attempt waited out its time in a stalled node, and had no effect. The write can then
+ * start over there as a new operation. A retry at another node would need all of Paxos.
+ */
+function hasExpiredUnstarted({ call, link, sentMs }: Attempt, { code }: Failure, now: Now): boolean {
+  const isFirst = call.request.kind === "write" && call.attemptCount === 1 && call.rounds === 0;
+  return (
+    isFirst && code === "ERR_TIMEOUT" && call.applied === "no" && !link.mayBeTransferring(sentMs, now.monoMs)
+  );
 }
 
 /** Releases a load lease (the right to load a key) that a node granted after the call had ended. */

@@ -60,7 +60,7 @@ export class Router {
       const link = this.#linkTo(id, nowMs);
       if (link?.phase !== "up" || call.hasTried(link)) continue;
       if (!link.isResponsive) silent ??= link;
-      else if (!this.#view.isHealthy(id) || this.#links.isEjected(link, nowMs)) degraded ??= link;
+      else if (!this.#view.isHealthy(id) || link.isEjected(nowMs)) degraded ??= link;
       else return link;
     }
     const fallback = degraded ?? this.#pickOther(call, list, nowMs);
@@ -78,7 +78,7 @@ export class Router {
     const id = list[0];
     if (id === undefined || !this.#view.isHealthy(id)) return undefined;
     const link = this.#linkTo(id, nowMs);
-    const isWell = link?.phase === "up" && link.isResponsive && !this.#links.isEjected(link, nowMs);
+    const isWell = link?.phase === "up" && link.isResponsive && !link.isEjected(nowMs);
     return isWell ? link : undefined;
   }
 
@@ -89,15 +89,24 @@ export class Router {
 
   /**
    * Whether `chosen` differs from the key's first connected replica. The router skips that replica if it is
-   * slow, silent or reported unhealthy.
+   * slow, silent or reported unhealthy. One whose connection was lost counts too: its peers may still reach
+   * it.
    */
   bypassesReplica(call: Call, chosen: NodeLink): boolean {
     for (const id of this.#view.preferenceList(call.slot)) {
       const member = this.#view.member(id);
       const link = member && this.#links.get(member.address);
-      if (link?.phase === "up") return link !== chosen;
+      const isLost = link?.failure !== undefined && link.usedMs > Number.NEGATIVE_INFINITY;
+      if (link?.phase === "up" || isLost) return link !== chosen;
     }
     return false;
+  }
+
+  /** Whether `link` has answered the call in place of the key's first replica. */
+  isFailover(call: Call, link: NodeLink): boolean {
+    const { request, target } = call;
+    const isAnyFit = request.kind === "get" && scopeOf(request, this.#view.defaultRead) === "any";
+    return target === "" && (isAnyFit ? call.attemptCount > 1 : this.bypassesReplica(call, link));
   }
 
   /** Picks a usable replica at the shortest distance. Connects to farther replicas only if there is none. */
@@ -127,7 +136,7 @@ export class Router {
     const links: NodeLink[] = [];
     for (const id of list) {
       const link = this.#linkTo(id, nowMs);
-      if (link?.phase !== "up" || !link.isResponsive || this.#links.isEjected(link, nowMs)) continue;
+      if (link?.phase !== "up" || !link.isResponsive || link.isEjected(nowMs)) continue;
       if (this.#view.isHealthy(id) && call?.hasTried(link) !== true) links.push(link);
     }
     if (links.length < 2) return links[0];
@@ -148,7 +157,7 @@ export class Router {
     for (let step = 0; step < up.length; step++) {
       const link = up[(call.slot + step) % up.length];
       if (link === undefined || !isOther(link) || call.hasTried(link)) continue;
-      if (link.isResponsive && !this.#links.isEjected(link, nowMs)) return link;
+      if (link.isResponsive && !link.isEjected(nowMs)) return link;
       if (!isAwaiting(call, link)) silent ??= link;
     }
     return silent;

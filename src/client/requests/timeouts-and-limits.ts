@@ -1,21 +1,10 @@
 // A client's internal timeouts and limits. Users see only `timeout`; these are constants in production and
-// adjustable in tests and simulations.
+// adjustable in tests and simulations. Those that nodes rely on are in `core/shared/failover-timing.ts`.
 
 export interface ClientTiming {
-  /**
-   * An attempt times out at four times the node's tail latency, within these bounds. Lower values fail over
-   * sooner and retry more often.
-   */
-  readonly attemptMsMin: number;
-  readonly attemptMsMax: number;
-  /** The attempt timeout until a node's latency has been measured. */
-  readonly attemptMsStart: number;
   /** Pause after every reachable candidate has been tried; doubles per round up to the maximum. */
   readonly roundBackoffMsMin: number;
   readonly roundBackoffMsMax: number;
-  readonly pingIntervalMs: number;
-  /** A connection that is silent for this long (a little over two heartbeats) is closed and reopened. */
-  readonly silenceMsMax: number;
   /** Pause before a link is dialled again; doubles per failure up to the maximum. */
   readonly redialMsMin: number;
   readonly redialMsMax: number;
@@ -39,13 +28,8 @@ export interface ClientTiming {
 }
 
 export const CLIENT_TIMING: ClientTiming = Object.freeze({
-  attemptMsMin: 120,
-  attemptMsMax: 1_600,
-  attemptMsStart: 150,
   roundBackoffMsMin: 10,
   roundBackoffMsMax: 100,
-  pingIntervalMs: 250,
-  silenceMsMax: 550,
   redialMsMin: 50,
   redialMsMax: 1_000,
   dialMsMax: 2_000,

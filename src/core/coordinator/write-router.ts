@@ -48,6 +48,7 @@ import { forgettingVersion, mayBeHeldUnseen } from "../replica/clear-after-major
 import { changeBytes, needsCurrent } from "../replica/compute-write-effect.ts";
 import { missNeedsPaxos } from "../replica/restore-tombstones.ts";
 import { freshUntil } from "../shared/entry-metadata.ts";
+import { ACTIVE_WRITER_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import { isLive, isPrepared, isRecordKey } from "../store/entry.ts";
 import { HEAD } from "../store/value-head.ts";
@@ -63,12 +64,6 @@ import { FORGOTTEN, failure, type WriteResult } from "../write/write-result.ts";
 
 /** The most keys tracked as uncertain (last write's outcome unknown). With more, all keys are uncertain. */
 const UNCERTAIN_KEYS_MAX = 10_000;
-
-/**
- * For this long after a replica coordinates a write, other replicas forward writes of that key to it. A
- * client's attempt timeout is longer than this, so a retry is never forwarded to a stalled coordinator.
- */
-const ACTIVE_WRITER_MS = 100;
 
 /** The most client retries that may wait for the result of one in-flight write. More are rejected. */
 const REPEATS_MAX = 64;

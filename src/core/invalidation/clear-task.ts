@@ -21,8 +21,8 @@ import type { ClearRequest } from "../messages/requests.ts";
 import { isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
 import { ASK_AGAIN_MS, LAST_REPLICA_WAIT_MS } from "../quorum/read-round.ts";
-import { FIRST_REPLICA_MS } from "../quorum/write-round.ts";
 import type { Ring } from "../ring/ring.ts";
+import { FIRST_REPLICA_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 
 /**

@@ -85,9 +85,10 @@ export class ClientDispatcher {
     this.#servedMs = now.monoMs;
   }
 
-  /** Tells admission control to ignore the queueing delay caused by a pause of this process. */
+  /** After a pause of this process, the requests that have queued are no sign of overload. */
   stalled(): void {
     this.#admission.stalled();
+    this.#parts.coordinator.reads.deferred.stalled();
   }
 
   /** Tells admission control that the CPU quota has paused this process. */

@@ -20,10 +20,9 @@
 import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { Pong } from "../messages/replies.ts";
+import { HEARTBEAT_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 
-/** The heartbeat interval: a trade-off between idle traffic and how soon a silent peer is noticed. */
-export const HEARTBEAT_MS = 250;
 /** The fewest clocks that can measure skew: two clocks that disagree do not show which one is wrong. */
 export const CLOCKS_MIN = 3;
 /** The fewest members pinged per heartbeat interval, in round-robin order. */

@@ -16,16 +16,11 @@ import { majorityOf } from "../cluster/cluster-view.ts";
 import { MemberSet } from "../cluster/member-set.ts";
 import type { Decide, Replicate, ReplicateReply } from "../messages/replicas.ts";
 import type { Entry, WriteMode } from "../messages/values.ts";
+import { FIRST_REPLICA_MS, PATIENCE_MS, TRANSFER_MS_PER_BYTE } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import { isTooLate } from "./deadlines.ts";
 import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
 import { askAgainMs, replicaTimeoutOf } from "./read-round.ts";
-
-/**
- * How long an acknowledgement may wait for the key's first replica, even if a quorum has stored the write.
- * That replica serves most reads alone, so it should have the write. Well below a client's attempt timeout.
- */
-export const FIRST_REPLICA_MS = 50;
 
 /** Callbacks by which a replication round reports to its write. Each may end the round or start a new one. */
 export interface WriteRoundOwner {
@@ -118,7 +113,8 @@ export class WriteRound implements Task {
     this.#adopt(entry);
     this.#basis = writeBasis;
     this.#count++;
-    this.#timeoutMs = replicaTimeoutOf(this.#context, now);
+    this.#timeoutMs =
+      replicaTimeoutOf(this.#context, now) + Math.floor((entry.value?.length ?? 0) * TRANSFER_MS_PER_BYTE);
     this.#sendRounds = 0;
     this.#sentMs = now.monoMs;
     this.#isRefused = false;
@@ -151,6 +147,8 @@ export class WriteRound implements Task {
   #acknowledge(now: Now): void {
     this.#tellNewcomers();
     this.#isAcknowledged = true;
+    // A stalled replica has the write in its socket. A hint would send it again, and prolong its catch-up.
+    this.#timeoutMs = Math.max(this.#timeoutMs, PATIENCE_MS);
     // `#entry` is defined here: `begin` or `completed` has set it.
     this.#context.keyChanges.acknowledged(this.#plan.slot, this.#entry!, this);
     this.#owner.acknowledged(now);

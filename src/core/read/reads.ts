@@ -26,6 +26,7 @@ import type { Now } from "../state-machine.ts";
 import type { PollState } from "../store/change-log.ts";
 import { compareVersions, isKept, isLive, isPrepared } from "../store/entry.ts";
 import { HEAD } from "../store/value-head.ts";
+import { DeferredReads } from "./deferred-reads.ts";
 import { scanSlots } from "./key-scan.ts";
 import { type ReadResult, ReadTask } from "./quorum-read.ts";
 
@@ -43,11 +44,13 @@ export class Reads {
   readonly #requestContext: RequestContext;
   readonly #context: TaskContext;
   readonly #repairs = new Set<string>();
+  readonly deferred: DeferredReads;
   readonly suspects = new ReadRepairQueue((key, now, then) => this.#repairSuspect(key, now, then));
 
   constructor(requestContext: RequestContext) {
     this.#requestContext = requestContext;
     this.#context = requestContext.context;
+    this.deferred = new DeferredReads(this.#context);
   }
 
   get(request: GetRequest, replyTo: ReplyTo, now: Now): void {
@@ -75,6 +78,13 @@ export class Reads {
     }
     if (this.#requestContext.isOverloaded(replyTo)) return;
     this.#requestContext.pending++;
+    if (request.read !== "quorum" && this.deferred.isDeferring) {
+      this.deferred.add((at) => {
+        this.#requestContext.pending--;
+        this.get(request, replyTo, at);
+      }, now);
+      return;
+    }
     const mode = request.read === "quorum" ? "quorum" : "degraded";
     // `notAfter` is the client's deadline; 0 means none.
     const notAfter = request.notAfter || Number.POSITIVE_INFINITY;

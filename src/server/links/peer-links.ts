@@ -315,6 +315,10 @@ export class PeerLinks {
     channel.flush();
     return {
       onMessages: (messages) => this.#receive(link, messages),
+      onProgress: () => {
+        if (path === "peer" && this.#isOfCluster(link, []))
+          this.#ports.feed({ kind: "peerBatch", from: member, messages: [] });
+      },
       onClose: (reason) => {
         this.#ports.trace("link closed", { ...describe(link), reason });
         this.#forget(link);

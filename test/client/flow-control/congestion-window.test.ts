@@ -31,8 +31,8 @@ describe("Window", () => {
     expect(window.size).toBe(WINDOW_MAX);
   });
 
-  test("begins with 32, and grows to no more than 1,024 while it is not used", () => {
-    expect([new CongestionWindow().size, quiet().size]).toEqual([32, 1_024]);
+  test("begins with 256, and does not grow while it is not used", () => {
+    expect([new CongestionWindow().size, quiet().size]).toEqual([256, 256]);
   });
 
   test("grows only to 256 while answers are late", () => {
@@ -44,18 +44,17 @@ describe("Window", () => {
     expect(window.size).toBe(256);
   });
 
-  test("keeps room for 256 calls when answers are late or time out", () => {
+  test("keeps room for 256 calls when answers are late", () => {
     const window = quiet();
 
-    const nowMs = rounds(window, 20, 400);
-    window.timedOut(nowMs + 1, nowMs + 2);
+    rounds(window, 20, 400, rounds(window, 2, 3));
 
     expect(window.size).toBe(256);
   });
 
   test("counts on its doubling for a queue, while answers come and none is a sign of too much", () => {
     const window = new CongestionWindow();
-    rounds(window, 6, 10);
+    rounds(window, 3, 10, 30);
 
     expect(window.drainMs(7 * window.size, 61)).toBeCloseTo(30, 0);
     expect(window.drainMs(7 * window.size, 120)).toBeCloseTo(70, 0);
@@ -68,7 +67,7 @@ describe("Window", () => {
     const { size } = window;
 
     for (let call = 0; call < 50; call++) window.refused(10, 20);
-    window.timedOut(15, 30);
+    window.refused(15, 30);
     expect(window.size).toBe(Math.floor(size * 0.7));
     window.refused(31, 40);
 
@@ -77,7 +76,7 @@ describe("Window", () => {
 
   test("shrinks when answers take 80 ms longer than the fastest, and grows slowly afterwards", () => {
     const window = quiet();
-    let nowMs = rounds(window, 1, 3);
+    let nowMs = rounds(window, 3, 3);
     const { size } = window;
 
     window.answered(nowMs, 900, nowMs + 82);

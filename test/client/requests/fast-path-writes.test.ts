@@ -176,10 +176,12 @@ describe("ClientCore with sets of its own", () => {
     expect(requestsTo(first!, "replicate")).toHaveLength(2);
   });
 
-  test("uses coordinators for a while after a replica declines direct writes", () => {
+  test("uses coordinators for a while after a replica declines direct writes twice", () => {
     const harness = connected();
     for (const node of harness.nodes)
       node.answer = (request) => (request.kind === "replicate" ? refuse("ring")(request) : 0);
+    harness.set("k");
+    harness.advance(20);
     harness.set("k");
     harness.advance(20);
     const before = harness.nodes.flatMap((node) => requestsTo(node, "replicate")).length;
@@ -244,7 +246,7 @@ describe("ClientCore with sets of its own", () => {
     const atOnce = requestsTo(first!, "replicate").length;
     harness.advance(50);
 
-    expect([together, atOnce]).toEqual([0, 32]);
+    expect([together, atOnce]).toEqual([0, 256]);
     expect(requestsTo(first!, "replicate")).toHaveLength(callIds.length);
     expect(writesIn(harness)).toEqual([]);
     for (const callId of callIds) expect(harness.result(callId)).toMatchObject({ kind: "written" });
@@ -344,29 +346,64 @@ describe("ClientCore with sets of its own", () => {
     expect(writesIn(harness).map(({ key }) => key)).toEqual(["k"]);
   });
 
-  test.each([
-    [20, 0],
-    [1_500, 1],
-  ])(
-    "set goes to coordinators only if a timeout %i ms after a ring change ejects the node",
-    (afterMs, count) => {
-      const harness = connected({ nodes: 4 });
-      harness.nodes.at(-1)!.ringState = "left";
-      const slow = harness.nodes[0]!;
-      harness.pushTopology(slow);
-      harness.advance(afterMs);
-      const key = keyWithFirst(harness, slow);
-      slow.answer = () => 250;
-      harness.get(key);
-      harness.advance(400);
-      slow.answer = () => 0;
+  test("set stays on the fast path after its first replica has answered one call late", () => {
+    const harness = connected();
+    const [slow] = harness.replicasOf("k");
+    slow!.answer = () => 250;
+    harness.get("k");
+    harness.advance(300);
+    slow!.answer = () => 0;
 
-      harness.set(key);
-      harness.advance(20);
+    harness.set("k");
+    harness.advance(20);
 
-      expect(writesIn(harness)).toHaveLength(count);
-    },
-  );
+    expect(writesIn(harness)).toEqual([]);
+  });
+
+  /** Starts a set whose first replica refuses it, having just announced a ring without some other node. */
+  function refusedForRing() {
+    const harness = connected();
+    const replicas = harness.replicasOf("k");
+    harness.nodes.find((node) => !replicas.includes(node))!.ringState = "left";
+    replicas[0]!.answer = (request) => (request.kind === "replicate" ? refuse("ring")(request) : 0);
+    harness.pushTopology(replicas[0]!);
+    const callId = harness.set("k");
+    harness.advance(5);
+    return { harness, callId, first: replicas[0]! };
+  }
+
+  test("set sends the same version under the new ring when it was refused for the old one", () => {
+    const { harness, callId, first } = refusedForRing();
+
+    first.answer = () => 0;
+    harness.advance(30);
+
+    const [before, after] = requestsTo(first, "replicate");
+    expect(after).toMatchObject({ entry: before!.entry, ringId: harness.topology().ringId });
+    expect(harness.result(callId)).toMatchObject({ kind: "written" });
+    expect(writesIn(harness)).toEqual([]);
+  });
+
+  test("set counts no ack of the old ring towards a quorum of the new one", () => {
+    const { harness, callId, first } = refusedForRing();
+
+    for (const node of harness.nodes) node.answer = () => (node === first ? 0 : undefined);
+    harness.advance(60);
+
+    expect(harness.result(callId)).toBeUndefined();
+  });
+
+  test("set fails with applied maybe when only an earlier round stored it", () => {
+    const { harness, callId } = refusedForRing();
+
+    for (const node of harness.nodes)
+      node.answer = (request) =>
+        request.kind === "replicate" ? refuse("ring")(request) : failure(request, "ERR_NO_QUORUM");
+    harness.advance(1_000);
+
+    expect(writesIn(harness)[0]).toMatchObject({ opSeq: 1 });
+    expect(harness.error(callId).applied).toBe("maybe");
+  });
 
   test("numbers all writes in one sequence", () => {
     const harness = connected();

@@ -2,7 +2,6 @@ import { describe, expect, test } from "vitest";
 import type { MemberId, Slot } from "../../../src/base/ids.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { ConnectionPool } from "../../../src/client/connections/connection-pool.ts";
-import type { NodeLink } from "../../../src/client/connections/node-link.ts";
 import type { TopologyView } from "../../../src/client/connections/topology-view.ts";
 import { Router } from "../../../src/client/requests/router.ts";
 
@@ -12,7 +11,8 @@ const WELL = { phase: "up", isResponsive: true, isEjected: false, isHealthy: tru
 /** Builds a router for one hash slot with three replicas. `first` overrides the first replica's state. */
 function routerWith(first: Partial<typeof WELL>): { readonly router: Router; readonly links: object[] } {
   const states = [{ ...WELL, ...first }, WELL, WELL];
-  const links = states.map(({ phase, isResponsive }) => ({
+  const links = states.map(({ phase, isResponsive, isEjected }) => ({
+    isEjected: () => isEjected,
     phase,
     isResponsive,
     meanLatency: { ms: 1 },
@@ -26,7 +26,6 @@ function routerWith(first: Partial<typeof WELL>): { readonly router: Router; rea
   };
   const table = {
     reach: (address: string) => links[Number(address)],
-    isEjected: (link: NodeLink) => states[links.indexOf(link as never)]!.isEjected,
   };
   const router = new Router(view as unknown as TopologyView, table as unknown as ConnectionPool, new Prng(1));
   return { router, links };

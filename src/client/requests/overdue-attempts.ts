@@ -1,0 +1,43 @@
+// Decides whether a call whose attempt is overdue fails over, or keeps waiting. Slow is not dead: a retry
+// costs the cluster several times as much as a first attempt, so it must have a better chance than waiting.
+//
+//   the node                                   the call
+//   is sending what may be the call's reply    waits
+//   is silent, while another node is not       fails over; the node is avoided until it is heard from
+//   is late again, while most nodes are not    fails over; the node's circuit breaker opens
+//   is heard from, or all nodes have stalled   waits up to `PATIENCE_MS`, and at most half of its time
+
+import { PATIENCE_MS, SILENCE_MS } from "../../core/shared/failover-timing.ts";
+import type { NodeLink } from "../connections/node-link.ts";
+
+/** How often an overdue attempt is judged again. */
+export const RECHECK_MS = 20;
+/** A node is much slower than another if it takes this many times as long. */
+const SLOWER_FACTOR = 4;
+
+export interface OverdueAttempt {
+  readonly link: NodeLink;
+  readonly sentMs: number;
+  readonly deadlineMs: number;
+  /** False if the request may be waiting for something other than this node. */
+  readonly isNodeAtFault: boolean;
+}
+
+/** Records on the attempt's link what the delay says about its node. `links` are all that are up. */
+export function judgeOverdue(
+  { link, sentMs, deadlineMs, isNodeAtFault }: OverdueAttempt,
+  links: readonly NodeLink[],
+  nowMs: number,
+): "wait" | "failOver" {
+  if (link.mayBeTransferring(sentMs, nowMs)) return "wait";
+  const waitedMs = nowMs - sentMs;
+  const running = links.filter((other) => other !== link && other.isRunning(nowMs));
+  const faster = running.filter(({ meanLatency }) => SLOWER_FACTOR * meanLatency.ms < waitedMs);
+  // An avoided node does not count as running, so at most a third of the breakers are open.
+  if (isNodeAtFault && 3 * faster.length >= 2 * links.length) link.circuitBreaker.failed(sentMs, nowMs);
+  if (running.length > 0 && nowMs - link.lastHeardMs >= SILENCE_MS) link.isResponsive = false;
+  const isOutOfTime = waitedMs >= Math.min(PATIENCE_MS, (deadlineMs - sentMs) / 2);
+  const isAvoided = !link.isResponsive || link.isEjected(nowMs);
+  const isAllSilent = running.length === 0 && nowMs - link.lastHeardMs >= SILENCE_MS;
+  return isAvoided || (isOutOfTime && !isAllSilent) ? "failOver" : "wait";
+}
