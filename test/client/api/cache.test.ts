@@ -76,6 +76,18 @@ describe("Cache calls", () => {
     await stored;
   });
 
+  test("get succeeds when a set follows it and the turn then blocks for longer than the timeout", async () => {
+    const { cache } = await start();
+    await cache.set("a", 1);
+
+    const read = cache.get("a", { timeout: 1_000 });
+    const stored = cache.set("b", 2).catch(() => {});
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_100);
+
+    expect(await read).toBe(1);
+    await stored;
+  });
+
   test("Cache stores, reads, describes and removes values", async () => {
     const { cache } = await start();
 
