@@ -5,6 +5,7 @@ import { invalidOption } from "../base/errors.ts";
 import { isMemberId, isZone, type MemberId } from "../base/ids.ts";
 import { interned } from "../base/string-interning.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "./messages/values.ts";
+import { REPLICA_TIMEOUT_MS } from "./shared/failover-timing.ts";
 
 export const RECOVER_MODES = ["replaced", "always", "never"] as const;
 
@@ -86,7 +87,10 @@ export interface NodeCoreOptions {
 }
 
 export interface ReplicationOptions {
-  /** How long a write waits for a replica before it stores a hint for that replica. @default 150 ms */
+  /**
+   * How long a coordinator waits for a replica before it asks again. An acknowledged write waits three times
+   * as long before it stores a hint. @default 150 ms
+   */
   readonly replicaTimeoutMs: number;
   /** The longest time that a node works on one request. Clients retry elsewhere sooner. @default 2000 ms */
   readonly requestMsMax: number;
@@ -129,7 +133,7 @@ export const MEMBERSHIP_DEFAULTS: MembershipOptions = Object.freeze({
 const OPERATIONS_MAX = 250_000;
 
 export const REPLICATION_DEFAULTS: ReplicationOptions = Object.freeze({
-  replicaTimeoutMs: 150,
+  replicaTimeoutMs: REPLICA_TIMEOUT_MS,
   requestMsMax: 2_000,
   pendingMax: 50_000,
   clockSkewMsMax: 500,

@@ -62,6 +62,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "time for which writing a snapshot blocks requests": [SLICE_MS, "disk SLEEP_MS"],
   "wait for former members after a full cluster restart": ["core FORMER_MS_MAX"],
   "calls in flight": [CLIENT_TIMING.pendingMax],
+  "transfer of a written value between nodes": ["core requestMsMax", "core/shared PROMISE_MS"],
   "persistent connections to nodes": [CLIENT_TIMING.standingLinksMax],
   "calls in flight per connection (adaptive window)": ["client SIZE_MIN", "client WINDOW_MAX"],
   "calls queued per connection (load shedding)": ["client QUEUED_MAX", "client QUEUE_MS_MAX"],

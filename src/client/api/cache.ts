@@ -247,7 +247,7 @@ export class Cache {
    * ```
    */
   stats(): CacheStats {
-    return this.#readThrough.stats.snapshot(this.#driver.near?.stats);
+    return this.#readThrough.stats.snapshot(this.#driver.near?.stats, this.#driver.core.troubleCounts);
   }
 
   /**

@@ -10,6 +10,7 @@ import { parseBytes, parseDurationMs } from "../../base/units.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Want } from "../../core/messages/requests.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../core/messages/values.ts";
+import { CALL_TIMEOUT_MS } from "../../core/shared/failover-timing.ts";
 import { SECRETS_MAX, type SecretList } from "../../io/auth-proofs.ts";
 import type { TlsOptions } from "../../io/link.ts";
 import { isPem } from "../../io/pem.ts";
@@ -144,7 +145,6 @@ export interface OwnNode {
   read(key: string, want: Want): GetReply | undefined;
 }
 
-const TIMEOUT_MS_DEFAULT = 1_000;
 /** Longer than a call's timeout, because nodes may still be starting when their clients connect. */
 const CONNECT_TIMEOUT_MS_DEFAULT = 3_000;
 
@@ -193,7 +193,7 @@ export function resolveClientOptions(target: unknown, options: unknown = {}): Re
   const user = givenUser === undefined ? "" : identifier("user", givenUser);
   const secrets = resolveSecret(login?.secret ?? given.secret);
   if (user !== "" && secrets === NO_SECRETS) throw invalidOption("secret", "given with user", undefined);
-  const timeoutMs = milliseconds("timeout", given.timeout ?? TIMEOUT_MS_DEFAULT);
+  const timeoutMs = milliseconds("timeout", given.timeout ?? CALL_TIMEOUT_MS);
   const tls = resolveTls(given.tls, isTls);
   if (tls !== undefined) requireChannelBinding();
   const connectFallback = Math.max(CONNECT_TIMEOUT_MS_DEFAULT, timeoutMs);

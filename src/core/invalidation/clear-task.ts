@@ -20,9 +20,8 @@ import type { ClearReply } from "../messages/replies.ts";
 import type { ClearRequest } from "../messages/requests.ts";
 import { isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
-import { ASK_AGAIN_MS, LAST_REPLICA_WAIT_MS } from "../quorum/read-round.ts";
 import type { Ring } from "../ring/ring.ts";
-import { FIRST_REPLICA_MS } from "../shared/failover-timing.ts";
+import { ASK_AGAIN_MS, FIRST_REPLICA_MS, LAST_REPLICA_WAIT_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 
 /**

@@ -20,8 +20,8 @@ import type { Invalidate, Invalidated, InvalidateRules } from "../messages/repli
 import type { ClearReply, WriteReply } from "../messages/replies.ts";
 import type { AnyInvalidateRequest } from "../messages/requests.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
-import { ASK_AGAIN_MS } from "../quorum/read-round.ts";
 import type { Ring } from "../ring/ring.ts";
+import { ASK_AGAIN_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import type { InvalidationRules } from "../store/invalidation-rules.ts";
 

@@ -21,7 +21,7 @@ import { PURGES } from "../messages/capabilities.ts";
 import type { Decide, DecidedOperation, RepeatedOperation } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
-import { PROMISE_MS } from "../replica/paxos-promises.ts";
+import { LAST_REPLICA_WAIT_MS, PROMISE_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import { isKept, isSameVersion } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
@@ -36,13 +36,7 @@ import {
 } from "./detect-applied-retry.ts";
 import { PurgeAwareRead } from "./eviction-aware-read.ts";
 import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
-import {
-  type Answer,
-  holdersOf,
-  LAST_REPLICA_WAIT_MS,
-  type ReadRoundResult,
-  type ReadRoundSuccess,
-} from "./read-round.ts";
+import { type Answer, holdersOf, type ReadRoundResult, type ReadRoundSuccess } from "./read-round.ts";
 import type { WriteBacks } from "./write-backs.ts";
 import { WriteRound, type WriteRoundOwner } from "./write-round.ts";
 

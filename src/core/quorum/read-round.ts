@@ -27,40 +27,26 @@ import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { majorityOf, toPeerBegunAt } from "../cluster/cluster-view.ts";
 import type { PromiseReply, PromiseRequest, ReadReplicaReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
+import {
+  ASK_AGAIN_MS,
+  LAST_REPLICA_WAIT_MS,
+  PATIENT_REPLICA_FACTOR,
+  SILENT_REPLICAS_WAIT_MS,
+} from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import { compareVersions, type EntryVersion, isSameVersion, isTombstone } from "../store/entry.ts";
 import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
 
-/**
- * Exponential backoff: the first pause before asking a replica again that gave no usable answer. It doubles
- * each time, so that waiting does not become load.
- */
-export const ASK_AGAIN_MS = 25;
 const ASK_AGAIN_DOUBLINGS_MAX = 3;
-
-/**
- * How long a read waits for the remaining replicas when a majority has answered but is inconclusive. Much
- * shorter than a client's timeout for one attempt.
- */
-export const LAST_REPLICA_WAIT_MS = 20;
-
-/**
- * How long a `degraded` read waits for silent replicas that may still run, before one answer is enough.
- * Meanwhile their links may return, and the client tries other nodes.
- */
-const SILENT_REPLICAS_WAIT_MS = 500;
 
 /** Exponential backoff: the pause before asking replicas again, after `rounds` earlier repeats. */
 export function askAgainMs(rounds: number): number {
   return ASK_AGAIN_MS * 2 ** Math.min(rounds, ASK_AGAIN_DOUBLINGS_MAX);
 }
 
-/** A node that is short of CPU time waits this many times longer for replicas. Resending would add load. */
-const BUSY_TIMEOUT_FACTOR = 3;
-
 /** How long a round that begins now waits for a replica before it asks again or goes on without it. */
 export function replicaTimeoutOf({ options, isBusy }: TaskContext, now: Now): number {
-  return options.replicaTimeoutMs * (isBusy?.(now) === true ? BUSY_TIMEOUT_FACTOR : 1);
+  return options.replicaTimeoutMs * (isBusy?.(now) === true ? PATIENT_REPLICA_FACTOR : 1);
 }
 
 export interface ReadRoundRequest {

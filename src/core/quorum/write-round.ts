@@ -16,7 +16,7 @@ import { majorityOf } from "../cluster/cluster-view.ts";
 import { MemberSet } from "../cluster/member-set.ts";
 import type { Decide, Replicate, ReplicateReply } from "../messages/replicas.ts";
 import type { Entry, WriteMode } from "../messages/values.ts";
-import { FIRST_REPLICA_MS, PATIENCE_MS, TRANSFER_MS_PER_BYTE } from "../shared/failover-timing.ts";
+import { FIRST_REPLICA_MS, PATIENT_REPLICA_FACTOR, TRANSFER_MS_PER_BYTE } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import { isTooLate } from "./deadlines.ts";
 import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
@@ -148,7 +148,10 @@ export class WriteRound implements Task {
     this.#tellNewcomers();
     this.#isAcknowledged = true;
     // A stalled replica has the write in its socket. A hint would send it again, and prolong its catch-up.
-    this.#timeoutMs = Math.max(this.#timeoutMs, PATIENCE_MS);
+    this.#timeoutMs = Math.max(
+      this.#timeoutMs,
+      PATIENT_REPLICA_FACTOR * this.#context.options.replicaTimeoutMs,
+    );
     // `#entry` is defined here: `begin` or `completed` has set it.
     this.#context.keyChanges.acknowledged(this.#plan.slot, this.#entry!, this);
     this.#owner.acknowledged(now);

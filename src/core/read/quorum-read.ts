@@ -29,8 +29,9 @@ import { attemptAbove, newestAlive } from "../quorum/abandoned-write-versions.ts
 import { PurgeAwareRead } from "../quorum/eviction-aware-read.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
 import { holdsValue, PrepareRound } from "../quorum/paxos-prepare-phase.ts";
-import { type Answer, LAST_REPLICA_WAIT_MS, type ReadRoundResult } from "../quorum/read-round.ts";
+import type { Answer, ReadRoundResult } from "../quorum/read-round.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
+import { LAST_REPLICA_WAIT_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import { compareVersions, isBatched } from "../store/entry.ts";
 import { HEAD, mayBePartial, selectsHead } from "../store/value-head.ts";

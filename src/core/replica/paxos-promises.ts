@@ -15,13 +15,8 @@
 //    of that slot to use higher versions.
 
 import type { Slot } from "../../base/ids.ts";
+import { PROMISE_MS } from "../shared/failover-timing.ts";
 import { type EntryVersion, isSameVersion } from "../store/entry.ts";
-
-/**
- * How long a Paxos promise is valid: ample for the two round trips of prepare and accept. A restarted node
- * has forgotten its promises, so it waits this long before it starts copying slots.
- */
-export const PROMISE_MS = 1_000;
 
 /** The limit on per-key Paxos promises. Above it, the oldest promise is widened to its whole hash slot. */
 const PROMISES_MAX = 10_000;

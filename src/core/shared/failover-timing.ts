@@ -19,8 +19,10 @@ export const ACTIVE_WRITER_MS = 100;
 export const CATCH_UP_WAIT_MS = 100;
 /** A client fails over from a node that is silent for this long. No attempt is overdue sooner. */
 export const SILENCE_MS = 120;
-/** By default, a coordinator waits this long for a replica before it asks again or keeps a hint. */
+/** By default, a coordinator waits this long for a replica before it asks again. */
 export const REPLICA_TIMEOUT_MS = 150;
+/** It waits this many times as long while it is busy, and before a hint. Sending again would add load. */
+export const PATIENT_REPLICA_FACTOR = 3;
 /** The interval of all heartbeats: a trade-off between idle traffic and how soon silence is noticed. */
 export const HEARTBEAT_MS = 250;
 /** How often a client reports finished fast-path writes, so that replicas can stop tracking them. */

@@ -29,12 +29,11 @@ import type { Entry } from "../messages/values.ts";
 import type { RequestContext } from "../quorum/request-context.ts";
 import { NO_MEMBER } from "../replica/replica.ts";
 import { ORIGIN_MAX } from "../replica/write-intents.ts";
+import { CONFIRMED_MS_MAX } from "../shared/failover-timing.ts";
 import type { ClientHandle, Now } from "../state-machine.ts";
 import { isBatched, isPrepared } from "../store/entry.ts";
 import { Unconfirmed } from "./unconfirmed-fast-path-writes.ts";
 
-/** How long a replica waits for a client to confirm a fast-path write before it stores hints. */
-const CONFIRMED_MS_MAX = 1_000;
 /** The most unconfirmed fast-path writes per client. Beyond it, the oldest is queued for hinted handoff. */
 const UNCONFIRMED_MAX = 16_384;
 

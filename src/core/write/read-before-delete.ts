@@ -4,8 +4,9 @@
 
 import type { Slot } from "../../base/ids.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
-import { LAST_REPLICA_WAIT_MS, ReadRound, type ReadRoundResult } from "../quorum/read-round.ts";
+import { ReadRound, type ReadRoundResult } from "../quorum/read-round.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
+import { LAST_REPLICA_WAIT_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 
 /** What the replicas hold for a key. `maybeValue`: some replica has a value (even expired) or is silent. */

@@ -7,10 +7,10 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import type { Pull, PullLoaded, PullNewer } from "../../../src/core/messages/replicas.ts";
 import { CopyScheduler } from "../../../src/core/repair/copy-scheduler.ts";
 import { answerPull } from "../../../src/core/repair/pull-handler.ts";
-import { PROMISE_MS } from "../../../src/core/replica/paxos-promises.ts";
 import { prepareChange, preparedOver, recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { replicaSlots } from "../../../src/core/ring/ring-diff.ts";
+import { PROMISE_MS } from "../../../src/core/shared/failover-timing.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture, SELF, sent, version } from "../fixture.ts";
 

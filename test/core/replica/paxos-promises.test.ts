@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { Slot } from "../../../src/base/ids.ts";
-import { PROMISE_MS, Promises } from "../../../src/core/replica/paxos-promises.ts";
+import { Promises } from "../../../src/core/replica/paxos-promises.ts";
+import { PROMISE_MS } from "../../../src/core/shared/failover-timing.ts";
 
 const SLOT = 3 as Slot;
 const v = (version: number, origin = 1) => ({ version, origin });

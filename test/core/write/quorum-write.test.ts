@@ -118,7 +118,7 @@ describe("An unconditional write", () => {
     const key = trio.keyOf("a");
     trio.lost.add("b");
     trio.write(key, setTo("v"));
-    trio.run(300);
+    trio.run(500);
     expect(trio.a.hints.drain("b" as MemberId).isDrained).toBe(false);
 
     trio.held.add("c");

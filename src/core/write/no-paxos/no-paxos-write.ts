@@ -15,12 +15,7 @@ import type { WriteRequest } from "../../messages/requests.ts";
 import type { Entry, Outcome } from "../../messages/values.ts";
 import { knownBegunAt } from "../../quorum/deadlines.ts";
 import type { TaskContext } from "../../quorum/in-flight-tasks.ts";
-import {
-  type Answer,
-  LAST_REPLICA_WAIT_MS,
-  ReadRound,
-  type ReadRoundResult,
-} from "../../quorum/read-round.ts";
+import { type Answer, ReadRound, type ReadRoundResult } from "../../quorum/read-round.ts";
 import { isNothing, type ReadResult, ReadTask } from "../../read/quorum-read.ts";
 import {
   currentFor,
@@ -32,6 +27,7 @@ import {
 } from "../../replica/compute-write-effect.ts";
 import { isLoadOutdated } from "../../replica/outdated-load.ts";
 import { missNeedsTombstone } from "../../replica/restore-tombstones.ts";
+import { LAST_REPLICA_WAIT_MS } from "../../shared/failover-timing.ts";
 import type { Now } from "../../state-machine.ts";
 import { compareVersions, isLive, isPrepared, isWrittenBy } from "../../store/entry.ts";
 import type { QuorumWrite, Recheck } from "../quorum-write.ts";
