@@ -27,6 +27,7 @@ import {
   type ScenarioOptions,
   type ScenarioResult,
 } from "./scenarios.ts";
+import { verdictLines } from "./verdict.ts";
 import { liveInZones } from "./zones.ts";
 
 type Scenarios = Readonly<Record<string, (options: ScenarioOptions) => Promise<ScenarioResult>>>;
@@ -207,7 +208,7 @@ function renderResults(results: readonly ScenarioResult[]): string[] {
   const rows = results.flatMap((result) => result.checks.map((check) => checkRow(result.scenario, check)));
   const columns = [
     { title: "scenario" },
-    { title: "promise" },
+    { title: "check" },
     { title: "seen", align: "right" as const },
     { title: "at most", align: "right" as const },
     { title: "kept" },
@@ -221,6 +222,8 @@ function renderResults(results: readonly ScenarioResult[]): string[] {
     ...results.flatMap((result) =>
       result.failures.slice(0, 5).map((line) => `  ${result.scenario}: ${line}`),
     ),
+    "",
+    ...verdictLines(results),
   ];
 }
 

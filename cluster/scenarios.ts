@@ -30,6 +30,8 @@ export interface Check {
   readonly isKept: boolean;
   /** A `safety` check must pass on any machine. Tests ignore `performance` checks, which depend on speed. */
   readonly kind: "safety" | "performance";
+  /** Set for a limit on time that the manual does not promise. */
+  readonly isLatencyGoal?: boolean;
 }
 
 /** The measurements of one round, in which one fault is injected and repaired. */
@@ -176,7 +178,7 @@ export async function killAll(
   );
   if (error !== undefined) failures.push(`after the return: ${String(error)}`);
   checks.push(performanceCheck("first call after the return: failed", error === undefined ? 0 : 1, 0));
-  checks.push(performanceCheck("first call after the return: ms", performance.now() - startMs, timeoutMs));
+  checks.push(latencyGoal("first call after the return: ms", performance.now() - startMs, timeoutMs));
   const isServed = await cache.set("later", "z", { timeout: RECOVERY_TIMEOUT_MS }).catch(() => false);
   checks.push(check("client did not recover", isServed ? 0 : 1, 0));
   return { scenario: "all nodes dead, one comes back", rounds: [], verdict: undefined, checks, failures };
@@ -268,7 +270,7 @@ export function loadChecks(
   return [
     performanceCheck("failed calls", sum("failed"), 0),
     performanceCheck("calls never made", sum("skipped"), 0),
-    performanceCheck(
+    latencyGoal(
       "longest silence, ms",
       Math.max(...results.map((result) => result.silenceMaxMs)),
       silenceMsMax,
@@ -292,7 +294,7 @@ function deadChecks(rounds: readonly Round[]): Check[] {
   const times = rounds.map((round) => round.deadMs).filter((ms) => ms !== undefined);
   return times.length === 0
     ? []
-    : [performanceCheck("dead everywhere after, ms", Math.max(...times), DEAD_MS_MAX)];
+    : [latencyGoal("dead everywhere after, ms", Math.max(...times), DEAD_MS_MAX)];
 }
 
 /** Returns a safety check that `seen` is at most `limit`. Without a limit, it always passes. */
@@ -303,6 +305,10 @@ export function check(what: string, seen: number, limit: number | undefined): Ch
 /** Returns a check of how many calls failed or how long something took. */
 export function performanceCheck(what: string, seen: number, limit: number | undefined): Check {
   return { ...check(what, seen, limit), kind: "performance" };
+}
+
+export function latencyGoal(what: string, seenMs: number, limitMs: number | undefined): Check {
+  return { ...performanceCheck(what, seenMs, limitMs), isLatencyGoal: true };
 }
 
 /** Returns the failed safety checks followed by the run's example failures; empty if all passed. */

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeOptions } from "../../src/index.ts";
 import { waitFor } from "../../src/local/wait.ts";
-import { check, performanceCheck, type ScenarioResult } from "../scenarios.ts";
+import { check, latencyGoal, type ScenarioResult } from "../scenarios.ts";
 import { type Instance, PATIENCE_MS } from "./instance.ts";
 import type { Platform } from "./platform.ts";
 import {
@@ -163,7 +163,7 @@ async function awaitOutageVerdict(platform: Platform, first: readonly Instance[]
       intervalMs: 250,
     },
   );
-  const checks = [performanceCheck("UNAVAILABLE after, ms", performance.now() - killedMs, VERDICT_MS_MAX)];
+  const checks = [latencyGoal("UNAVAILABLE after, ms", performance.now() - killedMs, VERDICT_MS_MAX)];
   return { checks, ...(await startReplacements(platform, platform.newMachines(3))) };
 }
 

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeOptions } from "../../src/index.ts";
 import { waitFor } from "../../src/local/wait.ts";
-import { type Check, check, performanceCheck, type ScenarioResult } from "../scenarios.ts";
+import { type Check, check, latencyGoal, performanceCheck, type ScenarioResult } from "../scenarios.ts";
 import { type Instance, PATIENCE_MS } from "./instance.ts";
 import { Platform } from "./platform.ts";
 import { Traffic } from "./traffic.ts";
@@ -122,8 +122,8 @@ async function judge(
   const lostMax = mayLose === "calls and keys" ? undefined : 0;
   const last =
     replacedMs === undefined
-      ? performanceCheck("slowest stop, ms", platform.stopMsMax, STOP_MS_MAX)
-      : performanceCheck("writes work after, ms", Math.max(0, writableSinceMs - replacedMs), WRITABLE_MS_MAX);
+      ? latencyGoal("slowest stop, ms", platform.stopMsMax, STOP_MS_MAX)
+      : latencyGoal("writes work after, ms", Math.max(0, writableSinceMs - replacedMs), WRITABLE_MS_MAX);
   return {
     checks: [
       performanceCheck(
@@ -137,7 +137,7 @@ async function judge(
       performanceCheck("keys missed under load", missedKeys.size, lostMax),
       check("old values read under load", staleReads.length, 0),
       check("failed starts and crashes", platform.faults.length, 0),
-      performanceCheck("slowest start, ms", platform.startMsMax, undefined),
+      latencyGoal("slowest start, ms", platform.startMsMax, undefined),
       last,
       ...checks,
     ],
