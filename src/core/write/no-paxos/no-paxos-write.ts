@@ -65,7 +65,9 @@ export class NoPaxosWrite {
     this.#write = write;
     this.#request = write.request;
     this.#slot = write.plan.slot;
-    this.#deadlineMs = write.plan.deadlineMs;
+    // An `async` write waits for silent replicas for half of this time, and must then still be applied.
+    const untilMs = write.request.write === "async" ? write.request.notAfter : 0;
+    this.#deadlineMs = Math.min(write.plan.deadlineMs, untilMs || Number.POSITIVE_INFINITY);
     this.#askedRingId = write.startRingId;
   }
 
