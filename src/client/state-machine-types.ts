@@ -51,6 +51,8 @@ export type CallRequest =
       readonly key: string;
       readonly change: Change;
       readonly write?: WriteMode | undefined;
+      /** Whether the write waits for a quorum even if its mode is `async`. */
+      readonly needsQuorum?: true;
     }
   | {
       readonly kind: "scan";

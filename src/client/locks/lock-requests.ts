@@ -1,5 +1,5 @@
 // Translates reads and writes of a lock's state into cache calls. Each write is a compare-and-set with a
-// quorum, whatever the client's default write mode.
+// quorum, or with all replicas if that is the client's write mode.
 
 import { assertNever } from "../../base/assert.ts";
 import { CacheError } from "../../base/errors.ts";
@@ -53,7 +53,7 @@ export function lockRequest(key: string, request: LockRequest, hashes: Hashes | 
     case "write": {
       const { state, version } = request;
       const change = state === undefined ? deleteOf(version) : changeTo(state, version, hashes);
-      return { kind: "write", key, write: "quorum", change };
+      return { kind: "write", key, needsQuorum: true, change };
     }
     default:
       return assertNever(request);

@@ -40,7 +40,8 @@ export class Locks {
     const driver = this.#driver;
     return lockRequestSender(key, driver.hashes, (request) => {
       const waitMs = request.kind === "queue" ? request.waitMs : 0;
-      return driver.call(request, { deadlineMs: driver.nowMs() + timeoutMs + waitMs, isSubCall: true });
+      const sent = request.kind === "write" ? { ...request, write: driver.options.write } : request;
+      return driver.call(sent, { deadlineMs: driver.nowMs() + timeoutMs + waitMs, isSubCall: true });
     });
   }
 

@@ -308,7 +308,8 @@ export function buildRequest(
       return select !== undefined && context.canSelect ? { ...get, select } : get;
     }
     case "write": {
-      const { kind, key, write = context.write } = request;
+      const { kind, key, write: mode = context.write } = request;
+      const write = mode === "async" && request.needsQuorum ? "quorum" : mode;
       const change = context.lacksCounterExpiry ? withoutWantsExpiry(request.change) : request.change;
       return { kind, id, key, change, write, opClient, opSeq, attempt, isDecidedHere, notAfter, begunAt };
     }

@@ -96,7 +96,7 @@ export class Coordinator {
       id: 0,
       key: own.key,
       change: own.change,
-      write: "quorum",
+      write: own.write ?? "quorum",
       opClient,
       opSeq: opSeq - BATCH_SEQ_MIN,
       attempt: 1,

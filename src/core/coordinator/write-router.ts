@@ -54,13 +54,14 @@ import { isLive, isPrepared, isRecordKey } from "../store/entry.ts";
 import { HEAD } from "../store/value-head.ts";
 import { CommitCoordinator } from "../transactions/commit-coordinator.ts";
 import type { CommitParticipant, TransactionsParts } from "../transactions/commit-participant.ts";
+import { AllReplicasCheck, needsAllReplicasCheck } from "../write/all-replicas-check.ts";
 import { maybeWriteBlind } from "../write/blind-write.ts";
 import { type RunningWrite, RunningWrites } from "../write/in-flight-writes.ts";
 import { KeyQueues } from "../write/key-queues.ts";
 import { NoPaxosWrite } from "../write/no-paxos/no-paxos-write.ts";
 import { mayBeDone } from "../write/paxos-proposer.ts";
 import { QuorumWrite, type Recheck } from "../write/quorum-write.ts";
-import { FORGOTTEN, failure, type WriteResult } from "../write/write-result.ts";
+import { FORGOTTEN, failure, REASONS, type WriteResult } from "../write/write-result.ts";
 
 /** The most keys tracked as uncertain (last write's outcome unknown). With more, all keys are uncertain. */
 const UNCERTAIN_KEYS_MAX = 10_000;
@@ -266,7 +267,7 @@ export class WriteRouter {
       repeats: undefined,
       next: undefined,
       wasSent: request.begunAt > 0 && request.begunAt < this.#ringSinceMs,
-      answer: (result, at) => this.#answer(running, result, at),
+      answer: (result, at) => this.#complete(running, result, at),
     };
     this.#running.add(running);
     this.run(running, now);
@@ -333,6 +334,7 @@ export class WriteRouter {
       record: request.key,
       batches: batchStarts?.map((start, index) => items.slice(start, batchStarts[index + 1])) ?? [items],
       isQuotaExempt,
+      isToAll: request.write === "all",
       isRepeat: request.attempt > 1,
       begunAt,
       untilMs,
@@ -427,6 +429,19 @@ export class WriteRouter {
     noPaxos.start(this.#canDecideAlone(slot, request.key), now);
   }
 
+  #complete(running: RunningWrite, result: WriteResult, now: Now): void {
+    const { request, slot } = running;
+    if (needsAllReplicasCheck(request, result)) {
+      // A large commit outlasts the deadline of its request.
+      const deadlineMs = now.monoMs + this.#context.options.requestMsMax;
+      const checked = (isOnAll: boolean, at: Now): void =>
+        this.#answer(running, isOnAll ? result : NOT_ON_ALL, at);
+      new AllReplicasCheck(this.#context, { key: request.key, slot, deadlineMs }, checked).start(now);
+    } else {
+      this.#answer(running, result, now);
+    }
+  }
+
   #answer(running: RunningWrite, written: WriteResult, now: Now): void {
     const needsLease = written.status === "ok" && running.request.write !== "async";
     const result = needsLease && !this.#requestContext.state.hasLease(now) ? LEASE_OUTLIVED : written;
@@ -509,6 +524,8 @@ function pinnedFull(member: MemberId, { request }: OwnWrite, isVolatile: boolean
 
 /** The error for a write during which this node lost contact with the cluster. It may have been applied. */
 const LEASE_OUTLIVED = Object.freeze(failure("ERR_TIMEOUT", OUT_OF_TOUCH, true));
+
+const NOT_ON_ALL = Object.freeze(failure("ERR_TIMEOUT", REASONS.notAcknowledged, true));
 
 const LOCK_UNKNOWN = Object.freeze({
   code: "ERR_NO_QUORUM",

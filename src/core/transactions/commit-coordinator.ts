@@ -37,6 +37,8 @@ export interface TransactionPlan {
   /** The keys, in at least one batch. */
   readonly batches: readonly (readonly TransactionItem[])[];
   readonly isQuotaExempt?: boolean | undefined;
+  /** Whether all replicas must store the write intents. The decision needs only a quorum. @default false */
+  readonly isToAll?: boolean;
   /** Whether this is a retry, so that an earlier attempt may already have run the transaction. */
   readonly isRepeat: boolean;
   /** When the client first sent the commit; 1 if that was before this process started. */
@@ -99,7 +101,8 @@ export class CommitCoordinator implements Task {
   }
 
   #prepareBatch(now: Now): void {
-    const { record, batches, isQuotaExempt, untilMs } = this.#plan;
+    const { record, batches, isQuotaExempt, isToAll, untilMs } = this.#plan;
+    const write = isToAll ? "all" : "quorum";
     if (now.wallMs > this.#abortAtMs || this.#transactions.outcomeOf(record) !== undefined) {
       this.#decide(false, now.wallMs > this.#abortAtMs ? TOO_SLOW : CONFLICT, now);
       return;
@@ -109,7 +112,7 @@ export class CommitCoordinator implements Task {
     for (const item of batch) {
       const change = prepareChange(isQuotaExempt ? { ...item, isQuotaExempt } : item, record, now.wallMs);
       const prepared = (reply: OwnReply, at: Now) => this.#prepared(reply, at);
-      this.#parts.call({ kind: "write", key: item.key, change, notAfter: untilMs }, prepared, now);
+      this.#parts.call({ kind: "write", key: item.key, change, write, notAfter: untilMs }, prepared, now);
     }
   }
 

@@ -27,7 +27,7 @@ import { stampOf } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { Settle } from "../messages/replicas.ts";
 import type { Failure, GetReply, WriteReply } from "../messages/replies.ts";
-import { type Change, type Entry, VALUE_FORMAT } from "../messages/values.ts";
+import { type Change, type Entry, VALUE_FORMAT, type WriteMode } from "../messages/values.ts";
 import type { PreparedValues } from "../replica/write-intent-resolver.ts";
 import {
   isSettledFrom,
@@ -77,7 +77,14 @@ const ABORTED = Uint8Array.of(0);
 /** A request that this node makes on its own behalf. */
 export type OwnRequest =
   | { readonly kind: "get"; readonly key: string }
-  | { readonly kind: "write"; readonly key: string; readonly change: Change; readonly notAfter: number };
+  | {
+      readonly kind: "write";
+      readonly key: string;
+      readonly change: Change;
+      readonly notAfter: number;
+      /** @default "quorum" */
+      readonly write?: WriteMode;
+    };
 export type OwnReply = GetReply | WriteReply | Failure;
 
 /** Receives a transaction's outcome: `undefined` if it has no commit record, "unknown" if the read fails. */

@@ -1,0 +1,89 @@
+// The last step of a `write: "all"` whose result did not come from a replication round to all replicas: a
+// retry that a majority recognises, a write that found nothing to change, or a commit. Such a result is final
+// once a majority holds the key's entry. The acknowledgement waits until the other replicas hold it too.
+//
+// The check only reads, and leaves the copying to hinted handoff. Writing the entry again under a new version
+// would compete with the key's other writers, and block them for as long as one replica is silent.
+
+import type { Slot } from "../../base/ids.ts";
+import { HEADS } from "../messages/capabilities.ts";
+import type { WriteRequest } from "../messages/requests.ts";
+import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
+import { type Answer, askAgainMs, ReadRound, type ReadRoundSuccess } from "../quorum/read-round.ts";
+import { NO_OPERATION } from "../replica/deduplication-table.ts";
+import type { Now } from "../state-machine.ts";
+import { compareVersions, type EntryVersion } from "../store/entry.ts";
+import { HEAD } from "../store/value-head.ts";
+import type { WriteResult } from "./write-result.ts";
+
+export interface CheckPlan {
+  readonly key: string;
+  readonly slot: Slot;
+  readonly deadlineMs: number;
+}
+
+/** Whether the result may be sent only after an {@link AllReplicasCheck}. */
+export function needsAllReplicasCheck({ write, change }: WriteRequest, result: WriteResult): boolean {
+  if (write !== "all" || result.status !== "ok" || result.isReplicated === true) return false;
+  // A failed condition claims no effect. A delete that found nothing still claims that the key is gone.
+  return change.type === "delete" || (change.type !== "reserve" && result.outcome !== false);
+}
+
+/** Waits until every replica holds the key's present entry or a later one. Calls `done` by the deadline. */
+export class AllReplicasCheck implements Task {
+  registration: Registration | undefined;
+  readonly #context: TaskContext;
+  readonly #plan: CheckPlan;
+  readonly #done: (isOnAll: boolean, now: Now) => void;
+  /** The newest version that the first read found. It stays fixed, or a busy key would never pass. */
+  #target: EntryVersion | undefined;
+  #rounds = 0;
+
+  constructor(context: TaskContext, plan: CheckPlan, done: (isOnAll: boolean, now: Now) => void) {
+    this.#context = context;
+    this.#plan = plan;
+    this.#done = done;
+  }
+
+  start(now: Now): void {
+    const select = this.#context.view.allSupport(HEADS) ? HEAD : undefined;
+    const request = { ...this.#plan, ...NO_OPERATION, mode: "quorum", wantsAll: true, select } as const;
+    new ReadRound(this.#context, request, (result, at) => {
+      if (result.status === "ok") this.#compare(result, at);
+      else this.#done(false, at);
+    }).start(now);
+  }
+
+  #compare({ answers, newest, isComplete }: ReadRoundSuccess, now: Now): void {
+    const { view, hints, slots } = this.#context;
+    const { key, slot, deadlineMs } = this.#plan;
+    this.#target ??= newest;
+    const target = this.#target;
+    // A replica without a value agrees with a tombstone, which each replica drops on its own schedule.
+    const isCurrent = ({ reply: { entry } }: Answer): boolean =>
+      (entry?.value === undefined && newest?.value === undefined) ||
+      (entry !== undefined && target !== undefined && compareVersions(entry, target) >= 0);
+    const behind = answers.filter((answer) => !isCurrent(answer)).map(({ member }) => member);
+    if (isComplete && behind.length === 0 && answers.every(({ reply }) => reply.counts)) {
+      this.#done(true, now);
+      return;
+    }
+    // At the first read, the entry may merely be on its way.
+    for (const member of this.#rounds > 0 ? behind : []) {
+      if (member === view.self) slots.flagForRepair(slot);
+      else hints.add(member, { key, slot }, now);
+    }
+    this.#context.register(this);
+    this.#context.wake(this, Math.min(deadlineMs, now.monoMs + askAgainMs(this.#rounds++)));
+  }
+
+  timer(now: Now): void {
+    this.#context.forget(this);
+    if (now.monoMs < this.#plan.deadlineMs) this.start(now);
+    else this.#done(false, now);
+  }
+
+  // These events arrive only between two reads, and the next read sees their effect.
+  memberLost(): void {}
+  ringChanged(): void {}
+}
