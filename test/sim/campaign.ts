@@ -1,7 +1,7 @@
 // A campaign: runs many seeds of many scenarios, and sums up their violations and running times.
 
 import type { RunResult } from "./run-seed.ts";
-import { EXCUSED } from "./violation.ts";
+import { EXCUSED, SETTING } from "./violation.ts";
 
 /** One seed of one scenario. With `twice` it runs a second time, to check that it is deterministic. */
 export interface Job {
@@ -140,18 +140,19 @@ export class Tally {
     const perSeed = (simulated / Math.max(1, this.#seeds)).toFixed(0);
     lines.push(
       `${this.#seeds} seeds in ${seconds.toFixed(1)} s: ${perMinute} seeds/min of ${perSeed} simulated s each, ${Math.round(simulated / seconds)} simulated s per s, ${Math.round(this.#events / seconds)} events/s`,
-      `node events: ${this.#listEvents(false)}`,
-      `excuses used: ${this.#listEvents(true) || "none"}`,
+      `node events: ${this.#listEvents("")}`,
+      `seeds by drawn setting: ${this.#listEvents(SETTING) || "none"}`,
+      `excuses used: ${this.#listEvents(EXCUSED) || "none"}`,
       this.#failures === 0 ? "no violation" : `${this.#failures} seeds with violations`,
     );
     return lines.join("\n");
   }
 
-  #listEvents(isExcuse: boolean): string {
+  #listEvents(prefix: string): string {
     return [...this.#eventCounts]
-      .filter(([type]) => type.startsWith(EXCUSED) === isExcuse)
+      .filter(([type]) => ([EXCUSED, SETTING].find((each) => type.startsWith(each)) ?? "") === prefix)
       .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([type, count]) => `${type.replace(EXCUSED, "")} ${count}`)
-      .join(isExcuse ? "; " : ", ");
+      .map(([type, count]) => `${type.slice(prefix.length)} ${count}`)
+      .join(prefix === "" ? ", " : "; ");
   }
 }

@@ -19,7 +19,7 @@ export type Operation =
       readonly wantsVersion?: true;
       /** The part of a collection to read. Only with `wantsVersion`. */
       readonly select?: Uint8Array;
-      readonly readFrom?: "nearest" | undefined;
+      readonly readFrom?: "nearest" | "any" | undefined;
     }
   | {
       readonly f: "set";

@@ -22,6 +22,7 @@ import type { NodeFactory, NodePorts } from "./node-process.ts";
 import { PURGE_MUTANTS } from "./purge-mutants.ts";
 import { RECOVERY_MUTANTS } from "./recovery-mutants.ts";
 import { RETRY_MUTANTS } from "./retry-mutants.ts";
+import { SETTINGS_MUTANTS } from "./settings-mutants.ts";
 import { createClientWith, createCoreClient, createDirectClient } from "./subjects.ts";
 import { WATCH_MUTANTS } from "./watch-mutants.ts";
 import type { ClientFactory, WorldOptions } from "./world.ts";
@@ -655,6 +656,7 @@ export const CONTROLS: readonly Control[] = [
   ...PURGE_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...RETRY_MUTANTS,
+  ...SETTINGS_MUTANTS,
   ...WATCH_MUTANTS,
 ];
 

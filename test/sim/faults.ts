@@ -2,7 +2,7 @@
 // printed and shrunk. Each seed first selects which fault types are enabled and how often they occur, because
 // runs with few types reach states that runs with all types never do.
 //
-// A process is killed only while all other replicas are running and in sync, because the guarantees do not
+// Processes are killed only while all replicas are running and in sync, because the guarantees do not
 // cover the loss of W copies at once. An evicted member also counts as a lost copy.
 
 import { isInRing } from "../../src/core/messages/members.ts";
@@ -10,6 +10,7 @@ import type { Sleep } from "./clock.ts";
 import type { NetworkProfile } from "./network.ts";
 import type { NodeProcess } from "./node-process.ts";
 import { prngFor } from "./randomness.ts";
+import { toleranceOf } from "./settings.ts";
 import type { World } from "./world.ts";
 
 /** One scheduled fault. `pick` and `other`, each from 0 to 1, select its targets when it starts. */
@@ -136,8 +137,10 @@ function apply(world: World, fault: Fault, isOver: () => boolean): void {
     case "crash":
     case "powerOff":
       if (!isMemoryComplete(world) || (evictsSoon(world) && !isEverybodyInTouch(world))) return;
-      world.crash(node.id, kind === "powerOff");
-      later(() => revive(world, node, strength));
+      for (const victim of victimsOf(world, node, fault)) {
+        world.crash(victim.id, kind === "powerOff");
+        later(() => revive(world, victim, strength));
+      }
       return;
     case "pause":
     case "stall":
@@ -203,6 +206,14 @@ function flipFlop(
   const heal = world.cut([link.from], [link.to], true);
   world.queue.after(link.everyMs, heal);
   world.queue.after(2 * link.everyMs, () => flipFlop(world, link));
+}
+
+/** The node, and in half of the cases as many others as quorum writes survive. None with one replica. */
+function victimsOf(world: World, node: NodeProcess, { pick, other }: Fault): NodeProcess[] {
+  const others = world.running.filter((each) => each !== node && !each.hasLeft);
+  const { lost } = toleranceOf(Math.min(world.replicas, 1 + others.length), "quorum");
+  const count = other < 0.5 || evictsSoon(world) ? Math.min(1, lost) : lost;
+  return [node, ...prngFor(world.seed, `victims ${pick}`).shuffled(others)].slice(0, count);
 }
 
 function revive(world: World, node: NodeProcess, strength: number): void {

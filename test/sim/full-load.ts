@@ -16,6 +16,8 @@ import type { World } from "./world.ts";
 const STORE_BYTES = 256 * 1024;
 /** The size of a filler value. Fillers replace a store's contents about every five seconds. */
 const FILLER_BYTES = 3_000;
+/** Where only entries with a TTL are evicted, fillers get one that outlasts the run. */
+const FILLER_TTL_MS = 86_400_000;
 const FILLER_PAUSE_MS_MAX = 80;
 /** After this time, fillers are written at a tenth of the rate, so that long scenarios stay cheap to run. */
 const FAST_MS = 60_000;
@@ -119,7 +121,8 @@ export class FullLoad extends Callers {
   #writeFiller(): void {
     const key = this.#fillerKey();
     const isRead = this.chance.chance(this.#readShare);
-    this.call(this.#client, { ...SET, key, value: "x".repeat(FILLER_BYTES) }, () => {
+    const ttlMs = this.world.eviction === "volatile" ? FILLER_TTL_MS : 0;
+    this.call(this.#client, { ...SET, key, value: "x".repeat(FILLER_BYTES), ttlMs }, () => {
       if (isRead) this.later(20, () => this.call(this.#client, { f: "get", key, read: "one" }, () => {}));
     });
   }

@@ -11,6 +11,7 @@ import {
   checkNoPhantoms,
   checkNoStaleReads,
 } from "./checkers/registers.ts";
+import { isAsync, withoutWeakReads } from "./checkers/weak-modes.ts";
 import type { Settled } from "./client-adapter.ts";
 import type { Recorded } from "./history.ts";
 import { checkLookersAtRest, judgeLookers } from "./lookers.ts";
@@ -105,14 +106,16 @@ export function judge(world: World, promises: Promises): void {
     if (kind === "r") registers.set(key, operations);
     if (kind === "t") expiring.set(key, operations);
     if (kind === "a") conditional.set(key, operations);
-    if (kind === "m" && (promises.isLinearizable ?? true) && checkChanges(key, operations))
+    const isAtomic = !operations.some(isAsync);
+    const bound = promises.isReadOneCurrent === true ? operations : withoutWeakReads(operations);
+    if (kind === "m" && isAtomic && (promises.isLinearizable ?? true) && checkChanges(key, bound))
       world.count(UNDECIDED);
     if (kind !== "n" && kind !== "o") continue;
-    const isExact = kind === "o" || (promises.isSharedCounterExact ?? true);
+    const isExact = isAtomic && (kind === "o" || (promises.isSharedCounterExact ?? true));
     world.checkOrExcuse(
       "counter evicted",
       world.evicted.of(key).length > 0,
-      () => checkCounter(key, operations, isExact),
+      () => checkCounter(key, isExact ? bound : operations, isExact),
       () => checkCounter(key, operations, false),
     );
   }
@@ -141,12 +144,7 @@ export function judge(world: World, promises: Promises): void {
 function quorumOnly(byKey: ReadonlyMap<string, readonly Recorded[]>): Map<string, Recorded[]> {
   const result = new Map<string, Recorded[]>();
   for (const [key, operations] of byKey) {
-    const isAsync = operations.some(({ operation }) => "write" in operation && operation.write === "async");
-    if (isAsync) continue;
-    result.set(
-      key,
-      operations.filter(({ operation }) => operation.f !== "get" || operation.read === "quorum"),
-    );
+    if (!operations.some(isAsync)) result.set(key, withoutWeakReads(operations));
   }
   return result;
 }

@@ -38,7 +38,7 @@ export class ObservedStore extends SegmentStore {
         if (!isFiller(entry.key))
           held.set(entry.key, {
             text: decoder.decode(bareValue(entry).value),
-            isBound: isEvictionExempt(entry),
+            isBound: isEvictionExempt(entry) || (options.eviction === "volatile" && entry.expiresAt === 0),
           });
       },
       gone: (_slot, key) => {

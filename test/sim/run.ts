@@ -17,6 +17,7 @@ import {
   drawForgetfulPlan,
   drawPlan,
   drawPressurePlan,
+  drawSettingsPlan,
   runPlan,
   type SwarmPlan,
 } from "./swarm-plan.ts";
@@ -28,6 +29,7 @@ const { values } = parseArgs({
   options: {
     seed: { type: "string" },
     seeds: { type: "string" },
+    minutes: { type: "string" },
     from: { type: "string" },
     scenario: { type: "string" },
     control: { type: "string" },
@@ -52,6 +54,7 @@ const { values } = parseArgs({
 const HELP = `npm run sim -- [options]
 
   --seeds COUNT         seeds of each scenario (default 10); --from N is the first (default 1)
+  --minutes N           start no further seed after this time
   --seed N              one seed: repeats a failure
   --scenario A,B        only these (default: all)
   --workers N           processes (default 1)
@@ -61,7 +64,7 @@ const HELP = `npm run sim -- [options]
   --codec-every N       only every Nth frame crosses the codec: a fifth less time
   --control NAME        with a deliberately broken part, which must be caught
   --marks               print the marks (src/base/marks.ts) that each seed reaches
-  --minimise            with --seed of swarm, dense, pressure, forgetful or clearing: shrinks the failure and writes its plan to a file
+  --minimise            with --seed of swarm, settings, dense, pressure, forgetful or clearing: shrinks the failure and writes its plan to a file
   --plan FILE           with --seed: runs such a plan
   --nodes A,B           membership alone at these sizes, as a table; --seeds seeds each (default 1),
                         --news COUNT joins, leaves and deaths in each (default 10)
@@ -75,6 +78,7 @@ ${CONTROLS.map(({ name, title }) => `  ${name.padEnd(22)} ${title}`).join("\n")}
 
 const PLANS: Readonly<Record<string, (seed: number) => SwarmPlan>> = {
   swarm: drawPlan,
+  settings: drawSettingsPlan,
   dense: drawDensePlan,
   pressure: drawPressurePlan,
   forgetful: drawForgetfulPlan,
@@ -136,6 +140,7 @@ async function campaign(): Promise<number> {
       lastMs = nowMs;
       console.log(tally.progress(total, nowMs - startedMs));
     }
+    isStopped ||= nowMs - startedMs >= 60_000 * Number(values.minutes ?? Number.POSITIVE_INFINITY);
     return !isStopped && (result.failure === "" || values["keep-going"] === true);
   };
   const workers = Number(values.workers ?? 1);

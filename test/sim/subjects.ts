@@ -154,7 +154,7 @@ export class CoreClient implements ClientMachine {
     { call: callId, keys, read, timeoutMs }: Extract<ClientInput, { kind: "gets" }>,
     now: Now,
     effects: ClientEffect[],
-    readFrom?: "nearest",
+    readFrom?: "nearest" | "any",
   ): void {
     const get = { want: "value", read, readFrom } as const;
     this.#stepCore({ kind: "gets", callId, keys, get, deadlineMs: now.monoMs + timeoutMs }, now, effects);

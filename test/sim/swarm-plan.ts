@@ -2,14 +2,18 @@
 // Each concern has its own random generator, so removing a fault, a caller or a node changes nothing else.
 
 import type { MembershipOptions, ReplicationOptions } from "../../src/core/options.ts";
+import { applyWeakModes } from "./checkers/weak-modes.ts";
+import { CollectionCallers } from "./collection-callers.ts";
 import { drawFaults, drawNetwork, type Fault, scheduleFaults } from "./faults.ts";
 import { finish } from "./judge.ts";
 import { drawsLookers } from "./lookers.ts";
 import type { NetworkProfile } from "./network.ts";
 import { prngFor } from "./randomness.ts";
 import type { WorldMaker } from "./run-seed.ts";
+import { drawSettings, modesOf, type Settings, withSettings } from "./settings.ts";
 import { drawsTransfers } from "./transfers.ts";
 import { WORKLOAD, type WorkloadOptions } from "./workload.ts";
+import type { World } from "./world.ts";
 
 export interface SwarmPlan {
   readonly nodes: number;
@@ -34,6 +38,10 @@ export interface SwarmPlan {
   readonly hasTransfers?: boolean;
   /** Whether callers use locks. */
   readonly hasLockers?: boolean;
+  /** Whether some callers edit hashes, sets and sorted sets. */
+  readonly hasCollections?: boolean;
+  /** @default three replicas, and the workload's modes */
+  readonly settings?: Settings;
 }
 
 /** Very low limits on hinted handoff, so that the overflow paths run often. */
@@ -213,13 +221,47 @@ export function drawChangesPlan(seed: number): SwarmPlan {
   return { ...plan, workload };
 }
 
+/** Draws the cluster's settings, and one of the other plans to run in them for a short time. */
+export function drawSettingsPlan(seed: number): SwarmPlan {
+  const chance = prngFor(seed, "plan of settings");
+  const settings = drawSettings(seed);
+  const draw = chance.pick([
+    ...[drawPlan, drawDensePlan, drawChangesPlan, drawForgetfulPlan, drawClearingPlan],
+    ...[drawLoadingPlan, drawTransfersPlan, drawLocksPlan, drawCollectionsPlan],
+  ])!;
+  const plan = draw(seed);
+  const durationMs = 5_000 + chance.below(7_000);
+  // A longer outage would let both sides of a partition serve, which `split-brain` tests.
+  const endMs = settings.recover === "always" ? 7_000 : Number.POSITIVE_INFINITY;
+  const faults = drawFaults(seed, Math.min(durationMs, endMs));
+  return {
+    ...plan,
+    settings,
+    // A ring may have fewer nodes than replicas.
+    nodes: Math.max(2, settings.replicas + chance.pick([-1, 0, 0, 1, 2])!),
+    // Quick evictions are for rings in which they cannot remove more copies than writes survive.
+    membership: settings.replicas > 1 ? plan.membership : {},
+    workload: {
+      ...plan.workload,
+      pauseMs: Math.max(plan.workload.pauseMs, plan.workload.burst > 0 ? 0 : 20),
+    },
+    durationMs,
+    faults: faults.map((fault) => ({ ...fault, ms: Math.min(fault.ms, endMs - fault.atMs) })),
+  };
+}
+
+function drawCollectionsPlan(seed: number): SwarmPlan {
+  const plan = drawDensePlan(seed);
+  return { ...plan, workload: { ...plan.workload, callers: 1, pauseMs: 400 }, hasCollections: true };
+}
+
 /**
  * Runs a plan: first with its faults, to test safety, and then without, to test that the cluster recovers.
  */
 export function runPlan(make: WorldMaker, plan: SwarmPlan): void {
   const { network, membership, replication, durationMs } = plan;
-  const { storeBytesMax, tombstoneShare } = plan;
-  const world = make({
+  const { storeBytesMax, tombstoneShare, settings } = plan;
+  const world = (settings === undefined ? make : withSettings(make, settings))({
     network: { ...network, lossChance: 0 },
     node: { membership, replication },
     ...(storeBytesMax === undefined ? {} : { storeBytesMax }),
@@ -227,7 +269,7 @@ export function runPlan(make: WorldMaker, plan: SwarmPlan): void {
   });
   world.bootCluster(plan.nodes);
   for (let count = 1; count <= plan.clients; count++) world.startClient(`c${count}`);
-  world.startWorkload(plan.workload);
+  startCallers(world, plan.workload, settings);
   if (plan.workload.weights?.set === undefined && world.hasDefaultReaders)
     world.startWorkload({ name: "plain", callers: 1, weights: { set: 1 } });
   if (plan.hasLookers === true) world.startLookers();
@@ -235,12 +277,31 @@ export function runPlan(make: WorldMaker, plan: SwarmPlan): void {
   if (plan.hasLoaders === true) world.startLoaders();
   if (plan.hasTransfers === true) world.startTransfers();
   if (plan.hasLockers === true) world.startLockers();
+  const collections =
+    plan.hasCollections === true ? new CollectionCallers(world, world.seed % 4 < 2) : undefined;
   world.network.profile = { ...world.network.profile, ...network };
   const end = scheduleFaults(world, plan.faults);
   world.run(durationMs);
   end();
+  collections?.stop();
   world.drainWorkloads();
   // Long enough for every active fault to end, and for crashed nodes to restart.
   world.run(9000);
+  collections?.check();
+  applyWeakModes(world.history);
   finish(world);
+}
+
+/** Starts the workload's callers, each in its modes. */
+function startCallers(world: World, workload: WorkloadOptions, settings: Settings | undefined): void {
+  if (settings === undefined) {
+    world.startWorkload(workload);
+    return;
+  }
+  const clients = [...world.clients.values()];
+  for (const index of workload.only ?? Array.from({ length: workload.callers }).keys())
+    world.startWorkload(
+      { ...workload, ...modesOf(settings, world.seed, `caller ${index}`), only: [index] },
+      clients,
+    );
 }

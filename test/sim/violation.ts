@@ -20,3 +20,6 @@ export class Violation extends Error {
 export const EXCUSED = "excused: ";
 /** The counter of linearizability searches that reached their step limit. */
 export const UNDECIDED = `${EXCUSED}undecided search`;
+
+/** The prefix of the counters that name a setting of the run, as `name=value`. */
+export const SETTING = "setting: ";

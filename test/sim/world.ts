@@ -67,6 +67,8 @@ export interface WorldOptions {
   readonly storeBytesMax?: number;
   /** The share of the store budget for tombstones. Near 0, each tombstone is dropped at once. */
   readonly tombstoneShare?: number;
+  /** Which entries the stores may evict. @default "all" */
+  readonly eviction?: "all" | "volatile";
   /** Whether stores are full and keys keep expiring (full-load.ts). @default in half of the seeds */
   readonly isFull?: boolean;
   /** Which keys clients pin. @default on full stores, those of `isPinnedWhenFull` */
@@ -196,6 +198,10 @@ export class World implements NodeObserver {
 
   get hasDefaultReaders(): boolean {
     return this.#options.hasDefaultReaders ?? true;
+  }
+
+  get eviction(): "all" | "volatile" {
+    return this.#options.eviction ?? "all";
   }
 
   get replicas(): number {
@@ -631,7 +637,11 @@ export class World implements NodeObserver {
       this.evicted.add(key, { value, atMs: this.nowMs, isIndependent: true });
       this.count("sim: checked keys discarded during an upgrade");
     };
-    return new Store({ bytesMax, segmentBytes, tombstoneShare }, hashes, { watch, evicted, discarded });
+    return new Store({ bytesMax, segmentBytes, tombstoneShare, eviction: this.eviction }, hashes, {
+      watch,
+      evicted,
+      discarded,
+    });
   }
 
   #numbered(error: unknown): unknown {

@@ -37,9 +37,11 @@ import {
   loading,
   locks,
   pressure,
+  settings,
   swarm,
   transfers,
 } from "./swarm.ts";
+import { TOLERANCE_SCENARIOS } from "./tolerance.ts";
 import { uneven } from "./uneven.ts";
 import { warm, warmOneByOne, warmResize, warmTransfers } from "./warm.ts";
 import { watch } from "./watch.ts";
@@ -94,6 +96,8 @@ export const SCENARIOS: readonly Scenario[] = [
   clockOffset,
   clockOfPair,
   swarm,
+  settings,
+  ...TOLERANCE_SCENARIOS,
   dense,
   pressure,
   forgetful,

@@ -11,6 +11,7 @@ import {
   drawLocksPlan,
   drawPlan,
   drawPressurePlan,
+  drawSettingsPlan,
   drawTransfersPlan,
   runPlan,
 } from "../swarm-plan.ts";
@@ -21,6 +22,15 @@ export const swarm: Scenario = {
     "Each seed draws which faults exist and how often: every promise holds, and the cluster comes to rest when they stop.",
   run(make, seed) {
     runPlan(make, drawPlan(seed));
+  },
+};
+
+export const settings: Scenario = {
+  name: "settings",
+  title:
+    "A swarm that also draws the replica count, the modes, `recover` and `eviction`: each keeps what it promises.",
+  run(make, seed) {
+    runPlan(make, drawSettingsPlan(seed));
   },
 };
 
