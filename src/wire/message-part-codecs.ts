@@ -35,6 +35,7 @@ import type {
   ValueFormat,
   WriteMode,
 } from "../core/messages/values.ts";
+import { plainEntry } from "../core/store/entry.ts";
 import {
   address,
   bool,
@@ -143,15 +144,7 @@ const entryFields = struct<Entry>({
   opAttempt: uint32,
 });
 
-/** Decodes to the hidden class of all other entries, so that a rare message does not deoptimize the store. */
-export const entry: Field<Entry> = {
-  ...entryFields,
-  parse(raw) {
-    const { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt } =
-      entryFields.parse(raw);
-    return { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt };
-  },
-};
+export const entry: Field<Entry> = { ...entryFields, parse: (raw) => plainEntry(entryFields.parse(raw)) };
 
 const changeSet = struct<Omit<Extract<Change, { type: "set" }>, "type" | "wantsVersion">>({
   value: bytes,

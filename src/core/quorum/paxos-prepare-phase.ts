@@ -23,7 +23,7 @@ import type { Entry } from "../messages/values.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import { LAST_REPLICA_WAIT_MS, PROMISE_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
-import { isKept, isSameVersion } from "../store/entry.ts";
+import { isKept, isSameVersion, plainEntry } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 import { attemptAbove, type DeadVersions, newestAlive } from "./abandoned-write-versions.ts";
 import {
@@ -330,7 +330,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
     // `#consider` has checked that the store holds an outline's version.
     const whole = this.#mayBeOutline(newest) ? store.peek(this.#plan.slot, newest.key)! : newest;
     const opAttempt = attemptAbove(newest, this.#dead);
-    const entry = { ...whole, version: this.#version, origin, opAttempt };
+    const entry = plainEntry({ ...whole, version: this.#version, origin, opAttempt });
     this.#plan.writeBacks?.add({ source: newest, copy: entry });
     this.#again = { entry, newest, operations, retryOutcomes };
     const { slot } = this.#plan;

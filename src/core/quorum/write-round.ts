@@ -14,7 +14,7 @@
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import { MemberSet } from "../cluster/member-set.ts";
-import type { Decide, Replicate, ReplicateReply } from "../messages/replicas.ts";
+import { type Decide, type Replicate, type ReplicateReply, replicateOf } from "../messages/replicas.ts";
 import type { Entry, WriteMode } from "../messages/values.ts";
 import { FIRST_REPLICA_MS, PATIENT_REPLICA_FACTOR, TRANSFER_MS_PER_BYTE } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
@@ -480,8 +480,8 @@ export class WriteRound implements Task {
     for (const member of view.newcomers(this.#plan.slot)) {
       if (member === view.self || !view.isUsable(member)) continue;
       const entry = this.#entry!; // set by `begin` or `completed`
-      const message = { id: this.#id, ringId: this.#ringId ?? ("" as RingId), entry, notAfter: 0 } as const;
-      outbox.peer(member, { kind: "replicate", purpose: "rehearsal", over: entry.version - 1, ...message });
+      const ids = { id: this.#id, ringId: this.#ringId ?? ("" as RingId) };
+      outbox.peer(member, replicateOf(entry, "rehearsal", ids));
     }
   }
 

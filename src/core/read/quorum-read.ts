@@ -33,7 +33,7 @@ import type { Answer, ReadRoundResult } from "../quorum/read-round.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import { LAST_REPLICA_WAIT_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
-import { compareVersions, isBatched } from "../store/entry.ts";
+import { compareVersions, isBatched, plainEntry } from "../store/entry.ts";
 import { HEAD, mayBePartial, selectsHead } from "../store/value-head.ts";
 
 /** A quorum read restarts when a concurrent write changes the key. It fails after this many rounds. */
@@ -153,7 +153,7 @@ export class ReadTask implements Task {
       const opAttempt = attemptAbove(hidden, this.#dead);
       // Store `hidden` under a new version. A replica that holds anything newer than `hidden` rejects it, so
       // no later write is lost.
-      this.#settle({ ...hidden, version, origin, opAttempt }, now, hidden.version);
+      this.#settle(plainEntry({ ...hidden, version, origin, opAttempt }), now, hidden.version);
     }
   }
 

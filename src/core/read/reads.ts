@@ -6,6 +6,7 @@
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { isTooFarAhead, stampOf } from "../cluster/hybrid-clock.ts";
+import { replicateOf } from "../messages/replicas.ts";
 import type { GetReply } from "../messages/replies.ts";
 import type {
   CountDatabaseRequest,
@@ -299,16 +300,8 @@ export class Reads {
     if (entry === undefined || view.ring === undefined) return true;
     const held = store.head(slotOfKey(entry.key), entry.key);
     if (held === undefined || compareVersions(held, entry) >= 0) return true;
-    const repair = {
-      kind: "replicate",
-      id: 0,
-      ringId: view.ring.id,
-      purpose: "repair",
-      notAfter: 0,
-    } as const;
-    return (
-      replica.replicate({ ...repair, entry, over: entry.version - 1 }, view.self, now).status === "stored"
-    );
+    const repair = replicateOf(entry, "repair", { id: 0, ringId: view.ring.id });
+    return replica.replicate(repair, view.self, now).status === "stored";
   }
 
   #readAll(key: string, now: Now, then: (result: ReadResult, now: Now) => void): void {

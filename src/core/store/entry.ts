@@ -92,6 +92,12 @@ export function invalidatedEntryOf(entry: Entry): Entry {
   return { ...tombstoneOf(entry), origin: Math.min(0xffff_ffff, entry.origin + INVALIDATED_ORIGIN_STEP) };
 }
 
+/** Copies an entry into the usual hidden class. One that a spread has made would deoptimize the store. */
+export function plainEntry(entry: Entry): Entry {
+  const { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt } = entry;
+  return { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt };
+}
+
 /** Returns a tombstone with the entry's key and version. If it is a tombstone already, `format` is kept. */
 export function tombstoneOf(entry: Entry): Entry {
   return {

@@ -61,7 +61,7 @@ import { isLoadOutdated } from "../replica/outdated-load.ts";
 import { missNeedsTombstone } from "../replica/restore-tombstones.ts";
 import { PROMISE_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
-import { isBatched, isPrepared, isSameVersion } from "../store/entry.ts";
+import { isBatched, isPrepared, isSameVersion, plainEntry } from "../store/entry.ts";
 import { HEAD, isValueHead } from "../store/value-head.ts";
 import { type AppliedBatch, applyBatch, type ChangeOutcome } from "./apply-write-batch.ts";
 import { type Probed, probeBeforeDelete } from "./read-before-delete.ts";
@@ -457,7 +457,7 @@ export class Proposer implements WriteRoundOwner {
     const { origin } = this.#context;
     const sealed = entry ?? { key, expiresAt: 0, format: FOUND_NOTHING, value: undefined, ...NO_WRITER };
     const writeBasis = { basis: "again", ...baseOf(entry, now), operations } as const;
-    this.#send({ ...sealed, version, origin }, this.#outcomesOf(decided), writeBasis, now);
+    this.#send(plainEntry({ ...sealed, version, origin }), this.#outcomesOf(decided), writeBasis, now);
   }
 
   #nextVersion(now: Now): number {

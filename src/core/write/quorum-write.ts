@@ -18,7 +18,7 @@ import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import { WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
 import { type Decision, needsCurrent } from "../replica/compute-write-effect.ts";
 import type { Now } from "../state-machine.ts";
-import { isPrepared } from "../store/entry.ts";
+import { isPrepared, plainEntry } from "../store/entry.ts";
 import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
 
 /** A write fails after replicas have rejected it this many times because of newer concurrent writes. */
@@ -120,7 +120,7 @@ export class QuorumWrite implements WriteRoundOwner {
   complete(entry: Entry, outcome: Outcome, now: Now): void {
     this.#outcome = outcome;
     this.#isCompletion = true;
-    this.#round.begin({ ...entry, opAttempt: this.request.attempt }, entry.version, now);
+    this.#round.begin(plainEntry({ ...entry, opAttempt: this.request.attempt }), entry.version, now);
   }
 
   /** Reports success for a write that read repair has copied to a majority. The other replicas get hints. */
