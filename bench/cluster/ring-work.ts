@@ -24,7 +24,7 @@ const EVENTS = ["calm", "join", "remove", "kill", "restart"] as const;
 const CALM_MS = 15_000;
 /** A phase includes the cleanup and the compilation that follow its event. */
 const AFTERMATH_MS = 3_000;
-const FILL_BATCH = 500;
+const FILL_BATCH = 200;
 const VALUE = "v".repeat(100);
 const COLUMNS = ["main ms", "helpers ms", "optimized", "deoptimized"] as const;
 
@@ -82,6 +82,20 @@ function workOf({ name, pid }: LocalNode): Work {
   };
 }
 
+/** The functions that were deoptimized most often, on all nodes together. */
+function mostDeoptimized(): string[] {
+  const counts = new Map<string, number>();
+  for (const { name } of cluster.nodes())
+    for (const [, reason, where] of logOf(name).matchAll(
+      /\[bailout .*?reason: (.*?)\): .*?<JSFunction (\S+)/g,
+    ))
+      counts.set(`${where}: ${reason}`, 1 + (counts.get(`${where}: ${reason}`) ?? 0));
+  return [...counts]
+    .sort((a, b) => b[1] - a[1])
+    .slice(0, 5)
+    .map(([what, count]) => `  ${count} ${what}`);
+}
+
 /** Prints each node's work since `before`, and returns the new readings by pid. */
 function report(title: string, before?: ReadonlyMap<LocalNode["pid"], Work>): Map<LocalNode["pid"], Work> {
   console.log(title);
@@ -124,6 +138,7 @@ try {
     );
   }
   report("total");
+  console.log(["most often deoptimized", ...mostDeoptimized()].join("\n"));
   await cache.close();
 } finally {
   await cluster.destroy();
