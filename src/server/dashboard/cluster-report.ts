@@ -230,9 +230,8 @@ function underReplicatedByOwner(
   const lacking = new Set(
     members.filter(({ liveness, isSettled }) => liveness !== "alive" || !isSettled).map(({ id }) => id),
   );
-  for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++) {
-    const list = ring.preferenceList(slot);
-    if (list.some((id) => lacking.has(id))) counts[list[0]!] = (counts[list[0]!] ?? 0) + 1;
+  for (const { list, slots } of ring.distinctLists) {
+    if (list.some((id) => lacking.has(id))) counts[list[0]!] = (counts[list[0]!] ?? 0) + slots;
   }
   return counts;
 }
