@@ -29,6 +29,7 @@ import type {
 import type { Change, Entry, ReadMode, WriteMode } from "../core/messages/values.ts";
 import { NOT_ALONE } from "../core/read/reads.ts";
 import { REQUEST_KINDS } from "../core/requests/request-kinds.ts";
+import { type Attributes, attributesOf, withAttributes } from "../core/shared/entry-attributes.ts";
 import { bareValue, freshUntil } from "../core/shared/entry-metadata.ts";
 import type { Input } from "../core/state-machine.ts";
 import { IN_USE_VERSION } from "../core/store/invalidation-rules.ts";
@@ -42,8 +43,18 @@ import { localFailure } from "./protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "./protocol/values.ts";
 import type { RequestMetrics } from "./server-dependencies.ts";
 
+/** Commands see values without metadata. An entry's attributes go beside it, from a read to a `put`. */
+export interface Attributed {
+  readonly attributes?: Attributes | undefined;
+}
+
+/** A read's result. It has no attributes if the read wanted only the value or its existence. */
+export type Got = GetReply & Attributed;
+
 /** The reply of the node's state machine to a read or write: a result or a failure. */
-export type Answer = Exclude<ClientReply, { kind: "pong" | "topology" | "topologyUpdate" | "overloaded" }>;
+export type Answer =
+  | Got
+  | Exclude<ClientReply, { kind: "got" | "pong" | "topology" | "topologyUpdate" | "overloaded" }>;
 
 export interface Waiter {
   /** Receives the operation's result, once. The answer's bytes are valid only until this method returns. */
@@ -65,7 +76,7 @@ export interface Keyspace {
   /** The decoded collections of a transaction's view. */
   readonly drafts?: CollectionDrafts;
   get(key: string, want: Wanted, waiter: Waiter, read?: ReadMode): void;
-  write(key: string, change: Change, waiter: Waiter): void;
+  write(key: string, change: Change & Attributed, waiter: Waiter): void;
 }
 
 export interface CoreKeyspacePorts {
@@ -193,11 +204,13 @@ export class CoreKeyspace implements Keyspace {
     // Record a latency of 0: a local read is faster than the clock's resolution.
     this.#ports.metrics.observe("get", "ok", 0);
     this.#ports.metrics.read(alone !== undefined);
-    waiter.settle(gotOf(alone, want));
+    const got = gotOf(alone, want);
+    waiter.settle(want === "entry" && alone !== undefined ? withAttributesOf(alone, got) : got);
   }
 
   /** Starts a write, and returns its sequence number. That number and `clientId` identify the write. */
-  write(key: string, change: Change, waiter: Waiter): number {
+  write(key: string, given: Change & Attributed, waiter: Waiter): number {
+    const change = given.type === "put" && given.attributes ? withAttributes(given, given.attributes) : given;
     const opSeq = ++this.#opSeq;
     if (isOrdinary(key)) this.#write(key, change, waiter, opSeq);
     else this.#writeReserved(key, change, waiter, opSeq);
@@ -392,11 +405,16 @@ export class CoreKeyspace implements Keyspace {
       else
         this.#settle(
           operation,
-          answer.kind === "got" && !operation.keepsMetadata ? this.#ports.withoutMetadata(answer) : answer,
+          answer.kind === "got" && !operation.keepsMetadata ? this.#bare(answer, operation) : answer,
           "ok",
           nowMs,
         );
     }
+  }
+
+  #bare(stored: GetReply, { request }: Operation): Got {
+    const got = this.#ports.withoutMetadata(stored);
+    return request.kind === "get" && request.want === "entry" ? withAttributesOf(stored, got) : got;
   }
 
   #settle(operation: Operation, answer: Answer, outcome: "ok" | Failure["code"], nowMs: number): void {
@@ -454,6 +472,11 @@ function isOrdinary(key: string): boolean {
 function abandoned({ id, request }: Operation, code: Failure["code"], message: string): Failure {
   const applied = REQUEST_KINDS[request.kind].isWrite ? "maybe" : "no";
   return { ...localFailure(code, message), id, applied };
+}
+
+function withAttributesOf(stored: Pick<Entry, "format" | "value">, got: GetReply): Got {
+  const attributes = attributesOf(stored);
+  return attributes === undefined ? got : { ...got, attributes };
 }
 
 function gotOf(entry: Entry | undefined, want: Want): GetReply {

@@ -79,7 +79,8 @@ export class CacheWrites {
         options === undefined ? NO_OPTIONS : checkTtlOptions<SetOptions>(options, OPTION_NAMES.set);
       const change = this.#setChange(value, given);
       if (given.keepTtl === true && change.condition !== "absent") {
-        resolve(setKeepingTtl(change, this.#readThenWrite(name, given)));
+        const keep = resolveKeep(given, this.#context.keep);
+        resolve(setKeepingTtl({ change, given, keep }, this.#readThenWrite(name, given)));
       } else if (given.signal === undefined) {
         // The outcome of a set is always a boolean.
         const waiter = new OutcomeWaiter(resolve as (outcome: Outcome) => void, reject);

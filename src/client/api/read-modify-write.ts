@@ -4,10 +4,20 @@
 
 import { CacheError } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
-import type { Change, ReadMode } from "../../core/messages/values.ts";
-import { freshUntil, keptUntil } from "../../core/shared/entry-metadata.ts";
+import { type Change, DELETE_IF_ABSENT, type ReadMode } from "../../core/messages/values.ts";
+import {
+  type Attributes,
+  attributesOf,
+  hasTag,
+  isSameAttributes,
+  NO_ATTRIBUTES,
+  withAttributes,
+} from "../../core/shared/entry-attributes.ts";
+import { bareValue, freshUntil } from "../../core/shared/entry-metadata.ts";
 import { sleep } from "../../io/real-timers.ts";
 import { amended } from "../driver/call-errors.ts";
+import { checkTagCount, type KeepPlan } from "../load/options.ts";
+import type { KeepOptions } from "./arguments.ts";
 
 /** How many compare-and-set attempts are made without a pause. Later attempts back off. */
 const ROUNDS_WITHOUT_BACKOFF = 3;
@@ -16,8 +26,6 @@ const PAUSE_MS_MAX = 50;
 type Put = Extract<Change, { type: "put" }>;
 type Set = Extract<Change, { type: "set" }>;
 
-const DELETE_IF_ABSENT: Put = Object.freeze({ ...deleteOf(0), condition: "absent" });
-
 /** The read and the conditional write that a compare-and-set retry loop performs on one key. */
 export interface ReadThenWritePorts {
   read(mode: ReadMode | undefined): Promise<GetReply>;
@@ -25,11 +33,20 @@ export interface ReadThenWritePorts {
   write(change: Set | Put): Promise<boolean>;
 }
 
+/** A `set` with `keepTtl`. */
+export interface KeepingSet {
+  readonly change: Set;
+  /** The call's own options, and the same with the defaults of its view. */
+  readonly given: KeepOptions;
+  readonly keep: KeepPlan;
+}
+
 /**
  * Stores a value but keeps the existing entry's expiry; `change.ttlMs` applies only if the key is absent.
  * Returns `false` when the condition of `change` did not hold.
  */
-export async function setKeepingTtl(change: Set, { read, write }: ReadThenWritePorts): Promise<boolean> {
+export async function setKeepingTtl(set: KeepingSet, { read, write }: ReadThenWritePorts): Promise<boolean> {
+  const { change } = set;
   const { condition, ifVersion } = change;
   for (let round = 0; ; round++) {
     // Retries use a quorum read. A single replica may lag, so it cannot prove that the condition is false.
@@ -37,7 +54,7 @@ export async function setKeepingTtl(change: Set, { read, write }: ReadThenWriteP
     const held = await read(isQuorumRead ? "quorum" : undefined).catch(nothingWritten);
     const isMet = condition === "version" ? held.found && held.version === ifVersion : held.found;
     if (isMet) {
-      if (await write(over(held, change))) return true;
+      if (await write(over(held, set))) return true;
     } else if (condition === "none") {
       if (await write({ ...change, condition: "absent" })) return true;
     } else if (isQuorumRead) {
@@ -69,9 +86,26 @@ async function pauseAfter(round: number): Promise<void> {
 }
 
 /** Builds a compare-and-set that replaces the entry that was read, and keeps its expiry. */
-function over(held: GetReply, { value, format }: Set): Put {
-  const expiresAt = keptUntil({ format, value }, freshUntil(held));
-  return { type: "put", value, format, expiresAt, condition: "version", ifVersion: held.version };
+function over(held: GetReply, set: KeepingSet): Put {
+  const { value, format } = bareValue(set.change);
+  const expiresAt = freshUntil(held);
+  const put: Put = { type: "put", value, format, expiresAt, condition: "version", ifVersion: held.version };
+  const before = attributesOf(held) ?? NO_ATTRIBUTES;
+  const after = changedAttributes(before, set);
+  return isSameAttributes(before, after) ? put : withAttributes(put, after);
+}
+
+/** The call's own options replace an attribute. Defaults only add to what the entry has. */
+function changedAttributes(held: Attributes, { change, given, keep }: KeepingSet): Attributes {
+  const own = attributesOf(change) ?? NO_ATTRIBUTES;
+  const kept = given.tags?.length ? [] : held.tags.filter(({ text }) => !hasTag(own, text));
+  const tags = [...own.tags, ...kept];
+  checkTagCount(tags);
+  return {
+    staleMs: given.staleFor === undefined ? held.staleMs || keep.staleMs : keep.staleMs,
+    tags,
+    isPinned: given.pinned ?? (held.isPinned || keep.isPinned),
+  };
 }
 
 /** Rethrows the error of the read that precedes a write, marked `applied: "no"`: nothing was written. */

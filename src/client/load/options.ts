@@ -101,7 +101,7 @@ export function checkTags(tags: unknown): readonly string[] {
 }
 
 /** @throws {CacheError} ERR_INVALID_ARGUMENT when a value has more than `TAGS_MAX` tags */
-export function checkTagCount(tags: readonly string[]): void {
+export function checkTagCount(tags: readonly unknown[]): void {
   if (tags.length > TAGS_MAX) throw invalidArgument("tags", `at most ${TAGS_MAX} tags`, tags.length);
 }
 

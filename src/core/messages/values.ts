@@ -144,6 +144,16 @@ export type Condition = "none" | "absent" | "present" | "version";
 /** The result of a write: whether a set, put, delete or touch applied, or the counter's new value. */
 export type Outcome = boolean | number;
 
+/** Deletes what readers do not see: a stale value, or the placeholder of a load. Fails for a live value. */
+export const DELETE_IF_ABSENT: Extract<Change, { type: "put" }> = Object.freeze({
+  type: "put",
+  value: undefined,
+  format: 0,
+  expiresAt: 0,
+  condition: "absent",
+  ifVersion: 0,
+});
+
 export function wantsExpiry(change: Change): boolean {
   return change.type === "increment" && change.wantsExpiry === true;
 }

@@ -36,7 +36,7 @@ export class CollectionDrafts {
   }
 
   /** The entry with its real bytes in place of a placeholder. */
-  resolve(entry: GetReply): GetReply {
+  resolve<Read extends GetReply>(entry: Read): Read {
     const value = this.#changed.get(entry.value)?.encode().value;
     return value === undefined ? entry : { ...entry, value };
   }

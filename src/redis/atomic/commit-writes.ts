@@ -10,10 +10,11 @@ import type { Failure } from "../../core/messages/replies.ts";
 import type { Change, TransactionItem } from "../../core/messages/values.ts";
 import { changeBytes } from "../../core/replica/compute-write-effect.ts";
 import { recordKeyOf } from "../../core/replica/write-intents.ts";
+import { isSameAttributes, withAttributes } from "../../core/shared/entry-attributes.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { ask } from "../command-call.ts";
 import type { Services } from "../command-context.ts";
-import type { Keyspace } from "../keyspace.ts";
+import type { Attributed, Keyspace } from "../keyspace.ts";
 import { isOutage } from "../protocol/errors.ts";
 import type { KeyView, PendingWrite } from "./transaction-view.ts";
 
@@ -27,6 +28,8 @@ const BATCH_BYTES_MAX = 1024 * 1024;
 
 const NOTHING: PendingWrite = Object.freeze({ value: undefined, format: 0, expiresAt: 0 });
 
+export type Item = TransactionItem & Attributed;
+
 export type Committed = "written" | "changed" | Failure;
 
 export interface CommitPorts {
@@ -36,7 +39,7 @@ export interface CommitPorts {
 }
 
 /** A write that needs the key to have `ifVersion`, or to be absent for 0. Without `write`, only the check. */
-export function itemOf(key: string, ifVersion: number, write?: PendingWrite): TransactionItem {
+export function itemOf(key: string, ifVersion: number, write?: PendingWrite): Item {
   const condition = ifVersion === 0 ? "absent" : "version";
   return { key, condition, ifVersion, isRead: write === undefined, ...(write ?? NOTHING) };
 }
@@ -44,12 +47,13 @@ export function itemOf(key: string, ifVersion: number, write?: PendingWrite): Tr
 /** Writes all items if every condition holds, and otherwise none. */
 export async function commitWrites(
   { keyspace, services, view }: CommitPorts,
-  items: readonly TransactionItem[],
+  items: readonly Item[],
 ): Promise<Committed> {
   const [first] = items;
   if (first === undefined) return "written";
   if (items.length === 1) return compareAndSet({ keyspace, services, view }, first);
-  const change = { type: "commit", items } as const;
+  const stored = items.map((item) => (item.attributes ? withAttributes(item, item.attributes) : item));
+  const change = { type: "commit", items: stored } as const;
   const isQuotaExempt = !addsPersistentData(items, view) && services.store()?.eviction === "volatile";
   const fitsMessage = items.length <= TRANSACTION_KEYS_MAX && changeBytes(change) <= services.valueBytesMax;
   if (fitsMessage && !isQuotaExempt) return write(keyspace, recordKeyOf(randomUUID()), change);
@@ -72,11 +76,12 @@ function batchStartsOf(items: readonly TransactionItem[], view: CommitPorts["vie
   return starts;
 }
 
-async function compareAndSet(
-  { keyspace, services, view }: CommitPorts,
-  item: TransactionItem,
-): Promise<Committed> {
-  const { key, value, format, expiresAt, condition, ifVersion } = item;
+async function compareAndSet({ keyspace, services, view }: CommitPorts, item: Item): Promise<Committed> {
+  const { key, value, format, expiresAt, attributes, condition, ifVersion } = item;
+  const put = { type: "put", value, format, expiresAt, condition, ifVersion } as const;
+  // Without a header of its own, the value keeps that of the entry that it replaces.
+  if (!isSameAttributes(attributes, view.asRead(key)?.attributes))
+    return write(keyspace, key, withAttributes(put, attributes));
   const read = (value?.length ?? 0) >= REVISED_BYTES_MIN ? view.asRead(key) : undefined;
   const mayRevise = read?.version === ifVersion && services.keyspace.view.lacking(HEADS).length === 0;
   const revision = mayRevise ? revisionOf(read, item) : undefined;
@@ -85,7 +90,7 @@ async function compareAndSet(
     // The whole value may still be accepted: for a long key, or at a quota, which counts its exact size.
     if (typeof revised === "string" || revised.applied === "maybe" || isOutage(revised)) return revised;
   }
-  return write(keyspace, key, { type: "put", value, format, expiresAt, condition, ifVersion });
+  return write(keyspace, key, put);
 }
 
 async function write(keyspace: Keyspace, key: string, change: Change): Promise<Committed> {

@@ -4,20 +4,16 @@
 
 import { Collection } from "../../core/collections/collection.ts";
 import { compareBytes } from "../../core/collections/collection-format.ts";
-import type { TransactionItem } from "../../core/messages/values.ts";
 import { askAll, failureOf } from "../command-call.ts";
 import { NOT_FOUND } from "../protocol/values.ts";
-import { type CommitPorts, type Committed, commitWrites, itemOf } from "./commit-writes.ts";
+import { type CommitPorts, type Committed, commitWrites, type Item, itemOf } from "./commit-writes.ts";
 import { release, reserve } from "./key-reservations.ts";
 import type { PendingWrite } from "./transaction-view.ts";
 
 /** A round fails only if it outlasts its reservation. After this many, the script runs again. */
 const ROUNDS_MAX = 8;
 
-export async function commitRebasing(
-  ports: CommitPorts,
-  items: readonly TransactionItem[],
-): Promise<Committed> {
+export async function commitRebasing(ports: CommitPorts, items: readonly Item[]): Promise<Committed> {
   const { keyspace } = ports.services;
   let committed = await commitWrites(ports, items);
   for (let round = 0; committed === "changed" && round < ROUNDS_MAX; round++) {
@@ -35,16 +31,17 @@ export async function commitRebasing(
 
 async function rebaseAll(
   { services, view }: CommitPorts,
-  items: readonly TransactionItem[],
-): Promise<TransactionItem[] | Exclude<Committed, "written">> {
-  const rebased: TransactionItem[] = [];
+  items: readonly Item[],
+): Promise<Item[] | Exclude<Committed, "written">> {
+  const rebased: Item[] = [];
   const answers = await askAll(items, (item, waiter) => {
     const settle: typeof waiter.settle = (answer) => {
       if (answer.kind === "got" && answer.found === item.ifVersion > 0) {
-        const { key, value, format, expiresAt } = item;
+        const { key, value, format, expiresAt, attributes = answer.attributes } = item;
         const read = view.asRead(key)!; // a key is read before it is written
         const write = rebase({ value, format, expiresAt }, { read, current: answer });
-        if (write !== undefined) rebased.push(itemOf(key, answer.found ? answer.version : 0, write));
+        if (write !== undefined)
+          rebased.push(itemOf(key, answer.found ? answer.version : 0, { ...write, attributes }));
       }
       waiter.settle(answer.kind === "got" ? NOT_FOUND : answer);
     };

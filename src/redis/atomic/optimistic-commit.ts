@@ -12,15 +12,14 @@
 import { OUTLINE } from "../../core/collections/selection.ts";
 import { TRANSACTIONS } from "../../core/messages/capabilities.ts";
 import type { Failure } from "../../core/messages/replies.ts";
-import type { TransactionItem } from "../../core/messages/values.ts";
 import { missNeedsTombstone } from "../../core/replica/restore-tombstones.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { askAll } from "../command-call.ts";
 import type { Context, Services } from "../command-context.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { NO_BYTES } from "../protocol/values.ts";
-import { commitWrites, itemOf } from "./commit-writes.ts";
-import { confirmAbsence } from "./confirm-absence.ts";
+import { commitWrites, type Item, itemOf } from "./commit-writes.ts";
+import { confirmAbsence, deleteAbsent } from "./confirm-absence.ts";
 import { type GroupDelete, planGroupDelete } from "./group-delete.ts";
 import { commitRebasing } from "./index-rebase.ts";
 import { KeyView, type PendingWrite } from "./transaction-view.ts";
@@ -86,14 +85,11 @@ export async function attempt<T>(
   if ([...watched].some(([key, version]) => (versions.get(key) ?? version) !== version))
     return { kind: "changed" };
   if (view.isTorn) return undefined;
-  if (missNeedsTombstone(services.keyspace.view)) {
-    const missed = [...versions.keys()].filter((key) => versions.get(key) === 0 && !writeSet.has(key));
-    const confirmed = await confirmAbsence(services.keyspace, missed);
-    if (typeof confirmed === "object") return { kind: "failed", failure: confirmed };
-    if (!confirmed) return undefined;
-  }
+  const missed = [...versions.keys()].filter((key) => versions.get(key) === 0 && !writeSet.has(key));
+  const isAbsent = missed.length === 0 || (await settleMisses(services, view, missed));
+  if (isAbsent !== true) return isAbsent === false ? undefined : { kind: "failed", failure: isAbsent };
   const ports = { keyspace, services, view };
-  const itemsOf = (writes: ReadonlyMap<string, PendingWrite>): readonly TransactionItem[] =>
+  const itemsOf = (writes: ReadonlyMap<string, PendingWrite>): readonly Item[] =>
     [...writes].map(([key, write]) => itemOf(key, versions.get(key)!, write)); // a written key was read
   const isGroup = view.dropped.size > 0 || writeSet.size > TRANSACTION_KEYS_MAX;
   const plan = planGroupDelete(view, writeSet);
@@ -136,6 +132,19 @@ export async function attempt<T>(
       ? { kind: "changed" }
       : undefined;
   return { kind: "failed", failure: committed };
+}
+
+/** Stores the tombstones that missing keys need (`confirm-absence.ts`). False if one of them now exists. */
+async function settleMisses(
+  { keyspace }: Services,
+  view: KeyView,
+  missed: readonly string[],
+): Promise<boolean | Failure> {
+  const isAbsent = await deleteAbsent(
+    keyspace,
+    missed.filter((key) => view.absentDeletes.has(key)),
+  );
+  return isAbsent === true && missNeedsTombstone(keyspace.view) ? confirmAbsence(keyspace, missed) : isAbsent;
 }
 
 /** Whether this many keys fit in one atomic transaction, and all nodes support transactions. */

@@ -5,10 +5,10 @@
 // Bounds: the view caches up to `HELD_BYTES_MAX` of the values that it reads. A value that does not fit is
 // read again when needed, and must still have the same version.
 
-import type { Failure, GetReply } from "../../core/messages/replies.ts";
+import type { Failure } from "../../core/messages/replies.ts";
 import type { Change, Entry } from "../../core/messages/values.ts";
 import { decide } from "../../core/replica/compute-write-effect.ts";
-import type { Answer, Keyspace, Waiter, Wanted } from "../keyspace.ts";
+import type { Answer, Attributed, Got, Keyspace, Waiter, Wanted } from "../keyspace.ts";
 import { localFailure } from "../protocol/errors.ts";
 import { NO_BYTES } from "../protocol/values.ts";
 import { CollectionDrafts } from "./collection-drafts.ts";
@@ -28,7 +28,7 @@ export interface KeyViewPorts {
 }
 
 /** A buffered write. An `undefined` value deletes the key. */
-export type PendingWrite = Pick<Entry, "value" | "format" | "expiresAt">;
+export type PendingWrite = Pick<Entry, "value" | "format" | "expiresAt"> & Attributed;
 
 /** A keyspace that records the versions it reads and buffers its writes. */
 export class KeyView implements Keyspace {
@@ -39,10 +39,12 @@ export class KeyView implements Keyspace {
   readonly dropped = new Set<string>();
   /** Deletes in the write set of which a large script saw no value, but at most the type and the TTL. */
   readonly blindDeletes = new Set<string>();
+  /** Deleted keys that read as absent. They may still hold a stale value or a load's placeholder. */
+  readonly absentDeletes = new Set<string>();
   readonly #ports: KeyViewPorts;
   /** The entries read so far. `value` is `undefined` if caching it would have exceeded `heldBytesMax`. */
-  readonly #read = new Map<string, Omit<GetReply, "value"> & { readonly value: Uint8Array | undefined }>();
-  readonly #written = new Map<string, GetReply>();
+  readonly #read = new Map<string, Omit<Got, "value"> & { readonly value: Uint8Array | undefined }>();
+  readonly #written = new Map<string, Got>();
   readonly #whenDone: (() => void)[] = [];
   #heldBytes = 0;
   #failure: Failure | undefined;
@@ -106,11 +108,11 @@ export class KeyView implements Keyspace {
     this.#load(key, waiter, (entry) => waiter.settle(needsBytes ? this.drafts.resolve(entry) : entry));
   }
 
-  write(key: string, change: Change, waiter: Waiter): void {
+  write(key: string, change: Change & Attributed, waiter: Waiter): void {
     this.#load(key, waiter, (entry) => waiter.settle(this.#change(key, change, entry)));
   }
 
-  #load(key: string, waiter: Waiter, use: (entry: GetReply) => void): void {
+  #load(key: string, waiter: Waiter, use: (entry: Got) => void): void {
     if (this.dropped.delete(key)) {
       // The key is used again, so its delete becomes an ordinary write.
       this.write(key, { type: "delete" }, { settle: () => this.#load(key, waiter, use) });
@@ -132,7 +134,7 @@ export class KeyView implements Keyspace {
   }
 
   /** Adds a read's result to the read set. Copies the value, because its buffer is reused afterwards. */
-  #note(key: string, answer: GetReply): GetReply {
+  #note(key: string, answer: Got): Got {
     const entry = { ...answer, value: Uint8Array.prototype.slice.call(answer.value) };
     const before = this.#read.get(key);
     if (before !== undefined && (before.found !== entry.found || before.version !== entry.version))
@@ -143,21 +145,23 @@ export class KeyView implements Keyspace {
     return entry;
   }
 
-  #live(entry: GetReply): GetReply {
+  #live(entry: Got): Got {
     const isExpired = entry.expiresAt !== 0 && entry.expiresAt <= this.#ports.nowMs;
     return entry.found && isExpired ? { ...entry, ...ABSENT } : entry;
   }
 
-  #change(key: string, change: Change, entry: GetReply): Answer {
+  #change(key: string, change: Change & Attributed, entry: Got): Answer {
     const { nowMs, valueBytesMax } = this.#ports;
     const decision = decide(change, entry.found ? entry : undefined, nowMs);
     if (decision.type === "refuse") return localFailure(decision.code, decision.message);
+    if (change.type === "delete" && !entry.found) this.absentDeletes.add(key);
     if (decision.type === "write") {
       const { value, format, expiresAt } = decision;
       if ((value?.length ?? 0) > valueBytesMax)
         return localFailure("ERR_TOO_LARGE", "The value is too large");
       const version = entry.version + 1;
       const found = value !== undefined;
+      const { attributes } = change.type === "touch" || change.type === "increment" ? entry : change;
       this.#written.set(key, {
         kind: "got",
         id: 0,
@@ -166,14 +170,15 @@ export class KeyView implements Keyspace {
         value: value ?? NO_BYTES,
         version,
         expiresAt,
+        attributes: found ? attributes : undefined,
       });
     }
     return { kind: "written", id: 0, outcome: decision.outcome };
   }
 }
 
-const ABSENT = { found: false, format: 0, value: NO_BYTES, expiresAt: 0 } as const;
+const ABSENT = { found: false, format: 0, value: NO_BYTES, expiresAt: 0, attributes: undefined } as const;
 
-function pendingWriteOf({ found, format, value, expiresAt }: GetReply): PendingWrite {
-  return found ? { value, format, expiresAt } : { value: undefined, format: 0, expiresAt: 0 };
+function pendingWriteOf({ found, format, value, expiresAt, attributes }: Got): PendingWrite {
+  return found ? { value, format, expiresAt, attributes } : { value: undefined, format: 0, expiresAt: 0 };
 }

@@ -20,12 +20,11 @@ import {
   type Selection,
   select,
 } from "../../core/collections/selection.ts";
-import type { GetReply } from "../../core/messages/replies.ts";
 import { type Change, type CollectionEdit, VALUE_FORMAT } from "../../core/messages/values.ts";
 import { applyEdit, type CollectionLimits, excessOf } from "../../core/write/collection-edits.ts";
 import { type Call, callAll, failureOf, forAll } from "../command-call.ts";
 import type { KeyHandler } from "../command-context.ts";
-import type { Waiter } from "../keyspace.ts";
+import type { Attributed, Got, Waiter } from "../keyspace.ts";
 import { isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { CommandError, errorOf, replyToError, WRONG_TYPE } from "../protocol/errors.ts";
 import type { Reply } from "../protocol/reply.ts";
@@ -58,14 +57,14 @@ export type CollectionCommands = Readonly<Record<string, CollectionCommand | Rea
 /** Lets a command load and save the collections under its keys. A key is identified by argument index. */
 export class CommandKeys {
   /** The writes that the command has made, by key. */
-  readonly writes = new Map<string, Change>();
+  readonly writes = new Map<string, Change & Attributed>();
   readonly limits: CollectionLimits;
   readonly wallMs: number;
   readonly #call: Call;
-  readonly #entries: ReadonlyMap<string, GetReply>;
+  readonly #entries: ReadonlyMap<string, Got>;
   readonly #opened = new Map<string, Collection>();
 
-  constructor(call: Call, entries: ReadonlyMap<string, GetReply>, { services }: Parameters<KeyHandler>[1]) {
+  constructor(call: Call, entries: ReadonlyMap<string, Got>, { services }: Parameters<KeyHandler>[1]) {
     this.#call = call;
     this.#entries = entries;
     this.limits = { bytesMax: services.valueBytesMax, membersMax: COLLECTION_MEMBERS_MAX };
@@ -113,11 +112,20 @@ export class CommandKeys {
     const key = this.#call.key(index);
     const value = this.#call.keyspace.drafts?.save(key, collection) ?? collection.encode().value;
     const format = VALUE_FORMAT.msgpack;
-    this.writes.set(key, { type: "put", format, value, expiresAt, condition: "none", ifVersion: 0 });
+    const { attributes } = this.#entries.get(key)!; // all key arguments were read
+    this.writes.set(key, {
+      type: "put",
+      format,
+      value,
+      expiresAt,
+      attributes,
+      condition: "none",
+      ifVersion: 0,
+    });
   }
 }
 
-function decode({ keyspace: { drafts } }: Call, key: string, entry: GetReply): Collection | undefined {
+function decode({ keyspace: { drafts } }: Call, key: string, entry: Got): Collection | undefined {
   return drafts === undefined ? Collection.open(entry) : drafts.open(key, entry);
 }
 
@@ -126,7 +134,7 @@ export function keyHandlerOf(command: CollectionCommand | ReadCommand): KeyHandl
   if ("query" in command) return readHandlerOf(command);
   return (call, context) => {
     const names = [...new Set(keyIndexes(call.spec, call.request).map((index) => call.key(index)))];
-    const entries = new Map<string, GetReply>();
+    const entries = new Map<string, Got>();
     // A transaction's view returns bytes that stay valid, so keep `forAll` from copying them.
     const read = (key: string, waiter: Waiter): void =>
       call.keyspace.get(key, OUTLINE, {

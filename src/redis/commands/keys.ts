@@ -1,11 +1,12 @@
 // Generic key commands, for any type of value: DEL, EXISTS, the EXPIRE and TTL families, TYPE, OBJECT, COPY,
 // MOVE and RENAME.
 
-import { DATABASE_COUNT } from "../../base/redis-key-encoding.ts";
+import { DATABASE_COUNT, databaseOf } from "../../base/redis-key-encoding.ts";
 import { collectionKindOf } from "../../core/collections/collection-format.ts";
 import { OUTLINE } from "../../core/collections/selection.ts";
 import type { Failure, GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
+import { isLongKey } from "../../io/long-redis-keys.ts";
 import { asMaybeApplied, type Call, callAll } from "../command-call.ts";
 import type { KeyHandler } from "../command-context.ts";
 import type { Answer, Keyspace, Waiter } from "../keyspace.ts";
@@ -171,7 +172,9 @@ function copyTo(kind: CopyKind): KeyHandler {
         const { format, expiresAt } = found;
         const value = Uint8Array.prototype.slice.call(found.value);
         const condition = isReplacing ? "none" : "absent";
-        const put = { type: "put", value, format, expiresAt, condition, ifVersion: 0 } as const;
+        // Only entries that the SDK can see have attributes.
+        const attributes = databaseOf(target) === 0 && !isLongKey(target) ? found.attributes : undefined;
+        const put = { type: "put", value, format, expiresAt, attributes, condition, ifVersion: 0 } as const;
         keyspace.write(target, put, { settle: written });
       }
     };

@@ -5,7 +5,7 @@
 // A compare-and-set is also safe to resend, because it carries the final value rather than an operation.
 
 import type { GetReply } from "../../core/messages/replies.ts";
-import type { Change, Entry } from "../../core/messages/values.ts";
+import type { Entry } from "../../core/messages/values.ts";
 import { runAtomically } from "../atomic/group-commit.ts";
 import type { Call } from "../command-call.ts";
 import type { Context, KeyHandler } from "../command-context.ts";
@@ -87,7 +87,8 @@ function applyTo(view: Keyspace, plan: EditPlan, done: (reply: Reply) => void): 
       plan.call.valueBytes = answer.value.length;
       const { reply, write } = computeEdit(plan, answer);
       if (write === undefined) return done(reply);
-      const change: Change = { type: "put", ...write, condition: "none", ifVersion: 0 };
+      const { attributes } = answer;
+      const change = { type: "put", ...write, attributes, condition: "none", ifVersion: 0 } as const;
       view.write(plan.key, change, {
         settle: (written) => done(written.kind === "failed" ? errorOf(written, true) : reply),
       });

@@ -1,12 +1,11 @@
 // Fetches what a script needs from the cluster: entries, pages of KEYS and SCAN, and the existence of keys
 // that it only deletes. A run reports what it lacked (`scripts/worker-messages.ts`), and is then repeated.
 
-import type { GetReply } from "../../core/messages/replies.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import type { KeyView } from "../atomic/transaction-view.ts";
 import { askAll, failureOf, retryOnTimeout } from "../command-call.ts";
 import type { Context } from "../command-context.ts";
-import type { Answer, Waiter } from "../keyspace.ts";
+import type { Answer, Got, Waiter } from "../keyspace.ts";
 import { specOf } from "../protocol/command-table.ts";
 import { errorOf, localFailure } from "../protocol/errors.ts";
 import { ErrorReply } from "../protocol/reply.ts";
@@ -32,7 +31,7 @@ const TOO_LARGE = localFailure(
 
 /** The inputs of one EVAL. Its methods return an error if a read fails or the inputs are too large. */
 export class ScriptInputs {
-  readonly entries = new Map<string, GetReply>();
+  readonly entries = new Map<string, Got>();
   readonly existing = new Map<string, boolean>();
   readonly pages = new Map<string, KeyPage>();
   readonly #declared: readonly string[];
@@ -141,7 +140,7 @@ export class ScriptInputs {
 async function readEach(
   keys: readonly string[],
   get: (key: string, waiter: Waiter) => void,
-  take: (key: string, reply: GetReply) => Answer,
+  take: (key: string, reply: Got) => Answer,
 ): Promise<ErrorReply | undefined> {
   const answers = await askAll(
     keys,

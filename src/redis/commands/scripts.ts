@@ -120,6 +120,7 @@ async function runOn(view: KeyView, context: Context, evaluation: Evaluation): P
         await ask((waiter) => view.write(key, put, waiter));
       }
       for (const key of result.dropped) view.dropped.add(key);
+      for (const key of result.absentDeletes) view.absentDeletes.add(key);
       view.addBlindDeletes(result.blindDeletes, readBefore);
       for (const { channel, payload, isSharded } of result.published)
         view.whenDone(() => services.pubSub.publish(channel, payload, isSharded));

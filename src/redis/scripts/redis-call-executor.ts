@@ -118,6 +118,7 @@ export class RedisCallExecutor {
       blindDeletes: writes
         .filter(([key, { value }]) => value === undefined && this.#valuesRead?.has(key) === false)
         .map(([key]) => key),
+      absentDeletes: [...this.#view.absentDeletes],
       published: this.#published,
     };
   }
@@ -196,11 +197,11 @@ export class RedisCallExecutor {
 
   /** Deletes a key without needing its value. Returns whether it existed. */
   #delete(key: string): boolean {
-    if (this.#isDeleted(key)) return false;
+    const wasDeleted = this.#isDeleted(key);
     const isFetched = this.#run.entries.has(key);
     if (isFetched) this.#view.write(key, { type: "delete" }, { settle: () => {} });
     else this.#dropped.add(key);
-    return isFetched || this.#run.existing.get(key) === true;
+    return !wasDeleted && (isFetched || this.#run.existing.get(key) === true);
   }
 
   #select(text: string): Reply {

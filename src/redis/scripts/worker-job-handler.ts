@@ -138,6 +138,7 @@ const NOTHING = {
   writeSet: new Map(),
   dropped: [],
   blindDeletes: [],
+  absentDeletes: [],
   published: [],
 };
 

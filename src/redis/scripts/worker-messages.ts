@@ -2,9 +2,9 @@
 // message contains, and returns its writes with its reply. If the script needs another entry, the run is
 // discarded. The main thread then fetches that entry, and runs the script again.
 
-import type { GetReply } from "../../core/messages/replies.ts";
 import type { Access } from "../../io/link.ts";
 import type { PendingWrite } from "../atomic/transaction-view.ts";
+import type { Got } from "../keyspace.ts";
 import type { Protocol } from "../protocol/reply.ts";
 
 export interface ScriptJob {
@@ -21,7 +21,7 @@ export interface ScriptRun {
   readonly keys: readonly string[];
   readonly args: readonly string[];
   /** The entries fetched for the script so far. */
-  readonly entries: ReadonlyMap<string, GetReply>;
+  readonly entries: ReadonlyMap<string, Got>;
   /** Whether each key of a large group exists. That is all that deleting it needs. */
   readonly existing: ReadonlyMap<string, boolean>;
   /** The results of KEYS and SCAN, by {@link listingKey}. */
@@ -99,6 +99,8 @@ export type ScriptResult = { readonly id: number; readonly logged?: Logged } & (
       readonly dropped: readonly string[];
       /** For a script with many entries: the deletes in `writeSet` whose values no command has read. */
       readonly blindDeletes: readonly string[];
+      /** The fetched keys that were absent when the script deleted them. */
+      readonly absentDeletes: readonly string[];
       readonly published: readonly Published[];
     }
   | ({ readonly kind: "missing" } & Missing)

@@ -1,0 +1,61 @@
+// An entry's attributes are the part of its metadata that a caller chooses: tags, pinning and the stale
+// period. A node keeps them through an edit of one key. A caller that computes the new value itself, and
+// stores it under another key, with other attributes or in a transaction, has to attach them.
+
+import { compareBytes } from "../collections/collection-format.ts";
+import { type Content, VALUE_FORMAT } from "../messages/values.ts";
+import {
+  hasMetadata,
+  isPinned,
+  keptUntil,
+  type Metadata,
+  staleMsOf,
+  tagHashesOf,
+  tagsOf,
+  withMetadata,
+} from "./entry-metadata.ts";
+
+export type Attributes = Required<Pick<Metadata, "staleMs" | "tags" | "isPinned">>;
+
+export const NO_ATTRIBUTES: Attributes = Object.freeze({ staleMs: 0, tags: [], isPinned: false });
+
+/** Returns a copy of the value's attributes; `undefined` if it has none. */
+export function attributesOf({ format, value }: Pick<Content, "format" | "value">): Attributes | undefined {
+  if (!hasMetadata(format, value)) return undefined;
+  const hashes = tagHashesOf(value);
+  const tags = tagsOf(value).map((text, index) => ({ hash: hashes[index]!, text: new Uint8Array(text) }));
+  const attributes = { staleMs: staleMsOf(value), tags, isPinned: isPinned({ format, value }) };
+  return isSameAttributes(attributes, NO_ATTRIBUTES) ? undefined : attributes;
+}
+
+/**
+ * Returns the content as it is stored with these attributes. It gets a header even for none, which makes a
+ * compare-and-set drop those of the entry that it replaces.
+ *
+ * @param bare Has no metadata, and its `expiresAt` is when it turns stale.
+ */
+export function withAttributes<Bare extends Content>(
+  bare: Bare,
+  attributes: Attributes = NO_ATTRIBUTES,
+): Bare {
+  if (bare.value === undefined) return bare;
+  const value = withMetadata(bare.value, bare.format, { ...attributes, loadMs: 0 });
+  const stored = { format: VALUE_FORMAT.msgpack, value };
+  return { ...bare, ...stored, expiresAt: keptUntil(stored, bare.expiresAt) };
+}
+
+export function isSameAttributes(
+  one: Attributes = NO_ATTRIBUTES,
+  other: Attributes = NO_ATTRIBUTES,
+): boolean {
+  return (
+    one.staleMs === other.staleMs &&
+    one.isPinned === other.isPinned &&
+    one.tags.length === other.tags.length &&
+    one.tags.every((tag) => hasTag(other, tag.text))
+  );
+}
+
+export function hasTag({ tags }: Attributes, text: Uint8Array): boolean {
+  return tags.some((tag) => compareBytes(tag.text, text) === 0);
+}
