@@ -2,7 +2,6 @@
 // period. A node keeps them through an edit of one key. A caller that computes the new value itself, and
 // stores it under another key, with other attributes or in a transaction, has to attach them.
 
-import { compareBytes } from "../collections/collection-format.ts";
 import { type Content, VALUE_FORMAT } from "../messages/values.ts";
 import {
   hasMetadata,
@@ -57,5 +56,7 @@ export function isSameAttributes(
 }
 
 export function hasTag({ tags }: Attributes, text: Uint8Array): boolean {
-  return tags.some((tag) => compareBytes(tag.text, text) === 0);
+  return tags.some(
+    (tag) => tag.text.length === text.length && tag.text.every((byte, at) => byte === text[at]),
+  );
 }
