@@ -508,9 +508,8 @@ export class NodeCore implements Machine<Input, Effect> {
     const isChange = previous !== undefined;
     const added = parts.slots.adopt(ring, self, isFounder && !isChange, isChange);
     parts.slots.adoptedMs = now.monoMs;
-    const isKept = (slot: Slot) =>
-      parts.loaded.isRestoring || parts.snapshotHandoff.isPending(slot) || parts.fill.keepsFor(ring, slot);
-    for (const slot of added) if (!isKept(slot)) this.#store.drop(slot);
+    for (const slot of parts.loaded.isRestoring ? [] : parts.fill.unprepared(ring, added))
+      if (!parts.snapshotHandoff.isPending(slot)) this.#store.drop(slot);
     parts.loaded.placed(added, parts.slots);
     parts.outbox.event({
       type: "ringChanged",

@@ -22,6 +22,7 @@ import { configuredPlace, isInRing, type MemberRecord } from "../messages/member
 import type { NodeCoreOptions } from "../options.ts";
 import { hasMajority, planOf, type RingPlan } from "../rebalance/ring-change.ts";
 import { isMachineZone } from "../ring/fault-domains.ts";
+import { rememberByLists } from "../ring/memoize-list-pairs.ts";
 import { computeRingId, RING_MEMBERS_MAX, Ring, type RingMember, ringParameters } from "../ring/ring.ts";
 import type { FormerMember } from "../shared/warm-start.ts";
 import type { Now } from "../state-machine.ts";
@@ -111,6 +112,7 @@ export class Cluster implements ClusterView {
 
   #plan: RingPlan | undefined;
   #plannedRing: Ring | undefined;
+  #newcomers = newcomersUnder(undefined);
   /** Whether the plan was made with zone groups. */
   #hasZoneGroups = true;
   #viewVersion = -1;
@@ -238,8 +240,7 @@ export class Cluster implements ClusterView {
   newcomers(slot: Slot): readonly MemberId[] {
     const planned = this.#plannedRing?.preferenceList(slot);
     if (planned === undefined) return NO_MEMBERS;
-    const present = this.#ring?.preferenceList(slot) ?? NO_MEMBERS;
-    return planned.filter((member) => !present.includes(member)).concat(this.#plan?.following ?? NO_MEMBERS);
+    return this.#newcomers(planned, this.#ring?.preferenceList(slot) ?? NO_MEMBERS);
   }
 
   toPeerMono(member: MemberId, monoMs: number): number {
@@ -524,6 +525,7 @@ export class Cluster implements ClusterView {
             hasZoneGroups: this.#hasZoneGroups,
           });
     this.#plannedRing = this.#plan === undefined ? undefined : this.#ringOf(this.#plan.members);
+    this.#newcomers = newcomersUnder(this.#plan);
     const isMember = this.#plannedRing?.has(this.self) === true;
     // A new node whose turn comes in a later change goes on with the copy that it has begun.
     if (!isMember && this.#plan !== undefined && this.own.ringState === "joining") return;
@@ -571,4 +573,13 @@ export class Cluster implements ClusterView {
       .filter((record) => needsLeavers || !hasLeft(record))
       .map(({ id }) => id);
   }
+}
+
+/** Returns a memoized function from a slot's planned and present replicas to the members that pre-copy it. */
+function newcomersUnder(
+  plan: RingPlan | undefined,
+): (planned: readonly MemberId[], present: readonly MemberId[]) => readonly MemberId[] {
+  return rememberByLists((planned, present) =>
+    planned.filter((member) => !present.includes(member)).concat(plan?.following ?? NO_MEMBERS),
+  );
 }

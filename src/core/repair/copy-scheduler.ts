@@ -64,9 +64,9 @@ export class CopyScheduler {
     return this.#preCopy.includes(slot);
   }
 
-  /** Whether to keep the slot's data, copied in advance, when `ring` takes effect. */
-  keepsFor(ring: Ring, slot: Slot): boolean {
-    return this.#preCopy.keepsFor(ring, slot);
+  /** Those of the slots that were not copied in advance for `ring`. */
+  unprepared(ring: Ring, slots: readonly Slot[]): readonly Slot[] {
+    return this.#preCopy.unprepared(ring, slots);
   }
 
   /** Restarts the copy jobs after a ring change, or at startup (no `previous`). Keeps copied slots. */

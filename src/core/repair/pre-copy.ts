@@ -47,12 +47,11 @@ export class PreCopy {
   }
 
   /**
-   * Whether to keep the slot's data, copied in advance, when `ring` takes effect. It is kept even if this
-   * node abandoned the copy: the member that committed the ring change may have assumed that the data is
-   * here.
+   * Those of the slots that were not copied in advance for `ring`. An abandoned copy counts too: the member
+   * that committed the ring change may have assumed that the data is here.
    */
-  keepsFor(ring: Ring, slot: Slot): boolean {
-    return ring.id === this.#latestRingId || this.includes(slot);
+  unprepared(ring: Ring, slots: readonly Slot[]): readonly Slot[] {
+    return ring.id === this.#latestRingId ? [] : slots.filter((slot) => !this.includes(slot));
   }
 
   /** Starts the pre-copy for `ring`; `undefined` cancels the current one. Returns whether a new one began. */

@@ -6,6 +6,7 @@
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { ReportMessage } from "../../core/messages/node-info.ts";
+import { rememberByLists } from "../../core/ring/memoize-list-pairs.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import {
   type ClusterReport,
@@ -238,20 +239,24 @@ function underReplicatedByOwner(
 
 /** The hash slots that are being moved between nodes, grouped by source node and target node. */
 function movesOf(view: ClusterView): readonly Move[] {
-  const { ring, previousRing } = view;
+  const { ring, previousRing, isSettled } = view;
   const counts = new Map<string, { to: MemberId; from: MemberId; slots: number }>();
   if (ring === undefined) return [];
+  const movesBetween = rememberByLists((before, after) => {
+    const from = before.find((id) => view.isUsable(id));
+    if (from === undefined) return [];
+    return after
+      .filter((id) => !before.includes(id))
+      .map((to) => {
+        const move = counts.get(`${to} ${from}`) ?? { to, from, slots: 0 };
+        counts.set(`${to} ${from}`, move);
+        return move;
+      });
+  });
+  const source = isSettled ? ring : (previousRing ?? ring);
   for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++) {
-    const list = ring.preferenceList(slot);
-    const before = previousRing?.preferenceList(slot) ?? list;
-    const coming = view.isSettled ? view.newcomers(slot) : list.filter((id) => !before.includes(id));
-    const from = (view.isSettled ? list : before).find((id) => view.isUsable(id));
-    if (from === undefined) continue;
-    for (const to of coming) {
-      const move = counts.get(`${to} ${from}`) ?? { to, from, slots: 0 };
-      move.slots++;
-      counts.set(`${to} ${from}`, move);
-    }
+    const after = isSettled ? view.newcomers(slot) : ring.preferenceList(slot);
+    for (const move of movesBetween(source.preferenceList(slot), after)) move.slots++;
   }
   return [...counts.values()].sort((a, b) => b.slots - a.slots).slice(0, MOVES_MAX);
 }
