@@ -2,12 +2,14 @@ import { beforeEach, describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
 import type { ReportMessage } from "../../../src/core/messages/node-info.ts";
+import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import type { NodeStatus } from "../../../src/core/status.ts";
 import {
   type ClusterReport,
   packReport,
   parseReport,
 } from "../../../src/dashboard/node-and-cluster-reports.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
 import { ClusterReports } from "../../../src/server/dashboard/cluster-report.ts";
 import { sampleWith } from "../../dashboard/samples.ts";
 
@@ -70,6 +72,32 @@ describe("ClusterReports", () => {
       expect([isWhole, nodes.map(({ id }) => id)]).toEqual([true, ["n1", "n2"]]);
     await since(0);
     expect(asked).toHaveLength(1);
+  });
+
+  test("since counts each slot of a new member as moving and as lacking a copy while it settles", async () => {
+    const hashes = await loadHashes();
+    const ringOf = (ids: MemberId[]) =>
+      Ring.build(
+        ids.map((id) => ({ id, weight: 1, zone: "" })),
+        ringParameters(3),
+        hashes,
+      );
+    const ring = ringOf(IDS);
+    const settling = IDS.map((id) => ({ id, liveness: "alive", isSettled: id !== "n4" }));
+    reports = new ClusterReports({
+      status: () => ({ id: "n1", members: settling, change: { phase: "settling" } }) as unknown as NodeStatus,
+      view: { ring, previousRing: ringOf(IDS.slice(0, 3)), isUsable: () => true } as unknown as ClusterView,
+      own: (sinceMs) => reportOf("n1", sinceMs),
+      nowMs: () => nowMs,
+      tell: () => false,
+    });
+
+    const { moves, lacking } = await since(0);
+
+    const gained = ring.slotsReplicatedBy(IDS[3]!);
+    expect(moves.map(({ from, to }) => `${from} ${to}`).sort()).toEqual(["n1 n4", "n2 n4", "n3 n4"]);
+    expect(moves.reduce((sum, { slots }) => sum + slots, 0)).toBe(gained);
+    expect(Object.values(lacking).reduce((sum, slots) => sum + slots)).toBe(gained);
   });
 
   test("asks for what is new, and gives each page what it has not seen", async () => {
