@@ -454,6 +454,7 @@ export class NodeCore implements Machine<Input, Effect> {
     parts.clockWatch.review();
     parts.clock.review(now);
     parts.promises.review(now.monoMs);
+    parts.cutoffs.review(now);
     if (this.#isActive() && parts.slots.warmingCount === 0)
       parts.transactions.resume(parts.loaded.preparedKeys, now);
     parts.transactions.tick(now);

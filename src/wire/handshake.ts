@@ -34,6 +34,7 @@ import {
   ABOUT,
   COLLECTIONS,
   COUNTER_EXPIRY,
+  DATA_VERSIONS,
   DATABASES,
   DEPARTED,
   DIRECT,
@@ -115,7 +116,7 @@ export const FORMATION = "formation";
 /** Release 0.1.0 refuses a hello with over 32 capabilities, so a release's new ones travel under one name. */
 const BUNDLES: ReadonlyMap<string, readonly string[]> = new Map([
   ["0.5", [ZONE_GROUPS, TAG_CHECKSUMS, HASH_ORDER, COUNTER_EXPIRY, HEADS]],
-  ["0.6", [FOLLOW_RULES]],
+  ["0.6", [DATA_VERSIONS, FOLLOW_RULES]],
 ]);
 
 /**
@@ -163,6 +164,7 @@ const KINDS_BY_CAPABILITY: Readonly<Record<string, readonly Message["kind"][]>> 
   [ABOUT]: ["buildInfo"],
   [REPORTS]: ["askReport", "report"],
   [LOADS]: ["invalidate", "invalidated"],
+  [DATA_VERSIONS]: ["pendingCutoff"],
   [TAG_CHECKSUMS]: ["invalidateRules"],
   [SNAPSHOTS]: ["pullLoaded", "pullNewer"],
   [EXACT]: ["promise", "promised", "decide"],

@@ -430,6 +430,15 @@ const PEER: Schemas<PeerMessage> = {
   secrets: schema("secrets", 43, { fingerprints: list(shortName, FINGERPRINTS_MAX) }),
   invalidate: schema("invalidate", 55, rules),
   invalidateRules: schema("invalidateRules", 59, { ...rules, checksums, retiredVersion: count }),
+  pendingCutoff: schema("pendingCutoff", 123, {
+    origin: uint32,
+    id,
+    prefixes: invalidation.prefixes,
+    firstSlot: integer(0, SLOT_COUNT - 1),
+    lastSlot: integer(0, SLOT_COUNT - 1),
+    version: count,
+    ttlMs: count,
+  }),
   invalidated: schema("invalidated", 56, { id, newest: count }),
   promise: schema("promise", 60, {
     ...read,

@@ -29,6 +29,8 @@ export type BasicStore = Omit<
   Store,
   | "eviction"
   | "isUnevictable"
+  | "cutoffOf"
+  | "strictDigest"
   | "countExpiring"
   | "listen"
   | "hashOf"

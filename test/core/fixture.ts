@@ -21,6 +21,7 @@ import { noCopies } from "../../src/core/repair/slot-copy-job.ts";
 import { OperationTable } from "../../src/core/replica/deduplication-table.ts";
 import { Acceptor } from "../../src/core/replica/paxos-acceptor.ts";
 import { Promises } from "../../src/core/replica/paxos-promises.ts";
+import { PendingCutoffs } from "../../src/core/replica/pending-cutoffs.ts";
 import { Replica } from "../../src/core/replica/replica.ts";
 import { Ring, ringParameters } from "../../src/core/ring/ring.ts";
 import type { Effect, Now } from "../../src/core/state-machine.ts";
@@ -146,7 +147,9 @@ export function makeFixture(
     restartedMs: () => change.restartedMs,
     repair: (key) => repaired.push(key),
   });
+  const cutoffs = new PendingCutoffs({ store, view, outbox, nextId, startedMs: Number.NEGATIVE_INFINITY });
   const copies = {
+    cutoffs,
     ...{ store, clock, operations, slots, promises, transactions, view, outbox, clockSkewMsMax: 500 },
     onStored,
     purges,
@@ -171,6 +174,7 @@ export function makeFixture(
     nextId,
     isTimeKnown: () => change.isTimeKnown,
     received: noCopies(),
+    cutoffs,
     options,
     ring,
     view,

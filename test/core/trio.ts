@@ -224,6 +224,9 @@ export class Trio {
         if (!this.a.hints.clearReplied(from, reply, now)) coordinator.clearReplied(from, reply, now);
         return;
       }
+      case "pendingCutoff":
+        this.node(from).cutoffs.received(message, now);
+        return;
       case "settle":
         transactions.settle(message, now);
         return;

@@ -1,13 +1,19 @@
-// Mutants of the retirement of invalidation rules. `controls.ts` lists them.
+// Mutants of invalidation and of the retirement of its rules. `controls.ts` lists them.
 
-import type { Slot } from "../../src/base/ids.ts";
+import { allSlots, type Slot } from "../../src/base/ids.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
+import { mapPrepared } from "../../src/core/replica/write-intents.ts";
+import { withDataVersion } from "../../src/core/shared/entry-metadata.ts";
+import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
+import { isPrepared } from "../../src/core/store/entry.ts";
 import type { InvalidationRules } from "../../src/core/store/invalidation-rules.ts";
 import type { MergeOptions, MergeResult } from "../../src/core/store/store.ts";
 import type { Control } from "./controls.ts";
 import { STAYS, STAYS_GONE } from "./invalidators.ts";
 import { ObservedStore } from "./observed-store.ts";
 import { changingMessages } from "./purge-mutants.ts";
+import { NO_SURVIVOR } from "./removers.ts";
+import { WrappedNode } from "./wrapped-node.ts";
 
 class WideningStore extends ObservedStore {
   override invalidate(rules: InvalidationRules): boolean {
@@ -28,6 +34,44 @@ class ValueKeepingStore extends ObservedStore {
   }
 }
 
+/** A store that changes each entry before it merges it. */
+function changingEntries(change: (entry: Entry) => Entry): typeof ObservedStore {
+  return class extends ObservedStore {
+    override merge(slot: Slot, entry: Entry, wallMs: number, options?: MergeOptions): MergeResult {
+      return super.merge(slot, change(entry), wallMs, options);
+    }
+  };
+}
+
+class LateCutoffStore extends ObservedStore {
+  override invalidate(rules: InvalidationRules): boolean {
+    const newest = Math.max(...allSlots().map((slot) => this.newest(slot)));
+    return super.invalidate({
+      ...rules,
+      tags: rules.tags.map(([hash, version]) => [hash, Math.max(version, newest)]),
+    });
+  }
+}
+
+/** A node that sends only the announcements of its own removals. */
+class DiscreetNode extends WrappedNode {
+  readonly #received = new Set<number>();
+
+  override step(input: Input, now: Now): readonly Effect[] {
+    if (input.kind === "peer" && input.message.kind === "pendingCutoff") this.#received.add(input.message.id);
+    const isForwarded = (effect: Effect): boolean =>
+      effect.kind === "send" &&
+      effect.message.kind === "pendingCutoff" &&
+      this.#received.has(effect.message.id);
+    return super.step(input, now).filter((effect) => !isForwarded(effect));
+  }
+}
+
+const BESIDE_WRITES = {
+  scenario: "removals-in-settings",
+  catches: [NO_SURVIVOR, "changes are linearizable"],
+};
+
 /** A store whose table of rules has one member replaced. */
 function withRules(member: "retiredVersion" | "scanEnded", value: unknown): typeof ObservedStore {
   return class extends ObservedStore {
@@ -41,6 +85,43 @@ function withRules(member: "retiredVersion" | "scanEnded", value: unknown): type
 const FORGETFUL = { Store: withRules("retiredVersion", 0) };
 
 export const INVALIDATION_MUTANTS: readonly Control[] = [
+  {
+    name: "renewed-data",
+    title: "a derived value does not inherit its data version, as in release 0.5.0",
+    overrides: { Store: changingEntries((entry) => withDataVersion(entry, 0)) },
+    ...BESIDE_WRITES,
+  },
+  {
+    name: "renewed-intents",
+    title: "the values of a transaction do not inherit their data versions",
+    overrides: {
+      Store: changingEntries((entry) =>
+        isPrepared(entry) ? mapPrepared(entry, (content) => withDataVersion(content, 0)) : entry,
+      ),
+    },
+    ...BESIDE_WRITES,
+  },
+  {
+    name: "unannounced-cutoffs",
+    title: "a removal by prefix or slot is not announced before its cutoff is chosen",
+    overrides: {
+      createNode: changingMessages((sent) => (sent.kind === "pendingCutoff" ? undefined : sent)),
+    },
+    ...BESIDE_WRITES,
+  },
+  {
+    name: "unforwarded-cutoffs",
+    title: "a replica does not tell a proposer of the announcements that it has missed",
+    overrides: { createNode: (...made) => new DiscreetNode(...made) },
+    ...BESIDE_WRITES,
+    scenario: "unheard-removals",
+  },
+  {
+    name: "late-cutoffs",
+    title: "a rule covers all that a replica holds when the rule arrives",
+    overrides: { Store: LateCutoffStore },
+    ...BESIDE_WRITES,
+  },
   {
     name: "widened-rules",
     title: "a retired rule covers every tagged entry of its age, as in release 0.4.0",

@@ -448,6 +448,15 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     prefixes: listOf(pairOf(text, positive), 1000),
     taggedVersion: count,
   },
+  pendingCutoff: {
+    origin: uint32,
+    id: uint32,
+    prefixes: listOf(text, 1000),
+    firstSlot: isInteger(0, 16_383),
+    lastSlot: isInteger(0, 16_383),
+    version: count,
+    ttlMs: count,
+  },
   invalidateRules: {
     id: uint32,
     tags: listOf(pairOf(uint32, positive), 1000),

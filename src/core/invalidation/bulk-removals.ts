@@ -74,16 +74,21 @@ export class BulkRemovals {
       this.#requestContext.replies.fail(replyTo, "ERR_UNSUPPORTED", message, { elsewhere: false });
       return;
     }
+    if (request.kind !== "invalidateAll" && this.#context.cutoffs.hasLapsed(request, now)) {
+      const message = "Cannot invalidate: the request's timestamp is too old, so repeat the call";
+      this.#requestContext.replies.fail(replyTo, "ERR_UNSUPPORTED", message, { elsewhere: false });
+      return;
+    }
     const timeoutMessage = "Not enough nodes acknowledged the invalidation in time";
     this.#run(replyTo, now, timeoutMessage, (...plan) => new InvalidateTask(this.#context, request, ...plan));
   }
 
   /** Rejects a version too far ahead of this node's clock and data: it would invalidate future writes. */
   #isPlausible(version: number, { wallMs }: Now): boolean {
-    const { options, store } = this.#context;
+    const { options } = this.#context;
     const limits = { wallMs, skewMsMax: options.clockSkewMsMax };
     if (!isTooFarAhead(version, { ...limits, held: 0 })) return true;
-    return !isTooFarAhead(version, { ...limits, held: newestOf(store) });
+    return !isTooFarAhead(version, { ...limits, held: newestOf(this.#context) });
   }
 
   #run(

@@ -12,6 +12,7 @@
 //    replicas reject would exist on this node alone and hide later writes here.
 // 4. A client may retry a clear. The retry reuses the earlier attempt's version if any replica knows it, so
 //    later writes survive. A replica that has answered the retry's version query rejects earlier attempts.
+// 5. The clear is announced ahead of the version query (`replica/pending-cutoffs.ts`).
 
 import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { majorityOf, toPeerBegunAt } from "../cluster/cluster-view.ts";
@@ -20,6 +21,7 @@ import type { ClearReply } from "../messages/replies.ts";
 import type { ClearRequest } from "../messages/requests.ts";
 import { isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
+import type { Announcement } from "../replica/pending-cutoffs.ts";
 import type { Ring } from "../ring/ring.ts";
 import { ASK_AGAIN_MS, FIRST_REPLICA_MS, LAST_REPLICA_WAIT_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
@@ -54,6 +56,7 @@ export class ClearTask implements Task {
   #isFenced = false;
   #isAnswered = false;
   #isOver = false;
+  #announcement: Announcement | undefined;
 
   constructor(
     context: TaskContext,
@@ -72,6 +75,9 @@ export class ClearTask implements Task {
   }
 
   start(now: Now): void {
+    const { slots } = this.#request;
+    const range = { firstSlot: Math.min(SLOT_COUNT - 1, ...slots), lastSlot: Math.max(0, ...slots) };
+    this.#announcement = this.#context.cutoffs.open(range, now);
     this.ringChanged(now);
   }
 
@@ -102,6 +108,7 @@ export class ClearTask implements Task {
           this.#clearOwn(slots, now);
         } else if (view.isUsable(member)) {
           this.#waiting.add(member);
+          if (this.#announcement !== undefined) this.#context.cutoffs.send(this.#announcement, member, now);
           outbox.peer(member, this.#messageTo(member, slots, this.#messageId, now));
         }
         if (this.#isOver) return;
@@ -177,6 +184,7 @@ export class ClearTask implements Task {
           this.#earlierVersion > 0
             ? this.#earlierVersion
             : this.#context.clock.next(now.wallMs, this.#newest);
+        this.#closeAnnouncement(now);
         this.#beginPhase(now);
         return;
       }
@@ -193,10 +201,17 @@ export class ClearTask implements Task {
     else this.#context.wake(this, Math.min(now.monoMs + ASK_AGAIN_MS, this.#deadlineMs));
   }
 
-  /** Whether to wait for more replicas on a retry: one of them may know the first attempt's version. */
+  #closeAnnouncement(now: Now): void {
+    if (this.#announcement !== undefined) this.#context.cutoffs.close(this.#announcement, this.#version, now);
+    this.#announcement = undefined;
+  }
+
+  /**
+   * Whether the version query waits for more replicas. One of them may know an earlier attempt's version, or
+   * take `async` writes without having the announcement.
+   */
   #waitsForAll(now: Now): boolean {
-    const isRepeat = this.#version === 0 && this.#request.attempt > 1;
-    return isRepeat && this.#waiting.size > 0 && now.monoMs < this.#sentMs + LAST_REPLICA_WAIT_MS;
+    return this.#version === 0 && this.#waiting.size > 0 && now.monoMs < this.#sentMs + LAST_REPLICA_WAIT_MS;
   }
 
   /** Whether to wait for a slot's first replica. It serves reads without a quorum, so it should clear too. */
@@ -243,6 +258,7 @@ export class ClearTask implements Task {
 
   /** Stops the clear, and reports failure unless a result was already reported. */
   #giveUp(now: Now): void {
+    this.#closeAnnouncement(now);
     this.#end();
     if (!this.#isAnswered) this.#done(false, now);
     this.#isAnswered = true;

@@ -1,6 +1,7 @@
 // Cluster-wide invalidation by tag or prefix, at a cost that does not grow with the number of entries.
 //
-//   1. Ask all members for their newest version, and choose a higher version.
+//   1. Ask all members for their newest version, and choose a higher version. Prefixes are announced first
+//      (`replica/pending-cutoffs.ts`).
 //   2. Send the invalidation with that version to all members.
 //
 // The invalidation's version must exceed every acknowledged write, so a majority of each slot's replicas must
@@ -20,6 +21,7 @@ import type { Invalidate, Invalidated, InvalidateRules } from "../messages/repli
 import type { ClearReply, WriteReply } from "../messages/replies.ts";
 import type { AnyInvalidateRequest } from "../messages/requests.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
+import type { Announcement } from "../replica/pending-cutoffs.ts";
 import type { Ring } from "../ring/ring.ts";
 import { ASK_AGAIN_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
@@ -36,6 +38,7 @@ export class InvalidateTask implements Task {
   readonly #deadlineMs: number;
   readonly #done: (isKnown: boolean, now: Now) => void;
   #rules: InvalidationRules = NO_RULES;
+  #announcement: Announcement | undefined;
   #newest = 0;
   /** Entries up to this version are invalidated; 0 until it is chosen. */
   #version = 0;
@@ -59,7 +62,13 @@ export class InvalidateTask implements Task {
   start(now: Now): void {
     if (this.#request.kind !== "invalidateAll" && this.#request.version > 0)
       this.#sendRules(this.#request.version, now);
-    else this.#sendStep(now);
+    else this.#askVersions(now);
+  }
+
+  #askVersions(now: Now): void {
+    const { prefixes } = this.#request;
+    if (prefixes.length > 0) this.#announcement = this.#context.cutoffs.open({ prefixes }, now);
+    this.#sendStep(now);
   }
 
   reply(): ClearReply | WriteReply {
@@ -80,9 +89,10 @@ export class InvalidateTask implements Task {
       if (member === view.self) {
         this.#answered.add(member);
         store.invalidate(this.#rules);
-        this.#newest = Math.max(this.#newest, newestOf(store));
+        this.#newest = Math.max(this.#newest, newestOf(this.#context));
       } else if (view.isUsable(member)) {
         this.#waiting.add(member);
+        if (this.#announcement !== undefined) this.#context.cutoffs.send(this.#announcement, member, now);
         outbox.peer(member, rulesMessage({ id, ...this.#rules }, member, view));
       }
     }
@@ -158,6 +168,7 @@ export class InvalidateTask implements Task {
   }
 
   #end(isKnown: boolean, now: Now): void {
+    if (this.#announcement !== undefined) this.#context.cutoffs.close(this.#announcement, this.#version, now);
     this.#context.forget(this);
     this.#done(isKnown, now);
   }
@@ -186,9 +197,9 @@ function hasMajorities(ring: Ring, members: ReadonlySet<MemberId>): boolean {
   return true;
 }
 
-/** An upper bound on the versions in the store. */
-export function newestOf(store: TaskContext["store"]): number {
-  let newest = 0;
+/** An upper bound on the versions that this node stores or has promised. */
+export function newestOf({ store, promises }: Pick<TaskContext, "store" | "promises">): number {
+  let newest = promises.newest();
   for (let slot = 0; slot < SLOT_COUNT; slot++) newest = Math.max(newest, store.newest(slot as Slot));
   return newest;
 }

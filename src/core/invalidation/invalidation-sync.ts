@@ -15,8 +15,10 @@ import type { SlotStates } from "../cluster/slot-states.ts";
 import type { Invalidate, InvalidateRules } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import type { HintedHandoff } from "../repair/hinted-handoff.ts";
+import type { Promises } from "../replica/paxos-promises.ts";
+import { readPrepared } from "../replica/write-intents.ts";
 import type { Now } from "../state-machine.ts";
-import { invalidatedEntryOf } from "../store/entry.ts";
+import { invalidatedEntryOf, isPrepared } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 import { newestOf, rulesMessage } from "./invalidate-task.ts";
 
@@ -29,6 +31,7 @@ export interface InvalidationSyncParts {
   readonly store: Store;
   readonly view: ClusterView;
   readonly slots: SlotStates;
+  readonly promises: Promises;
   readonly hints: HintedHandoff;
   readonly outbox: Outbox;
   readonly nextId: () => number;
@@ -39,6 +42,8 @@ export class InvalidationSync {
   readonly #parts: InvalidationSyncParts;
   /** For each member, the sequence number of the newest local invalidation rule that it has acknowledged. */
   readonly #confirmed = new Map<MemberId, number>();
+  /** The same for the newest rule that the member was sent on its current connection. */
+  readonly #sent = new Map<MemberId, number>();
   readonly #unconfirmed = new Map<number, { readonly member: MemberId; readonly seq: number }>();
 
   constructor(parts: InvalidationSyncParts) {
@@ -50,6 +55,7 @@ export class InvalidationSync {
     const { store, view, outbox, nextId } = this.#parts;
     const { seq } = store.invalidations;
     const confirmed = this.#confirmed.get(member) ?? 0;
+    this.#sent.set(member, seq);
     if (confirmed >= seq) return;
     let id = 0;
     for (const rules of store.invalidations.since(confirmed, BATCH_MAX)) {
@@ -64,13 +70,27 @@ export class InvalidationSync {
       this.#unconfirmed.delete(this.#unconfirmed.keys().next().value!);
   }
 
+  /**
+   * Sends the member the unconfirmed invalidations if one of them concerns the key or the entry's tags. A
+   * coordinator needs that rule to judge the entries of replicas that have missed it.
+   */
+  sendRulesOf(member: MemberId, key: string, entry: Entry | undefined): void {
+    const { invalidations } = this.#parts.store;
+    const sent = this.#sent.get(member) ?? 0;
+    if (sent >= invalidations.seq) return;
+    const intent = entry !== undefined && isPrepared(entry) ? readPrepared(entry.value) : undefined;
+    const contents = intent === undefined ? [entry] : [intent.before, intent.after];
+    if (contents.some((each) => invalidations.seqFor(key, each?.format ?? 0, each?.value) > sent))
+      this.sendUnconfirmed(member);
+  }
+
   /** Applies and acknowledges a peer's rules. */
   received(from: MemberId, message: Invalidate | InvalidateRules, now: Now): void {
     const { store, outbox } = this.#parts;
     store.invalidate(message);
     if (message.kind === "invalidateRules" && message.retiredVersion > 0)
       this.#invalidateUnreplicated(message.retiredVersion, now);
-    outbox.peer(from, { kind: "invalidated", id: message.id, newest: newestOf(store) });
+    outbox.peer(from, { kind: "invalidated", id: message.id, newest: newestOf(this.#parts) });
   }
 
   /** No replica has a tombstone for an `async` write that only this node holds, so any rule may cover it. */
@@ -116,11 +136,12 @@ export class InvalidationSync {
   /** Forgets the members that have left. */
   ringChanged(): void {
     const { view } = this.#parts;
-    for (const member of this.#confirmed.keys())
+    for (const member of this.#sent.keys())
       if (!view.isMember(member) && !view.isUsable(member)) this.restarted(member);
   }
 
   #forget(member: MemberId): void {
+    this.#sent.delete(member);
     for (const [id, told] of this.#unconfirmed) if (told.member === member) this.#unconfirmed.delete(id);
   }
 }

@@ -99,6 +99,9 @@ export const COUNTER_EXPIRY = "counter-expiry";
  */
 export const HEADS = "heads";
 
+/** The node keeps the version of the data that a write builds on (`replica/derived-writes.ts`). */
+export const DATA_VERSIONS = "data-versions";
+
 /** The client's near cache takes invalidated tags and prefixes from the change log, and keeps the rest. */
 export const FOLLOW_RULES = "follow-rules";
 

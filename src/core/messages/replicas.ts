@@ -300,10 +300,27 @@ export interface InvalidateRules extends Required<InvalidationRules> {
   readonly id: number;
 }
 
+/**
+ * Announces a removal by prefix or slot, and then its cutoff (`replica/pending-cutoffs.ts`). Has no reply.
+ */
+export interface PendingCutoff {
+  readonly kind: "pendingCutoff";
+  /** A hash of the coordinator's ID. Together with `id`, it names the removal. */
+  readonly origin: number;
+  readonly id: number;
+  /** If there are none, the removal is of the slots from `firstSlot` to `lastSlot`. */
+  readonly prefixes: readonly string[];
+  readonly firstSlot: number;
+  readonly lastSlot: number;
+  /** The cutoff; 0 while it is being chosen. */
+  readonly version: number;
+  readonly ttlMs: number;
+}
+
 export interface Invalidated {
   readonly kind: "invalidated";
   readonly id: number;
-  /** An upper bound on all versions that the sender stores. */
+  /** An upper bound on all versions that the sender stores or has promised. */
   readonly newest: number;
 }
 
@@ -344,6 +361,7 @@ export type ReplicationMessage =
   | CatchUpReply
   | Invalidate
   | InvalidateRules
+  | PendingCutoff
   | Invalidated;
 
 /** The message that passes an entry on outside a client's write. Its fields are in the decoder's order. */

@@ -26,6 +26,7 @@ import type { SnapshotHandoff } from "../repair/snapshot-handoff.ts";
 import type { OperationTable } from "../replica/deduplication-table.ts";
 import type { Acceptor } from "../replica/paxos-acceptor.ts";
 import type { Promises } from "../replica/paxos-promises.ts";
+import type { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { WarmStart } from "../shared/warm-start.ts";
 import type { ChangeLog } from "../store/change-log.ts";
@@ -87,6 +88,7 @@ export interface LockComponents {
 export interface ReplicaComponents {
   readonly operations: OperationTable;
   readonly promises: Promises;
+  readonly cutoffs: PendingCutoffs;
   readonly transactions: CommitParticipant;
   readonly replica: Replica;
   readonly acceptor: Acceptor;

@@ -34,6 +34,7 @@ import { SnapshotHandoff } from "../repair/snapshot-handoff.ts";
 import { OperationTable } from "../replica/deduplication-table.ts";
 import { Acceptor } from "../replica/paxos-acceptor.ts";
 import { Promises } from "../replica/paxos-promises.ts";
+import { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import { Replica } from "../replica/replica.ts";
 import { ORIGIN_MAX, readPrepared } from "../replica/write-intents.ts";
 import { isPinned } from "../shared/entry-metadata.ts";
@@ -211,10 +212,11 @@ function createReplica(base: Base, earlier: EvictionComponents & LockComponents)
     repair: (key, at) => later().coordinator.reads.repair(key, at),
   });
   const promises = new Promises();
-  const copies = { ...shared, operations, promises, transactions, clockSkewMsMax, onStored };
+  const cutoffs = new PendingCutoffs({ ...shared, startedMs: now.monoMs });
+  const copies = { ...shared, operations, promises, cutoffs, transactions, clockSkewMsMax, onStored };
   const replica = new Replica({ ...copies, onDemand: (slot) => later().fill.demand(slot) });
   const acceptor = new Acceptor(copies, replica);
-  return { operations, promises, transactions, replica, acceptor, largeCollections };
+  return { operations, promises, cutoffs, transactions, replica, acceptor, largeCollections };
 }
 
 function createRepair(base: Base, earlier: ReplicaComponents): RepairComponents {
@@ -229,7 +231,7 @@ function createRepair(base: Base, earlier: ReplicaComponents): RepairComponents 
     clearOwn: (message, at) => replica.clear(message, at),
     acceptor,
   });
-  const invalidationSync = new InvalidationSync({ ...shared, hints });
+  const invalidationSync = new InvalidationSync({ ...shared, hints, promises });
   const fill = new CopyScheduler({
     ...shared,
     leftGraceMs: options.membership.deadGraceMs,
@@ -283,12 +285,14 @@ function createCoordinator(
   earlier: EvictionComponents & ReplicaComponents & RepairComponents & FeedComponents,
 ): CoordinatorComponents {
   const { shared, options, hashes, outbox, clockWatch, lease, later } = base;
-  const { keyChanges, replica, acceptor, transactions, hints, quota, catchUp } = earlier;
+  const { keyChanges, replica, acceptor, transactions, hints, quota, catchUp, promises, cutoffs } = earlier;
   const originOf = (member: MemberId) => Math.min(ORIGIN_MAX, hashes.hash32(member));
   const origin = originOf(options.id);
   const coordinator = new Coordinator(
     {
       keyChanges,
+      promises,
+      cutoffs,
       ...{ ...shared, replica, acceptor, transactions, hints, quota, options: options.replication, origin },
       isBusy: (at) => later().clients.isBusy(at),
       writesToAll: options.defaultWrite === "all",

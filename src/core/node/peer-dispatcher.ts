@@ -4,6 +4,7 @@
 // against rules that only a broken or hostile node breaks (faulty-peer-quarantine.ts). Any message marks its
 // sender as reachable (heartbeats.ts). If a sender uses another ring, the two nodes exchange member tables.
 
+import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, RingId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
@@ -24,8 +25,10 @@ import type { CatchUp } from "../repair/missed-write-catch-up.ts";
 import { answerPull } from "../repair/pull-handler.ts";
 import type { SnapshotHandoff } from "../repair/snapshot-handoff.ts";
 import type { Acceptor } from "../replica/paxos-acceptor.ts";
+import type { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Input, Now } from "../state-machine.ts";
+import { isPrepared } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 import type { CommitParticipant } from "../transactions/commit-participant.ts";
 import type { ClientDispatcher } from "./client-dispatcher.ts";
@@ -46,6 +49,7 @@ export interface PeersParts {
   readonly slots: SlotStates;
   readonly replica: Replica;
   readonly acceptor: Acceptor;
+  readonly cutoffs: PendingCutoffs;
   readonly transactions: CommitParticipant;
   readonly coordinator: Coordinator;
   readonly hints: HintedHandoff;
@@ -114,6 +118,7 @@ export class PeerDispatcher {
     const gossipAddress = path === "gossip" ? address : undefined;
     cluster.membership.link(member, isUp, realNow, outbox.effects, gossipAddress);
     if (path === "peer" && isUp) invalidationSync.linked(member);
+    if (path === "peer" && isUp) this.#parts.cutoffs.linked(member, now);
   }
 
   /** Handles a pause of this process: extends the peers' timeouts, and fetches any missed writes. */
@@ -179,6 +184,7 @@ export class PeerDispatcher {
     )
       return;
     const { acceptor, catchUp, clients, cluster, coordinator, fill, hints, outbox, replica } = this.#parts;
+    const { cutoffs, invalidationSync } = this.#parts;
     switch (message.kind) {
       case "ping": {
         // Do not answer a member declared dead. A pong would renew its lease, and it would keep serving
@@ -197,6 +203,8 @@ export class PeerDispatcher {
         const reply = replica.read(message);
         // A refused read suggests that the sender has an outdated ring, so exchange member tables with it.
         if (reply.status !== "ok") this.#sync(from, realNow);
+        if (reply.entry !== undefined && isPrepared(reply.entry))
+          invalidationSync.sendRulesOf(from, message.key, reply.entry);
         outbox.peer(from, reply);
         return;
       }
@@ -212,14 +220,19 @@ export class PeerDispatcher {
         clients.noteServed(now);
         const reply = acceptor.promise(message, now);
         if (reply.status !== "ok") this.#syncIfOtherRing(from, message.ringId, realNow);
+        cutoffs.forward(from, now, { slot: slotOfKey(message.key), key: message.key });
+        invalidationSync.sendRulesOf(from, message.key, reply.entry);
         outbox.peer(from, reply);
         return;
       }
-      case "decide":
+      case "decide": {
         clients.noteServed(now);
         this.#syncIfOtherRing(from, message.ringId, realNow);
-        outbox.peer(from, acceptor.decide(message, from, now));
+        const reply = acceptor.decide(message, from, now);
+        if (reply.status === "newer") invalidationSync.sendRulesOf(from, message.entry.key, message.entry);
+        outbox.peer(from, reply);
         return;
+      }
       case "settle":
         this.#parts.transactions.settle(message, now);
         return;
@@ -248,11 +261,13 @@ export class PeerDispatcher {
         return;
       case "invalidate":
       case "invalidateRules":
-        this.#parts.invalidationSync.received(from, message, now);
+        invalidationSync.received(from, message, now);
+        return;
+      case "pendingCutoff":
+        cutoffs.received(message, now);
         return;
       case "invalidated":
-        if (!this.#parts.invalidationSync.confirmed(from, message.id))
-          coordinator.invalidated(from, message, now);
+        if (!invalidationSync.confirmed(from, message.id)) coordinator.invalidated(from, message, now);
         return;
       case "pullLoaded":
       case "pullNewer":
@@ -355,6 +370,7 @@ export class PeerDispatcher {
   #pull(from: MemberId, pull: Pull | PullLoaded | PullNewer, now: Now): void {
     const { clients, cluster: view, hints, outbox, purges, slots, store, uses } = this.#parts;
     this.#parts.invalidationSync.sendUnconfirmed(from);
+    this.#parts.cutoffs.forward(from, now);
     const isHurried = this.#parts.stop.isAnyHandingOver;
     const answer = answerPull(
       pull,

@@ -22,6 +22,8 @@ import type { ReplicationOptions } from "../options.ts";
 import type { PurgeHistory } from "../purge/purge-history.ts";
 import type { HintedHandoff } from "../repair/hinted-handoff.ts";
 import type { Acceptor } from "../replica/paxos-acceptor.ts";
+import type { Promises } from "../replica/paxos-promises.ts";
+import type { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { PreparedValues } from "../replica/write-intent-resolver.ts";
 import type { Now } from "../state-machine.ts";
@@ -66,6 +68,8 @@ export interface TaskContext {
   readonly slots: SlotStates;
   readonly replica: Replica;
   readonly acceptor: Acceptor;
+  readonly promises: Promises;
+  readonly cutoffs: PendingCutoffs;
   readonly transactions: PreparedValues;
   readonly hints: HintedHandoff;
   readonly purges: PurgeHistory;

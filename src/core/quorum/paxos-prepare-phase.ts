@@ -21,6 +21,7 @@ import { PURGES } from "../messages/capabilities.ts";
 import type { Decide, DecidedOperation, RepeatedOperation } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
+import { derivedEntry } from "../replica/derived-writes.ts";
 import { LAST_REPLICA_WAIT_MS, PROMISE_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import { isKept, isSameVersion, plainEntry } from "../store/entry.ts";
@@ -330,7 +331,8 @@ export class PrepareRound implements Task, WriteRoundOwner {
     // `#consider` has checked that the store holds an outline's version.
     const whole = this.#mayBeOutline(newest) ? store.peek(this.#plan.slot, newest.key)! : newest;
     const opAttempt = attemptAbove(newest, this.#dead);
-    const entry = plainEntry({ ...whole, version: this.#version, origin, opAttempt });
+    const copy = plainEntry({ ...whole, version: this.#version, origin, opAttempt });
+    const entry = derivedEntry(copy, { slot: this.#plan.slot, base: whole }, this.#context);
     this.#plan.writeBacks?.add({ source: newest, copy: entry });
     this.#again = { entry, newest, operations, retryOutcomes };
     const { slot } = this.#plan;

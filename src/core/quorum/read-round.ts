@@ -34,7 +34,13 @@ import {
   SILENT_REPLICAS_WAIT_MS,
 } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
-import { compareVersions, type EntryVersion, isSameVersion, isTombstone } from "../store/entry.ts";
+import {
+  compareVersions,
+  type EntryVersion,
+  invalidatedEntryOf,
+  isSameVersion,
+  isTombstone,
+} from "../store/entry.ts";
 import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
 
 const ASK_AGAIN_DOUBLINGS_MAX = 3;
@@ -303,7 +309,7 @@ export class ReadRound implements Task {
         {
           status: "ok",
           answers,
-          newest: newestOf(answers),
+          newest: this.#newestOf(answers),
           formers: this.#formers(),
           isComplete: answers.length === this.#list.length,
         },
@@ -323,6 +329,13 @@ export class ReadRound implements Task {
     const mayEndAlone = this.#request.mode === "degraded" && now.monoMs < this.#aloneAtMs();
     const latestMs = mayEndAlone ? this.#aloneAtMs() : this.#request.deadlineMs;
     this.#context.wake(this, Math.min(Math.max(nextMs, now.monoMs + 1), latestMs));
+  }
+
+  /** The newest entry, or its tombstone if its holder has missed an invalidation or a clear. */
+  #newestOf(answers: readonly Answer[]): Entry | undefined {
+    const newest = newestOf(answers);
+    const cleared = answers.reduce((most, { reply }) => Math.max(most, reply.clearedVersion), 0);
+    return newest && this.#context.store.cutoffOf(newest, cleared) > 0 ? invalidatedEntryOf(newest) : newest;
   }
 
   /** The highest version for which a replica refused the Paxos prepare request; 0 if none refused. */

@@ -333,8 +333,8 @@ export class ReadTask implements Task {
 }
 
 /**
- * Whether a read found no entry, or only a tombstone that came from clearing the whole slot. A replica that
- * was not asked may still hold a newer entry.
+ * Whether a read found no entry, or only a tombstone that came from a clear or an invalidation. A replica
+ * that was not asked may still hold a newer entry.
  */
 export function isNothing(entry: Entry | undefined): boolean {
   return entry === undefined || (entry.value === undefined && entry.opClient === 0);

@@ -51,7 +51,8 @@ export function answerPull(
     const isSource = slots.isCopySource(slot);
     // Of a trusted snapshot, offer every slot that has data, even one that now belongs to other members.
     const isEntitled = isSource || (offersLoaded && (slots.isWarming(slot) || held.count > 0));
-    const isEqual = cursor === "" && asked?.sum === held.sum && asked.count === held.count;
+    const isSameSum = asked?.sum === held.sum || asked?.sum === store.strictDigest(slot).sum;
+    const isEqual = cursor === "" && isSameSum && asked?.count === held.count;
     if (isEntitled && !isEqual && !page.add(slot, cursor)) break;
     // The highest version evicted from the slot. For snapshot data, only evictions before the snapshot count.
     floors.push(isSource ? store.floor(slot) : purges.inheritedFloor(slot));

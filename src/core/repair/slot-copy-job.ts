@@ -396,7 +396,9 @@ export class Copy {
     const { ringId, isPreCopy, isOfLoaded, since } = this.#job;
     const slots = source.next(this.#pace.slotsMax);
     const id = nextId();
-    const digests = slots.map((slot) => store.digest(slot));
+    // See `store/invalidation-rules.ts`, point 4. A source of 0.5.0 or older then sends the whole slot.
+    const isStrict = store.invalidations.retiredVersion > 0;
+    const digests = slots.map((slot) => (isStrict ? store.strictDigest(slot) : store.digest(slot)));
     const question = { id, ringId, slots, digests, after: source.after };
     let pull: Pull | PullLoaded | PullNewer = { kind: "pull", ...question, isRehearsal: isPreCopy };
     if (isOfLoaded) pull = { kind: "pullLoaded", ...question };
@@ -478,7 +480,7 @@ export class Copy {
     );
     if (entries.length > PRESIZED_ENTRIES_MIN && !this.#holdsAny(slot)) store.expect?.(slot, entries.length);
     for (const entry of entries) {
-      const before = earlier.length > 0 ? store.digest(slot).sum : 0;
+      const before = earlier.length > 0 ? store.strictDigest(slot).sum : 0;
       const held = store.head(slot, entry.key);
       // Accept the version even if it is far ahead of this node's clock. Other replicas hold the entry, so
       // this replica would be incomplete without it.
@@ -504,7 +506,7 @@ export class Copy {
       if (status === "stored") this.#parts.copied(entry, slot, now);
       if (status === "newer" && store.head(slot, entry.key) !== undefined) {
         this.#hintUncopied(entry.key, slot, now);
-      } else if (status === "stored" && earlier.length > 0 && store.digest(slot).sum !== before) {
+      } else if (status === "stored" && earlier.length > 0 && store.strictDigest(slot).sum !== before) {
         // This version is new to this node, so the members that it already copied from lack it too. Send it
         // to them by hinted handoff.
         this.#unmatched.added(slot, entry);

@@ -40,6 +40,7 @@ import type { EntryHead } from "../store/store.ts";
 import { mayBeHeldUnseen } from "./clear-after-majority-loss.ts";
 import { rememberedOf } from "./compute-write-effect.ts";
 import { ABOVE_HELD, PLAIN } from "./deduplication-table.ts";
+import { evadesCutoff } from "./derived-writes.ts";
 import { addsTags } from "./outdated-load.ts";
 import { isDead, mayBeRepeated, type Replica, type ReplicaParts, wasStored } from "./replica.ts";
 import { isSettledFrom } from "./write-intents.ts";
@@ -204,13 +205,16 @@ export class Acceptor {
     const isTaking = ttlMs > LOCK_KEPT_MS && !message.hadValue && basis !== "again";
     if (isTaking && mayBeHeldUnseen(store.clearedVersion(slot), { ...entry, ttlMs }, now.wallMs))
       return reply("ring");
+    const cutoff = purpose === "client" ? store.cutoffOf(entry, store.clearedVersion(slot)) : 0;
     const cleared = Math.max(
+      cutoff,
       store.clearedVersion(slot),
       store.invalidations.versionFor(entry.key, entry.format, entry.value),
     );
     const isNewer = held === undefined || compareVersions(entry, held) > 0;
     const isCleared = message.hadValue && message.baseVersion <= cleared && !isBaseStillHeld(message, held);
     const isFitting =
+      cutoff === 0 &&
       !isCleared &&
       !this.#mayMissRetiredRule(message, slot) &&
       (basis !== "held" || this.#isBase(message, held, now));
@@ -257,6 +261,7 @@ export class Acceptor {
    */
   #isBase(message: Decide, held: EntryHead | undefined, now: Now): boolean {
     const { baseVersion: version, baseOrigin: origin, hadValue, entry } = message;
+    if (hadValue && evadesCutoff(entry, slotOfKey(entry.key), this.#parts)) return false;
     // A write intent matches if the proposer's base is the entry that commits or rolls back that intent.
     if (held !== undefined && isPrepared(held)) return isSettledFrom({ version, origin }, held);
     const isSame = held !== undefined && isSameVersion(held, { version, origin });

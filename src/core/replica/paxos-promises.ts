@@ -39,6 +39,12 @@ export class Promises {
     return Math.max(this.#bySlot.get(slot)?.version ?? 0, this.#byKey.get(key)?.version ?? 0);
   }
 
+  /** The highest version that this replica has promised for any key; 0 for none. Visits every promise. */
+  newest(): number {
+    const all = [...this.#byKey.values(), ...this.#bySlot.values()];
+    return all.reduce((most, { version }) => Math.max(most, version), 0);
+  }
+
   /** Whether the version may be stored under the key: no promise for a higher version forbids it. */
   mayStore(slot: Slot, key: string, entry: EntryVersion): boolean {
     if (this.#bySlot.size > 0 && entry.version <= (this.#bySlot.get(slot)?.version ?? 0)) return false;

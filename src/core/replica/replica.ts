@@ -51,6 +51,7 @@ import { selectsHead } from "../store/value-head.ts";
 import { rememberedOf } from "./compute-write-effect.ts";
 import { ABOVE_HELD, type KnownOperation, type OperationTable, PLAIN } from "./deduplication-table.ts";
 import type { Promises } from "./paxos-promises.ts";
+import type { PendingCutoffs } from "./pending-cutoffs.ts";
 import type { PreparedValues } from "./write-intent-resolver.ts";
 
 export interface ReplicaParts {
@@ -59,6 +60,7 @@ export interface ReplicaParts {
   readonly operations: OperationTable;
   readonly slots: SlotStates;
   readonly promises: Promises;
+  readonly cutoffs: PendingCutoffs;
   readonly purges: PurgeHistory;
   readonly view: ClusterView;
   readonly outbox: Outbox;
@@ -247,7 +249,9 @@ export class Replica {
     operations.record(opClient, opSeq, stored, marksOf(request, from));
     if (request.purpose !== "client") this.copied(entry, slot, now);
     this.#parts.onStored(entry, now);
-    return reply;
+    // The reader must not return a value that has become a tombstone here.
+    const isRemoved = request.purpose === "repair" && store.cutoffOf(entry, store.clearedVersion(slot)) > 0;
+    return isRemoved ? { ...reply, status: "newer" } : reply;
   }
 
   /**
@@ -350,7 +354,10 @@ export class Replica {
     const { slots, version, opClient, opSeq, attempt } = request;
     const refusal = { kind: "clearReplicaReply", id: request.id, counts: slots.map(() => false) } as const;
     const isOtherRing = view.ring === undefined || request.ringId !== view.ring.id;
-    const newest = slots.reduce((most, slot) => Math.max(most, store.newest(slot)), 0);
+    const newest = slots.reduce(
+      (most, slot) => Math.max(most, store.newest(slot)),
+      this.#parts.promises.newest(),
+    );
     if (isOtherRing || isTooFarAhead(version, { wallMs: now.wallMs, skewMsMax, held: newest })) {
       if (version > 0) for (const slot of slots) states.flagForRepair(slot);
       return { ...refusal, status: "ring", newest: 0, known: 0 };

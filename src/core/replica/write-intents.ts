@@ -92,6 +92,18 @@ export function preparedOver(
   return { value: bytes, format: VALUE_FORMAT.msgpack, expiresAt: PREPARED_UNTIL };
 }
 
+/**
+ * Returns the write intent with `change` applied to both its values; `intent` itself if they stay the same.
+ */
+export function mapPrepared(intent: Entry, change: (content: Content) => Content): Entry {
+  const prepared = readPrepared(intent.value);
+  const { version, ...old } = prepared.before;
+  const isRead = prepared.after === prepared.before;
+  const [before, after] = [change(old), isRead ? prepared.after : change(prepared.after)];
+  if (before === old && after === prepared.after) return intent;
+  return { ...intent, value: pack({ ...prepared, before: { ...before, version }, after }, isRead) };
+}
+
 function pack({ record, preparedMs, before, after }: Prepared, isRead: boolean): Uint8Array {
   // If the transaction only read the key, the old and new values are equal, so only the old one is stored.
   const valueAfter = isRead ? undefined : after.value;

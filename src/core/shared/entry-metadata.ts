@@ -8,12 +8,12 @@
 //   bytes 0 to 5    0xc9 (ext 32), the length from byte 6 on, 0x54
 //   6               layout: 1
 //   7               format of the value, plus flags: 128 negative cache entry, 64 load placeholder,
-//                   32 never evicted, 16 pinned by a caller
+//                   32 never evicted, 16 pinned by a caller, 8 inherited data version
 //   8 to 13         staleMs
 //   14 to 17        loadMs
 //   18              number of tags
 //   19 and 20       length of the header, from byte 0 on
-//   21 to 28        for a loaded value: the key's version when its load began, or 0
+//   21 to 28        the data version (`dataVersionOf`), or 0 for the entry's own version
 //   29 on           a hash of 4 bytes for each tag; then each tag: its length, its UTF-8; then, to the end of
 //                   the header, the original key if it was too long to be stored as a key; then the value
 //
@@ -43,6 +43,8 @@ const LOADING = 64;
 const EVICTION_EXEMPT = 32;
 /** Header flag for an entry that a caller pinned: never evicted, and admitted only within a quota. */
 const PINNED = 16;
+/** Header flag for a data version that comes from an earlier entry of the key, and not from a load. */
+const INHERITED = 8;
 
 interface Encoded {
   readonly format: ValueFormat;
@@ -196,7 +198,8 @@ export function loadMsOf(value: Uint8Array): number {
 
 /**
  * The version that decides whether an invalidation covers this entry. For a value from a `getOrSet` loader it
- * is the key's version when the load began; otherwise it is the entry's own version.
+ * is the key's version when the load began. A derived value may have inherited it
+ * (`replica/derived-writes.ts`). Otherwise it is the entry's own version.
  */
 export function dataVersionOf({
   format,
@@ -209,7 +212,25 @@ export function dataVersionOf({
 
 /** Whether the value came from a `getOrSet` loader and records the version at which its load began. */
 export function isFromLoader({ format, value }: Pick<Entry, "format" | "value">): boolean {
-  return hasMetadata(format, value) && sinceOf(value) > 0;
+  return hasMetadata(format, value) && sinceOf(value) > 0 && (value[7]! & INHERITED) === 0;
+}
+
+/**
+ * Returns the content with an inherited data version, or with none for 0. Adds a header if the value has
+ * none, and drops one that is left empty. Returns `content` itself if nothing changes.
+ */
+export function withDataVersion<C extends Pick<Entry, "format" | "value">>(content: C, version: number): C {
+  const { format, value } = content;
+  if (value === undefined || dataVersionOf({ format, value, version: 0 }) === version) return content;
+  const bytes =
+    metadataBytesOf(content) > 0
+      ? new Uint8Array(value)
+      : withMetadata(value, format, { staleMs: 0, loadMs: 0, tags: [] });
+  bytes[7] = version > 0 ? bytes[7]! | INHERITED : bytes[7]! & ~INHERITED;
+  new DataView(bytes.buffer).setFloat64(SINCE_AT, version);
+  const isEmpty =
+    bytes[7] <= 3 && uint16(bytes, 19) === HASHES_AT && staleMsOf(bytes) + loadMsOf(bytes) === 0;
+  return isEmpty ? bareValue(content) : { ...content, format: VALUE_FORMAT.msgpack, value: bytes };
 }
 
 function sinceOf(value: Uint8Array): number {
@@ -296,7 +317,7 @@ export function withMetadataOf(before: Pick<Entry, "format" | "value">, next: En
   const value = new Uint8Array(headBytes + next.value.length);
   value.set(before.value.subarray(0, headBytes));
   value.set(next.value, headBytes);
-  value[7] = next.format | (before.value[7]! & (EVICTION_EXEMPT | PINNED));
+  value[7] = next.format | (before.value[7]! & (EVICTION_EXEMPT | PINNED | INHERITED));
   new DataView(value.buffer).setUint32(1, value.length - 6);
   return { format: VALUE_FORMAT.msgpack, value };
 }

@@ -86,10 +86,12 @@ const INVALIDATED_ORIGIN_STEP = 4;
 
 /**
  * The tombstone that replaces an invalidated value. Every replica computes the same one. Its higher origin
- * makes it newer than the value, so that repair spreads it, and older than every later write.
+ * makes it newer than the value, so that repair spreads it, and older than every later write. It names no
+ * operation, because a retry of the value's write could not read its result from it.
  */
 export function invalidatedEntryOf(entry: Entry): Entry {
-  return { ...tombstoneOf(entry), origin: Math.min(0xffff_ffff, entry.origin + INVALIDATED_ORIGIN_STEP) };
+  const origin = Math.min(0xffff_ffff, entry.origin + INVALIDATED_ORIGIN_STEP);
+  return tombstoneOf({ ...entry, origin, opClient: 0, opSeq: 0, opAttempt: 0 });
 }
 
 /** Copies an entry into the usual hidden class. One that a spread has made would deoptimize the store. */

@@ -11,6 +11,8 @@
 // 2. A peer that may have missed the rules runs anti-entropy, and so does a replica that receives an older
 //    value late (`invalidation/invalidation-sync.ts`).
 // 3. Late snapshots and the winner of a cluster merge lose entries (`node/recovery`).
+// 4. Releases up to 0.4.0 gave a tombstone the version and origin of its value. So once rules are retired,
+//    slots are compared by digests that tell the two apart, and such a tombstone replaces its value.
 //
 // A numbered database (`base/redis-key-encoding.ts`) has one rule, that of its prefix, which is never
 // retired. All other rules apply only to database 0, so the prefix "" flushes that database.
@@ -104,6 +106,11 @@ export class Invalidations {
   /** The version up to which the entry is invalidated; 0 for none. `value` needs only its metadata header. */
   versionFor(key: string, format: ValueFormat, value: Uint8Array | undefined): number {
     return this.#newestFor(key, format, value)?.version ?? 0;
+  }
+
+  /** The {@link seq} at which this node learned of the rule that {@link versionFor} reports; 0 for none. */
+  seqFor(key: string, format: ValueFormat, value: Uint8Array | undefined): number {
+    return this.#newestFor(key, format, value)?.seq ?? 0;
   }
 
   #newestFor(key: string, format: ValueFormat, value: Uint8Array | undefined): Rule | Stamp | undefined {

@@ -24,14 +24,16 @@ import { emptyAtOf, headerOf } from "../collections/collection-format.ts";
 import { type OpenCollection, wholeValueOf } from "../collections/open-collection.ts";
 import { OUTLINE } from "../collections/selection.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
-import { type Entry, VALUE_FORMAT } from "../messages/values.ts";
+import { type Content, type Entry, VALUE_FORMAT } from "../messages/values.ts";
 import {
+  bareValue,
   dataVersionOf,
   freshUntil,
   hasMetadata,
   isEvictionExempt,
   isNegativeOrPlaceholder,
   mayBeEvictionExempt,
+  withMetadataOf,
 } from "../shared/entry-metadata.ts";
 import {
   compareVersions,
@@ -387,7 +389,7 @@ export class SegmentStore implements Store {
     } else {
       const heldVersion = this.#recordTable.versionOf(held);
       const order = compareVersions(entry, heldVersion);
-      if (order === 0) return STORED;
+      if (order === 0 && !this.#mayBeOldInvalidation(entry, held)) return STORED;
       if (order < 0) return { status: "newer", heldVersion: heldVersion.version };
     }
     const patch = options?.patch;
@@ -408,6 +410,15 @@ export class SegmentStore implements Store {
         : this.#storePatch(arrival, patch);
     if (result === STORED && this.#watch.watches(slot)) this.#watch.changed(slot, entry);
     return result;
+  }
+
+  /** Whether a tombstone with the held value's version may be all that is left of an invalidation. */
+  #mayBeOldInvalidation({ value, version }: Entry, held: number): boolean {
+    return (
+      value === undefined &&
+      version <= this.invalidations.retiredVersion &&
+      !this.#recordTable.isTombstone(held)
+    );
   }
 
   listen(listener: StoreListener): void {
@@ -623,6 +634,10 @@ export class SegmentStore implements Store {
     return this.#recordTable.ledger.digest(slot);
   }
 
+  strictDigest(slot: Slot): SlotDigest {
+    return this.#recordTable.ledger.strictDigest(slot);
+  }
+
   drop(slot: Slot): void {
     this.#foundSlot = NO_SLOT;
     this.#removeAll(slot);
@@ -701,16 +716,31 @@ export class SegmentStore implements Store {
     return this.#found;
   }
 
-  #isInvalidated(slot: Slot, { key, version, format, value }: Entry): boolean {
-    const made = dataVersionOf({ format, value, version });
-    if (made < version && made <= this.#recordTable.ledger.cleared(slot)) return true;
-    return this.invalidations.mayCover(key) && this.invalidations.versionFor(key, format, value) >= made;
+  cutoffOf(entry: Content & Pick<Entry, "key" | "version">, cleared: number): number {
+    const { key, version, format, value } = entry;
+    if (value === undefined || (cleared === 0 && !this.invalidations.mayCover(key))) return 0;
+    const cutoff = Math.max(cleared, this.invalidations.versionFor(key, format, value));
+    if (cutoff >= dataVersionOf(entry)) return cutoff;
+    const intent = isPrepared(entry) ? this.#listener.readPrepared?.(value) : undefined;
+    if (intent === undefined) return 0;
+    const cutoffs = [intent.before, intent.after]
+      .filter((content) => content.value !== undefined)
+      .map((content) => this.cutoffOf({ ...content, key, version, expiresAt: 0 }, cleared));
+    return cutoffs.includes(0) ? 0 : Math.max(0, ...cutoffs);
   }
 
-  #isRecordInvalidated(ref: number, key: string): boolean {
-    if (!this.invalidations.mayCover(key) || this.#recordTable.isTombstone(ref)) return false;
-    const { format, value } = this.#recordTable.valuePrefixOf(ref);
-    return this.invalidations.versionFor(key, format, value) >= this.#madeAt(ref);
+  #isInvalidated(slot: Slot, entry: Entry): boolean {
+    return this.cutoffOf(entry, this.clearedVersion(slot)) > 0;
+  }
+
+  #isRecordInvalidated(ref: number, key: string, cleared = 0): boolean {
+    const table = this.#recordTable;
+    if ((cleared === 0 && !this.invalidations.mayCover(key)) || table.isTombstone(ref)) return false;
+    const expiresAt = table.dueOf(ref);
+    const { format, value } = isPrepared({ expiresAt }) ? table.entryOf(ref, key) : table.valuePrefixOf(ref);
+    return (
+      this.cutoffOf({ key, version: table.versionOf(ref).version, format, value, expiresAt }, cleared) > 0
+    );
   }
 
   /** A write intent hides the tags of its two values, so their rules must outlast its transaction. */
@@ -747,9 +777,9 @@ export class SegmentStore implements Store {
   #storePatch({ slot, hash, entry, held }: Arrival, patch: Patch): MergeResult {
     const recordTable = this.#recordTable;
     if (isValueHead(entry) && held !== 0 && isSameVersion(recordTable.versionOf(held), patch.base)) {
-      const { value } = this.#collections.entryOf(held, entry.key);
-      if (value !== undefined)
-        return this.#storeValue({ slot, hash, entry: { ...entry, value }, held }, false);
+      const { format, value } = bareValue(this.#collections.entryOf(held, entry.key));
+      const whole = value && { ...entry, ...withMetadataOf(entry, { format, value }) };
+      if (whole !== undefined) return this.#storeValue({ slot, hash, entry: whole, held }, false);
     }
     const open = this.#collections.patched(held, entry, patch);
     if (open === undefined)
@@ -893,15 +923,14 @@ export class SegmentStore implements Store {
   /** Removes the slot's entries up to `version`. Visits every record of the slot. */
   #removeUpTo(slot: Slot, version: number): void {
     const recordTable = this.#recordTable;
-    const gone = [...recordTable.index.refs(slot)].filter((ref) => this.#madeAt(ref) <= version);
-    for (const ref of gone) recordTable.remove(ref);
-  }
-
-  #madeAt(ref: number): number {
-    const { version } = this.#recordTable.versionOf(ref);
-    return this.#recordTable.isTombstone(ref)
-      ? version
-      : dataVersionOf({ version, ...this.#recordTable.valuePrefixOf(ref) });
+    const tombstones: Entry[] = [];
+    for (const ref of [...recordTable.index.refs(slot)]) {
+      if (recordTable.versionOf(ref).version <= version) recordTable.remove(ref);
+      else if (this.#isRecordInvalidated(ref, recordTable.keyOf(ref), version))
+        tombstones.push(invalidatedEntryOf(recordTable.tombstoneOf(ref)));
+    }
+    // These entries have old data under a version above the slot's floor.
+    for (const tombstone of tombstones) this.#merge(slot, tombstone, this.#wallMs, undefined);
   }
 
   #notifyGone(ref: number, cause: RemovalCause): void {

@@ -23,6 +23,8 @@ const CLEARED = 4;
 const NEWEST = 5;
 /** Field offset: how often the hash slot was dropped since the last scan that freed dropped records. */
 const RAISED = 6;
+/** Field offset: the part of the digest that comes from values. */
+const VALUES_SUM = 7;
 
 /** Keeps the counters and version bounds of every slot. Constant cost per update. */
 export class SlotCounters {
@@ -45,10 +47,12 @@ export class SlotCounters {
   add(slot: number, hash: number, version: EntryVersion, isValue: boolean): void {
     const slots = this.#slots;
     const at = slot * STRIDE;
-    slots[at + SUM] = addToDigest(slots[at + SUM]!, entryHash(hash, version));
+    const term = entryHash(hash, version);
+    slots[at + SUM] = addToDigest(slots[at + SUM]!, term);
     slots[at + ALL]!++;
     this.#total++;
     if (isValue) {
+      slots[at + VALUES_SUM] = addToDigest(slots[at + VALUES_SUM]!, term);
       slots[at + VALUES]!++;
       this.#valueTotal++;
     }
@@ -58,10 +62,12 @@ export class SlotCounters {
   subtract(slot: number, hash: number, version: EntryVersion, isValue: boolean): void {
     const slots = this.#slots;
     const at = slot * STRIDE;
-    slots[at + SUM] = subtractFromDigest(slots[at + SUM]!, entryHash(hash, version));
+    const term = entryHash(hash, version);
+    slots[at + SUM] = subtractFromDigest(slots[at + SUM]!, term);
     slots[at + ALL]!--;
     this.#total--;
     if (isValue) {
+      slots[at + VALUES_SUM] = subtractFromDigest(slots[at + VALUES_SUM]!, term);
       slots[at + VALUES]!--;
       this.#valueTotal--;
     }
@@ -77,6 +83,12 @@ export class SlotCounters {
 
   digest(slot: number): SlotDigest {
     return { sum: this.#slots[slot * STRIDE + SUM]!, count: this.allIn(slot) };
+  }
+
+  /** The digest with each value counted twice. */
+  strictDigest(slot: number): SlotDigest {
+    const { sum, count } = this.digest(slot);
+    return { sum: addToDigest(sum, this.#slots[slot * STRIDE + VALUES_SUM]!), count };
   }
 
   floor(slot: number): number {
@@ -127,6 +139,7 @@ export class SlotCounters {
     this.#total -= slots[at + ALL]!;
     this.#valueTotal -= slots[at + VALUES]!;
     slots[at + SUM] = 0;
+    slots[at + VALUES_SUM] = 0;
     slots[at + ALL] = 0;
     slots[at + VALUES] = 0;
     slots[at + NEWEST] = 0;

@@ -86,7 +86,7 @@ export interface StoreListener {
   used(slot: Slot, hash: number): void;
   /** An entry in the main S3-FIFO queue has a use count of 0, so it will be evicted unless it is read. */
   idle(slot: Slot, hash: number): void;
-  /** Decodes a write intent, so that the store keeps the invalidation rules of its values. */
+  /** Decodes a write intent, so that the store can check its values against invalidations. */
   readPrepared?(intent: Entry["value"]): Record<"before" | "after", Pick<Entry, "format" | "value">>;
 }
 
@@ -323,6 +323,8 @@ export interface Store {
   countExpiring(database: number, slot?: Slot): number;
   /** An order-independent digest of the slot's keys and versions, for anti-entropy. Constant cost. */
   digest(slot: Slot): SlotDigest;
+  /** Like {@link digest}, but tells a value from a tombstone of the same version. */
+  strictDigest(slot: Slot): SlotDigest;
   /** Removes a hash slot's entries and its eviction history, when this node stops being its replica. */
   drop(slot: Slot): void;
   /**
@@ -335,6 +337,11 @@ export interface Store {
   sweep(wallMs: number, budget: number, versionMax?: number): number;
   /** A read-only view of the invalidation rules; {@link Store.invalidate} adds to them. */
   readonly invalidations: Omit<Invalidations, "add" | "scanBegan" | "maybeHold" | "scanEnded">;
+  /**
+   * The cutoff version that covers the entry: that of a rule, or `cleared`, that of its slot. 0 if neither
+   * does, and for a tombstone. A write intent is covered if all its values are.
+   */
+  cutoffOf(entry: Entry, cleared: number): number;
   /** Adds invalidation rules, at a cost independent of the entries matched. Returns whether any was new. */
   invalidate(rules: InvalidationRules): boolean;
   /**

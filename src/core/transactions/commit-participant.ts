@@ -38,7 +38,7 @@ import {
 } from "../replica/write-intents.ts";
 import type { Now } from "../state-machine.ts";
 import { REPLY_CHANGES_MAX } from "../store/change-log.ts";
-import { isPrepared, isRecordKey } from "../store/entry.ts";
+import { invalidatedEntryOf, isPrepared, isRecordKey } from "../store/entry.ts";
 import type { EntryHead, Store } from "../store/store.ts";
 
 /**
@@ -178,7 +178,12 @@ export class CommitParticipant implements PreparedValues {
   seen(entry: Entry | undefined): Entry | undefined {
     if (entry === undefined || !isPrepared(entry)) return entry;
     const outcome = this.#outcomes.get(readPrepared(entry.value).record);
-    return outcome === undefined ? entry : settledEntry(entry, outcome);
+    return outcome === undefined ? entry : this.#unlessInvalidated(settledEntry(entry, outcome));
+  }
+
+  /** The store keeps a write intent while one of its two values is valid. */
+  #unlessInvalidated(entry: Entry): Entry {
+    return this.#parts.store.cutoffOf(entry, 0) > 0 ? invalidatedEntryOf(entry) : entry;
   }
 
   /** Finds what a reader sees for a write intent: the old or new value; `undefined` if that is unknown. */
@@ -191,8 +196,9 @@ export class CommitParticipant implements PreparedValues {
     const prepared = readPrepared(entry.value?.slice());
     this.#readRecordOrLost(prepared, now, (outcome, at) => {
       if (outcome === "unknown") then(undefined, at);
-      else if (outcome !== undefined) then({ entry: settledEntry(entry, outcome) }, at);
-      else then({ entry: { ...entry, ...prepared.before } }, at);
+      else if (outcome !== undefined)
+        then({ entry: this.#unlessInvalidated(settledEntry(entry, outcome)) }, at);
+      else then({ entry: this.#unlessInvalidated({ ...entry, ...prepared.before }) }, at);
     });
   }
 

@@ -57,6 +57,7 @@ import { type WriteBasis, WriteRound, type WriteRoundOwner } from "../quorum/wri
 import { ReadTask } from "../read/quorum-read.ts";
 import { mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
 import { FOUND_NOTHING, needsCurrent, outcomeOf } from "../replica/compute-write-effect.ts";
+import { derivedEntry } from "../replica/derived-writes.ts";
 import { isLoadOutdated } from "../replica/outdated-load.ts";
 import { missNeedsTombstone } from "../replica/restore-tombstones.ts";
 import { PROMISE_MS } from "../shared/failover-timing.ts";
@@ -175,7 +176,14 @@ export class Proposer implements WriteRoundOwner {
   #patchable(): OpenCollection | undefined {
     const { store, view } = this.#context;
     const mayPatch = this.#mayPatch && this.#changes.every(isPatchable) && view.allSupport(PATCHES);
-    return mayPatch ? store.openCollection?.(this.#plan.slot, this.#plan.key) : undefined;
+    const open = mayPatch ? store.openCollection?.(this.#plan.slot, this.#plan.key) : undefined;
+    const outline = open && store.peek(this.#plan.slot, this.#plan.key, OUTLINE);
+    // A patch cannot change the data version.
+    return outline !== undefined && this.#derived(outline, outline) === outline ? open : undefined;
+  }
+
+  #derived(entry: Entry, base: Entry | undefined): Entry {
+    return derivedEntry(entry, { slot: this.#plan.slot, base }, this.#context);
   }
 
   #decideOnLocalCopy(now: Now): void {
@@ -457,7 +465,8 @@ export class Proposer implements WriteRoundOwner {
     const { origin } = this.#context;
     const sealed = entry ?? { key, expiresAt: 0, format: FOUND_NOTHING, value: undefined, ...NO_WRITER };
     const writeBasis = { basis: "again", ...baseOf(entry, now), operations } as const;
-    this.#send(plainEntry({ ...sealed, version, origin }), this.#outcomesOf(decided), writeBasis, now);
+    const copy = this.#derived(plainEntry({ ...sealed, version, origin }), entry);
+    this.#send(copy, this.#outcomesOf(decided), writeBasis, now);
   }
 
   #nextVersion(now: Now): number {
@@ -480,7 +489,8 @@ export class Proposer implements WriteRoundOwner {
     const { baseVersion, baseOrigin, hadValue } = baseOf(held, now);
     const writeBasis = { basis, baseVersion, baseOrigin, hadValue, operations, patch: decided.patch };
     this.#mayBeStored = true;
-    this.#send(entry, outcomes, writeBasis, now);
+    const isDerived = hadValue && this.#changes.every(({ request }) => needsCurrent(request.change));
+    this.#send(this.#derived(entry, isDerived ? held : undefined), outcomes, writeBasis, now);
   }
 
   /**

@@ -17,6 +17,7 @@ import { isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import { WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
 import { type Decision, needsCurrent } from "../replica/compute-write-effect.ts";
+import { derivedEntry } from "../replica/derived-writes.ts";
 import type { Now } from "../state-machine.ts";
 import { isPrepared, plainEntry } from "../store/entry.ts";
 import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
@@ -48,6 +49,8 @@ export interface Replaced {
   readonly heldVersion: number | undefined;
   /** Whether the write may replace any older version. If false, it replaces only up to `heldVersion`. */
   readonly isBlind: boolean;
+  /** The entry from which the write was computed. @default none */
+  readonly base?: Entry | undefined;
 }
 
 /** Called exactly once; the write may keep replicating to the remaining replicas afterwards. */
@@ -91,7 +94,7 @@ export class QuorumWrite implements WriteRoundOwner {
   }
 
   /** Replicates the write's new value under a new version. Replies at once if there is nothing to write. */
-  apply(decision: Decision, { heldVersion, isBlind }: Replaced, now: Now): void {
+  apply(decision: Decision, { heldVersion, isBlind, base }: Replaced, now: Now): void {
     if (decision.type !== "write") {
       this.#keep(decision, now);
       return;
@@ -107,7 +110,12 @@ export class QuorumWrite implements WriteRoundOwner {
     const version = this.#nextVersion(now);
     this.#outcome = decision.outcome;
     const entry = { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt: attempt };
-    this.#round.begin(entry, isBlind ? version - 1 : (heldVersion ?? 0), now);
+    const derived = derivedEntry(
+      entry,
+      { slot: this.plan.slot, base: isBlind ? undefined : base },
+      this.#context,
+    );
+    this.#round.begin(derived, isBlind ? version - 1 : (heldVersion ?? 0), now);
   }
 
   #keep(decision: Exclude<Decision, { type: "write" }>, now: Now): void {

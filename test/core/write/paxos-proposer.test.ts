@@ -9,7 +9,7 @@ import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { FOUND_NOTHING } from "../../../src/core/replica/compute-write-effect.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
-import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
+import { withDataVersion, withMetadata } from "../../../src/core/shared/entry-metadata.ts";
 import { PROMISE_MS } from "../../../src/core/shared/failover-timing.ts";
 import { BATCH_SEQ_MIN } from "../../../src/core/store/entry.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
@@ -165,7 +165,7 @@ describe("a change that depends on what is there", () => {
       const id = trio.write(key, change);
 
       expect(outcomeOf(trio.reply(id))).toBe(true);
-      expect(trio.entryIn("b", key)?.value).toEqual(value);
+      expect(trio.entryIn("b", key)).toMatchObject(withDataVersion({ format: 0, value }, version(2) + 1));
     });
 
     test("does not bring back a value that had it, although the node that decides has not heard", () => {

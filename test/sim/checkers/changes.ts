@@ -1,4 +1,4 @@
-// Checks that all operations on a key, conditional writes included, are linearizable together.
+// Checks that all operations on a key, conditional writes and removals included, are linearizable together.
 
 import { checkKey, type KeyOperation } from "../../../cluster/linearizability.ts";
 import type { Operation } from "../client-adapter.ts";
@@ -21,10 +21,12 @@ export function checkChanges(key: string, operations: readonly Recorded[]): bool
   throw new Violation("changes are linearizable", `key ${key}\n${shortest.map(describeRecorded).join("\n")}`);
 }
 
-/** Converts a history for the checker. Omits failed operations and unanswered reads, which prove nothing. */
+/** Converts a history for the checker. Omits failed operations, and unanswered ones that change no value. */
 function toKeyOperations(operations: readonly Recorded[]): KeyOperation<string>[] {
   return operations
-    .filter(({ operation, type }) => type === "ok" || (type !== "fail" && operation.f !== "get"))
+    .filter(
+      ({ operation, type }) => type === "ok" || (type !== "fail" && !["get", "touch"].includes(operation.f)),
+    )
     .map(({ operation, type, callMs, returnMs, outcome, value }) => ({
       callMs,
       returnMs: type === "ok" ? returnMs : Number.POSITIVE_INFINITY,
@@ -59,6 +61,8 @@ function applied(operation: Operation, state: string): { state: string; outcome:
     }
     case "delete":
       return { state: ABSENT, outcome: isThere };
+    case "clear":
+      return { state: ABSENT, outcome: true };
     case "touch":
       return { state, outcome: isThere };
     case "increment": {

@@ -1,14 +1,21 @@
-// Nodes and snapshots that miss invalidations whose rules the other nodes then retire. `../invalidators.ts`
-// has the checks.
+// Removals beside other writes (`../removers.ts` has the checks), and nodes and snapshots that miss
+// invalidations whose rules the other nodes then retire (`../invalidators.ts`).
 
 import type { Prng } from "../../../src/base/prng.ts";
+import { WRITE_MODES } from "../../../src/core/messages/values.ts";
+import { scheduleFaults } from "../faults.ts";
 import { Invalidators } from "../invalidators.ts";
+import { finish } from "../judge.ts";
 import { prngFor } from "../randomness.ts";
+import { Removers } from "../removers.ts";
 import type { Scenario } from "../run-seed.ts";
+import { drawDensePlan } from "../swarm-plan.ts";
 import type { World } from "../world.ts";
 
 const SETTLE_MS_MAX = 120_000;
 const ROWS = 60;
+/** The checkers of other callers would take a cleared key for a lost one. */
+const UNDISTURBED = { isFull: false, hasNearReaders: false, hasDefaultReaders: false } as const;
 
 const idsOf = (world: World): string[] => world.running.map(({ id }) => id);
 
@@ -142,13 +149,88 @@ const invalidatedApart: Scenario = {
   },
 };
 
+const removals: Scenario = {
+  name: "removals",
+  title:
+    "A swarm of invalidations and clears beside conditional writes, collections and transactions: each is a delete of its keys.",
+  run(make, seed) {
+    const { nodes, network, replication, faults, durationMs } = drawDensePlan(seed);
+    const world = make({ ...UNDISTURBED, network: { ...network, lossChance: 0 }, node: { replication } });
+    world.bootCluster(nodes);
+    const callers = new Removers(world, "quorum");
+    world.network.profile = { ...world.network.profile, ...network };
+    const end = scheduleFaults(world, faults);
+    world.run(durationMs);
+    end();
+    checkRemovals(world, callers, 9_000);
+  },
+};
+
+const removalsInSettings: Scenario = {
+  name: "removals-in-settings",
+  title: "The same with 1 to 7 replicas and each write mode, while nodes pause or lose some of their links.",
+  run(make, seed) {
+    const chance = prngFor(seed, "scenario");
+    const [replicas, write] = [1 + (seed % 7), WRITE_MODES[seed % 3]!];
+    const world = make({
+      ...UNDISTURBED,
+      network: { delayMs: 0.5, tailChance: 0.1, tailMsMax: 60 },
+      node: { replicas, defaultWrite: write },
+    });
+    world.bootCluster(replicas + chance.below(2));
+    const callers = new Removers(world, write);
+    for (let left = 4; left > 0; left--) {
+      world.run(1_000);
+      // An `async` write on a node that is out of reach can outlive a delete too.
+      if (write === "async") continue;
+      const others = [...chance.shuffled(idsOf(world))];
+      const minority = others.splice(0, Math.max(1, (replicas - 1) >> 1));
+      const ms = chance.pick([300, 2_000])!;
+      // A minority that keeps one link can miss an announcement, and still find a quorum.
+      if (chance.chance(0.3)) for (const id of minority) world.pause(id, ms);
+      else world.cut(minority, others.slice(1));
+      world.run(ms);
+      world.healAll();
+    }
+    checkRemovals(world, callers, 3_000);
+  },
+};
+
+const unheardRemovals: Scenario = {
+  name: "unheard-removals",
+  title:
+    "The same while each link in turn is cut, so that a key's proposer does not hear the removal's coordinator.",
+  run(make) {
+    const world = make(UNDISTURBED);
+    world.bootCluster(3);
+    const callers = new Removers(world, "quorum");
+    for (const number of [1, 2, 3]) {
+      world.cut([`n${number}`], [`n${(number % 3) + 1}`]);
+      world.run(5_000);
+      world.healAll();
+    }
+    checkRemovals(world, callers, 3_000);
+  },
+};
+
 export const INVALIDATION_SCENARIOS: readonly Scenario[] = [
+  removals,
+  removalsInSettings,
+  unheardRemovals,
   manyInvalidations,
   missedInvalidations,
   invalidatedLoads,
   invalidatedSnapshots,
   invalidatedApart,
 ];
+
+/** @param restMs Long enough for the last calls to settle, and for every fault to end. */
+function checkRemovals(world: World, callers: Removers, restMs: number): void {
+  callers.stop();
+  world.run(restMs);
+  finish(world);
+  callers.check();
+}
 
 function shutDown(world: World): string[] {
   const ids = idsOf(world);

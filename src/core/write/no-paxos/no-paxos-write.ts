@@ -291,7 +291,7 @@ export class NoPaxosWrite {
       this.#write.failMaybe("A replica that does not answer may have stored this write", now);
     } else {
       this.#base = held;
-      this.#write.apply(decision, { heldVersion: held?.version, isBlind: !needsCurrent(change) }, now);
+      this.#write.apply(decision, { heldVersion: held?.version, isBlind: !needsCurrent(change), base }, now);
     }
   }
 

@@ -1,0 +1,90 @@
+// A *derived* write builds on the key's entry, its *base*: a touch, an increment, an edit, a conditional set,
+// a transaction's write intent, or a Paxos write-back. An invalidation chooses its cutoff version a round
+// trip before replicas apply it, so a derived write in between would carry old data above the cutoff.
+//
+// A derived value therefore inherits the *data version* of its base (`dataVersionOf`), which is what cutoffs
+// are compared with. The version lies in the value's metadata header, so it travels with repairs and
+// snapshots. A tagged value has that header anyway, and always inherits. Any other inherits only while a
+// cutoff for its key is pending (`pending-cutoffs.ts`), and loses the version with its next write after that.
+
+import type { Slot } from "../../base/ids.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import { DATA_VERSIONS } from "../messages/capabilities.ts";
+import type { Content, Entry } from "../messages/values.ts";
+import {
+  dataVersionOf,
+  hasMetadata,
+  isFromLoader,
+  isLoadPlaceholder,
+  tagHashesOf,
+  withDataVersion,
+} from "../shared/entry-metadata.ts";
+import { isPrepared, isRecordKey, plainEntry } from "../store/entry.ts";
+import type { Store } from "../store/store.ts";
+import { HEAD } from "../store/value-head.ts";
+import type { PendingCutoffs } from "./pending-cutoffs.ts";
+import { mapPrepared, readPrepared } from "./write-intents.ts";
+
+export interface DerivationParts {
+  readonly store: Store;
+  readonly view: ClusterView;
+  readonly cutoffs: PendingCutoffs;
+}
+
+interface Derivation {
+  readonly slot: Slot;
+  /** `undefined` for a write that does not depend on the key's entry. */
+  readonly base: Entry | undefined;
+}
+
+/** Returns the entry with the data version that it must inherit, or `entry` itself if it has that. */
+export function derivedEntry(entry: Entry, { slot, base }: Derivation, parts: DerivationParts): Entry {
+  const derived = (isPrepared(entry) ? derivedIntent : derivedValue)(entry, { slot, base }, parts);
+  return derived === entry ? entry : plainEntry(derived);
+}
+
+function derivedIntent(entry: Entry, { slot, base }: Derivation, parts: DerivationParts): Entry {
+  const isWriteBack = base !== undefined && isPrepared(base);
+  return mapPrepared(entry, (content) =>
+    derivedValue(content, { slot, base: isWriteBack ? { ...base, ...content } : base }, parts),
+  );
+}
+
+/** Whether the entry, which builds on the stored one, would carry its data past a pending cutoff. */
+export function evadesCutoff(entry: Entry, slot: Slot, { store, view, cutoffs }: DerivationParts): boolean {
+  if (cutoffs.isEmpty || !view.allSupport(DATA_VERSIONS)) return false;
+  const { format, value } = isPrepared(entry) ? readPrepared(entry.value).before : entry;
+  if (value === undefined || dataVersionOf({ format, value, version: 0 }) > 0) return false;
+  const base = store.peek(slot, entry.key, HEAD);
+  return cutoffs.mayCover(slot, entry.key, base === undefined || isPrepared(base) ? 0 : dataVersionOf(base));
+}
+
+function derivedValue<C extends Content>(content: C, { slot, base }: Derivation, parts: DerivationParts): C {
+  const { store, view, cutoffs } = parts;
+  const { format, value } = content;
+  if (value === undefined || (cutoffs.isEmpty && !hasMetadata(format, value))) return content;
+  if (isOwnLoad(content, base) || isLoadPlaceholder(content)) return content;
+  // The value may have been copied from another key, along with its header.
+  if (base?.value === undefined) return withDataVersion(content, 0);
+  const [tags, inherited] = [tagsIn(content), dataVersionOf(base)];
+  const isRemoved = store.cutoffOf(base, store.clearedVersion(slot)) > 0;
+  const inherits = tags.length > 0 || isRemoved || cutoffs.mayCover(slot, base.key, inherited);
+  if (!inherits || isRecordKey(base.key) || !view.allSupport(DATA_VERSIONS))
+    return withDataVersion(content, 0);
+  const baseTags = tagsIn(base);
+  if (isRemoved || tags.every((tag) => baseTags.includes(tag))) return withDataVersion(content, inherited);
+  // Past invalidations of an added tag must not remove the value.
+  const { invalidations } = store;
+  const past = Math.max(invalidations.versionFor(base.key, format, value), invalidations.retiredVersion);
+  return withDataVersion(content, Math.max(inherited, past + 1));
+}
+
+/** Whether the value has the data version of a load of this key, which it keeps. */
+function isOwnLoad({ format, value }: Content, base: Entry | undefined): boolean {
+  if (base === undefined || !isFromLoader({ format, value })) return false;
+  return [base.version, dataVersionOf(base)].includes(dataVersionOf({ format, value, version: 0 }));
+}
+
+function tagsIn({ format, value }: Content): readonly number[] {
+  return hasMetadata(format, value) ? tagHashesOf(value) : [];
+}
