@@ -47,7 +47,7 @@ import type { RequestForwarding } from "../quorum/request-forwarding.ts";
 import { forgettingVersion, mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
 import { changeBytes, needsCurrent } from "../replica/compute-write-effect.ts";
 import { missNeedsPaxos } from "../replica/restore-tombstones.ts";
-import { freshUntil } from "../shared/entry-metadata.ts";
+import { freshUntil, isFromLoader } from "../shared/entry-metadata.ts";
 import { ACTIVE_WRITER_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import { isLive, isPrepared, isRecordKey } from "../store/entry.ts";
@@ -119,9 +119,7 @@ export class WriteRouter {
    * @param isForwarded Whether another node forwarded it. It is then never forwarded again.
    */
   write(request: WriteRequest, replyTo: ReplyTo, isForwarded: boolean, now: Now): void {
-    // Run an `async` edit of a collection as a quorum write. Only Paxos records an edit's result for retries,
-    // and `async` writes bypass Paxos.
-    if (request.write === "async" && request.change.type === "edit") {
+    if (request.write === "async" && needsQuorum(request.change)) {
       this.write({ ...request, write: "quorum" }, replyTo, isForwarded, now);
       return;
     }
@@ -505,6 +503,14 @@ export class WriteRouter {
     if (result.code === "ERR_NO_QUORUM") this.#context.outbox.event({ type: "noQuorum", write: true });
     replies.fail(replyTo, result.code, result.message, result);
   }
+}
+
+/**
+ * Whether the change goes through Paxos even in mode `async`. Only Paxos records an edit's result for retries.
+ * A load that one replica accepted alone could undo a delete which that replica has missed.
+ */
+function needsQuorum(change: Change): boolean {
+  return change.type === "edit" || (change.type === "put" && isFromLoader(change));
 }
 
 function isLocalCommit({ change }: WriteRequest): boolean {
