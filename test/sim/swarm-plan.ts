@@ -5,6 +5,7 @@ import type { MembershipOptions, ReplicationOptions } from "../../src/core/optio
 import { applyWeakModes } from "./checkers/weak-modes.ts";
 import { CollectionCallers } from "./collection-callers.ts";
 import { drawFaults, drawNetwork, type Fault, scheduleFaults } from "./faults.ts";
+import { describeRecorded } from "./history.ts";
 import { finish } from "./judge.ts";
 import { drawsLookers } from "./lookers.ts";
 import type { NetworkProfile } from "./network.ts";
@@ -12,6 +13,7 @@ import { prngFor } from "./randomness.ts";
 import type { WorldMaker } from "./run-seed.ts";
 import { drawSettings, modesOf, type Settings, withSettings } from "./settings.ts";
 import { drawsTransfers } from "./transfers.ts";
+import { Violation } from "./violation.ts";
 import { WORKLOAD, type WorkloadOptions } from "./workload.ts";
 import type { World } from "./world.ts";
 
@@ -40,6 +42,8 @@ export interface SwarmPlan {
   readonly hasLockers?: boolean;
   /** Whether some callers edit hashes, sets and sorted sets. */
   readonly hasCollections?: boolean;
+  /** Whether every call must succeed. */
+  readonly mustServe?: boolean;
   /** @default three replicas, and the workload's modes */
   readonly settings?: Settings;
 }
@@ -233,7 +237,11 @@ export function drawSettingsPlan(seed: number): SwarmPlan {
   const durationMs = 5_000 + chance.below(7_000);
   // A longer outage would let both sides of a partition serve, which `split-brain` tests.
   const endMs = settings.recover === "always" ? 7_000 : Number.POSITIVE_INFINITY;
-  const faults = drawFaults(seed, Math.min(durationMs, endMs));
+  // The run is short, so its faults come twice as often.
+  const faults = drawFaults(seed, 2 * Math.min(durationMs, endMs)).map((fault) => ({
+    ...fault,
+    atMs: fault.atMs / 2,
+  }));
   return {
     ...plan,
     settings,
@@ -288,6 +296,9 @@ export function runPlan(make: WorldMaker, plan: SwarmPlan): void {
   // Long enough for every active fault to end, and for crashed nodes to restart.
   world.run(9000);
   collections?.check();
+  const failed = world.history.operations.find(({ type }) => type !== "ok");
+  if (plan.mustServe === true && failed !== undefined)
+    throw new Violation("availability", describeRecorded(failed));
   applyWeakModes(world.history);
   finish(world);
 }

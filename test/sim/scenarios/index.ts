@@ -28,6 +28,7 @@ import { replacement, surge } from "./replacement.ts";
 import { ringChanges } from "./ring-changes.ts";
 import { asleep, sleep } from "./sleep.ts";
 import {
+  calmSettings,
   changes,
   clearing,
   dense,
@@ -97,6 +98,7 @@ export const SCENARIOS: readonly Scenario[] = [
   clockOfPair,
   swarm,
   settings,
+  calmSettings,
   ...TOLERANCE_SCENARIOS,
   dense,
   pressure,

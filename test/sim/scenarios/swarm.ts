@@ -34,6 +34,16 @@ export const settings: Scenario = {
   },
 };
 
+export const calmSettings: Scenario = {
+  name: "calm-settings",
+  title: "Without faults, no call fails in any of those settings.",
+  run(make, seed) {
+    const plan = drawSettingsPlan(seed);
+    const workload = { ...plan.workload, deaths: 0, timeoutMs: 1_000 };
+    runPlan(make, { ...plan, workload, network: {}, faults: [], durationMs: 3_000, mustServe: true });
+  },
+};
+
 export const dense: Scenario = {
   name: "dense",
   title: "The same for a short time under a dense load: many operations of one key at any instant.",
