@@ -506,8 +506,8 @@ export class WriteRouter {
 }
 
 /**
- * Whether the change goes through Paxos even in mode `async`. Only Paxos records an edit's result for retries.
- * A load that one replica accepted alone could undo a delete which that replica has missed.
+ * Whether the change goes through Paxos even in mode `async`. Only Paxos records an edit's result for
+ * retries. A load that one replica accepted alone could undo a delete which that replica has missed.
  */
 function needsQuorum(change: Change): boolean {
   return change.type === "edit" || (change.type === "put" && isFromLoader(change));
