@@ -14,7 +14,7 @@ import {
   statusAt,
   type Variables,
 } from "../support/application.ts";
-import { releasedPackage } from "./released.ts";
+import { LATEST, type Release, releasedPackage } from "./released.ts";
 
 const PATIENCE = { timeout: 120_000, interval: 200 };
 const OPTIONS = JSON.stringify({ node: { readyTimeout: "2m", stopTimeout: "2m" } });
@@ -32,10 +32,7 @@ const START_LOAD = `void (globalThis.load = (async () => {
 })())`.replaceAll("\n", "");
 const STOP_LOAD = "globalThis.isDone = true, globalThis.load";
 
-async function newApplication(
-  context: TestContext,
-  release: "0.3.0" | "0.4.0" = "0.3.0",
-): Promise<Application> {
+async function newApplication(context: TestContext, release: Release = "0.3.0"): Promise<Application> {
   const app = new Application(context);
   symlinkSync(await releasedPackage(release), join(app.folder, "node_modules", "released"));
   app.write("old.js", REPL.replace('"ringhold"', '"released"'));
@@ -97,11 +94,15 @@ test("A worker of 0.3.0 uses a local cache that this release has started", async
   expect(await app.start(["old.js"]).run(COUNT)).toBe(200);
 });
 
-for (const machines of [0, 1, 3])
-  test(`${machines === 0 ? "A local cache" : `A cluster of ${machines}`} keeps every key through a reload from 0.4.0 and back`, {
-    tags: machines === 1 ? [] : ["soak"],
+const RELOADS = (["0.4.0", "0.5.0"] as const).flatMap((release) =>
+  [0, 1, 3].map((machines) => ({ release, machines })),
+);
+
+for (const { release, machines } of RELOADS)
+  test(`${machines === 0 ? "A local cache" : `A cluster of ${machines}`} keeps every key through a reload from ${release} and back`, {
+    tags: machines === 1 && release === LATEST ? [] : ["soak"],
   }, async (context) => {
-    const app = await newApplication(context, "0.4.0");
+    const app = await newApplication(context, release);
     const seeds = await newAddresses(machines);
     const start = (script: string): Promise<ApplicationProcess[]> =>
       Promise.all(

@@ -25,6 +25,7 @@ const NEWER_THAN: Record<Release, readonly string[]> = {
   "0.2.0": ["a pinned value", "a pinned counter", "a change of a hash"],
   "0.3.0": [],
   "0.4.0": [],
+  "0.5.0": [],
 };
 
 /** Expects the calls that `release` lacks to fail. `missing` matches the outdated node in each error. */

@@ -1,4 +1,5 @@
 // @module-tag posix
+// @module-tag soak
 
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";

@@ -5,28 +5,24 @@
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { beforeAll, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { connect } from "../../src/index.ts";
 import { LocalCluster } from "../../src/local/local-cluster.ts";
 import { ROOT } from "../support/ensure-built.ts";
 import { Callers } from "./callers.ts";
 import { expectOff, expectOn } from "./features.ts";
-import { commandOf, RELEASES, type Release, releasedPackage } from "./released.ts";
+import { commandOf, LATEST, RELEASES, type Release, releasedPackage } from "./released.ts";
 
 /** Matches a node in an error message: by name, or by address if the client raised the error itself. */
 const ANY_NODE = /node-\d|127\.0\.0\.1:\d+/;
 
 const BEFORE = Object.keys(RELEASES) as Release[];
 
-beforeAll(async () => {
-  for (const release of BEFORE) await releasedPackage(release);
-}, 600_000);
-
-// CI runs the oldest and the latest release. `npm run test:upgrade` also runs those between.
+// CI runs the latest release. `npm run test:upgrade` also runs the earlier ones.
 for (const release of BEFORE)
   test(
     `a rolling upgrade from ${release} fails no call and loses nothing, nor does taking it back half-way`,
-    { tags: release === BEFORE[0] || release === BEFORE.at(-1) ? [] : ["soak"] },
+    { tags: release === LATEST ? [] : ["soak"] },
     () => upgradeFrom(release),
   );
 
@@ -63,7 +59,8 @@ async function upgradeFrom(release: Release): Promise<void> {
 
   await look("all nodes are of the released build");
   for (const name of ["node-1", "node-2"]) await replace(name, ROOT);
-  if (release !== "0.4.0") expect(await waitsFor("node-1")).toMatchObject({ merge: ["node-3", "node-4"] });
+  if (BEFORE.indexOf(release) < BEFORE.indexOf("0.4.0"))
+    expect(await waitsFor("node-1")).toMatchObject({ merge: ["node-3", "node-4"] });
   await expectOff(cache, ANY_NODE, release);
   for (const name of ["node-2", "node-1"]) await replace(name, released);
   for (const name of ["node-1", "node-2", "node-3", "node-4"]) await replace(name, ROOT);
