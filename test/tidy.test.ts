@@ -3,7 +3,7 @@
 
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: planted sources hold templates
 import { readdirSync, readFileSync } from "node:fs";
-import { join, relative, sep } from "node:path";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { findImports, scanSource } from "./support/source-text.ts";
@@ -19,16 +19,17 @@ import {
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 
 function readSources(...folders: readonly string[]): Sources {
-  const paths = folders.flatMap((folder) =>
-    readdirSync(join(ROOT, folder), { recursive: true, withFileTypes: true })
-      .filter((entry) => entry.isFile() && entry.name.endsWith(".ts"))
-      .map((entry) => join(entry.parentPath, entry.name))
-      // Skip installed and generated files.
-      .filter((path) => !path.includes(`${sep}node_modules${sep}`) && !path.includes(`${sep}.`)),
-  );
-  return new Map(
-    paths.map((path) => [relative(ROOT, path).split(sep).join("/"), readFileSync(path, "utf8")]),
-  );
+  return new Map(folders.flatMap(sourcesIn).map((path) => [path, readFileSync(join(ROOT, path), "utf8")]));
+}
+
+/** Does not enter installed and generated folders, which are large and may be changing. */
+function sourcesIn(folder: string): string[] {
+  return readdirSync(join(ROOT, folder), { withFileTypes: true }).flatMap((entry) => {
+    if (entry.name === "node_modules" || entry.name.startsWith(".")) return [];
+    const path = `${folder}/${entry.name}`;
+    if (entry.isDirectory()) return sourcesIn(path);
+    return path.endsWith(".ts") ? [path] : [];
+  });
 }
 
 /** Returns the rule violations in a file that consists of a valid header comment and `body`. */
