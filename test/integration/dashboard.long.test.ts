@@ -111,7 +111,9 @@ describe.runIf(hasBrowser)("The page", () => {
     expect(problems).toEqual([]);
   });
 
-  test("tells the truth when three of five nodes are killed, and follows the recovery", async () => {
+  test("tells the truth when three of five nodes are killed, and follows the recovery", {
+    tags: "soak",
+  }, async () => {
     await folder.run("start", "--nodes", "5", "--port", "0", "--memory", "16mb", "--detach");
     const cluster = folder.open();
     // Use the second survivor, which discards its own state and joins the new cluster instead of founding it.

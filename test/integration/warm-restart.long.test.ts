@@ -20,7 +20,10 @@ async function startCluster(folder: string): Promise<LocalCluster> {
   return cluster;
 }
 
-test.each(["SIGTERM", "SIGKILL"])("after %s to all, what was there before is back", async (signal) => {
+test("get returns every entry after SIGKILL to all nodes", () => restartAfter("SIGKILL"));
+test("get returns every entry after SIGTERM to all nodes", { tags: "soak" }, () => restartAfter("SIGTERM"));
+
+async function restartAfter(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "ringhold-whole-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const first = await startCluster(folder);
@@ -50,4 +53,4 @@ test.each(["SIGTERM", "SIGKILL"])("after %s to all, what was there before is bac
   expect(found.slice(200).filter((value) => value !== "first")).toEqual([]);
   expect(await after.get("short")).toBeUndefined();
   await second.untilSafe();
-});
+}

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../src/base/hash.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
-import { CONTROLS } from "./controls.ts";
+import { CONTROLS, type Control } from "./controls.ts";
 import { type RunResult, runOnce } from "./run-seed.ts";
 import { scenarioNamed } from "./scenarios/index.ts";
 
@@ -39,6 +39,15 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "returned-heads": 2,
 };
 
+/** A mutant whose catching seed is higher is rarely caught. A change of timing makes its test take minutes. */
+const EARLY_SEED_MAX = 3;
+
+/** CI shows that each invariant can fail, by its first mutant that is caught early. The soak tier runs all. */
+function runsInCi(control: Control): boolean {
+  const caughtEarly = CONTROLS.filter(({ name }) => (CATCHING_SEEDS[name] ?? 1) <= EARLY_SEED_MAX);
+  return control === caughtEarly.find(({ catches }) => catches[0] === control.catches[0]);
+}
+
 let hashes: Hashes;
 
 beforeAll(async () => {
@@ -46,25 +55,32 @@ beforeAll(async () => {
 });
 
 describe("the checkers", () => {
-  test.each(CONTROLS)("catch $name: $title", ({ name, scenario, overrides, catches, firstSeed = 1 }) => {
-    const seeds = Array.from({ length: SEEDS_MAX }, (_, index) => firstSeed + index);
-    // Full stores and extra default reads are slow to simulate, so they are off unless the mutant asks for
-    // them. Encoding every frame would take a quarter of the time and change no event.
-    const options = {
-      hashes,
-      overrides: { isFull: false, hasDefaultReaders: false, codecEvery: 64, ...overrides },
-    };
-
-    let caught: RunResult | undefined;
-    for (const seed of new Set([CATCHING_SEEDS[name] ?? firstSeed, ...seeds])) {
-      const result = runOnce(seed, scenarioNamed(scenario), options);
-      if (result.violation === undefined) continue;
-      caught = result;
-      break;
-    }
-
-    // A lost write is often first seen as a miss.
-    const alsoMisses = catches.includes("no acknowledged write lost") ? ["every miss has a cause"] : [];
-    expect([...catches, ...alsoMisses]).toContain(caught?.violation?.invariant);
-  });
+  for (const control of CONTROLS) {
+    const tags = runsInCi(control) ? [] : ["soak"];
+    test(`catch ${control.name}: ${control.title}`, { tags }, () => expectCaught(control));
+  }
 });
+
+function expectCaught({ name, scenario, overrides, catches, firstSeed = 1 }: Control): void {
+  const seeds = Array.from({ length: SEEDS_MAX }, (_, index) => firstSeed + index);
+  // Full stores and extra default reads are slow to simulate, so they are off unless the mutant asks for
+  // them. Encoding every frame would take a quarter of the time and change no event.
+  const options = {
+    hashes,
+    overrides: { isFull: false, hasDefaultReaders: false, codecEvery: 64, ...overrides },
+  };
+
+  let caught: RunResult | undefined;
+  for (const seed of new Set([CATCHING_SEEDS[name] ?? firstSeed, ...seeds])) {
+    const result = runOnce(seed, scenarioNamed(scenario), options);
+    if (result.violation === undefined) continue;
+    caught = result;
+    break;
+  }
+
+  // A lost write is often first seen as a miss.
+  const alsoMisses = catches.includes("no acknowledged write lost") ? ["every miss has a cause"] : [];
+  expect([...catches, ...alsoMisses]).toContain(caught?.violation?.invariant);
+  if (caught?.seed !== (CATCHING_SEEDS[name] ?? firstSeed))
+    console.log(`To save time, put this in CATCHING_SEEDS: "${name}": ${caught?.seed},`);
+}

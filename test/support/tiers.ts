@@ -31,7 +31,21 @@ const SLOW = files(
 const SIMULATED = files("core/node-core", "core/node/faulty-peer-quarantine");
 
 /** Long tests of real processes that mostly wait, or allow for a busy machine. Others run one at a time. */
-const SIDE_BY_SIDE = files("integration/embedded.long", "integration/tls.long");
+const SIDE_BY_SIDE = files(
+  "cli/cores.long",
+  "cli/member-remove.long",
+  "cli/security.long",
+  "examples/examples.long",
+  "integration/cluster-processes.long",
+  "integration/embedded.long",
+  "integration/full-cache.long",
+  "integration/late-snapshots.long",
+  "integration/redis-clients.long",
+  "integration/redis-databases-differential.long",
+  "package/installers.long",
+  "package/runtimes.long",
+  "redis-suite/compare-events.long",
+);
 
 /** Tests that use the default timeout, so that nothing may run beside them. */
 const ALONE = files("examples/resilience.long", "integration/availability.long", "integration/manual.long");
