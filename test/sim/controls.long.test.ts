@@ -39,10 +39,10 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "returned-heads": 2,
 };
 
-/** A mutant whose catching seed is higher is rarely caught. A change of timing makes its test take minutes. */
+/** A mutant with a higher seed is rarely caught: a change of timing makes its test take minutes. */
 const EARLY_SEED_MAX = 3;
 
-/** CI shows that each invariant can fail, by its first mutant that is caught early. The soak tier runs all. */
+/** For each invariant, CI runs the first mutant that is caught early. The soak tier runs all. */
 function runsInCi(control: Control): boolean {
   const caughtEarly = CONTROLS.filter(({ name }) => (CATCHING_SEEDS[name] ?? 1) <= EARLY_SEED_MAX);
   return control === caughtEarly.find(({ catches }) => catches[0] === control.catches[0]);

@@ -20,7 +20,6 @@ import type { Change, CollectionEdit, Entry } from "../../../src/core/messages/v
 import { asPinned, bareValue, isPinned } from "../../../src/core/shared/entry-metadata.ts";
 import { applyBatch } from "../../../src/core/write/apply-write-batch.ts";
 import { applyEdit } from "../../../src/core/write/collection-edits.ts";
-import { budget } from "../../support/budget.ts";
 
 const WALL_MS = 1_800_000_000_000;
 
@@ -108,7 +107,7 @@ describe("Collection", () => {
         expect(Buffer.compare(collection.encode().value ?? packRecords(kind, []), expected)).toBe(0);
         expect(collection.byteLength).toBe(expected.length);
       }),
-      { numRuns: budget(60) },
+      { numRuns: 60 },
     );
   });
 
@@ -174,7 +173,7 @@ describe("Collection", () => {
 
       expect(before.equals(value)).toBe(true);
     });
-    fc.assert(property, { numRuns: Number(process.env.FUZZ_RUNS ?? budget(3_000)) });
+    fc.assert(property, { numRuns: Number(process.env.FUZZ_RUNS ?? 3_000) });
 
     expect(Math.min(seen.valid, seen.invalid)).toBeGreaterThan(300);
   });
