@@ -10,15 +10,19 @@ permissions:
   contents: read
 
 jobs:
-  all:
-    name: .ci/run on Node.js 20
+  parts:
+    name: ${{ matrix.part }} on Node.js 20
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [check, simulations, integration, processes, upgrade, adapters, availability]
     runs-on: ubuntu-latest
     # As root in a Debian container, the script installs the programs that the tests need. The tests of network
     # faults create network namespaces.
     container:
       image: node:20-bookworm
       options: --init --privileged
-    timeout-minutes: 90
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
         with:
@@ -26,7 +30,15 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: bash .ci/run
+      - run: bash .ci/run ${{ matrix.part }}
+        env:
+          REPORTS: .tools/reports
+      - uses: actions/upload-artifact@v4
+        if: ${{ !cancelled() }}
+        with:
+          name: reports-${{ matrix.part }}
+          path: .tools/reports
+          include-hidden-files: true
 
   lts:
     name: npm test on the current LTS, ${{ matrix.os }}

@@ -43,3 +43,6 @@ jobs:
       - run: apt-get update && apt-get install -y --no-install-recommends redis-server python3-redis faketime iproute2 chromium
       - run: npm ci && test/adapters/run.sh --install
       - run: npm run test:soak
+      - name: Test the adapters with the preceding major versions of their libraries
+        if: ${{ !cancelled() }}
+        run: npm run test:adapters -- --project previous
