@@ -90,7 +90,7 @@ export class Coordinator {
       this.reads.get({ ...own, id: 0, read: "quorum", want: "value", notAfter: 0 }, replyTo, now);
       return;
     }
-    const { opClient, opSeq } = this.#context.nextOperation();
+    const { opClient, opSeq } = own.operation ?? this.#context.nextOperation();
     const request: WriteRequest = {
       kind: "write",
       id: 0,
@@ -99,10 +99,10 @@ export class Coordinator {
       write: own.write ?? "quorum",
       opClient,
       opSeq: opSeq - BATCH_SEQ_MIN,
-      attempt: 1,
+      attempt: own.operation?.attempt ?? 1,
       isDecidedHere: false,
       notAfter: own.notAfter,
-      begunAt: now.monoMs,
+      begunAt: own.operation?.begunAt ?? now.monoMs,
     };
     this.write(request, replyTo, false, now);
   }

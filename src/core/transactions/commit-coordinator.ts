@@ -18,15 +18,26 @@ import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.
 import { prepareChange, type TransactionOutcome } from "../replica/write-intents.ts";
 import type { Now } from "../state-machine.ts";
 import { FORGOTTEN, failure, type WriteResult } from "../write/write-result.ts";
-import type { CommitParticipant, OwnReply, TransactionsParts } from "./commit-participant.ts";
+import type {
+  CommitParticipant,
+  OwnOperation,
+  OwnReply,
+  OwnRequest,
+  TransactionsParts,
+} from "./commit-participant.ts";
 
 /** A commit that is not prepared by then is aborted, well before replicas give its first keys up as lost. */
 export const PREPARE_MS_MAX = 60_000;
+/** A commit of several batches retries a prepare through a short outage, as starting over costs more. */
+const PREPARE_ATTEMPTS_MAX = 20;
+const RETRY_PAUSE_MS = 100;
+
+type Prepare = Extract<OwnRequest, { kind: "write" }> & { readonly operation: OwnOperation };
 
 export interface CommitParts {
   readonly transactions: CommitParticipant;
   readonly call: TransactionsParts["call"];
-  readonly tasks: Pick<TaskContext, "register" | "wake" | "forget">;
+  readonly tasks: Pick<TaskContext, "register" | "wake" | "forget" | "nextOperation">;
   /** The records of this node's commits of several batches, until their decision begins. */
   readonly preparing: Set<string>;
 }
@@ -57,6 +68,8 @@ export class CommitCoordinator implements Task {
   #sent = 0;
   /** The number of prepare requests that have not been answered yet. */
   #left = 0;
+  /** The next attempts of the prepare requests that have failed in the current batch. */
+  readonly #retries: Prepare[] = [];
   /** On the wall clock, which unlike the monotonic one shows a suspension of the machine. */
   #abortAtMs = 0;
   #isDeciding = false;
@@ -94,26 +107,37 @@ export class CommitCoordinator implements Task {
   memberLost(): void {}
   ringChanged(): void {}
 
-  #schedule(batch: (now: Now) => void, now: Now): void {
+  #schedule(batch: (now: Now) => void, atMs: number): void {
     this.#nextBatch = batch;
     this.#parts.tasks.register(this);
-    this.#parts.tasks.wake(this, now.monoMs + 1);
+    this.#parts.tasks.wake(this, atMs);
   }
 
   #prepareBatch(now: Now): void {
-    const { record, batches, isQuotaExempt, isToAll, untilMs } = this.#plan;
-    const write = isToAll ? "all" : "quorum";
-    if (now.wallMs > this.#abortAtMs || this.#transactions.outcomeOf(record) !== undefined) {
+    if (now.wallMs > this.#abortAtMs || this.#transactions.outcomeOf(this.#plan.record) !== undefined) {
       this.#decide(false, now.wallMs > this.#abortAtMs ? TOO_SLOW : CONFLICT, now);
       return;
     }
+    const prepares = this.#retries.length > 0 ? this.#retries.splice(0) : this.#nextPrepares(now);
+    this.#left = prepares.length;
+    for (const prepare of prepares)
+      this.#parts.call(prepare, (reply, at) => this.#prepared(prepare, reply, at), now);
+  }
+
+  #nextPrepares(now: Now): readonly Prepare[] {
+    const { record, batches, isQuotaExempt, isToAll, untilMs } = this.#plan;
     const batch = batches[this.#sent++]!; // the last batch is followed by the decision
-    this.#left = batch.length;
-    for (const item of batch) {
-      const change = prepareChange(isQuotaExempt ? { ...item, isQuotaExempt } : item, record, now.wallMs);
-      const prepared = (reply: OwnReply, at: Now) => this.#prepared(reply, at);
-      this.#parts.call({ kind: "write", key: item.key, change, write, notAfter: untilMs }, prepared, now);
-    }
+    return batch.map((item) => {
+      const { opClient, opSeq } = this.#parts.tasks.nextOperation();
+      return {
+        kind: "write",
+        key: item.key,
+        change: prepareChange(isQuotaExempt ? { ...item, isQuotaExempt } : item, record, now.wallMs),
+        write: isToAll ? "all" : "quorum",
+        notAfter: untilMs,
+        operation: { opClient, opSeq, attempt: 1, begunAt: now.monoMs },
+      };
+    });
   }
 
   #lookUp(now: Now): void {
@@ -126,19 +150,24 @@ export class CommitCoordinator implements Task {
     });
   }
 
-  #prepared(reply: OwnReply, now: Now): void {
+  #prepared(prepare: Prepare, reply: OwnReply, now: Now): void {
     if (this.#isDeciding) return;
     this.#left--;
-    if (reply.kind === "failed") {
+    const { operation } = prepare;
+    const mayRetry = this.#plan.batches.length > 1 && operation.attempt < PREPARE_ATTEMPTS_MAX;
+    if (reply.kind === "failed" && reply.elsewhere && mayRetry) {
+      this.#retries.push({ ...prepare, operation: { ...operation, attempt: operation.attempt + 1 } });
+    } else if (reply.kind === "failed") {
       // A key could not be prepared. Only this node may commit, so the transaction is certainly not applied.
       const { code, message, elsewhere } = reply;
       this.#decide(false, { status: "failed", code, message, applied: "no", elsewhere }, now);
     } else if (reply.kind === "got" || reply.outcome !== true) {
       this.#decide(false, CONFLICT, now);
-    } else if (this.#left === 0) {
-      if (this.#sent === this.#plan.batches.length) this.#decide(true, CONFLICT, now);
-      else this.#schedule((at) => this.#prepareBatch(at), now);
     }
+    if (this.#isDeciding || this.#left > 0) return;
+    const isRetrying = this.#retries.length > 0;
+    if (!isRetrying && this.#sent === this.#plan.batches.length) this.#decide(true, CONFLICT, now);
+    else this.#schedule((at) => this.#prepareBatch(at), now.monoMs + (isRetrying ? RETRY_PAUSE_MS : 1));
   }
 
   /** Writes the commit or abort decision. `otherwise` is the result to report if the transaction aborts. */
@@ -146,12 +175,12 @@ export class CommitCoordinator implements Task {
     this.#isDeciding = true;
     const { record, batches, untilMs, isRepeat } = this.#plan;
     this.#parts.preparing.delete(record);
-    // An earlier attempt may have prepared any key.
-    const unsettled = batches.slice(0, this.#sent || batches.length);
+    // A retry has no time for more than one batch. Replicas settle the other keys by themselves.
+    const unsettled = batches.slice(0, this.#sent || 1);
     const settle = (outcome: TransactionOutcome, at: Now): void => {
       const keys = unsettled.pop()?.map(({ key }) => key) ?? [];
       this.#transactions.end(record, outcome === "committed", keys, at);
-      if (unsettled.length > 0) this.#schedule((later) => settle(outcome, later), at);
+      if (unsettled.length > 0) this.#schedule((later) => settle(outcome, later), at.monoMs + 1);
       else this.#answer(outcome === "committed" ? DONE : otherwise, at);
     };
     this.#transactions.decide(record, { isCommitted, untilMs }, now, (outcome, at) => {

@@ -74,6 +74,9 @@ const STEP_KEYS_MAX = 1_024;
 const COMMITTED = Uint8Array.of(1);
 const ABORTED = Uint8Array.of(0);
 
+/** An attempt of a write, with an ID from `TaskContext.nextOperation`. */
+export type OwnOperation = Readonly<Record<"opClient" | "opSeq" | "attempt" | "begunAt", number>>;
+
 /** A request that this node makes on its own behalf. */
 export type OwnRequest =
   | { readonly kind: "get"; readonly key: string }
@@ -84,6 +87,8 @@ export type OwnRequest =
       readonly notAfter: number;
       /** @default "quorum" */
       readonly write?: WriteMode;
+      /** Lets replicas recognise a retry. @default the first attempt of a new operation */
+      readonly operation?: OwnOperation;
     };
 export type OwnReply = GetReply | WriteReply | Failure;
 

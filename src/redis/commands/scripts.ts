@@ -3,6 +3,7 @@
 // whereas Redis would keep its earlier writes. `atomic/group-delete.ts` commits very many deletes.
 
 import { slotOfKey } from "../../base/hash.ts";
+import { nextTurn } from "../../io/real-timers.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import { runAtomically } from "../atomic/group-commit.ts";
 import { KeyView } from "../atomic/transaction-view.ts";
@@ -18,6 +19,8 @@ import { TOO_MANY_WRITES } from "./transactions.ts";
 
 /** Maximum runs of a script. A script that needs a key not in KEYS is run again once that key is fetched. */
 const DISCOVERIES_MAX = 100;
+/** How many writes of a script are buffered in one turn of the event loop, so that heartbeats go on. */
+const WRITES_PER_TURN = 1_024;
 
 interface Evaluation {
   readonly script: Script;
@@ -115,7 +118,9 @@ async function runOn(view: KeyView, context: Context, evaluation: Evaluation): P
       services.scriptLog.write(script.sha, result.logged);
     if (result.kind === "failed") return errorLine(result.text);
     if (result.kind === "done") {
+      let count = 0;
       for (const [key, entry] of result.writeSet) {
+        if (++count % WRITES_PER_TURN === 0) await nextTurn();
         const put = { type: "put", ...entry, condition: "none", ifVersion: 0 } as const;
         await ask((waiter) => view.write(key, put, waiter));
       }

@@ -51,12 +51,16 @@ describe("a commit in batches", () => {
   const BATCH_KEYS = 5;
 
   /** Starts a commit of which the trio prepares one batch every 5 ms, for 1.25 s. */
-  function startCommit(last: Partial<TransactionItem> = {}): number {
+  function startCommit(last: Partial<TransactionItem> = {}, attempt = 1): number {
     makeTrio();
     keys = Array.from({ length: 250 * BATCH_KEYS }, (_, index) => `{${keys[0]}}${index}`);
     const items = keys.map((key) => item(key, key === keys.at(-1) ? last : {}));
     const batchStarts = Array.from({ length: 250 }, (_, index) => index * BATCH_KEYS);
-    return trio.write(record, { type: "commit", items, isLocal: true, batchStarts });
+    return trio.write(
+      record,
+      { type: "commit", items, isLocal: true, batchStarts },
+      { attempt, begunAt: trio.now.monoMs, notAfter: 60_000 },
+    );
   }
 
   const statesOn = (member: string): ReadonlySet<string> =>
@@ -82,6 +86,29 @@ describe("a commit in batches", () => {
 
     expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: false });
     for (const member of ["a", "b", "c"]) expect(statesOn(member)).toEqual(new Set(["absent"]));
+  });
+
+  it("changes all keys when a batch is stored but reported as failed, and then refused for a second", () => {
+    const id = startCommit({ condition: "absent" });
+    trio.run(1_240);
+    trio.held.add("b").add("c");
+    trio.run(5);
+    trio.hasLease = false;
+    for (const member of ["b", "c"]) trio.release(member);
+    trio.run(1_000);
+    expect(statesOn("b")).toEqual(new Set(["prepared"]));
+
+    trio.hasLease = true;
+    trio.run(1_500);
+
+    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
+    for (const member of ["a", "b", "c"]) expect(statesOn(member)).toEqual(new Set(["new"]));
+  });
+
+  it("reports a conflict at once when it is a retry and no attempt has committed", () => {
+    const id = startCommit({}, 2);
+
+    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: false });
   });
 
   it("is settled by a replica over several ticks when the coordinator falls silent after its decision", () => {
