@@ -6,7 +6,7 @@ import type { ValueFormat } from "../../core/messages/values.ts";
 import { Invalidations } from "../../core/store/invalidation-rules.ts";
 
 /** Rules in each of two tables, about 250 KB. An entry that is not read while both fill up is dropped. */
-const RULES_MAX = 1_024;
+const RECENT_RULES_MAX = 1_024;
 
 /** Numbers the invalidations that a client has made or heard of, and keeps the latest. */
 export class RecentInvalidations {
@@ -18,7 +18,7 @@ export class RecentInvalidations {
   #forgottenUpTo = 0;
 
   add({ tags, prefixes }: InvalidatedNames): void {
-    if (this.#newer.size >= RULES_MAX) {
+    if (this.#newer.size >= RECENT_RULES_MAX) {
       [this.#forgottenUpTo, this.#olderUpTo] = [this.#olderUpTo, this.count];
       [this.#older, this.#newer] = [this.#newer, new Invalidations()];
     }

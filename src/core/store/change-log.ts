@@ -19,7 +19,7 @@ const CHANGES_MAX = 65_536;
 /** The limit on the number of changed keys in one reply. Equals the wire limit `FOLLOWED_MAX`. */
 export const REPLY_CHANGES_MAX = 16_384;
 /** Invalidations in the log. A client that has missed more starts over. Equals the wire limit. */
-const RULES_MAX = 1_000;
+const LOGGED_RULES_MAX = 1_000;
 
 /** If this node's data may be staler than this, it answers a near cache's poll with `behind`. */
 const AGE_MS_MAX = 60_000;
@@ -112,7 +112,7 @@ export class ChangeLog implements StoreWatch {
       this.#advance();
     }
     for (const position of this.#rules.keys()) {
-      if (this.#rules.size <= RULES_MAX) return;
+      if (this.#rules.size <= LOGGED_RULES_MAX) return;
       this.#rules.delete(position);
       this.#rulesFrom = position + 1;
     }
