@@ -2,6 +2,7 @@
 
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { tagsManifest } from "next/dist/server/lib/incremental-cache/tags-manifest.external.js";
 import { nodeFs } from "next/dist/server/lib/node-fs-methods.js";
 import { connect } from "ringhold";
 import { componentCacheHandler, pageCacheHandler } from "ringhold/next";
@@ -160,7 +161,8 @@ describe("pageCacheHandler", () => {
     write("required-server-files.json", { config: { deploymentId } });
     write("prerender-manifest.json", { routes: { "/periodic": { initialRevalidateSeconds: 60 } } });
     for (const page of ["static", "periodic"])
-      for (const type of ["html", "json", "meta"]) write(`server/pages/${page}.${type}`, {});
+      for (const type of ["html", "json", "meta"])
+        write(`server/pages/${page}.${type}`, { headers: { "x-next-cache-tags": `_N_T_/${page}` } });
     return new (pageCacheHandler(client, options))({ serverDistDir: join(folder, "server"), fs: nodeFs });
   }
   const PAGES = { kind: "PAGES" };
@@ -196,7 +198,10 @@ describe("pageCacheHandler", () => {
   test("misses a prerendered page that another server replaced, after an eviction or in an emptied cache", async () => {
     const view = cache.view("lost:");
     const [writer, reader, other] = [1, 2, 3].map(() => handlerOfBuild(view));
+    // Next.js notes the writer's `revalidatePath` here.
+    tagsManifest.set("_N_T_/static", { expired: Math.floor(performance.timeOrigin + performance.now()) });
     await writer.set("/static", { ...PAGES, html: "edited" });
+    tagsManifest.clear();
     await reader.get("/static", PAGES);
 
     await view.view("next:page:").clear();

@@ -2,12 +2,17 @@
 // those to files, and never passes them to a cache handler.
 
 import { readFileSync, statSync } from "node:fs";
-import { readdir, readFile } from "node:fs/promises";
+import { readdir, readFile, stat } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 
 /** Next.js' default cache handler. It reads the files, whose layout changes between minor versions. */
 const FILE_CACHE = "next/dist/server/lib/incremental-cache/file-system-cache.js";
+/**
+ * That handler hides a page once this process has revalidated one of its tags. The page is still needed then,
+ * for comparison or in place of a 404, so the handler sees the files dated this far ahead (317 years).
+ */
+const POSTDATED_MS = 1e13;
 /** The list of prerendered pages, which a build writes after the pages. */
 const MANIFEST = "prerender-manifest.json";
 /** Memory for prerendered pages. Beyond it, the least recently used are read from their files again. */
@@ -77,7 +82,8 @@ export class NextBuild {
   }
 
   async page(key: string, context: object): Promise<Page | undefined> {
-    return (await this.#files?.get(key, context)) ?? undefined;
+    const page = await this.#files?.get(key, context);
+    return page ? { ...page, lastModified: page.lastModified % POSTDATED_MS } : undefined;
   }
 
   /** Whether the page has a `revalidate` period. */
@@ -129,7 +135,10 @@ function openFileCache(serverDistDir: string, fs: unknown): FileCache | undefine
       default: new (context: object) => FileCache;
     };
     return new loaded.default({
-      fs,
+      fs: {
+        ...(fs as object),
+        stat: async (file: string) => ({ mtime: new Date((await stat(file)).mtimeMs + POSTDATED_MS) }),
+      },
       serverDistDir,
       flushToDisk: false,
       revalidatedTags: [],
