@@ -9,7 +9,7 @@ export { CacheError, connect as createCache, nothing as loaded, unsupported as s
 
 /** Returns a cache whose calls reject. Rejecting here would fail each module that awaits its cache. */
 export async function connect(): Promise<object> {
-  const calls = Object.fromEntries([...TRACED_CALLS, "ping"].map((name) => [name, unsupported]));
+  const calls = Object.fromEntries(TRACED_CALLS.map((name) => [name, unsupported]));
   const cache: object = { ...calls, view: () => cache, close: nothing };
   return cache;
 }
