@@ -140,11 +140,17 @@ export class CommitCoordinator implements Task {
     });
   }
 
+  /** After a clear has removed the record "committed", a replica may write "aborted" in its place. */
+  #unlessCleared(aborted: WriteResult, now: Now): WriteResult {
+    const { record, begunAt } = this.#plan;
+    return this.#transactions.mayBeCleared(record, now.monoMs - begunAt, now) ? FORGOTTEN : aborted;
+  }
+
   #lookUp(now: Now): void {
     const { record, begunAt } = this.#plan;
     this.#transactions.readRecord(record, now, (outcome, at) => {
       if (outcome === "committed") this.#answer(DONE, at);
-      else if (outcome === "aborted") this.#answer(CONFLICT, at);
+      else if (outcome === "aborted") this.#answer(this.#unlessCleared(CONFLICT, at), at);
       // A node that has run for longer may find that the retry is recent enough.
       else this.#answer(outcome === "unknown" || begunAt === 1 ? UNKNOWN : FORGOTTEN, at);
     });
@@ -181,7 +187,8 @@ export class CommitCoordinator implements Task {
       const keys = unsettled.pop()?.map(({ key }) => key) ?? [];
       this.#transactions.end(record, outcome === "committed", keys, at);
       if (unsettled.length > 0) this.#schedule((later) => settle(outcome, later), at.monoMs + 1);
-      else this.#answer(outcome === "committed" ? DONE : otherwise, at);
+      else if (outcome === "committed") this.#answer(DONE, at);
+      else this.#answer(isCommitted || isRepeat ? this.#unlessCleared(otherwise, at) : otherwise, at);
     };
     this.#transactions.decide(record, { isCommitted, untilMs }, now, (outcome, at) => {
       if (outcome !== undefined) settle(outcome, at);

@@ -239,8 +239,12 @@ export class CommitParticipant implements PreparedValues {
   }
 
   /** Whether the record of a transaction that began `ageMs` ago may have expired or been cleared. */
-  mayBeRemoved(record: string, ageMs: number, { wallMs }: Now): boolean {
-    return ageMs > LOST_MS || this.#parts.store.clearedVersion(slotOfKey(record)) > stampOf(wallMs - ageMs);
+  mayBeRemoved(record: string, ageMs: number, now: Now): boolean {
+    return ageMs > LOST_MS || this.mayBeCleared(record, ageMs, now);
+  }
+
+  mayBeCleared(record: string, ageMs: number, { wallMs }: Now): boolean {
+    return this.#parts.store.clearedVersion(slotOfKey(record)) > stampOf(wallMs - ageMs);
   }
 
   /** Looks up the transaction's outcome: in the cache, or else by a quorum read of its record. */

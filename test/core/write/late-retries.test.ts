@@ -172,9 +172,10 @@ describe("a retried commit without a transaction record", () => {
     expect(trio.reply(id)).toMatchObject(expected);
   });
 
-  test("fails with applied: maybe if the record's slot was cleared meanwhile", () => {
+  test.each([false, true])("fails with applied: maybe after a clear; aborted since: %s", (isAborted) => {
     const trio = new Trio(hashes, ["a"]);
     trio.a.store.clear(slotOfKey(RECORD), stampOf(trio.now.wallMs));
+    if (isAborted) trio.a.transactions.end(RECORD, false, [], trio.now);
 
     const id = trio.write(RECORD, COMMIT, RETRY);
     trio.run(100);
