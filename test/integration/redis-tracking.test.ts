@@ -108,9 +108,8 @@ describe("CLIENT TRACKING with clients that cache", () => {
       const { hitCount } = cached.stats();
       expect(hitCount).toBeGreaterThanOrEqual(95);
       await writer.set(`csc:${name}`, "2");
-      const deadlineMs = performance.now() + 5_000;
-      while ((await client.get(`csc:${name}`)) !== "2")
-        if (performance.now() > deadlineMs) throw new Error("A stale value stayed");
+      // A loop of cache hits would never let the invalidation be read.
+      await expect.poll(() => client.get(`csc:${name}`), { timeout: 5_000 }).toBe("2");
     } finally {
       client.destroy();
       writer.destroy();
