@@ -53,8 +53,8 @@ export const REGRESSIONS: Readonly<
     fault: "a process whose name and address a later one took went on acknowledging writes",
   },
   "warm-up cancelled by a rejoin": {
-    scenario: "swarm",
-    seed: 36017,
+    scenario: "evicted-while-copying",
+    seed: 1,
     fault: "a node learned of its eviction while it copied slots, found no sources, and emptied the slots",
   },
   "unknown outcome given up": {

@@ -56,6 +56,33 @@ export const joinAndLeave: Scenario = {
   },
 };
 
+export const evictedWhileCopying: Scenario = {
+  name: "evicted-while-copying",
+  title:
+    "A restarted node is cut off while it copies its slots, and returns after its eviction: no key is lost.",
+  run(make) {
+    const world = make({ node: { membership: { deadGraceMs: 4_000 } } });
+    world.bootCluster(4);
+    const reader = world.startClient("c1");
+    loadKeys(world, reader, KEYS);
+    world.startWorkload({ callers: 2 });
+    world.crash("n4");
+    world.restart("n4");
+    world.onEvent = ({ id }, { type }) => {
+      if (id !== "n4" || type !== "fillStarted") return;
+      world.onEvent = () => {};
+      world.cut(["n4"], ["n1", "n2", "n3", "c1"]);
+    };
+
+    world.await("n4 to be evicted", () => world.node("n1").view?.ring?.members.length === 3, 60_000);
+    world.run(2_000);
+    finish(world);
+
+    const [missing] = readLoadedKeys(world, reader, { count: KEYS, read: "one" });
+    if (missing !== undefined) throw new Violation("present keys are found", describeRecorded(missing));
+  },
+};
+
 export const twin: Scenario = {
   name: "twin",
   title:
