@@ -7,7 +7,7 @@
 // Invariants:
 // 1. The attempts of one write share an operation ID and are numbered. Each carries a deadline (`notAfter`)
 //    no later than its timeout, so an attempt that sat in a paused node cannot start after the client has
-//    retried.
+//    retried. A commit may be retried sooner, because its record admits only one outcome.
 // 2. Backpressure: no link has more attempts in flight than its window (congestion-window.ts). An idle link
 //    accepts an attempt of any size. Further calls wait in the link's queue. Long polls (lock and load waits)
 //    are not counted, or they would block calls that the node could answer at once. Nodes limit long polls.
@@ -45,7 +45,7 @@ const HEDGE_MS_MAX = 50;
 /** Extra timeout for a request that waits at the node for a lock or a load, in case the node is busy. */
 const PLACEHOLDER_MS = 300;
 /** Extra timeout for a transaction commit, because a retry would abort a commit that is still running. */
-const COMMIT_MS = 2_000;
+export const COMMIT_MS = 2_000;
 const TRANSFER_DOUBLINGS_MAX = 5;
 
 export interface AttemptsParts {
@@ -131,7 +131,8 @@ export class Attempts {
     if (isHedge) return;
     if (attempt.number > 1) this.#parts.counts.retries++;
     const read = request.kind === "get" ? scopeOf(request, view.defaultRead) : undefined;
-    this.#waitFor(attempt, untilMs, this.#hedgeAtMs(read, now.monoMs));
+    const overdueMs = isCommit(request) ? Math.min(untilMs, now.monoMs + attemptMs - COMMIT_MS) : untilMs;
+    this.#waitFor(attempt, overdueMs, this.#hedgeAtMs(read, now.monoMs));
   }
 
   /** Sends a read, grouped with the others sent on this link before {@link endGroups}. */
@@ -310,6 +311,10 @@ export function isConditionalWrite(request: CallRequest): boolean {
   return request.kind === "write" && needsCurrent(request.change);
 }
 
+export function isCommit(request: CallRequest): boolean {
+  return request.kind === "write" && request.change.type === "commit";
+}
+
 function isLongPoll(request: CallRequest): boolean {
   if (request.kind === "poll") return true;
   return (request.kind === "queue" || request.kind === "claim") && request.waitMs > 0;
@@ -318,5 +323,5 @@ function isLongPoll(request: CallRequest): boolean {
 /** Extra time for requests that the node may hold while it waits for another client. */
 function waitingMs(request: CallRequest): number {
   if ("waitMs" in request) return request.waitMs + PLACEHOLDER_MS;
-  return request.kind === "write" && request.change.type === "commit" ? COMMIT_MS : 0;
+  return isCommit(request) ? COMMIT_MS : 0;
 }

@@ -7,7 +7,7 @@
 //   is late again, while most nodes are not    fails over; the node's circuit breaker opens
 //   is heard from, or all nodes have stalled   waits up to `PATIENCE_MS`, and at most half of its time
 
-import { PATIENCE_MS, SILENCE_MS } from "../../core/shared/failover-timing.ts";
+import { HEARTBEAT_MS, PATIENCE_MS, SILENCE_MS } from "../../core/shared/failover-timing.ts";
 import type { NodeLink } from "../connections/node-link.ts";
 
 /** How often an overdue attempt is judged again. */
@@ -21,6 +21,13 @@ export interface OverdueAttempt {
   readonly deadlineMs: number;
   /** False if the request may be waiting for something other than this node. */
   readonly isNodeAtFault: boolean;
+}
+
+/** The nodes that have missed a heartbeat, unless all have stalled. A commit may wait for any of them. */
+export function silentAmong(links: readonly NodeLink[], nowMs: number): readonly NodeLink[] {
+  const stalled = links.filter((link) => !link.isRunning(nowMs));
+  if (stalled.length === links.length) return [];
+  return stalled.filter(({ lastHeardMs }) => nowMs - lastHeardMs >= HEARTBEAT_MS + SILENCE_MS);
 }
 
 /** Records on the attempt's link what the delay says about its node. `links` are all that are up. */

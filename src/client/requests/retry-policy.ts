@@ -22,11 +22,11 @@ import type { NodeLink } from "../connections/node-link.ts";
 import { type LoadShedding, RETRY_AFTER_MS } from "../flow-control/load-shedding.ts";
 import type { RetryBudget } from "../flow-control/retry-budget.ts";
 import type { CallReply, ClientEffect, TroubleCounts } from "../state-machine-types.ts";
-import { type Attempts, isConditionalWrite } from "./attempts.ts";
+import { type Attempts, COMMIT_MS, isCommit, isConditionalWrite } from "./attempts.ts";
 import { type Attempt, type Call, capabilityOf, isReplyTo } from "./call.ts";
 import type { DirectSets, FallbackReason } from "./fast-path-writes.ts";
 import { Outage } from "./outage-fail-fast.ts";
-import { judgeOverdue, type OverdueAttempt, RECHECK_MS } from "./overdue-attempts.ts";
+import { judgeOverdue, type OverdueAttempt, RECHECK_MS, silentAmong } from "./overdue-attempts.ts";
 import { PublishOrder } from "./publish-order.ts";
 import type { ReadGroup } from "./read-batch.ts";
 import type { Router } from "./router.ts";
@@ -206,8 +206,17 @@ export class RetryPolicy {
       return;
     }
     const overdue = { link, sentMs, deadlineMs: call.deadlineMs, isNodeAtFault: isFaultOfNode(attempt) };
-    if (this.maybeGiveUp(overdue, now, out)) this.#attempt(call, now, out);
+    const mayBeCommitting = isCommit(call.request) && now.monoMs < call.attemptEndsMs + COMMIT_MS;
+    if (mayBeCommitting ? this.#maybeAbortCommit(now) : this.maybeGiveUp(overdue, now, out))
+      this.#attempt(call, now, out);
     else this.#arm(call, now.monoMs + RECHECK_MS);
+  }
+
+  /** A retry aborts a running commit, so only a silent node justifies one. The SDK then runs it again. */
+  #maybeAbortCommit(now: Now): boolean {
+    const silent = silentAmong(this.#links.up, now.monoMs);
+    for (const link of silent) link.isResponsive = false;
+    return silent.length > 0 && this.#parts.budget.take(now.monoMs);
   }
 
   /** Returns whether the attempt's call is to fail over, and has paid for that from the retry budget. */
