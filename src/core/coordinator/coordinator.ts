@@ -100,7 +100,7 @@ export class Coordinator {
       opClient,
       opSeq: opSeq - BATCH_SEQ_MIN,
       attempt: own.operation?.attempt ?? 1,
-      isDecidedHere: false,
+      isDecidedHere: own.isDecidedHere ?? false,
       notAfter: own.notAfter,
       begunAt: own.operation?.begunAt ?? now.monoMs,
     };

@@ -190,10 +190,16 @@ export class CommitCoordinator implements Task {
       else if (outcome === "committed") this.#answer(DONE, at);
       else this.#answer(isCommitted || isRepeat ? this.#unlessCleared(otherwise, at) : otherwise, at);
     };
-    this.#transactions.decide(record, { isCommitted, untilMs }, now, (outcome, at) => {
-      if (outcome !== undefined) settle(outcome, at);
-      else this.#answer(isCommitted || isRepeat ? UNKNOWN : otherwise, at);
-    });
+    // On a retry, the record's first replica is usually the node that the client has given up on.
+    this.#transactions.decide(
+      record,
+      { isCommitted, untilMs, isDecidedHere: isRepeat },
+      now,
+      (outcome, at) => {
+        if (outcome !== undefined) settle(outcome, at);
+        else this.#answer(isCommitted || isRepeat ? UNKNOWN : otherwise, at);
+      },
+    );
   }
 }
 

@@ -87,6 +87,8 @@ export type OwnRequest =
       readonly notAfter: number;
       /** @default "quorum" */
       readonly write?: WriteMode;
+      /** Whether this replica coordinates the write even if it is not the first. @default false */
+      readonly isDecidedHere?: boolean;
       /** Lets replicas recognise a retry. @default the first attempt of a new operation */
       readonly operation?: OwnOperation;
     };
@@ -222,7 +224,11 @@ export class CommitParticipant implements PreparedValues {
   /** Writes the transaction record unless it exists. `then` gets the outcome, or `undefined` if unknown. */
   decide(
     record: string,
-    { isCommitted, untilMs }: { readonly isCommitted: boolean; readonly untilMs: number },
+    {
+      isCommitted,
+      untilMs,
+      isDecidedHere = false,
+    }: { readonly isCommitted: boolean; readonly untilMs: number; readonly isDecidedHere?: boolean },
     now: Now,
     then: (outcome: TransactionOutcome | undefined, now: Now) => void,
   ): void {
@@ -235,7 +241,7 @@ export class CommitParticipant implements PreparedValues {
       else
         this.readRecord(record, at, (found, later) => then(found === "unknown" ? undefined : found, later));
     };
-    this.#parts.call({ kind: "write", key: record, change, notAfter: untilMs }, answered, now);
+    this.#parts.call({ kind: "write", key: record, change, notAfter: untilMs, isDecidedHere }, answered, now);
   }
 
   /** Whether the record of a transaction that began `ageMs` ago may have expired or been cleared. */
