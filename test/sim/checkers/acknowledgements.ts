@@ -112,7 +112,11 @@ export class AcknowledgementAuditor {
       (entry, index) => (entry !== undefined && isAtLeast(entry, oldest)) || isCleared(replicas[index]!),
     ).length;
     const needed = copiesNeeded(request.write, replicas.length);
-    if (holders < needed && !world.excuses("too few copies, wrong clock", mayHaveExpired)) {
+    // Beyond the quorum, a replica without a value needs no tombstone of a deleted or expired one.
+    const isGone =
+      holders >= copiesNeeded("quorum", held.length) && held.every((entry) => entry?.value === undefined);
+    if (holders >= needed || world.excuses("too few tombstones, no value left", isGone)) return;
+    if (!world.excuses("too few copies, wrong clock", mayHaveExpired)) {
       const where = replicas.map((replica, index) => `${replica!.id}:${held[index]?.version ?? "-"}`);
       throw new Violation(
         "acknowledged means stored",
