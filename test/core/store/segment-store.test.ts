@@ -9,6 +9,7 @@ import { AssertionError } from "../../../src/base/assert.ts";
 import type { Slot } from "../../../src/base/ids.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
+import { invalidatedEntryOf } from "../../../src/core/store/entry.ts";
 import { KeyBuffer } from "../../../src/core/store/key-buffer.ts";
 import { RecordTable } from "../../../src/core/store/record-table.ts";
 import { SMALL } from "../../../src/core/store/segment-log.ts";
@@ -163,19 +164,23 @@ class Player {
   }
 }
 
-/**
- * Normalizes an expired value to a tombstone, because stores notice expiry at different times. A tombstone's
- * origin shows whether they noticed an invalidation first.
- */
-function seen(entry: Entry | undefined, wallMs: number): unknown {
-  if (entry === undefined) return undefined;
+/** Normalizes an expired value to a tombstone, because stores notice expiry at different times. */
+function seen(entry: Entry, wallMs: number): Entry {
   const isOver = entry.value === undefined || (entry.expiresAt !== 0 && entry.expiresAt <= wallMs);
-  return isOver ? { ...entry, value: undefined, format: 0, expiresAt: 0, origin: 0 } : entry;
+  return isOver ? { ...entry, value: undefined, format: 0, expiresAt: 0 } : entry;
 }
 
-function heldBy(store: BasicStore, slot: Slot, wallMs: number): unknown[] {
-  const entries = [...store.entries(slot)].sort((a, b) => (a.key < b.key ? -1 : 1));
-  return entries.map((entry) => seen(entry, wallMs));
+/** A value that is both expired and invalidated leaves the tombstone of whichever its store noticed first. */
+function expectAlike(actual: Entry, expected: Entry, wallMs: number): void {
+  const origin = Math.max(actual.origin, expected.origin);
+  const [one, other] = [seen(actual, wallMs), seen(expected, wallMs)].map((entry) =>
+    entry.value === undefined && entry.origin < origin ? invalidatedEntryOf(entry) : entry,
+  );
+  expectEqual(one, other);
+}
+
+function heldBy(store: BasicStore, slot: Slot): Entry[] {
+  return [...store.entries(slot)].sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
 /** Like `toEqual`, which takes microseconds per byte. A stricter native comparison runs first. */
@@ -202,7 +207,9 @@ describe("SegmentStore against the obvious store", () => {
         segments.sweep(player.wallMs, 1e6);
         model.sweep(player.wallMs);
         for (const slot of SLOTS) {
-          expectEqual(heldBy(segments, slot, player.wallMs), heldBy(model, slot, player.wallMs));
+          const [held, expected] = [heldBy(segments, slot), heldBy(model, slot)];
+          expect(held).toHaveLength(expected.length);
+          for (const [index, entry] of held.entries()) expectAlike(entry, expected[index]!, player.wallMs);
           expect(segments.digest(slot)).toEqual(model.digest(slot));
           expect(segments.count(slot)).toBe(model.count(slot));
           expect(segments.floor(slot)).toBe(model.floor(slot));
@@ -273,7 +280,7 @@ describe("SegmentStore against the obvious store", () => {
       for (const entry of held) {
         const expected = model.peek(slot, entry.key);
         // The model drops a tombstone as soon as it is due. The real store may still hold it.
-        if (expected !== undefined) expectEqual(seen(entry, wallMs), seen(expected, wallMs));
+        if (expected !== undefined) expectAlike(entry, expected, wallMs);
         else expect(seen(entry, wallMs)).toMatchObject({ value: undefined });
         expectEqual(store.peek(slot, entry.key), entry);
       }
