@@ -10,7 +10,7 @@
 
 import { Worker } from "node:worker_threads";
 import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
-import { KILLED, SCRIPT_BYTES_MAX } from "./limits.ts";
+import { KILLED, SCRIPT_BYTES_MAX, SCRIPT_KEYS_MAX } from "./limits.ts";
 import type { ScriptJob, ScriptResult } from "./worker-messages.ts";
 
 /** Processor time for one script. The worker thread is terminated when a script exceeds it. */
@@ -36,8 +36,10 @@ interface Waiting {
   readonly settle: (result: ScriptResult) => void;
 }
 
+/** The thread's heap holds copies of Lua's values, and the entry, the read and the write of each key. */
+const HEAP_BYTES_MAX = 4 * SCRIPT_BYTES_MAX + 1_024 * SCRIPT_KEYS_MAX;
 /** The default young generation would take up to 48 MiB of the node's memory. */
-const LIMITS = { maxYoungGenerationSizeMb: 6, maxOldGenerationSizeMb: (4 * SCRIPT_BYTES_MAX) / 2 ** 20 };
+const LIMITS = { maxYoungGenerationSizeMb: 6, maxOldGenerationSizeMb: HEAP_BYTES_MAX / 2 ** 20 };
 
 /** Queues script jobs for the worker thread, and replaces the thread when a script times out. */
 export class ScriptRunner {
