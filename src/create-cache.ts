@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { inspect } from "node:util";
 import { Cache } from "./client/api/cache.ts";
 import { resolveClientOptions } from "./client/api/options.ts";
-import { ClientDriver } from "./client/driver.ts";
+import { ClientDriver } from "./client/client-driver.ts";
 import type { Backend } from "./hosting/backend.ts";
 import { type CreateCacheOptions, resolveSettings, type Settings, unitRemarks } from "./hosting/settings.ts";
 import { warn } from "./hosting/warn.ts";

@@ -4,7 +4,7 @@
 
 import { Cache } from "./client/api/cache.ts";
 import type { CacheOptions } from "./client/api/options.ts";
-import { ClientDriver } from "./client/driver.ts";
+import { ClientDriver } from "./client/client-driver.ts";
 import type { NodeStatus } from "./core/status.ts";
 import { ownClientOptions } from "./hosting/backend.ts";
 import { warn } from "./hosting/warn.ts";

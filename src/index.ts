@@ -23,7 +23,7 @@ export type { Counter, ManyEntries } from "./client/api/cache-writes.ts";
 export type { ClusterMember, ClusterTopology } from "./client/api/cluster-topology.ts";
 export { connect } from "./client/api/connect.ts";
 export type { CacheOptions, ClientSecret, ConnectTarget } from "./client/api/options.ts";
-export type { CollectionOptions } from "./client/collections/collection-requests.ts";
+export type { CollectionOptions } from "./client/collections/collection-key.ts";
 export type { Hash } from "./client/collections/hash.ts";
 export type { MemberSet } from "./client/collections/member-set.ts";
 export type {
@@ -32,7 +32,7 @@ export type {
   ScoreRangeOptions,
   SortedSet,
 } from "./client/collections/sorted-set.ts";
-export type { EventStream } from "./client/events/event-stream.ts";
+export type { EventStream } from "./client/events/buffered-stream.ts";
 export type { KeyEvent, SubscribeOptions } from "./client/events/open-streams.ts";
 export type { CacheStats } from "./client/load/load-stats.ts";
 export type { LoadContext } from "./client/load/loader-types.ts";

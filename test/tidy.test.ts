@@ -8,6 +8,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { findImports, scanSource } from "./support/source-text.ts";
 import {
+  CORE_ROWS,
   checkPackages,
   checkSources,
   checkTests,
@@ -255,6 +256,20 @@ describe("The purity rule", () => {
   );
 });
 
+test("architecture.md lists the core's folders in the order of their imports", () => {
+  const page = readFileSync("docs/architecture.md", "utf8");
+  const table = /lowest first(.*?)\n\n/s.exec(page)?.[1] ?? "";
+  const listed = [...table.matchAll(/`(\w+)`/g)].map(([, folder]) => folder!);
+  const folders = readdirSync("src/core").filter((name) => !name.endsWith(".ts"));
+
+  expect([...listed].sort()).toEqual(folders.sort());
+  expect(listed).toEqual([
+    "messages",
+    "shared",
+    ...CORE_ROWS.flat().filter((part) => folders.includes(part)),
+  ]);
+});
+
 describe("The rule on timers and clocks", () => {
   test.each([
     "setTimeout(f, 1);",
@@ -329,6 +344,11 @@ describe("The rules on exports, comments and types", () => {
       `const a = "${words}";`,
     ])
       expect(violationsIn("src/io/a.ts", fine)).toEqual([]);
+  });
+
+  test("find a class that does not have the name of its file", () => {
+    expect(violationsIn("src/core/call-table.ts", "export class Calls {}").join()).toContain("class Calls");
+    expect(violationsIn("src/core/call-table.ts", "export class CallTable {}")).toEqual([]);
   });
 
   test("let the public index re-export", () => {

@@ -21,7 +21,7 @@ import type { Operation, Target } from "../../src/benchmarks/load/client-interfa
 import { fill, type Measurement, measure } from "../../src/benchmarks/load/workload.ts";
 import { Cache } from "../../src/client/api/cache.ts";
 import { resolveClientOptions } from "../../src/client/api/options.ts";
-import { ClientDriver } from "../../src/client/driver.ts";
+import { ClientDriver } from "../../src/client/client-driver.ts";
 import type { Message, Path } from "../../src/core/messages/message.ts";
 import type { Failure } from "../../src/core/messages/replies.ts";
 import { NodeCore } from "../../src/core/node-core.ts";

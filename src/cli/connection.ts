@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { DEFAULT_PORT } from "../base/address.ts";
 import type { ClusterUrl } from "../base/cluster-url.ts";
 import { redactFileName } from "../base/redact.ts";
-import type { ClientDriver } from "../client/driver.ts";
+import type { ClientDriver } from "../client/client-driver.ts";
 import type { Cache } from "../index.ts";
 import { isPem, pemText } from "../io/pem.ts";
 import { readText } from "../io/text-file.ts";

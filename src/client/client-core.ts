@@ -17,7 +17,7 @@ import type { Machine, Now } from "../core/state-machine.ts";
 import { ConnectionPool, type UnreachableAddress } from "./connections/connection-pool.ts";
 import type { NodeLink } from "./connections/node-link.ts";
 import { TopologyView } from "./connections/topology-view.ts";
-import { Calls } from "./requests/call-table.ts";
+import { CallTable } from "./requests/call-table.ts";
 import { RecentWrites } from "./requests/recent-writes.ts";
 import { type DistanceOf, Router } from "./requests/router.ts";
 import { CLIENT_TIMING, type ClientTiming } from "./requests/timeouts-and-limits.ts";
@@ -51,7 +51,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
   readonly view: TopologyView;
   readonly recentWrites = new RecentWrites();
   readonly #links: ConnectionPool;
-  readonly #calls: Calls;
+  readonly #calls: CallTable;
   #clusterAheadMs = 0;
   #hasStarted = false;
   #ringId = "";
@@ -69,7 +69,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     this.#hashes = hashes;
     this.view = view;
     this.#links = links;
-    this.#calls = new Calls(
+    this.#calls = new CallTable(
       { clientId, timing, view, links, router, prng, recentWrites: this.recentWrites },
       now,
     );

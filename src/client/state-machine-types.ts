@@ -1,5 +1,5 @@
-// The inputs and effects of the client's state machine (`client-core.ts`). `driver.ts` and the simulator feed
-// it these inputs and carry out these effects, by the rules in `core/state-machine.ts`.
+// The inputs and effects of the client's state machine (`client-core.ts`). `client-driver.ts` and the
+// simulator feed it these inputs and carry out these effects, by the rules in `core/state-machine.ts`.
 
 import type { CacheError, ErrorCode } from "../base/errors.ts";
 import type { MemberId, Slot } from "../base/ids.ts";

@@ -2,7 +2,7 @@
 //
 //   input --> peers      peer messages    --> cluster        membership, the current and the planned ring
 //         |                               --> replica        this node's data
-//         |                               --> fill, hints, catch-up    transfer, handoff, anti-entropy
+//         |                               --> repair         slot copies, hinted handoff, anti-entropy
 //         --> clients    client requests  --> coordinator    --> the local and remote replicas
 //         --> ring lifecycle              joining, leaving, and committing ring changes
 //
@@ -13,15 +13,15 @@ import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { ClusterView } from "./cluster/cluster-view.ts";
 import type { BoundedTable } from "./events.ts";
 import type { Subscribers } from "./feeds/pub-sub-channels.ts";
+import type { SafetyVerdict } from "./lifecycle/safe-to-stop-check.ts";
+import type { ClusterListener, PlannedChange } from "./liveness/live-cluster-view.ts";
 import { type NodeBoot, supersedes } from "./membership/namesake.ts";
 import { PURGES } from "./messages/capabilities.ts";
 import { configuredPlace, type Gossip } from "./messages/members.ts";
 import type { PeerMessage } from "./messages/message.ts";
 import type { Entry, ReadScope } from "./messages/values.ts";
-import type { ClusterListener, PlannedChange } from "./node/cluster.ts";
 import type { NodeComponents, NodeCorePorts } from "./node/components.ts";
 import { type CoreHooks, createComponents } from "./node/create-components.ts";
-import type { SafetyVerdict } from "./node/safe-to-stop-check.ts";
 import type { NodeCoreOptions } from "./options.ts";
 import { NOT_ALONE } from "./read/reads.ts";
 import { changeStatus } from "./rebalance/ring-change-status.ts";
@@ -223,7 +223,7 @@ export class NodeCore implements Machine<Input, Effect> {
     return Math.min(
       parts.peers.deadline(),
       parts.coordinator.deadline(),
-      parts.fill.deadline(),
+      parts.copyScheduler.deadline(),
       parts.feeds.deadline(),
       this.#housekeepingMs + idleDelayMs,
       this.#sweepMs + idleDelayMs,
@@ -248,8 +248,8 @@ export class NodeCore implements Machine<Input, Effect> {
         ringId: cluster.ringId,
         plan: cluster.plan,
         plannedRingId: cluster.plannedRingId,
-        preCopy: parts.fill.preCopyProgress,
-        warming: parts.fill.warmingProgress,
+        preCopy: parts.copyScheduler.preCopyProgress,
+        warming: parts.copyScheduler.warmingProgress,
         monoMs: now.monoMs,
       }),
       copied: parts.copied,
@@ -265,7 +265,7 @@ export class NodeCore implements Machine<Input, Effect> {
       hints: { count: parts.hints.count, bytes: parts.hints.bytes },
       isInSync: this.#isInSync(),
       pending: parts.coordinator.pending,
-      clockSkewMs: parts.clockWatch.skewMs,
+      clockSkewMs: parts.clockSkew.skewMs,
       store: this.#store.stats(),
       largeCollections: parts.largeCollections.recent(now.monoMs),
     });
@@ -321,7 +321,7 @@ export class NodeCore implements Machine<Input, Effect> {
     parts.lease.end();
     parts.idle.noteWork(now);
     parts.peers.leapt(now);
-    parts.clockWatch.review();
+    parts.clockSkew.review();
     return parts.time.at(realNow);
   }
 
@@ -407,13 +407,13 @@ export class NodeCore implements Machine<Input, Effect> {
 
   #hear(from: MemberId, messages: readonly PeerMessage[], now: Now, realNow: Now): void {
     this.#parts.peers.messages(from, messages, now, realNow);
-    if (this.#parts.clockWatch.heard()) this.#parts.fill.wake(now);
+    if (this.#parts.clockSkew.heard()) this.#parts.copyScheduler.wake(now);
   }
 
   #tick(now: Now, realNow: Now): void {
     this.#parts.peers.tick(now, realNow);
     this.#parts.coordinator.tick(now);
-    this.#parts.fill.tick(now);
+    this.#parts.copyScheduler.tick(now);
     this.#parts.feeds.tick(now);
     if (now.monoMs >= this.#sweepMs) this.#sweep(now);
     if (now.monoMs >= this.#housekeepingMs) this.#runHousekeeping(now);
@@ -424,7 +424,7 @@ export class NodeCore implements Machine<Input, Effect> {
     // Delay expiry until this node has compared its clock with its peers'. A wrong clock could expire the
     // entries loaded from a snapshot too early. A node without a ring (`isAlone`) cannot compare yet.
     const isAlone = parts.loaded.isKept && parts.cluster.ring === undefined;
-    if (isAlone || !parts.clockWatch.isTimeKnown(now)) {
+    if (isAlone || !parts.clockSkew.isTimeKnown(now)) {
       this.#sweepMs = now.monoMs + HOUSEKEEPING_MS;
       return;
     }
@@ -451,7 +451,7 @@ export class NodeCore implements Machine<Input, Effect> {
     parts.snapshotHandoff.review(now);
     parts.hints.replay(now);
     parts.catchUp.tick(now);
-    parts.clockWatch.review();
+    parts.clockSkew.review();
     parts.clock.review(now);
     parts.promises.review(now.monoMs);
     parts.cutoffs.review(now);
@@ -465,8 +465,8 @@ export class NodeCore implements Machine<Input, Effect> {
     parts.merge.review(now);
     parts.stop.review(now);
     parts.ringLifecycle.review(now);
-    const isFillIdle = parts.fill.deadline() === Number.POSITIVE_INFINITY;
-    if (isFillIdle && parts.slots.repairCount + parts.slots.warmingCount > 0) parts.fill.wake(now);
+    const isCopyIdle = parts.copyScheduler.deadline() === Number.POSITIVE_INFINITY;
+    if (isCopyIdle && parts.slots.repairCount + parts.slots.warmingCount > 0) parts.copyScheduler.wake(now);
     parts.clients.publishIfStale();
     this.#reportOverflows(now);
   }
@@ -487,8 +487,8 @@ export class NodeCore implements Machine<Input, Effect> {
     return {
       recordsChanged: () => this.#parts.clients.topologyChanged(),
       ringChanged: (ring, previous, now) => this.#ringChanged(ring, previous, now),
-      ringPlanned: (planned, now) => this.#parts.fill.preCopy(planned, now),
-      ringForgotten: (now) => this.#parts.fill.cancel(now),
+      ringPlanned: (planned, now) => this.#parts.copyScheduler.preCopy(planned, now),
+      ringForgotten: (now) => this.#parts.copyScheduler.cancel(now),
       memberChanged: (member, { isGone, isRestarted, ringBefore }, now) => {
         if (isRestarted) {
           this.#parts.heartbeats.restarted(member);
@@ -509,7 +509,7 @@ export class NodeCore implements Machine<Input, Effect> {
     const isChange = previous !== undefined;
     const added = parts.slots.adopt(ring, self, isFounder && !isChange, isChange);
     parts.slots.adoptedMs = now.monoMs;
-    for (const slot of parts.loaded.isRestoring ? [] : parts.fill.unprepared(ring, added))
+    for (const slot of parts.loaded.isRestoring ? [] : parts.copyScheduler.notPreCopied(ring, added))
       if (!parts.snapshotHandoff.isPending(slot)) this.#store.drop(slot);
     parts.loaded.placed(added, parts.slots);
     parts.outbox.event({
@@ -530,7 +530,7 @@ export class NodeCore implements Machine<Input, Effect> {
     parts.invalidationSync.ringChanged();
     parts.snapshotHandoff.ringChanged();
     parts.foreignSlots.restart();
-    parts.fill.restart(previous, now);
+    parts.copyScheduler.restart(previous, now);
     parts.coordinator.ringChanged(now);
     parts.clients.publish();
   }

@@ -46,7 +46,7 @@ export interface MembershipOptions {
   readonly deadGraceMs: number;
   /**
    * For how many milliseconds a node keeps running quorum operations after it has lost contact with most
-   * members (node/membership-lease.ts). At most `deadGraceMs`. A lower value rejects calls sooner in a
+   * members (liveness/membership-lease.ts). At most `deadGraceMs`. A lower value rejects calls sooner in a
    * network partition. Below 1000, a late heartbeat is enough to cause rejections.
    * @default 5000, or half of `deadGraceMs` if that is less
    */

@@ -3,7 +3,7 @@
 
 import { isMemberId, isZone, type MemberId } from "../base/ids.ts";
 import type { FormerMember } from "../core/shared/warm-start.ts";
-import type { InvalidationRules } from "../core/store/invalidation-rules.ts";
+import type { InvalidationRules } from "../core/store/invalidation-table.ts";
 import { checkFormat, isCount } from "./snapshot-format.ts";
 
 /** Which node wrote the snapshot, and when. */

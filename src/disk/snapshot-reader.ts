@@ -4,7 +4,7 @@
 // Without those tombstones, deleted values could come back.
 
 import { open } from "node:fs/promises";
-import type { InvalidationRules } from "../core/store/invalidation-rules.ts";
+import type { InvalidationRules } from "../core/store/invalidation-table.ts";
 import type { Store } from "../core/store/store.ts";
 import { readNow } from "../io/clock.ts";
 import type { MemoryShortage } from "./memory-shortage.ts";

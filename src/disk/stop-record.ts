@@ -1,5 +1,5 @@
 // The file `last-stop` in the data folder, which says how far the newest snapshot can be trusted
-// (`core/recovery/copy-trust-rules.ts`). It is apart from the snapshot because it changes while the snapshot
+// (`core/replica/copy-trust-rules.ts`). It is apart from the snapshot because it changes while the snapshot
 // does not. Without the file, as after a crash or an earlier release, the snapshot counts as periodic.
 //
 // The file names the snapshot that it describes, so it does not apply to one that was added later.

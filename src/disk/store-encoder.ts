@@ -6,7 +6,7 @@
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Entry } from "../core/messages/values.ts";
-import type { InvalidationRules } from "../core/store/invalidation-rules.ts";
+import type { InvalidationRules } from "../core/store/invalidation-table.ts";
 import { SlotWalk, STEP_ENTRIES_MAX } from "../core/store/slot-walk.ts";
 import type { EntrySink, Store } from "../core/store/store.ts";
 import type { FrameBuffer } from "./snapshot-format.ts";

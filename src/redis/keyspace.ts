@@ -32,7 +32,7 @@ import { REQUEST_KINDS } from "../core/requests/request-kinds.ts";
 import { type Attributes, attributesOf, withAttributes } from "../core/shared/entry-attributes.ts";
 import { bareValue, freshUntil } from "../core/shared/entry-metadata.ts";
 import type { Input } from "../core/state-machine.ts";
-import { IN_USE_VERSION } from "../core/store/invalidation-rules.ts";
+import { IN_USE_VERSION } from "../core/store/invalidation-table.ts";
 import { HEAD } from "../core/store/value-head.ts";
 import { PREPARE_MS_MAX } from "../core/transactions/commit-coordinator.ts";
 import { isLongKey, storedChangeOf, storedKeyOf } from "../io/long-redis-keys.ts";

@@ -3,7 +3,7 @@
 
 import type { Server } from "node:http";
 import type { CacheError } from "../base/errors.ts";
-import type { SafetyVerdict } from "../core/node/safe-to-stop-check.ts";
+import type { SafetyVerdict } from "../core/lifecycle/safe-to-stop-check.ts";
 import type { NodeCore } from "../core/node-core.ts";
 import { usableCapacity } from "../core/ring/usable-capacity.ts";
 import type { NodeStatus } from "../core/status.ts";

@@ -11,6 +11,7 @@
 
 import { SLOT_COUNT } from "../base/ids.ts";
 import { DATABASE_COUNT } from "../base/redis-key-encoding.ts";
+import { PACKED_ITEMS_MAX, PACKED_KEY_BYTES, PACKED_VERSION_BYTES } from "../core/eviction/packed-keys.ts";
 import { DEPARTED_MAX } from "../core/membership/departed-members.ts";
 import type { Forwarded, ForwardedRequest } from "../core/messages/forwarding.ts";
 import type { GossipMessage } from "../core/messages/members.ts";
@@ -19,7 +20,6 @@ import type { Listeners } from "../core/messages/redis-server.ts";
 import type { ClientReply, InvalidatedNames } from "../core/messages/replies.ts";
 import type { ClientRequest, WriteRequest } from "../core/messages/requests.ts";
 import type { FeedItem, FeedPlan, PollReply, PollRequest } from "../core/messages/subscriptions.ts";
-import { PACKED_ITEMS_MAX, PACKED_KEY_BYTES, PACKED_VERSION_BYTES } from "../core/purge/packed-keys.ts";
 import {
   address,
   bool,

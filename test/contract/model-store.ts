@@ -8,7 +8,7 @@ import type { SlotDigest } from "../../src/core/messages/replicas.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import { entryHash } from "../../src/core/store/digest.ts";
 import { invalidatedEntryOf } from "../../src/core/store/entry.ts";
-import { type InvalidationRules, Invalidations } from "../../src/core/store/invalidation-rules.ts";
+import { type InvalidationRules, InvalidationTable } from "../../src/core/store/invalidation-table.ts";
 import {
   type EntryHead,
   headOf,
@@ -49,7 +49,7 @@ export class ModelStore implements BasicStore {
   #cleared = new Map<Slot, number>();
   #expirationsTotal = 0;
   #wallMs = 0;
-  readonly invalidations = new Invalidations();
+  readonly invalidations = new InvalidationTable();
   readonly #tombstoneTtlMs: number;
   readonly #hashes: Hashes;
 

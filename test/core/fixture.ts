@@ -7,20 +7,20 @@ import type { ClusterView } from "../../src/core/cluster/cluster-view.ts";
 import { HybridClock, stampOf } from "../../src/core/cluster/hybrid-clock.ts";
 import { Outbox } from "../../src/core/cluster/outbox.ts";
 import { SlotStates } from "../../src/core/cluster/slot-states.ts";
-import { PinnedQuota } from "../../src/core/eviction/pinned-quota.ts";
+import { OtherSlotHolders } from "../../src/core/eviction/other-slot-holders.ts";
+import { PurgeHistory } from "../../src/core/eviction/purge-history.ts";
+import { PurgeLog } from "../../src/core/eviction/purge-log.ts";
 import { PURGES } from "../../src/core/messages/capabilities.ts";
 import type { PeerMessage } from "../../src/core/messages/message.ts";
 import type { Replicate } from "../../src/core/messages/replicas.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import { REPLICATION_DEFAULTS } from "../../src/core/options.ts";
-import { PurgeLog } from "../../src/core/purge/evicted-keys-log.ts";
-import { SlotPeers } from "../../src/core/purge/other-slot-holders.ts";
-import { PurgeHistory } from "../../src/core/purge/purge-history.ts";
+import { PinnedQuota } from "../../src/core/quota/pinned-quota.ts";
 import { HintedHandoff } from "../../src/core/repair/hinted-handoff.ts";
 import { noCopies } from "../../src/core/repair/slot-copy-job.ts";
-import { OperationTable } from "../../src/core/replica/deduplication-table.ts";
-import { Acceptor } from "../../src/core/replica/paxos-acceptor.ts";
-import { Promises } from "../../src/core/replica/paxos-promises.ts";
+import { DeduplicationTable } from "../../src/core/replica/deduplication-table.ts";
+import { PaxosAcceptor } from "../../src/core/replica/paxos-acceptor.ts";
+import { PaxosPromises } from "../../src/core/replica/paxos-promises.ts";
 import { PendingCutoffs } from "../../src/core/replica/pending-cutoffs.ts";
 import { Replica } from "../../src/core/replica/replica.ts";
 import { Ring, ringParameters } from "../../src/core/ring/ring.ts";
@@ -98,6 +98,12 @@ export function makeFixture(
   };
   const view: ClusterView = {
     self,
+    plannedRingId: "",
+    olderRingId: undefined,
+    isRestoreWindowOpen: false,
+    mayBeClearedElsewhere: () => false,
+    hasRestarted: () => false,
+    newcomerIds: () => [],
     ring,
     isUsable: (member) => usable.has(member),
     isResponsive: (member) => usable.has(member),
@@ -122,7 +128,7 @@ export function makeFixture(
   const outbox = new Outbox((member) => `${member}:1`);
   const slots = new SlotStates();
   slots.adopt(ring, self, true);
-  const operations = new OperationTable(1_000);
+  const operations = new DeduplicationTable(1_000);
   const clock = new HybridClock(500);
   let lastId = 0;
   const nextId = () => ++lastId;
@@ -130,11 +136,11 @@ export function makeFixture(
   const repaired: string[] = [];
   const busy = { isBusy: false };
   const log = new PurgeLog();
-  const purges = new PurgeHistory({ log, store, slots, peers: new SlotPeers(view) }, false);
+  const purges = new PurgeHistory({ log, store, slots, peers: new OtherSlotHolders(view) }, false);
   store.listen({ purged: (purged) => purges.purged(purged), used: () => {}, idle: () => {} });
   const suspects: string[] = [];
   const askedToCompare: string[] = [];
-  const promises = new Promises();
+  const promises = new PaxosPromises();
   /** Runs the requests that the node sends to itself. A complete node would route them. */
   const own: { call: TransactionsParts["call"] } = { call: () => {} };
   const onStored = (stored: Entry, now: Now) => {
@@ -157,7 +163,7 @@ export function makeFixture(
   };
   const demanded: number[] = [];
   const replica = new Replica({ ...copies, onDemand: (slot) => demanded.push(slot) });
-  const acceptor = new Acceptor(copies, replica);
+  const acceptor = new PaxosAcceptor(copies, replica);
   const hints = new HintedHandoff({
     ...{ store, view, outbox, options, nextId },
     shouldThrottle: () => busy.isBusy,

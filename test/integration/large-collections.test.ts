@@ -6,7 +6,7 @@ import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { checkCollections } from "../../src/cli/doctor/large-collection-check.ts";
 import { lineOf, parseLine } from "../../src/cli/import-export/jsonl-format.ts";
 import { Collection } from "../../src/core/collections/collection.ts";
-import { Acceptor } from "../../src/core/replica/paxos-acceptor.ts";
+import { PaxosAcceptor } from "../../src/core/replica/paxos-acceptor.ts";
 import { RecordTable } from "../../src/core/store/record-table.ts";
 import { type Cache, connect, type EmbeddedNode } from "../../src/index.ts";
 import { EditQueue } from "../../src/redis/atomic/edit-queue.ts";
@@ -180,7 +180,7 @@ test("pops, expiry changes, MULTI and scripts on one large collection send only 
     "d:sorted",
     ...members.flatMap((member, score) => [`${score}`, member]),
   ]);
-  const decided = vi.spyOn(Acceptor.prototype, "decide");
+  const decided = vi.spyOn(PaxosAcceptor.prototype, "decide");
 
   for (const [round, redis] of connections.entries()) {
     expect(await redis.ask("spop d:set")).toMatch(/^\$/);

@@ -1,7 +1,7 @@
 // What the nodes of the recovery model do. Each function changes the state that it is given.
 
 import { sourcesNeeded } from "../../src/core/cluster/cluster-view.ts";
-import { canVouch } from "../../src/core/recovery/copy-trust-rules.ts";
+import { canVouch } from "../../src/core/replica/copy-trust-rules.ts";
 import { look, type Rules } from "./rules.ts";
 import {
   type Copy,
@@ -113,7 +113,7 @@ export function merge(loser: Group, winner: Group): boolean {
   return hasDiverged;
 }
 
-/** Stops the node gracefully, as `core/node/graceful-stop.ts` does. */
+/** Stops the node gracefully, as `core/lifecycle/graceful-stop.ts` does. */
 export function stop(state: State, node: Node, rules: Rules): void {
   const group = new Group(state, node);
   if (node.view?.ring.includes(node.index)) {

@@ -2,13 +2,13 @@
 // the rules of earlier releases, to show that the search finds their faults.
 
 import { sourcesNeeded } from "../../src/core/cluster/cluster-view.ts";
+import { hasSeedMajority } from "../../src/core/lifecycle/founding-rules.ts";
 import { probationersAdmitted } from "../../src/core/rebalance/probation.ts";
-import { canOthersGoOn, canVouch, isSnapshotTrusted } from "../../src/core/recovery/copy-trust-rules.ts";
-import { hasSeedMajority } from "../../src/core/recovery/founding-rules.ts";
 import { type Evidence, recoveryDelayMs } from "../../src/core/recovery/majority-loss-rules.ts";
 import { mustYield } from "../../src/core/recovery/merge-rules.ts";
 import { SeedAnswers } from "../../src/core/recovery/seed-answers.ts";
 import { SeedListing } from "../../src/core/recovery/seed-listing.ts";
+import { canOthersGoOn, canVouch, isSnapshotTrusted } from "../../src/core/replica/copy-trust-rules.ts";
 import type { DiscoveryResult, ListedAddress } from "../../src/core/state-machine.ts";
 import { canReach, type Group, listedMachines, type Node, type State } from "./state.ts";
 

@@ -177,6 +177,12 @@ describe("ClusterMap", async () => {
   const down = new Set<string>();
   const view: ClusterView = {
     self: "a" as MemberId,
+    plannedRingId: "",
+    olderRingId: undefined,
+    isRestoreWindowOpen: false,
+    mayBeClearedElsewhere: () => false,
+    hasRestarted: () => false,
+    newcomerIds: () => [],
     ring,
     previousRing: undefined,
     isUsable: (member) => !down.has(member),

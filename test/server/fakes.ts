@@ -37,6 +37,12 @@ export class ScriptedCore implements NodeMachine {
 
   readonly view: ClusterView = {
     self: "n1" as MemberId,
+    plannedRingId: "",
+    olderRingId: undefined,
+    isRestoreWindowOpen: false,
+    mayBeClearedElsewhere: () => false,
+    hasRestarted: () => false,
+    newcomerIds: () => [],
     ring: undefined,
     previousRing: undefined,
     isUsable: () => true,

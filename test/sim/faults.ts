@@ -77,7 +77,7 @@ const NODES_MIN = 4;
 const NODES_MAX = 8;
 /**
  * The largest cluster size when evictions are quick. In a larger cluster two isolated nodes could be evicted
- * together, which loses two copies of a key (membership/member-eviction-rules.ts).
+ * together, which loses two copies of a key (membership/member-eviction-guard.ts).
  */
 const NODES_MAX_EVICTING = 5;
 

@@ -6,7 +6,7 @@ import { mapPrepared } from "../../src/core/replica/write-intents.ts";
 import { withDataVersion } from "../../src/core/shared/entry-metadata.ts";
 import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import { isPrepared } from "../../src/core/store/entry.ts";
-import type { InvalidationRules } from "../../src/core/store/invalidation-rules.ts";
+import type { InvalidationRules } from "../../src/core/store/invalidation-table.ts";
 import type { MergeOptions, MergeResult } from "../../src/core/store/store.ts";
 import type { Control } from "./controls.ts";
 import { STAYS, STAYS_GONE } from "./invalidators.ts";

@@ -8,7 +8,7 @@ import { slotOfKey } from "../../src/base/hash.ts";
 import type { ReadMode, WriteMode } from "../../src/core/messages/values.ts";
 import { VALUE_FORMAT } from "../../src/core/messages/values.ts";
 import { withMetadata } from "../../src/core/shared/entry-metadata.ts";
-import { RULES_MAX } from "../../src/core/store/invalidation-rules.ts";
+import { RULES_MAX } from "../../src/core/store/invalidation-table.ts";
 import { RULES_MAX as RULES_PER_CALL_MAX } from "../../src/wire/limits.ts";
 import { Callers } from "./callers.ts";
 import type { InvalidateOperation } from "./client-adapter.ts";

@@ -3,7 +3,7 @@
 // test/core/membership/swim-sim.ts.
 
 import { Prng } from "../../src/base/prng.ts";
-import { roundOf } from "../../src/core/node/heartbeats.ts";
+import { roundOf } from "../../src/core/liveness/heartbeats.ts";
 import { MEMBERSHIP_DEFAULTS } from "../../src/core/options.ts";
 import { HEARTBEAT_MS } from "../../src/core/shared/failover-timing.ts";
 import { type SimNode, SwimSim } from "../core/membership/swim-sim.ts";

@@ -71,20 +71,23 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
  * The parts of core, lowest layer first. A part may import only from earlier rows. `contract` stands for the
  * files that define the types shared by all parts.
  */
-const CORE_ROWS: readonly (readonly string[])[] = [
+export const CORE_ROWS: readonly (readonly string[])[] = [
   ["contract"],
   ["collections"],
   ["ring", "membership", "store"],
   ["cluster"],
-  ["purge", "recovery"],
+  ["eviction"],
   ["replica"],
-  ["repair", "eviction"],
+  ["repair", "quota"],
   ["quorum", "rebalance"],
   ["read"],
   ["write"],
   ["transactions", "loading", "invalidation", "locks", "feeds", "compatibility"],
   ["coordinator"],
-  ["helpers"],
+  ["requests", "helpers"],
+  ["liveness"],
+  ["lifecycle"],
+  ["recovery"],
   ["node"],
   ["node-core"],
 ];
@@ -93,11 +96,11 @@ const CORE_CONTRACT = ["messages", "shared", "state-machine", "events", "options
 const rowOf = (part: string): number => CORE_ROWS.findIndex((row) => row.includes(part));
 
 /**
- * Whether one part of core may import another. Only `node` and later rows may import `membership`. As an
+ * Whether one part of core may import another. Only `liveness` and later rows may import `membership`. As an
  * exception, `contract` may import `store`.
  */
 function mayImport(from: string, to: string): boolean {
-  if (to === "membership") return rowOf(from) >= rowOf("node");
+  if (to === "membership") return rowOf(from) >= rowOf("liveness");
   return rowOf(to) < rowOf(from) || (from === "contract" && to === "store");
 }
 
@@ -291,6 +294,19 @@ const namedExports: Rule = (file) =>
     ? findAll(file, file.code, /\bexport\s+default\b|\bexport\s*=/g, "exports without a name")
     : [];
 
+/** Files of functions, whose one class is only a helper. */
+const HELPER_CLASS_FILES: readonly string[] = ["src/core/collections/collection-format.ts"];
+
+/** A file that exports one class has its name. A file with several is named for what they have in common. */
+const classNames: Rule = (file) => {
+  if (!/^src\/(?:core|client)\//.test(file.path) || HELPER_CLASS_FILES.includes(file.path)) return [];
+  const [only, ...others] = file.code.matchAll(/\bexport class (\w+)/g);
+  if (only === undefined || others.length > 0) return [];
+  return only[1]!.toLowerCase() === posix.basename(file.path, ".ts").replaceAll("-", "")
+    ? []
+    : [at(file, only.index, `class ${only[1]} does not have the name of its file`)];
+};
+
 const oneBarrel: Rule = (file) =>
   file.path.startsWith("src/") &&
   !["src/index.ts", "src/client-only.ts", "src/edge.ts", "src/testing/index.ts"].includes(file.path)
@@ -345,6 +361,7 @@ const RULES: readonly Rule[] = [
   ringMath,
   noPrivateGetters,
   namedExports,
+  classNames,
   oneBarrel,
   opensWithComment,
   ...COMMON_RULES,

@@ -16,8 +16,8 @@ const QUICK_PROCESSES = files(
 const SLOW = files(
   "bench/load",
   "cli/snapshot",
-  "core/node/cluster",
-  "core/node/idle-detector",
+  "core/liveness/live-cluster-view",
+  "core/liveness/idle-detector",
   "core/ring/balance",
   "fuzz/fuzz",
   "io/node-certificate",

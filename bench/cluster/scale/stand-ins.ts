@@ -2,14 +2,14 @@
 // send. Hundreds fit into one process, so one real node can be measured as part of a large cluster.
 //
 // They answer pings, gossip probes and membership syncs. They also send these to the real node at the rates
-// that it would see in a real cluster (for pings, see `core/node/heartbeats.ts`).
+// that it would see in a real cluster (for pings, see `core/liveness/heartbeats.ts`).
 
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
+import { roundOf } from "../../../src/core/liveness/heartbeats.ts";
 import type { MemberRecord } from "../../../src/core/messages/members.ts";
 import type { Message } from "../../../src/core/messages/message.ts";
-import { roundOf } from "../../../src/core/node/heartbeats.ts";
 import { MEMBERSHIP_DEFAULTS } from "../../../src/core/options.ts";
 import { computeRingId, ringParameters } from "../../../src/core/ring/ring.ts";
 import { readNow } from "../../../src/io/clock.ts";

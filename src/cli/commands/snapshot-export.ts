@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { isReservedKey } from "../../base/redis-key-encoding.ts";
-import type { ClientDriver } from "../../client/driver.ts";
+import type { ClientDriver } from "../../client/client-driver.ts";
 import type { Cache } from "../../index.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
 import { inOrder } from "../import-export/concurrent-map.ts";

@@ -13,10 +13,10 @@ import {
 } from "../../base/redis-key-encoding.ts";
 import { listablePrefixes } from "../../client/api/acl-checks.ts";
 import { scanKeys } from "../../client/bulk/scatter-gather.ts";
-import type { CallLimits, ClientDriver } from "../../client/driver.ts";
+import type { CallLimits, ClientDriver } from "../../client/client-driver.ts";
 import { decodeValue, encodeValue } from "../../client/values/value-codec.ts";
 import { bareValue } from "../../core/shared/entry-metadata.ts";
-import { IN_USE_VERSION } from "../../core/store/invalidation-rules.ts";
+import { IN_USE_VERSION } from "../../core/store/invalidation-table.ts";
 import { LONG_KEY_BYTES_MAX, longKeyIn, storedChangeOf, storedKeyOf } from "../../io/long-redis-keys.ts";
 import type { LineEntry } from "./jsonl-format.ts";
 

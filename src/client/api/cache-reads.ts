@@ -9,7 +9,7 @@ import { unlessAborted } from "../../io/abort-signals.ts";
 import { sleep } from "../../io/real-timers.ts";
 import { readMany } from "../bulk/bulk-operations.ts";
 import { scanKeys, sweepSlots } from "../bulk/scatter-gather.ts";
-import type { ClientDriver } from "../driver.ts";
+import type { ClientDriver } from "../client-driver.ts";
 import type { LoadContext } from "../load/loader-types.ts";
 import { type LoadOptions, resolveLoad } from "../load/options.ts";
 import type { ReadThrough } from "../load/read-through.ts";

@@ -6,8 +6,8 @@ import type { Change, Outcome } from "../../core/messages/values.ts";
 import { freshUntil } from "../../core/shared/entry-metadata.ts";
 import { RULES_MAX } from "../../wire/limits.ts";
 import { clearAll, writeMany } from "../bulk/bulk-operations.ts";
+import type { ClientDriver } from "../client-driver.ts";
 import { amended } from "../driver/call-errors.ts";
-import type { ClientDriver } from "../driver.ts";
 import { counterMetadata, encodeKept } from "../load/encode-with-metadata.ts";
 import { checkTags, type KeepPlan, resolveKeep } from "../load/options.ts";
 import type { ReadThrough } from "../load/read-through.ts";
@@ -37,7 +37,7 @@ import {
 } from "./arguments.ts";
 import type { CallContext } from "./call-context.ts";
 import { invalidate } from "./invalidate.ts";
-import type { CallerQueues } from "./per-key-wait-queues.ts";
+import type { PerKeyWaitQueues } from "./per-key-wait-queues.ts";
 import { deleteOf, type ReadThenWritePorts, setKeepingTtl, take } from "./read-modify-write.ts";
 
 type SetChange = Extract<Change, { type: "set" }>;
@@ -61,11 +61,11 @@ export class CacheWrites {
   readonly #context: CallContext;
   readonly #driver: ClientDriver;
   readonly #readThrough: ReadThrough;
-  readonly #transactions: CallerQueues;
+  readonly #transactions: PerKeyWaitQueues;
   /** This cache's default tags, encoded as the metadata that `increment` sends. Computed on first use. */
   #counterMetadata: Uint8Array | undefined;
 
-  constructor(context: CallContext, readThrough: ReadThrough, transactions: CallerQueues) {
+  constructor(context: CallContext, readThrough: ReadThrough, transactions: PerKeyWaitQueues) {
     this.#context = context;
     this.#driver = context.driver;
     this.#readThrough = readThrough;

@@ -5,13 +5,13 @@ import { slotOfKey } from "../../base/hash.ts";
 import { LOCK_PREFIX } from "../../base/lock-format.ts";
 import { TRACED_CALLS } from "../../base/traced-calls.ts";
 import type { CollectionKind } from "../../core/collections/collection-format.ts";
-import { CollectionKey, type CollectionOptions } from "../collections/collection-requests.ts";
+import type { ClientDriver } from "../client-driver.ts";
+import { CollectionKey, type CollectionOptions } from "../collections/collection-key.ts";
 import { Hash } from "../collections/hash.ts";
 import { MemberSet } from "../collections/member-set.ts";
 import { SortedSet } from "../collections/sorted-set.ts";
-import type { ClientDriver } from "../driver.ts";
-import type { EventStream } from "../events/event-stream.ts";
-import { EventStreams, type KeyEvent, type SubscribeOptions } from "../events/open-streams.ts";
+import type { EventStream } from "../events/buffered-stream.ts";
+import { type KeyEvent, OpenStreams, type SubscribeOptions } from "../events/open-streams.ts";
 import { collectionMetadata } from "../load/encode-with-metadata.ts";
 import type { CacheStats } from "../load/load-stats.ts";
 import type { LoadContext } from "../load/loader-types.ts";
@@ -49,7 +49,7 @@ import { CacheWrites, type Counter, type ManyEntries } from "./cache-writes.ts";
 import { CallContext } from "./call-context.ts";
 import { type ClusterTopology, topologyOf } from "./cluster-topology.ts";
 import { traceCalls } from "./diagnostics.ts";
-import { CallerQueues } from "./per-key-wait-queues.ts";
+import { PerKeyWaitQueues } from "./per-key-wait-queues.ts";
 import { ping } from "./ping.ts";
 
 /** The settings of a namespace created by `Cache.view`. */
@@ -63,9 +63,9 @@ interface View {
 interface Shared {
   readonly source: ReadThrough;
   readonly locks: Locks;
-  readonly transactions: CallerQueues;
+  readonly transactions: PerKeyWaitQueues;
   /** This client's watches and subscriptions. Created by the first `watch` or `subscribe` call. */
-  streams?: EventStreams;
+  streams?: OpenStreams;
 }
 
 /** The slot and the replicas of a key. */
@@ -111,7 +111,7 @@ export class Cache {
     this.#shared = view?.shared ?? {
       source: new ReadThrough(driver),
       locks: new Locks(driver),
-      transactions: new CallerQueues(),
+      transactions: new PerKeyWaitQueues(),
     };
     this.#readThrough = this.#shared.source;
     this.#reads = new CacheReads(this.#context, this.#readThrough);
@@ -653,9 +653,9 @@ export class Cache {
     });
   }
 
-  #streams(): EventStreams {
+  #streams(): OpenStreams {
     this.#context.checkOpen();
-    this.#shared.streams ??= new EventStreams(this.#driver);
+    this.#shared.streams ??= new OpenStreams(this.#driver);
     return this.#shared.streams;
   }
 

@@ -1,8 +1,8 @@
 // `connect`: opens a client of a running cluster.
 
 import { loadHashes } from "../../io/hashes.ts";
+import { ClientDriver } from "../client-driver.ts";
 import { withStartAdvice } from "../driver/first-connection.ts";
-import { ClientDriver } from "../driver.ts";
 import { Cache } from "./cache.ts";
 import { type CacheOptions, type ConnectTarget, resolveClientOptions } from "./options.ts";
 

@@ -4,7 +4,7 @@
 
 import { CacheError } from "../../base/errors.ts";
 import { tagChecksumOf } from "../../core/shared/entry-metadata.ts";
-import type { CallLimits, ClientDriver } from "../driver.ts";
+import type { CallLimits, ClientDriver } from "../client-driver.ts";
 import { outcomeIn } from "../waiters.ts";
 
 const encoder = new TextEncoder();

@@ -17,7 +17,7 @@ interface Place {
   after: Place | undefined;
 }
 
-export class CallerQueues {
+export class PerKeyWaitQueues {
   readonly #last = new Map<string, Place>();
 
   /** Whether the key's queue has any caller in it. */

@@ -8,7 +8,7 @@
 // deadline of the calls in flight.
 
 import { allowManyListeners } from "../../io/abort-signals.ts";
-import type { ClientDriver } from "../driver.ts";
+import type { ClientDriver } from "../client-driver.ts";
 import type { CallRequest, GetOptions } from "../state-machine-types.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
 

@@ -3,8 +3,8 @@
 import { CacheError } from "../../base/errors.ts";
 import { allSlots } from "../../base/ids.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
+import type { ClientDriver } from "../client-driver.ts";
 import { amended } from "../driver/call-errors.ts";
-import type { ClientDriver } from "../driver.ts";
 import type { CallReply, CallRequest, GetOptions } from "../state-machine-types.ts";
 import { type BulkLimits, callMany, getMany } from "./bulk-concurrency.ts";
 

@@ -9,7 +9,7 @@ import { ScanCursor, type ScanStep } from "../../core/read/scan-cursor.ts";
 import { type ScanBatch, ScanPlanner } from "../../core/read/scan-planner.ts";
 import { sleep } from "../../io/real-timers.ts";
 import { SCAN_KEYS_MAX } from "../../wire/limits.ts";
-import type { CallLimits, ClientDriver } from "../driver.ts";
+import type { CallLimits, ClientDriver } from "../client-driver.ts";
 import { describeFailures } from "../requests/call.ts";
 import { addressOf, clientRouting } from "./scan-routing.ts";
 

@@ -6,7 +6,7 @@ import { byRanks } from "../../core/collections/selection.ts";
 import { invalidArgument, type ReadOptions, type WriteOptions } from "../api/arguments.ts";
 import { traceCalls } from "../api/diagnostics.ts";
 import { decodeMember, encodeMember } from "../values/collection-value.ts";
-import type { CollectionKey } from "./collection-requests.ts";
+import type { CollectionKey } from "./collection-key.ts";
 
 /**
  * A hash, from {@link Cache.hash}. A field can hold any value that the cache can store. Every change is

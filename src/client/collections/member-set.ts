@@ -5,7 +5,7 @@ import { byRanks } from "../../core/collections/selection.ts";
 import type { ReadOptions, WriteOptions } from "../api/arguments.ts";
 import { traceCalls } from "../api/diagnostics.ts";
 import { decodeMember, type Member } from "../values/collection-value.ts";
-import { bareRecords, type CollectionKey } from "./collection-requests.ts";
+import { bareRecords, type CollectionKey } from "./collection-key.ts";
 
 /**
  * A set, from {@link Cache.setOf}. Every change is atomic and is applied once. Calls reject with

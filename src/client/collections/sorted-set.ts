@@ -12,7 +12,7 @@ import {
 } from "../api/arguments.ts";
 import { traceCalls } from "../api/diagnostics.ts";
 import { checkScore, decodeMember, encodeMember, type Member } from "../values/collection-value.ts";
-import type { CollectionKey } from "./collection-requests.ts";
+import type { CollectionKey } from "./collection-key.ts";
 
 export interface ScoredMember<M extends Member = string> {
   readonly member: M;

@@ -1,5 +1,5 @@
 // Request batching: consecutive reads by synchronous code are sent as one batch, and increments of one key
-// are merged (api/increment-coalescing.ts). Pending reads and increments are sent before any other call
+// are merged (api/increment-coalescer.ts). Pending reads and increments are sent before any other call
 // starts, which preserves the order of calls.
 //
 // Requests leave the process at the end of the event loop's turn. So a read whose turn has used up much of
@@ -8,9 +8,9 @@
 import type { Now } from "../../core/state-machine.ts";
 import { readNow } from "../../io/clock.ts";
 import { queueMicrotask, setImmediate } from "../../io/real-timers.ts";
-import { type IncrementRequest, Increments, type StartCall } from "../api/increment-coalescing.ts";
+import { IncrementCoalescer, type IncrementRequest, type StartCall } from "../api/increment-coalescer.ts";
 import type { ClientCore } from "../client-core.ts";
-import { GROUP_READS_MAX } from "../requests/read-batch.ts";
+import { GROUP_READS_MAX } from "../requests/read-group.ts";
 import type { ClientInput, GetOptions } from "../state-machine-types.ts";
 import type { Waiter } from "../waiters.ts";
 import type { CoreRunner } from "./core-runner.ts";
@@ -48,7 +48,7 @@ export class Batches {
   readonly #core: ClientCore;
   readonly #stepper: CoreRunner;
   readonly #calls: PendingCalls;
-  readonly #increments: Increments;
+  readonly #increments: IncrementCoalescer;
   #readBatch: ReadBatch | undefined;
   readonly #startedInTurn: StartedBatch[] = [];
 
@@ -56,7 +56,7 @@ export class Batches {
     this.#core = core;
     this.#stepper = ports.stepper;
     this.#calls = ports.calls;
-    this.#increments = new Increments(ports.startWrite);
+    this.#increments = new IncrementCoalescer(ports.startWrite);
   }
 
   /** Adds a read to the open batch. A batch that is full or has other options is sent and replaced first. */

@@ -6,10 +6,10 @@ import { type Addressee, FOLLOWER_TICK_MS, type Poll } from "../../core/feeds/cl
 import type { FeedItem, PollReply, Topic } from "../../core/messages/subscriptions.ts";
 import { clearInterval, setInterval } from "../../io/real-timers.ts";
 import type { CallOptions } from "../api/arguments.ts";
+import type { ClientDriver } from "../client-driver.ts";
 import { NO_ANSWER_YET } from "../connections/connection-pool.ts";
-import type { ClientDriver } from "../driver.ts";
 import type { CallResult } from "../waiters.ts";
-import type { EventStream, Failure } from "./event-stream.ts";
+import type { EventStream, Failure } from "./buffered-stream.ts";
 import { SharedSubscription } from "./shared-subscription.ts";
 import { StartGate } from "./start-gate.ts";
 
@@ -32,7 +32,7 @@ export interface SubscribeOptions extends CallOptions {
   readonly onGap?: (() => void) | undefined;
 }
 
-export class EventStreams {
+export class OpenStreams {
   readonly #driver: ClientDriver;
   readonly #gate: StartGate;
   /** The subscriptions that have a stream, by the type and name of their topic. */

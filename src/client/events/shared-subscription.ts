@@ -12,7 +12,7 @@ import {
   type EventStream,
   type Failure,
   type LoggedEvent,
-} from "./event-stream.ts";
+} from "./buffered-stream.ts";
 import type { Opening, StartGate } from "./start-gate.ts";
 
 const REFUSALS = {

@@ -22,7 +22,7 @@ import { BackgroundRefresh } from "./background-refresh.ts";
 import { claimOnce, claimUntilDecided, waitLimitOf } from "./load-lease.ts";
 import { LoadRunner } from "./load-runner.ts";
 import type { Copy, LoaderPorts, LoadPlan } from "./loader-types.ts";
-import { Flight } from "./single-flight.ts";
+import { SingleFlight } from "./single-flight.ts";
 
 /** While callers share a load, how often to check for a lost load lease or an exceeded wait limit. */
 const CHECK_MS = 400;
@@ -31,7 +31,7 @@ export class Loader {
   readonly #ports: LoaderPorts;
   readonly #runner: LoadRunner;
   /** The fetches in progress that further callers may join, by key. */
-  readonly #flights = new Map<string, Flight>();
+  readonly #flights = new Map<string, SingleFlight>();
   readonly renewals: BackgroundRefresh;
 
   constructor(ports: LoaderPorts) {
@@ -70,20 +70,20 @@ export class Loader {
     }
   }
 
-  #newFlight(plan: LoadPlan): Flight {
-    const flight = new Flight(plan, () => this.#flights.delete(plan.key));
+  #newFlight(plan: LoadPlan): SingleFlight {
+    const flight = new SingleFlight(plan, () => this.#flights.delete(plan.key));
     this.#flights.set(plan.key, flight);
     return flight;
   }
 
-  #start(flight: Flight, untilMs: number): void {
+  #start(flight: SingleFlight, untilMs: number): void {
     this.#run(flight, untilMs).then(
       (copy) => flight.resolve(copy),
       (error: unknown) => flight.reject(error),
     );
   }
 
-  async #run(flight: Flight, untilMs: number): Promise<Copy> {
+  async #run(flight: SingleFlight, untilMs: number): Promise<Copy> {
     const { plan, abort } = flight;
     const onAsking = (): void => {
       flight.askedMs = this.#ports.nowMs();
@@ -105,7 +105,7 @@ export class Loader {
     return confirmed ?? this.#loadAlone(flight);
   }
 
-  async #afterError(flight: Flight, { code }: CacheError): Promise<Copy> {
+  async #afterError(flight: SingleFlight, { code }: CacheError): Promise<Copy> {
     const mayRead = code === "ERR_UNSUPPORTED" || code === "ERR_FORBIDDEN";
     const read = mayRead ? await flight.plan.read?.() : undefined;
     flight.isHit = read !== undefined;
@@ -115,13 +115,13 @@ export class Loader {
     return this.#runner.unclaimed(flight.plan, flight.abort);
   }
 
-  #loadAlone(flight: Flight): Promise<Copy> {
+  #loadAlone(flight: SingleFlight): Promise<Copy> {
     this.#beginLoad(flight, "lone load");
     this.#ports.stats.aloneTotal++;
     return this.#runner.alone(flight.plan, flight.abort);
   }
 
-  async #loadClaimed(flight: Flight, claimed: Claimed): Promise<Copy> {
+  async #loadClaimed(flight: SingleFlight, claimed: Claimed): Promise<Copy> {
     const { plan, abort } = flight;
     if (abort.signal.aborted) this.#runner.release(claimed, ABANDONED_REST_MS);
     this.#beginLoad(flight, "claimed load");
@@ -135,7 +135,7 @@ export class Loader {
   }
 
   /** Marks the start of the `load` function. @throws the abort reason if no caller is waiting any more */
-  #beginLoad(flight: Flight, phase: Flight["phase"]): void {
+  #beginLoad(flight: SingleFlight, phase: SingleFlight["phase"]): void {
     flight.abort.signal.throwIfAborted();
     flight.phase = phase;
     flight.askedMs = this.#ports.nowMs();
@@ -144,7 +144,7 @@ export class Loader {
   }
 
   /** Limits how long a caller waits for a load that another caller started. */
-  #share(flight: Flight, plan: LoadPlan): void {
+  #share(flight: SingleFlight, plan: LoadPlan): void {
     if (flight.sharedUntilMs === undefined) this.#checkLater(flight);
     // A caller with the same `loadTimeout` as the running load needs no limit: the load times out first.
     const isLimited = plan.loadTimeoutMs > 0 && plan.loadTimeoutMs === flight.plan.loadTimeoutMs;
@@ -152,7 +152,7 @@ export class Loader {
     flight.sharedUntilMs = Math.min(flight.sharedUntilMs ?? untilMs, untilMs);
   }
 
-  #checkLater(flight: Flight): void {
+  #checkLater(flight: SingleFlight): void {
     const check = async (): Promise<void> => {
       if (flight.isDetached) return;
       const isOverdue = this.#ports.nowMs() >= (flight.sharedUntilMs ?? 0);

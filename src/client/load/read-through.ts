@@ -19,8 +19,8 @@ import {
 import { unlessAborted } from "../../io/abort-signals.ts";
 import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import { traceFailure } from "../api/diagnostics.ts";
+import type { ClientDriver } from "../client-driver.ts";
 import { closedError } from "../driver/call-errors.ts";
-import type { ClientDriver } from "../driver.ts";
 import type { CallReply, GetOptions } from "../state-machine-types.ts";
 import type { Decode } from "../values/value-codec.ts";
 import { SingleWaiter, type Waiter } from "../waiters.ts";

@@ -9,7 +9,7 @@ interface Caller {
   reject(error: unknown): void;
 }
 
-export class Flight {
+export class SingleFlight {
   /** The request of the caller that started the fetch. Only this caller's `load` function runs. */
   readonly plan: LoadPlan;
   /** Aborts when all callers have stopped waiting. */

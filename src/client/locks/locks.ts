@@ -7,9 +7,9 @@ import { allowManyListeners } from "../../io/abort-signals.ts";
 import { preciseWallMs } from "../../io/clock.ts";
 import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import { TIMER_MS_MAX } from "../api/arguments.ts";
-import { CallerQueues } from "../api/per-key-wait-queues.ts";
+import { PerKeyWaitQueues } from "../api/per-key-wait-queues.ts";
+import type { ClientDriver } from "../client-driver.ts";
 import { closedError } from "../driver/call-errors.ts";
-import type { ClientDriver } from "../driver.ts";
 import { Lock, LockCall, type SendLockRequest } from "./lock.ts";
 import type { LockMachine, LockParameters } from "./lock-machine.ts";
 import { lockRequestSender } from "./lock-requests.ts";
@@ -27,7 +27,7 @@ export interface LockPlan extends Pick<LockParameters, "leaseMs" | "waitMs" | "a
 
 export class Locks {
   readonly #driver: ClientDriver;
-  readonly #queues = new CallerQueues();
+  readonly #queues = new PerKeyWaitQueues();
   /** The calls that are waiting for, holding or releasing a lock. */
   readonly #calls = new Set<LockCall>();
 

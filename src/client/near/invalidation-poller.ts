@@ -3,8 +3,8 @@
 
 import { CacheError } from "../../base/errors.ts";
 import type { RingId } from "../../base/ids.ts";
+import type { PackedKeys } from "../../core/eviction/packed-keys.ts";
 import type { InvalidatedNames } from "../../core/messages/replies.ts";
-import type { PackedKeys } from "../../core/purge/packed-keys.ts";
 import { clearInterval, setInterval } from "../../io/real-timers.ts";
 import type { CallRequest } from "../state-machine-types.ts";
 import type { CallResult, Waiter } from "../waiters.ts";

@@ -13,8 +13,8 @@
 import { LRUCache } from "lru-cache";
 import { slotOfKey } from "../../base/hash.ts";
 import { NumberMap } from "../../base/number-map.ts";
+import { PackedKeys } from "../../core/eviction/packed-keys.ts";
 import type { GetReply, InvalidatedNames } from "../../core/messages/replies.ts";
-import { PackedKeys } from "../../core/purge/packed-keys.ts";
 import { REQUEST_KINDS } from "../../core/requests/request-kinds.ts";
 import { freshUntil } from "../../core/shared/entry-metadata.ts";
 import type { NearStats } from "../load/load-stats.ts";

@@ -3,7 +3,7 @@
 
 import type { InvalidatedNames } from "../../core/messages/replies.ts";
 import type { ValueFormat } from "../../core/messages/values.ts";
-import { Invalidations } from "../../core/store/invalidation-rules.ts";
+import { InvalidationTable } from "../../core/store/invalidation-table.ts";
 
 /** Rules in each of two tables, about 250 KB. An entry that is not read while both fill up is dropped. */
 const RECENT_RULES_MAX = 1_024;
@@ -12,15 +12,15 @@ const RECENT_RULES_MAX = 1_024;
 export class RecentInvalidations {
   /** The number of the latest invalidation. Only {@link add} changes it. */
   count = 0;
-  #newer = new Invalidations();
-  #older = new Invalidations();
+  #newer = new InvalidationTable();
+  #older = new InvalidationTable();
   #olderUpTo = 0;
   #forgottenUpTo = 0;
 
   add({ tags, prefixes }: InvalidatedNames): void {
     if (this.#newer.size >= RECENT_RULES_MAX) {
       [this.#forgottenUpTo, this.#olderUpTo] = [this.#olderUpTo, this.count];
-      [this.#older, this.#newer] = [this.#newer, new Invalidations()];
+      [this.#older, this.#newer] = [this.#newer, new InvalidationTable()];
     }
     const number = ++this.count;
     this.#newer.add({

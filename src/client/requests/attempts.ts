@@ -1,7 +1,7 @@
 // A client's requests in flight (attempts): which request went to which node, and how much of that
 // connection's congestion window it uses.
 //
-// Reads sent to one node together share their bookkeeping (read-batch.ts). A read that does not get a prompt
+// Reads sent to one node together share their bookkeeping (read-group.ts). A read that does not get a prompt
 // answer becomes a separate call.
 //
 // Invariants:
@@ -30,8 +30,8 @@ import {
 import type { TopologyView } from "../connections/topology-view.ts";
 import type { CallRequest, ClientEffect, GetOptions, TroubleCounts } from "../state-machine-types.ts";
 import { type Attempt, buildRequest, type Call, scopeOf } from "./call.ts";
-import { DirectSet } from "./direct-set.ts";
-import { ReadGroup } from "./read-batch.ts";
+import { FastPathWrite } from "./fast-path-write.ts";
+import { ReadGroup } from "./read-group.ts";
 import type { Router } from "./router.ts";
 
 /**
@@ -56,7 +56,7 @@ export interface AttemptsParts {
   readonly router: Router;
   readonly alarms: TimerWheel<Call | ReadGroup>;
   /** What each request ID belongs to: a single attempt, a batch of reads, or a write sent to all replicas. */
-  readonly table: IdTable<Attempt | ReadGroup | DirectSet>;
+  readonly table: IdTable<Attempt | ReadGroup | FastPathWrite>;
   /** Creates a separate call for a read that was sent in a group. */
   makeCall(callId: number, request: CallRequest, times: ReadTimes): Call;
   /** Tries to send a queued write straight to all replicas (the fast path). Returns whether it did. */
@@ -201,7 +201,7 @@ export class Attempts {
   /** Returns the unanswered attempt with this request ID, if it was sent on the link. */
   on(link: NodeLink, id: number): Attempt | undefined {
     const found = this.#table.get(id);
-    if (found instanceof DirectSet) return undefined;
+    if (found instanceof FastPathWrite) return undefined;
     if (!(found instanceof ReadGroup)) return found?.link === link ? found : undefined;
     return found.plan.link === link ? this.single(found, id) : undefined;
   }

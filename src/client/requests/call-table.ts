@@ -16,9 +16,9 @@ import { HEDGES, RETRIES, RetryBudget } from "../flow-control/retry-budget.ts";
 import type { CallRequest, ClientEffect, ClientInput, TroubleCounts } from "../state-machine-types.ts";
 import { Attempts, type ReadTimes } from "./attempts.ts";
 import { type Attempt, Call, scopeOf } from "./call.ts";
-import type { DirectSet } from "./direct-set.ts";
-import { DirectSets, type FallbackReason } from "./fast-path-writes.ts";
-import { ReadGroup } from "./read-batch.ts";
+import type { FastPathWrite } from "./fast-path-write.ts";
+import { type FallbackReason, FastPathWrites } from "./fast-path-writes.ts";
+import { ReadGroup } from "./read-group.ts";
 import type { RecentWrites } from "./recent-writes.ts";
 import { RetryPolicy } from "./retry-policy.ts";
 import type { Router } from "./router.ts";
@@ -34,12 +34,12 @@ export interface CallsParts {
   readonly recentWrites: RecentWrites;
 }
 
-export class Calls {
+export class CallTable {
   readonly counts: TroubleCounts = { retries: 0, failovers: 0, timeouts: 0 };
   readonly retryPolicy: RetryPolicy;
   readonly queues: LoadShedding;
   /** Writes sent straight to all replicas. One becomes a `Call` only if it is retried via a coordinator. */
-  readonly direct: DirectSets;
+  readonly direct: FastPathWrites;
   readonly #timing: ClientTiming;
   readonly #view: TopologyView;
   readonly #router: Router;
@@ -63,7 +63,7 @@ export class Calls {
     const hedges = new RetryBudget(HEDGES, now.monoMs);
     const queues = new LoadShedding(links, this);
     const makeCall = this.#make.bind(this);
-    const table = new IdTable<Attempt | ReadGroup | DirectSet>();
+    const table = new IdTable<Attempt | ReadGroup | FastPathWrite>();
     const sendDirect = this.#sendDirect.bind(this);
     const attempts = new Attempts({
       counts,
@@ -76,7 +76,7 @@ export class Calls {
       makeCall,
       sendDirect,
     });
-    const direct = new DirectSets({
+    const direct = new FastPathWrites({
       ...{ counts, clientId, view, links, table, bytesMax: timing.directBytesMax },
       roomOn: (link, at, out) => attempts.roomOn(link, at, out),
       maybeGiveUp: (overdue, at, out) => this.retryPolicy.maybeGiveUp(overdue, at, out),
@@ -153,7 +153,7 @@ export class Calls {
   }
 
   /** Retries a failed fast-path write (one sent straight to all replicas) through a coordinator node. */
-  #fallBack(set: DirectSet, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
+  #fallBack(set: FastPathWrite, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
     const { callId, request, neverShed } = set.input;
     const call = new Call(callId, request, set.opSeq, { startMs: set.sentMs, deadlineMs: set.deadlineMs });
     call.neverShed = neverShed === true;

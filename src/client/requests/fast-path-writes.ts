@@ -45,7 +45,7 @@ import { ATTEMPT_BYTES, type NodeLink } from "../connections/node-link.ts";
 import type { TopologyView } from "../connections/topology-view.ts";
 import { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
 import type { CallRequest, ClientEffect, TroubleCounts } from "../state-machine-types.ts";
-import { DirectSet, FIRST, type SetInput } from "./direct-set.ts";
+import { FastPathWrite, FIRST, type SetInput } from "./fast-path-write.ts";
 import { type OverdueAttempt, RECHECK_MS } from "./overdue-attempts.ts";
 
 /** The most replicas to which a client writes directly. With more, going through one node costs less. */
@@ -76,7 +76,7 @@ export interface DirectSetsParts {
   readonly view: TopologyView;
   readonly links: ConnectionPool;
   /** The table of request IDs, shared with all other attempts so that IDs are unique. */
-  readonly table: IdTable<DirectSet | object>;
+  readonly table: IdTable<FastPathWrite | object>;
   /** The size of the largest value that the client writes directly to all replicas; 0 for never. */
   readonly bytesMax: number;
   /** Called when a link has room again, to send its queued calls. */
@@ -84,11 +84,11 @@ export interface DirectSetsParts {
   /** Called while a write is overdue. Returns whether to retry it through a coordinator. */
   maybeGiveUp(overdue: OverdueAttempt, now: Now, out: ClientEffect[]): boolean;
   /** Retries the write through a coordinator, as its second attempt. */
-  handOver(set: DirectSet, reason: FallbackReason, now: Now, out: ClientEffect[]): void;
+  handOver(set: FastPathWrite, reason: FallbackReason, now: Now, out: ClientEffect[]): void;
 }
 
 /** Sends writes straight to all replicas, counts the acks, and reports finished writes to the replicas. */
-export class DirectSets {
+export class FastPathWrites {
   readonly #parts: DirectSetsParts;
   readonly #origin: number;
   readonly #clock = new HybridClock(REPLICATION_DEFAULTS.clockSkewMsMax);
@@ -98,7 +98,7 @@ export class DirectSets {
   /** Keys that other clients also write, each with the time until which it avoids the fast path. */
   readonly #contested = new Map<string, number>();
   /** The fast-path writes in order of sequence number. Finished writes are removed in batches. */
-  #sets: DirectSet[] = [];
+  #sets: FastPathWrite[] = [];
   #finishedCount = 0;
   /** The number of fast-path writes whose callers are still waiting. */
   #pending = 0;
@@ -143,7 +143,7 @@ export class DirectSets {
     const links = this.#linksFor(slotOfKey(key), ATTEMPT_BYTES + size, now.monoMs);
     if (wallMs === undefined || links === undefined) return false;
     if (write === "async" && !areEquallyNear(links)) return false;
-    const set = new DirectSet(input, this.#entryOf(key, change, opSeq, wallMs), now.monoMs);
+    const set = new FastPathWrite(input, this.#entryOf(key, change, opSeq, wallMs), now.monoMs);
     this.#sendRound(set, links, now.monoMs, out);
     this.#sets.push(set);
     this.#pending++;
@@ -162,7 +162,7 @@ export class DirectSets {
     return { key, version, origin: this.#origin, expiresAt, format, value, opClient, opSeq, opAttempt: 1 };
   }
 
-  #sendRound(set: DirectSet, links: readonly NodeLink[], sentMs: number, out: ClientEffect[]): void {
+  #sendRound(set: FastPathWrite, links: readonly NodeLink[], sentMs: number, out: ClientEffect[]): void {
     const { table, view } = this.#parts;
     const { entry, bytes, endMs } = set;
     const ringId = view.ringId as RingId; // there are replicas, so there is a ring
@@ -182,7 +182,7 @@ export class DirectSets {
     }
   }
 
-  #checkAt(set: DirectSet, atMs: number): void {
+  #checkAt(set: FastPathWrite, atMs: number): void {
     set.checkMs = Math.min(set.endMs, atMs);
     this.#checkMs = Math.min(this.#checkMs, set.checkMs);
   }
@@ -270,9 +270,9 @@ export class DirectSets {
   }
 
   /** Returns the fast-path write with this request ID, if it still awaits a reply on the link. */
-  #on(link: NodeLink, id: number): DirectSet | undefined {
+  #on(link: NodeLink, id: number): FastPathWrite | undefined {
     const found = this.#parts.table.get(id);
-    return found instanceof DirectSet && (found.waiting & found.bitOf(link)) !== 0 ? found : undefined;
+    return found instanceof FastPathWrite && (found.waiting & found.bitOf(link)) !== 0 ? found : undefined;
   }
 
   /** Stops waiting for acks on a lost link. An unacknowledged write may or may not have been stored. */
@@ -286,7 +286,7 @@ export class DirectSets {
     }
   }
 
-  #answered(set: DirectSet, link: NodeLink, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
+  #answered(set: FastPathWrite, link: NodeLink, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
     this.#release(set, link);
     if (!set.isSettled) this.#progress(set, reason, now, out);
     if (set.isOver) this.#end(set);
@@ -294,14 +294,14 @@ export class DirectSets {
   }
 
   /** Stops waiting for this replica. */
-  #release(set: DirectSet, link: NodeLink): void {
+  #release(set: FastPathWrite, link: NodeLink): void {
     const bit = set.bitOf(link);
     set.waiting &= ~bit;
     if (bit === FIRST) link.release(set.bytes);
     else link.releaseAside(set.bytes);
   }
 
-  #progress(set: DirectSet, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
+  #progress(set: FastPathWrite, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
     if (set.isQuorum(set.counted)) {
       this.#settle(set);
       this.#circuitBreaker.succeeded(set.sentMs);
@@ -317,7 +317,7 @@ export class DirectSets {
   }
 
   /** Whether another round may succeed, and soon. A coordinator would have to run Paxos for the retry. */
-  #mayResend(set: DirectSet, now: Now): boolean {
+  #mayResend(set: FastPathWrite, now: Now): boolean {
     return (
       set.mayResend &&
       this.#isRingChanging(now) &&
@@ -325,23 +325,23 @@ export class DirectSets {
     );
   }
 
-  #handOver(set: DirectSet, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
+  #handOver(set: FastPathWrite, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
     this.#settle(set);
     this.#parts.handOver(set, reason, now, out);
   }
 
-  #settle(set: DirectSet): void {
+  #settle(set: FastPathWrite): void {
     set.isSettled = true;
     this.#pending--;
   }
 
   /** Finishes a fast-path write once every replica has answered or timed out. */
-  #end(set: DirectSet): void {
+  #end(set: FastPathWrite): void {
     if (2 * ++this.#finishedCount > this.#sets.length) this.#dropFinished();
     this.#endRound(set);
   }
 
-  #endRound(set: DirectSet): void {
+  #endRound(set: FastPathWrite): void {
     this.#parts.table.delete(set.id);
     if (set.stored === set.all) return;
     const isDone = set.isQuorum(set.counted);
@@ -375,7 +375,7 @@ export class DirectSets {
     if (now.monoMs >= this.#confirmMs) this.#confirm(now, out);
   }
 
-  #resend(set: DirectSet, now: Now, out: ClientEffect[]): void {
+  #resend(set: FastPathWrite, now: Now, out: ClientEffect[]): void {
     const links = this.#linksFor(slotOfKey(set.entry.key), set.bytes, now.monoMs);
     if (links === undefined) {
       this.#giveUp(set, now, out);
@@ -387,7 +387,7 @@ export class DirectSets {
   }
 
   /** Late acks still count after a hand-over, because each saves a hint. */
-  #overdue(set: DirectSet, now: Now, out: ClientEffect[]): void {
+  #overdue(set: FastPathWrite, now: Now, out: ClientEffect[]): void {
     const { sentMs, deadlineMs, waiting } = set;
     const link = set.linksIn(waiting)[0]!; // an ack is due
     const overdue = { link, sentMs, deadlineMs, isNodeAtFault: (waiting & FIRST) !== 0 };
@@ -395,7 +395,7 @@ export class DirectSets {
     this.#checkAt(set, set.isSettled ? set.endMs : now.monoMs + RECHECK_MS);
   }
 
-  #giveUp(set: DirectSet, now: Now, out: ClientEffect[]): void {
+  #giveUp(set: FastPathWrite, now: Now, out: ClientEffect[]): void {
     const silent = set.linksIn(set.waiting);
     for (const link of silent) this.#release(set, link);
     if (!set.isSettled) this.#handOver(set, { kind: "expired" }, now, out);
@@ -448,7 +448,7 @@ export class DirectSets {
     for (const set of this.#openOf(callIds)) this.#abandon(set);
   }
 
-  #abandon(set: DirectSet): void {
+  #abandon(set: FastPathWrite): void {
     this.#settle(set);
     if (set.isOver) this.#end(set);
   }
@@ -457,7 +457,7 @@ export class DirectSets {
     for (const set of this.#openOf(callIds)) set.deadlineMs = deadlineMs;
   }
 
-  #openOf(callIds: ReadonlySet<number>): readonly DirectSet[] {
+  #openOf(callIds: ReadonlySet<number>): readonly FastPathWrite[] {
     if (this.#pending === 0) return [];
     return this.#sets.filter(({ isSettled, input }) => !isSettled && callIds.has(input.callId));
   }

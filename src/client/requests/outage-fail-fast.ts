@@ -17,7 +17,7 @@ const DIAL_MS_MAX = 200;
  */
 const NEXT_DIALS = { perCall: 0, perSecond: 2, max: 2, start: 2 } as const;
 
-export class Outage {
+export class OutageFailFast {
   readonly #links: ConnectionPool;
   readonly #nextDials: RetryBudget;
   /** The start of the last outage in which a call used up its full timeout. */

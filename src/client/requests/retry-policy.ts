@@ -24,11 +24,11 @@ import type { RetryBudget } from "../flow-control/retry-budget.ts";
 import type { CallReply, ClientEffect, TroubleCounts } from "../state-machine-types.ts";
 import { type Attempts, COMMIT_MS, isCommit, isConditionalWrite } from "./attempts.ts";
 import { type Attempt, type Call, capabilityOf, isReplyTo } from "./call.ts";
-import type { DirectSets, FallbackReason } from "./fast-path-writes.ts";
-import { Outage } from "./outage-fail-fast.ts";
+import type { FallbackReason, FastPathWrites } from "./fast-path-writes.ts";
+import { OutageFailFast } from "./outage-fail-fast.ts";
 import { judgeOverdue, type OverdueAttempt, RECHECK_MS, silentAmong } from "./overdue-attempts.ts";
 import { PublishOrder } from "./publish-order.ts";
-import type { ReadGroup } from "./read-batch.ts";
+import type { ReadGroup } from "./read-group.ts";
 import type { Router } from "./router.ts";
 import type { ClientTiming } from "./timeouts-and-limits.ts";
 
@@ -43,7 +43,7 @@ export interface RetryPolicyParts {
   readonly prng: Prng;
   readonly alarms: TimerWheel<Call | ReadGroup>;
   readonly attempts: Attempts;
-  readonly direct: DirectSets;
+  readonly direct: FastPathWrites;
   readonly queues: LoadShedding;
   readonly budget: RetryBudget;
   readonly hedges: RetryBudget;
@@ -60,7 +60,7 @@ export class RetryPolicy {
   });
   readonly #parts: RetryPolicyParts;
   readonly #links: ConnectionPool;
-  readonly #outage: Outage;
+  readonly #outage: OutageFailFast;
   /** The calls that wait for a link to come up. */
   readonly #waiting = new Set<Call>();
   /** How much of the last received frame's latency may be event-loop lag in this process. */
@@ -69,7 +69,7 @@ export class RetryPolicy {
   constructor(parts: RetryPolicyParts, now: Now) {
     this.#parts = parts;
     this.#links = parts.links;
-    this.#outage = new Outage(parts.links, now.monoMs);
+    this.#outage = new OutageFailFast(parts.links, now.monoMs);
   }
 
   /** Starts a call, or expires it if its deadline has passed. */

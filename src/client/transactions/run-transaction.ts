@@ -11,7 +11,7 @@ import { changeBytes } from "../../core/replica/compute-write-effect.ts";
 import { recordKeyOf } from "../../core/replica/write-intents.ts";
 import { unlessAborted } from "../../io/abort-signals.ts";
 import { clearTimeout, setTimeout, sleep } from "../../io/real-timers.ts";
-import type { CallerQueues, Ticket } from "../api/per-key-wait-queues.ts";
+import type { PerKeyWaitQueues, Ticket } from "../api/per-key-wait-queues.ts";
 import { Transaction, type TransactionPorts } from "./transaction.ts";
 
 /** The most times that a transaction runs. With backoff, that many attempts take about three seconds. */
@@ -28,7 +28,7 @@ export interface RunPorts extends TransactionPorts {
   /** The size limit for all values of a transaction together. */
   bytesMax(): number;
   /** Per-key queues in which this client's conflicting transactions wait to run one at a time. */
-  readonly queues: CallerQueues;
+  readonly queues: PerKeyWaitQueues;
 }
 
 /** Returns the result of the run that commits. Throws ERR_CONFLICT if none does, or what `run` throws. */
@@ -62,7 +62,7 @@ function conflictError(runs: number): CacheError {
 }
 
 async function takeTurn(
-  queues: CallerQueues,
+  queues: PerKeyWaitQueues,
   items: readonly TransactionItem[],
   signal?: AbortSignal,
 ): Promise<Ticket> {

@@ -9,18 +9,18 @@ export interface ClusterView {
   /** `undefined` until the node knows of a ring. */
   readonly ring: Ring | undefined;
   /** The ID of the ring that the pending change will produce; "" if no change is pending. */
-  readonly plannedRingId?: RingId | "";
+  readonly plannedRingId: RingId | "";
   /** The ring that was in use before the last ring change; `undefined` if this node knew none. */
   readonly previousRing: Ring | undefined;
   /** The ID of the ring before `previousRing`, unless that ring is the current one again. */
-  readonly olderRingId?: RingId | undefined;
+  readonly olderRingId: RingId | undefined;
   /**
    * Whether every member has adopted the current ring and copied its slots. From then on no write is
    * acknowledged under the previous ring.
    */
   readonly isSettled: boolean;
-  /** Whether a late snapshot may still add keys (`node/recovery/restore-window.ts`). @default false */
-  readonly isRestoreWindowOpen?: boolean;
+  /** Whether a late snapshot may still add keys (`recovery/restore-window.ts`). */
+  readonly isRestoreWindowOpen: boolean;
   /** Whether the member is not dead and its data link answers. Always true for this node itself. */
   isUsable(member: MemberId): boolean;
   /**
@@ -36,11 +36,11 @@ export interface ClusterView {
    * Whether other replicas may have emptied the hash slot without this node knowing yet. They do that when
    * too many of the slot's replicas restart at once (`replica/clear-after-majority-loss.ts`).
    */
-  mayBeClearedElsewhere?(slot: Slot): boolean;
+  mayBeClearedElsewhere(slot: Slot): boolean;
   /** Whether the member has restarted and is copying its data again, or has just finished. */
-  hasRestarted?(member: MemberId): boolean;
+  hasRestarted(member: MemberId): boolean;
   /** The reachable nodes that are waiting to join the ring. Those on probation already have clients. */
-  newcomerIds?(): readonly MemberId[];
+  newcomerIds(): readonly MemberId[];
   /** Members that will gain the slot in the next ring change. They already receive copies of its writes. */
   newcomers(slot: Slot): readonly MemberId[];
   /** Whether the member is in the ring, even if it is dead. False if it left, was evicted, or is unknown. */
@@ -78,7 +78,7 @@ export function toPeerBegunAt(view: ClusterView, member: MemberId, begunAt: numb
 
 /** The other reachable nodes that may have subscribers: ring members, and nodes that are waiting to join. */
 export function reachableNodes(view: ClusterView): readonly MemberId[] {
-  const ids = [...(view.ring?.members ?? []).map(({ id }) => id), ...(view.newcomerIds?.() ?? [])];
+  const ids = [...(view.ring?.members ?? []).map(({ id }) => id), ...view.newcomerIds()];
   return ids.filter((id) => id !== view.self && view.isUsable(id));
 }
 

@@ -2,7 +2,6 @@
 // table: the first two to choose a receiver, and the last to refuse a write until every member is upgraded.
 
 import { isExtendedCollection } from "../collections/collection-format.ts";
-import { isPinning } from "../eviction/pinned-write-size.ts";
 import { COLLECTIONS, HEADS, LOADS, PATCHES, PURGES, TRANSACTIONS, TURNS } from "../messages/capabilities.ts";
 import {
   type Change,
@@ -11,6 +10,7 @@ import {
   isTaggedIncrement,
   VALUE_FORMAT,
 } from "../messages/values.ts";
+import { isPinning } from "../quota/pinned-write-size.ts";
 import { hasMetadata } from "../shared/entry-metadata.ts";
 
 interface WriteRequirement {

@@ -15,7 +15,7 @@ import type {
   ReplicateReply,
 } from "../messages/replicas.ts";
 import type { ProxyRequest, WriteRequest } from "../messages/requests.ts";
-import { type Task, type TaskContext, Tasks } from "../quorum/in-flight-tasks.ts";
+import { InFlightTasks, type Task, type TaskContext } from "../quorum/in-flight-tasks.ts";
 import { Replies, type ReplyTo } from "../quorum/replies.ts";
 import { type Permissions, RequestContext } from "../quorum/request-context.ts";
 import { RequestForwarding } from "../quorum/request-forwarding.ts";
@@ -29,7 +29,7 @@ import { WriteRouter } from "./write-router.ts";
 
 export class Coordinator {
   readonly #context: TaskContext;
-  readonly #tasks: Tasks;
+  readonly #tasks: InFlightTasks;
   readonly #requestContext: RequestContext;
   readonly #forwards: RequestForwarding;
   readonly reads: Reads;
@@ -44,7 +44,7 @@ export class Coordinator {
     state: Permissions,
     nextId: () => number,
   ) {
-    this.#tasks = new Tasks(nextId);
+    this.#tasks = new InFlightTasks(nextId);
     this.#context = {
       ...parts,
       register: (task: Task) => this.#tasks.register(task),

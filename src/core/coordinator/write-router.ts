@@ -33,9 +33,6 @@ import { majorityOf } from "../cluster/cluster-view.ts";
 import { wallMsOf } from "../cluster/hybrid-clock.ts";
 import { OUTLINE } from "../collections/selection.ts";
 import { WRITE_REQUIREMENTS } from "../compatibility/write-requirements.ts";
-import { persistentGrowth } from "../eviction/persistent-write-size.ts";
-import { pinnedEditGrowth } from "../eviction/pinned-collection-size.ts";
-import { pinnedGrowth } from "../eviction/pinned-write-size.ts";
 import { EXACT } from "../messages/capabilities.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import { type Change, wantsExpiry } from "../messages/values.ts";
@@ -44,6 +41,9 @@ import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
 import type { RequestForwarding } from "../quorum/request-forwarding.ts";
+import { persistentGrowth } from "../quota/persistent-write-size.ts";
+import { pinnedEditGrowth } from "../quota/pinned-collection-size.ts";
+import { pinnedGrowth } from "../quota/pinned-write-size.ts";
 import { forgettingVersion, mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
 import { changeBytes, needsCurrent } from "../replica/compute-write-effect.ts";
 import { missNeedsPaxos } from "../replica/restore-tombstones.ts";
@@ -56,7 +56,7 @@ import { CommitCoordinator } from "../transactions/commit-coordinator.ts";
 import type { CommitParticipant, TransactionsParts } from "../transactions/commit-participant.ts";
 import { AllReplicasCheck, needsAllReplicasCheck } from "../write/all-replicas-check.ts";
 import { maybeWriteBlind } from "../write/blind-write.ts";
-import { type RunningWrite, RunningWrites } from "../write/in-flight-writes.ts";
+import { InFlightWrites, type RunningWrite } from "../write/in-flight-writes.ts";
 import { KeyQueues } from "../write/key-queues.ts";
 import { NoPaxosWrite } from "../write/no-paxos/no-paxos-write.ts";
 import { mayBeDone } from "../write/paxos-proposer.ts";
@@ -93,7 +93,7 @@ export class WriteRouter {
   readonly #parts: WriteRouterParts;
   readonly #queues: KeyQueues;
   /** In-flight writes by operation ID, so that retries that arrive at the same node can join them. */
-  readonly #running = new RunningWrites();
+  readonly #running = new InFlightWrites();
   readonly #uncertain = new Set<string>();
   #isAllUncertain = false;
   /** The records of long commits, which replicas may not abort (`commit-coordinator.ts`). */

@@ -19,21 +19,21 @@ import type { SlotStates } from "../cluster/slot-states.ts";
 import { PURGES } from "../messages/capabilities.ts";
 import type { KeyUse } from "../messages/eviction-notices.ts";
 import type { Pull, PullReply } from "../messages/replicas.ts";
-import type { SlotPeers } from "../purge/other-slot-holders.ts";
-import { forEachKey, PackedKeys } from "../purge/packed-keys.ts";
 import { positionOf } from "../store/slot-walk.ts";
 import type { Store } from "../store/store.ts";
+import type { OtherSlotHolders } from "./other-slot-holders.ts";
+import { forEachKey, PackedKeys } from "./packed-keys.ts";
 
 export interface AccessReportsParts {
   readonly store: Store;
   readonly view: ClusterView;
   readonly slots: SlotStates;
-  readonly peers: SlotPeers;
+  readonly peers: OtherSlotHolders;
   readonly outbox: Outbox;
 }
 
 /** Tells other replicas which keys were read or are close to eviction, in one batch per peer and tick. */
-export class AccessReports {
+export class KeyAccessReports {
   readonly #parts: AccessReportsParts;
   readonly #pending = { used: new Map<MemberId, PackedKeys>(), idle: new Map<MemberId, PackedKeys>() };
 

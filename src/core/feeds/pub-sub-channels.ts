@@ -31,7 +31,7 @@ export interface Subscribers {
   countOf(channel: string): number;
 }
 
-export class Channels implements Subscribers {
+export class PubSubChannels implements Subscribers {
   readonly #parts: ChannelsParts;
   #recent = new Set<string>();
   #older = new Set<string>();

@@ -25,7 +25,7 @@ import type { Announcement } from "../replica/pending-cutoffs.ts";
 import type { Ring } from "../ring/ring.ts";
 import { ASK_AGAIN_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
-import type { InvalidationRules } from "../store/invalidation-rules.ts";
+import type { InvalidationRules } from "../store/invalidation-table.ts";
 
 const NO_RULES: InvalidationRules = Object.freeze({ tags: [], prefixes: [], taggedVersion: 0 });
 

@@ -5,7 +5,7 @@
 // serves reads, whether alone or in a quorum (`invalidate-task.ts`).
 //
 // If a rule was retired before the peer confirmed it, the peer is told to run anti-entropy, which brings it
-// the rule's tombstones (`store/invalidation-rules.ts`).
+// the rule's tombstones (`store/invalidation-table.ts`).
 
 import { slotOfKey } from "../../base/hash.ts";
 import { allSlots, type MemberId } from "../../base/ids.ts";
@@ -15,7 +15,7 @@ import type { SlotStates } from "../cluster/slot-states.ts";
 import type { Invalidate, InvalidateRules } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import type { HintedHandoff } from "../repair/hinted-handoff.ts";
-import type { Promises } from "../replica/paxos-promises.ts";
+import type { PaxosPromises } from "../replica/paxos-promises.ts";
 import { readPrepared } from "../replica/write-intents.ts";
 import type { Now } from "../state-machine.ts";
 import { invalidatedEntryOf, isPrepared } from "../store/entry.ts";
@@ -31,7 +31,7 @@ export interface InvalidationSyncParts {
   readonly store: Store;
   readonly view: ClusterView;
   readonly slots: SlotStates;
-  readonly promises: Promises;
+  readonly promises: PaxosPromises;
   readonly hints: HintedHandoff;
   readonly outbox: Outbox;
   readonly nextId: () => number;

@@ -21,8 +21,9 @@
 // needs no clocks and no timely answers.
 //
 // A silent seed may be off, or belong to a cluster that is only partitioned. If most seeds answer
-// (`recovery/founding-rules.ts`), it is waited for during `SETTLE_MS`. Should two clusters result, they merge
-// when they meet. A node that is the only seed waits as long, for members of its old cluster to dial it.
+// (`lifecycle/founding-rules.ts`), it is waited for during `SETTLE_MS`. Should two clusters result, they
+// merge when they meet. A node that is the only seed waits as long, for members of its old cluster to dial
+// it.
 //
 // A seed may be a DNS name, which can list only some of its nodes while they start. But if two nodes both
 // find their own address under the name, the one that looked later also finds the other. A node that the name
@@ -41,7 +42,7 @@ const UNLISTED_SETTLE_MS = 20_000;
 export type Verdict = "found" | "look again" | "wait";
 
 /** Decides whether this node bootstraps a new cluster. Used only until the node has joined one. */
-export class FounderElection {
+export class BootstrapElection {
   readonly #self: Place;
   readonly #isSingleName: boolean;
   /** Whether there is one seed, which other machines can reach. */

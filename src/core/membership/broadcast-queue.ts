@@ -24,7 +24,7 @@ interface Item {
 }
 
 /** SWIM's queue of updates to gossip. Holds at most one update per member. */
-export class Broadcasts {
+export class BroadcastQueue {
   /** The queued updates in insertion order, newest last. */
   readonly #items = new Map<MemberId, Item>();
 

@@ -6,7 +6,7 @@ import type { Prng } from "../../base/prng.ts";
 import type { GossipMessage, MemberRecord, Sync, Update } from "../messages/members.ts";
 import type { MembershipOptions } from "../options.ts";
 import type { Effect, Now } from "../state-machine.ts";
-import { Broadcasts, transmitsMax, UPDATES_PER_MESSAGE_MAX } from "./broadcast-queue.ts";
+import { BroadcastQueue, transmitsMax, UPDATES_PER_MESSAGE_MAX } from "./broadcast-queue.ts";
 import { isFading, type Member, type MemberTable } from "./member-table.ts";
 
 /** Up to this many live peers, urgent updates are sent directly to each. With more, they are gossiped. */
@@ -37,7 +37,7 @@ export class GossipSender {
   readonly #table: MemberTable;
   readonly #options: MembershipOptions;
   readonly #prng: Prng;
-  readonly #broadcasts = new Broadcasts();
+  readonly #broadcasts = new BroadcastQueue();
   #isAnnounced: boolean;
   #gossipAtMs: number;
 

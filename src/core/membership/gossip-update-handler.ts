@@ -35,7 +35,7 @@ import { outRecord } from "./departed-members.ts";
 import type { DiscoverySchedule } from "./discovery-schedule.ts";
 import { type Correspondent, type GossipSender, type Step, updateOf } from "./gossip-sender.ts";
 import type { LocalHealthScore } from "./local-health-score.ts";
-import type { EvictionGuard } from "./member-eviction-rules.ts";
+import type { MemberEvictionGuard } from "./member-eviction-guard.ts";
 import { addWitness, MEMBERS_MAX, type Member, type MemberTable } from "./member-table.ts";
 import type { ProbeScheduler } from "./probe-scheduler.ts";
 import {
@@ -70,7 +70,7 @@ interface ViewParts {
   readonly prober: ProbeScheduler;
   readonly awareness: LocalHealthScore;
   readonly contacts: DiscoverySchedule;
-  readonly guard: EvictionGuard;
+  readonly guard: MemberEvictionGuard;
   /** The last boot number (generation) under which this node left or was evicted; 0 for none. */
   readonly outGeneration: number;
 }

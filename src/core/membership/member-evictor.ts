@@ -1,4 +1,4 @@
-// Evicts members from the ring, when the rules of member-eviction-rules.ts allow it or an operator asks. A
+// Evicts members from the ring, when the rules of member-eviction-guard.ts allow it or an operator asks. A
 // dead member is normally first marked `condemned`, and evicted once its slots' new replicas have the data.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
@@ -7,7 +7,7 @@ import { configuredPlace, isInRing } from "../messages/members.ts";
 import type { MembershipOptions } from "../options.ts";
 import { type GossipSender, type Step, updateOf } from "./gossip-sender.ts";
 import type { GossipUpdateHandler } from "./gossip-update-handler.ts";
-import type { Candidate, EvictionGuard } from "./member-eviction-rules.ts";
+import type { Candidate, MemberEvictionGuard } from "./member-eviction-guard.ts";
 import type { Member, MemberTable } from "./member-table.ts";
 
 /** Interval between eviction checks. */
@@ -29,7 +29,7 @@ export interface EvictorParts {
   readonly table: MemberTable;
   readonly messenger: GossipSender;
   readonly view: GossipUpdateHandler;
-  readonly guard: EvictionGuard;
+  readonly guard: MemberEvictionGuard;
   readonly prng: Prng;
   /** Whether a dead member is first marked `condemned`, so that its slots are copied before the eviction. */
   readonly condemns: boolean;
@@ -39,7 +39,7 @@ export interface EvictorParts {
 }
 
 /** Periodically runs the eviction rules and gossips the result. */
-export class Evictor {
+export class MemberEvictor {
   readonly #parts: EvictorParts;
   #atMs: number;
 

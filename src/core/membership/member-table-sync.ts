@@ -19,7 +19,7 @@ export interface FullSyncsParts {
 }
 
 /** Starts the full syncs (SWIM push/pull) that are due. */
-export class FullSyncs {
+export class MemberTableSync {
   readonly #parts: FullSyncsParts;
   #atMs: number;
   #unknownAtMs: number;

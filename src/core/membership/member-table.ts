@@ -15,7 +15,7 @@ export const MEMBERS_MAX = 4_096;
 
 /**
  * How long the table keeps members that left, were evicted, or died before entering the ring. This time
- * exceeds a leaving member's data handover (`node/ring-lifecycle.ts`), but is short enough that repeated
+ * exceeds a leaving member's data handover (`lifecycle/ring-lifecycle.ts`), but is short enough that repeated
  * deployments with new node names do not fill the table.
  */
 const OUT_MS = 900_000;

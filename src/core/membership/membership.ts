@@ -7,7 +7,7 @@
 //   failure-detector.ts, probe-scheduler.ts       probes; local-health-score.ts: local health
 //   member-table-sync.ts, lagging-members.ts      anti-entropy of the member table
 //   discovery-runner.ts, discovery-schedule.ts    seed discovery and partition healing
-//   member-evictor.ts, member-eviction-rules.ts   removing dead members from the ring
+//   member-evictor.ts, member-eviction-guard.ts   removing dead members from the ring
 //
 // A member is *out* when its ring state is `left` or `evicted`.
 //
@@ -45,10 +45,10 @@ import { GossipUpdateHandler } from "./gossip-update-handler.ts";
 import { formerRecord, initialRecord } from "./initial-member-records.ts";
 import { LaggingMembers } from "./lagging-members.ts";
 import { LocalHealthScore } from "./local-health-score.ts";
-import { EvictionGuard } from "./member-eviction-rules.ts";
-import { type EvictionPace, Evictor } from "./member-evictor.ts";
+import { MemberEvictionGuard } from "./member-eviction-guard.ts";
+import { type EvictionPace, MemberEvictor } from "./member-evictor.ts";
 import { isRefusing, type Member, MemberTable } from "./member-table.ts";
-import { FullSyncs } from "./member-table-sync.ts";
+import { MemberTableSync } from "./member-table-sync.ts";
 import { namesakeAfter } from "./namesake.ts";
 import { ProbeScheduler, type ProbeView } from "./probe-scheduler.ts";
 import { isAwaited, isOut } from "./record-merge.ts";
@@ -118,9 +118,9 @@ export class Membership {
   readonly #awareness: LocalHealthScore;
   readonly #contacts: DiscoverySchedule;
   readonly #finder: DiscoveryRunner;
-  readonly #guard: EvictionGuard;
-  readonly #evictor: Evictor;
-  readonly #syncs: FullSyncs;
+  readonly #guard: MemberEvictionGuard;
+  readonly #evictor: MemberEvictor;
+  readonly #syncs: MemberTableSync;
   #sweepAtMs: number;
   #namesake: MemberRecord | undefined;
   #hasLostName = false;
@@ -136,7 +136,7 @@ export class Membership {
     for (const former of config.formerMembers ?? [])
       if (former.id !== self.id) table.put(formerRecord(former), nowMs);
     const awareness = new LocalHealthScore(options.awarenessMax);
-    const guard = new EvictionGuard(self.id, options, config.replicas);
+    const guard = new MemberEvictionGuard(self.id, options, config.replicas);
     const prober = new ProbeScheduler(options, prng.fork("probe"), nowMs);
     const messenger = new GossipSender({ table, options, prng: prng.fork("gossip") }, startsInRing, nowMs);
     const { healIntervalMs } = options;
@@ -168,11 +168,11 @@ export class Membership {
     this.#contacts = contacts;
     this.#finder = new DiscoveryRunner({ table, messenger, contacts });
     this.#guard = guard;
-    this.#evictor = new Evictor(
+    this.#evictor = new MemberEvictor(
       { ...shared, guard, prng: syncPrng, condemns, isReachable, ringId, pace },
       nowMs,
     );
-    this.#syncs = new FullSyncs({ ...shared, laggards, prng: syncPrng }, nowMs);
+    this.#syncs = new MemberTableSync({ ...shared, laggards, prng: syncPrng }, nowMs);
     this.#sweepAtMs = nowMs + SWEEP_MS;
   }
 

@@ -40,7 +40,7 @@ export const TOPOLOGY_NEWS = "topology-news";
  */
 export const PURGES = "purges";
 
-/** The node tells peers whether its replicas are in sync, for /safez (`node/safe-to-stop-check.ts`). */
+/** The node tells peers whether its replicas are in sync, for /safez (`lifecycle/safe-to-stop-check.ts`). */
 export const SAFETY = "safety";
 
 /** The node keeps wait queues for distributed locks (`locks/lock-queues.ts`). */
@@ -49,17 +49,17 @@ export const LOCK_QUEUES = "lock-queues";
 /** The node can invalidate only up to a given version, so that a retry spares entries written since. */
 export const INVALIDATE_UP_TO = "invalidate-up-to";
 
-/** The node tells tags of equal hash apart, and retires old rules (`store/invalidation-rules.ts`). */
+/** The node tells tags of equal hash apart, and retires old rules (`store/invalidation-table.ts`). */
 export const TAG_CHECKSUMS = "tag-checksums";
 
 /**
  * The node takes part in graceful shutdown and in recovery from a lost majority
- * (`node/recovery/majority-loss-recovery.ts`).
+ * (`recovery/majority-loss-recovery.ts`).
  */
 export const RECOVERY = "recovery";
 
 /**
- * The node merges clusters slot by slot (`node/recovery/cluster-merge.ts`), and knows new nodes' probation.
+ * The node merges clusters slot by slot (`recovery/cluster-merge.ts`), and knows new nodes' probation.
  */
 export const MERGE = "merge";
 

@@ -9,7 +9,7 @@ export interface Purged {
   readonly kind: "purged";
   /** The message ID. 0 means "these versions are stale": remove them even if pinned, and send no ack. */
   readonly id: number;
-  /** The evicted versions, encoded by `purge/packed-keys.ts`. */
+  /** The evicted versions, encoded by `eviction/packed-keys.ts`. */
   readonly versions: Uint8Array;
 }
 
@@ -60,7 +60,7 @@ export interface AbsenceReply {
 /** Reports keys that clients read at the sender, so that other replicas do not evict them. No reply. */
 export interface Used {
   readonly kind: "used";
-  /** The keys' slots and hashes, encoded by `purge/packed-keys.ts`. */
+  /** The keys' slots and hashes, encoded by `eviction/packed-keys.ts`. */
   readonly keys: Uint8Array;
 }
 

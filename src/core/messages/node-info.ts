@@ -39,7 +39,7 @@ export interface Report {
 
 export type ReportMessage = AskReport | Report;
 
-/** Asks whether the receiver is in sync, for /safez (`node/safe-to-stop-check.ts`). */
+/** Asks whether the receiver is in sync, for /safez (`lifecycle/safe-to-stop-check.ts`). */
 export interface SafetyQuery {
   readonly kind: "safetyQuery";
   /** When the query was sent, in the sender's monotonic clock. */
@@ -55,7 +55,7 @@ export interface SafetyReply {
   readonly isInSync: boolean;
 }
 
-/** Tells a member that the sender is shutting down, or replies to that (`node/graceful-stop.ts`). */
+/** Tells a member that the sender is shutting down, or replies to that (`lifecycle/graceful-stop.ts`). */
 export interface Stopping {
   readonly kind: "stopping";
   readonly isStopping: boolean;

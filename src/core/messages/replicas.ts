@@ -3,7 +3,7 @@
 // so that no quorum spans two rings. The two nodes then exchange their member records.
 
 import type { RingId, Slot } from "../../base/ids.ts";
-import type { InvalidationRules } from "../store/invalidation-rules.ts";
+import type { InvalidationRules } from "../store/invalidation-table.ts";
 import type { Entry, Outcome } from "./values.ts";
 
 /** Reads a replica's entry for one key, including a tombstone or an expired entry. */

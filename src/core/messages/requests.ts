@@ -276,7 +276,7 @@ export interface ConfirmRequest {
 export interface UseRequest {
   readonly kind: "use";
   readonly id: number;
-  /** The keys' slots and hashes, encoded by `purge/packed-keys.ts`. */
+  /** The keys' slots and hashes, encoded by `eviction/packed-keys.ts`. */
   readonly keys: Uint8Array;
 }
 

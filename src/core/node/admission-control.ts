@@ -38,7 +38,7 @@ const BUSY_MS = 250;
 const RETRY_AFTER_MS = TARGET_MS;
 
 /** Admits or rejects client frames by their queueing delay. Times are monotonic milliseconds. */
-export class Admission {
+export class AdmissionControl {
   #standingSinceMs = Number.POSITIVE_INFINITY;
   #lastAboveMs = Number.NEGATIVE_INFINITY;
   #busyMs = Number.NEGATIVE_INFINITY;

@@ -7,9 +7,11 @@ import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { LegacyLockWaiters } from "../compatibility/legacy-lock-waiters.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
-import type { AccessReports } from "../eviction/key-access-reports.ts";
-import type { Channels } from "../feeds/pub-sub-channels.ts";
+import type { KeyAccessReports } from "../eviction/key-access-reports.ts";
+import type { PubSubChannels } from "../feeds/pub-sub-channels.ts";
 import type { SubscriberQueues } from "../feeds/subscriber-queues.ts";
+import type { RingLifecycle } from "../lifecycle/ring-lifecycle.ts";
+import type { LiveClusterView } from "../liveness/live-cluster-view.ts";
 import type { LoadLeases } from "../loading/load-leases.ts";
 import type { LockQueues } from "../locks/lock-queues.ts";
 import { isInRing } from "../messages/members.ts";
@@ -17,14 +19,12 @@ import type { CommandReply, Failure, FollowReply, Topology } from "../messages/r
 import type { ClientRequest, FollowRequest } from "../messages/requests.ts";
 import { updateOf } from "../messages/topology-updates.ts";
 import type { NodeCoreOptions } from "../options.ts";
+import type { MajorityLossRecovery } from "../recovery/majority-loss-recovery.ts";
 import { REQUEST_KINDS } from "../requests/request-kinds.ts";
 import { isFromLoader } from "../shared/entry-metadata.ts";
 import type { ClientHandle, Input, Now } from "../state-machine.ts";
 import type { ChangeLog } from "../store/change-log.ts";
-import { Admission } from "./admission-control.ts";
-import type { Cluster } from "./cluster.ts";
-import type { Recovery } from "./recovery/majority-loss-recovery.ts";
-import type { RingLifecycle } from "./ring-lifecycle.ts";
+import { AdmissionControl } from "./admission-control.ts";
 
 /** The most request ids in one `overloaded` reply. */
 const REFUSED_IDS_MAX = 4_096;
@@ -33,17 +33,17 @@ const SERVING_MS = 50;
 
 export interface ClientsParts {
   readonly options: NodeCoreOptions;
-  readonly cluster: Cluster;
+  readonly cluster: LiveClusterView;
   readonly coordinator: Coordinator;
   readonly ringLifecycle: RingLifecycle;
-  readonly recovery: Recovery;
+  readonly recovery: MajorityLossRecovery;
   readonly outbox: Outbox;
   readonly loads: LoadLeases;
   readonly legacyLockWaiters: LegacyLockWaiters;
   readonly lockQueues: LockQueues;
-  readonly uses: AccessReports;
+  readonly uses: KeyAccessReports;
   readonly feeds: SubscriberQueues;
-  readonly channels: Channels;
+  readonly channels: PubSubChannels;
   readonly changes: ChangeLog | undefined;
 }
 
@@ -59,7 +59,7 @@ function isNeverShed(request: ClientRequest): boolean {
 /** Dispatches client requests and publishes the topology. */
 export class ClientDispatcher {
   readonly #parts: ClientsParts;
-  readonly #admission = new Admission();
+  readonly #admission = new AdmissionControl();
   /** The topology last sent to all clients; `undefined` until the first client connects. */
   #published: Topology | undefined;
   #isTopologyStale = false;

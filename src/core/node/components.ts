@@ -8,24 +8,37 @@ import type { SlotStates } from "../cluster/slot-states.ts";
 import type { LargeCollections } from "../collections/large-collections.ts";
 import type { LegacyLockWaiters } from "../compatibility/legacy-lock-waiters.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
-import type { AccessReports } from "../eviction/key-access-reports.ts";
-import type { PinnedQuota } from "../eviction/pinned-quota.ts";
+import type { KeyAccessReports } from "../eviction/key-access-reports.ts";
+import type { PurgeNotices } from "../eviction/purge-notices.ts";
 import type { KeyChanges } from "../feeds/key-changes.ts";
-import type { Channels } from "../feeds/pub-sub-channels.ts";
+import type { PubSubChannels } from "../feeds/pub-sub-channels.ts";
 import type { SubscriberQueues } from "../feeds/subscriber-queues.ts";
 import type { InvalidationSync } from "../invalidation/invalidation-sync.ts";
+import type { GracefulStop } from "../lifecycle/graceful-stop.ts";
+import type { MovedSlotCleanup } from "../lifecycle/moved-slot-cleanup.ts";
+import type { RingLifecycle } from "../lifecycle/ring-lifecycle.ts";
+import type { SafeToStopCheck } from "../lifecycle/safe-to-stop-check.ts";
+import type { SnapshotRestoreState } from "../lifecycle/snapshot-restore-state.ts";
+import type { ClockSkewMonitor } from "../liveness/clock-skew-monitor.ts";
+import type { Heartbeats } from "../liveness/heartbeats.ts";
+import type { IdleDetector } from "../liveness/idle-detector.ts";
+import type { LiveClusterView } from "../liveness/live-cluster-view.ts";
+import type { MembershipLease } from "../liveness/membership-lease.ts";
+import type { OutageMonitor } from "../liveness/outage-monitor.ts";
+import type { SkewCorrectedClock } from "../liveness/skew-corrected-clock.ts";
 import type { LoadLeases } from "../loading/load-leases.ts";
 import type { LockQueues } from "../locks/lock-queues.ts";
-import type { PurgeNotices } from "../purge/purge-notices.ts";
+import type { PinnedQuota } from "../quota/pinned-quota.ts";
 import type { Probation } from "../rebalance/probation.ts";
+import type { RecoveryComponents } from "../recovery/recovery-components.ts";
 import type { CopyScheduler } from "../repair/copy-scheduler.ts";
 import type { HintedHandoff } from "../repair/hinted-handoff.ts";
-import type { CatchUp } from "../repair/missed-write-catch-up.ts";
+import type { MissedWriteCatchUp } from "../repair/missed-write-catch-up.ts";
 import type { CopyCounts } from "../repair/slot-copy-job.ts";
 import type { SnapshotHandoff } from "../repair/snapshot-handoff.ts";
-import type { OperationTable } from "../replica/deduplication-table.ts";
-import type { Acceptor } from "../replica/paxos-acceptor.ts";
-import type { Promises } from "../replica/paxos-promises.ts";
+import type { DeduplicationTable } from "../replica/deduplication-table.ts";
+import type { PaxosAcceptor } from "../replica/paxos-acceptor.ts";
+import type { PaxosPromises } from "../replica/paxos-promises.ts";
 import type { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { WarmStart } from "../shared/warm-start.ts";
@@ -33,20 +46,7 @@ import type { ChangeLog } from "../store/change-log.ts";
 import type { Store } from "../store/store.ts";
 import type { CommitParticipant } from "../transactions/commit-participant.ts";
 import type { ClientDispatcher } from "./client-dispatcher.ts";
-import type { ClockSkewMonitor } from "./clock-skew-monitor.ts";
-import type { Cluster } from "./cluster.ts";
-import type { GracefulStop } from "./graceful-stop.ts";
-import type { Heartbeats } from "./heartbeats.ts";
-import type { IdleDetector } from "./idle-detector.ts";
-import type { ViewLease } from "./membership-lease.ts";
-import type { MovedSlotCleanup } from "./moved-slot-cleanup.ts";
-import type { OutageMonitor } from "./outage-monitor.ts";
 import type { PeerDispatcher } from "./peer-dispatcher.ts";
-import type { RecoveryComponents } from "./recovery/recovery-components.ts";
-import type { RingLifecycle } from "./ring-lifecycle.ts";
-import type { SafetyCheck } from "./safe-to-stop-check.ts";
-import type { SkewCorrectedClock } from "./skew-corrected-clock.ts";
-import type { SnapshotData } from "./snapshot-restore-state.ts";
 
 export interface NodeCorePorts {
   readonly store: Store;
@@ -64,17 +64,17 @@ export interface ClusterComponents {
   readonly outbox: Outbox;
   readonly heartbeats: Heartbeats;
   readonly clock: HybridClock;
-  readonly clockWatch: ClockSkewMonitor;
+  readonly clockSkew: ClockSkewMonitor;
   readonly slots: SlotStates;
-  readonly loaded: SnapshotData;
-  readonly cluster: Cluster;
-  readonly lease: ViewLease;
+  readonly loaded: SnapshotRestoreState;
+  readonly cluster: LiveClusterView;
+  readonly lease: MembershipLease;
 }
 
 /** Eviction that the replicas of a key agree on. */
 export interface EvictionComponents {
   readonly notices: PurgeNotices;
-  readonly uses: AccessReports;
+  readonly uses: KeyAccessReports;
   readonly quota: PinnedQuota;
 }
 
@@ -86,12 +86,12 @@ export interface LockComponents {
 
 /** This node's copy of the data. */
 export interface ReplicaComponents {
-  readonly operations: OperationTable;
-  readonly promises: Promises;
+  readonly operations: DeduplicationTable;
+  readonly promises: PaxosPromises;
   readonly cutoffs: PendingCutoffs;
   readonly transactions: CommitParticipant;
   readonly replica: Replica;
-  readonly acceptor: Acceptor;
+  readonly acceptor: PaxosAcceptor;
   readonly largeCollections: LargeCollections;
 }
 
@@ -99,17 +99,17 @@ export interface ReplicaComponents {
 export interface RepairComponents {
   readonly invalidationSync: InvalidationSync;
   readonly hints: HintedHandoff;
-  readonly fill: CopyScheduler;
+  readonly copyScheduler: CopyScheduler;
   readonly snapshotHandoff: SnapshotHandoff;
   readonly copied: CopyCounts;
-  readonly catchUp: CatchUp;
+  readonly catchUp: MissedWriteCatchUp;
 }
 
 /** Key events and pub/sub. */
 export interface FeedComponents {
   readonly feeds: SubscriberQueues;
   readonly keyChanges: KeyChanges;
-  readonly channels: Channels;
+  readonly channels: PubSubChannels;
 }
 
 /** Reads, writes and loads on behalf of clients. */
@@ -132,7 +132,7 @@ export interface DispatchComponents {
   readonly clients: ClientDispatcher;
   readonly peers: PeerDispatcher;
   readonly foreignSlots: MovedSlotCleanup;
-  readonly safety: SafetyCheck;
+  readonly safety: SafeToStopCheck;
 }
 
 export type NodeComponents = ClusterComponents &

@@ -8,32 +8,45 @@ import { SlotStates } from "../cluster/slot-states.ts";
 import { LargeCollections } from "../collections/large-collections.ts";
 import { LegacyLockWaiters } from "../compatibility/legacy-lock-waiters.ts";
 import { Coordinator } from "../coordinator/coordinator.ts";
-import { AccessReports } from "../eviction/key-access-reports.ts";
-import { PinnedQuota } from "../eviction/pinned-quota.ts";
+import { KeyAccessReports } from "../eviction/key-access-reports.ts";
+import { OtherSlotHolders } from "../eviction/other-slot-holders.ts";
+import { PurgeHistory } from "../eviction/purge-history.ts";
+import { PurgeLog } from "../eviction/purge-log.ts";
+import { PurgeNotices } from "../eviction/purge-notices.ts";
 import { KeyChanges } from "../feeds/key-changes.ts";
-import { Channels } from "../feeds/pub-sub-channels.ts";
+import { PubSubChannels } from "../feeds/pub-sub-channels.ts";
 import { SubscriberQueues } from "../feeds/subscriber-queues.ts";
 import { InvalidationSync } from "../invalidation/invalidation-sync.ts";
+import { GracefulStop } from "../lifecycle/graceful-stop.ts";
+import { MovedSlotCleanup } from "../lifecycle/moved-slot-cleanup.ts";
+import { RingLifecycle } from "../lifecycle/ring-lifecycle.ts";
+import { SafeToStopCheck } from "../lifecycle/safe-to-stop-check.ts";
+import { SnapshotRestoreState } from "../lifecycle/snapshot-restore-state.ts";
+import { ClockSkewMonitor } from "../liveness/clock-skew-monitor.ts";
+import { Heartbeats } from "../liveness/heartbeats.ts";
+import { IdleDetector } from "../liveness/idle-detector.ts";
+import { type ClusterListener, LiveClusterView } from "../liveness/live-cluster-view.ts";
+import { MembershipLease } from "../liveness/membership-lease.ts";
+import { OutageMonitor } from "../liveness/outage-monitor.ts";
+import { SkewCorrectedClock } from "../liveness/skew-corrected-clock.ts";
 import { LoadLeases } from "../loading/load-leases.ts";
 import { LockQueues } from "../locks/lock-queues.ts";
 import { RECOVERY } from "../messages/capabilities.ts";
 import { MessageIds } from "../messages/message-ids.ts";
 import type { Entry } from "../messages/values.ts";
 import type { NodeCoreOptions } from "../options.ts";
-import { PurgeLog } from "../purge/evicted-keys-log.ts";
-import { SlotPeers } from "../purge/other-slot-holders.ts";
-import { PurgeHistory } from "../purge/purge-history.ts";
-import { PurgeNotices } from "../purge/purge-notices.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
+import { PinnedQuota } from "../quota/pinned-quota.ts";
 import { Probation } from "../rebalance/probation.ts";
+import { createRecoveryComponents } from "../recovery/recovery-components.ts";
 import { CopyScheduler } from "../repair/copy-scheduler.ts";
 import { HintedHandoff } from "../repair/hinted-handoff.ts";
-import { CatchUp } from "../repair/missed-write-catch-up.ts";
+import { MissedWriteCatchUp } from "../repair/missed-write-catch-up.ts";
 import { noCopies } from "../repair/slot-copy-job.ts";
 import { SnapshotHandoff } from "../repair/snapshot-handoff.ts";
-import { OperationTable } from "../replica/deduplication-table.ts";
-import { Acceptor } from "../replica/paxos-acceptor.ts";
-import { Promises } from "../replica/paxos-promises.ts";
+import { DeduplicationTable } from "../replica/deduplication-table.ts";
+import { PaxosAcceptor } from "../replica/paxos-acceptor.ts";
+import { PaxosPromises } from "../replica/paxos-promises.ts";
 import { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import { Replica } from "../replica/replica.ts";
 import { ORIGIN_MAX, readPrepared } from "../replica/write-intents.ts";
@@ -43,8 +56,6 @@ import { BATCH_SEQ_MIN, isPrepared } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 import { CommitParticipant } from "../transactions/commit-participant.ts";
 import { ClientDispatcher } from "./client-dispatcher.ts";
-import { ClockSkewMonitor } from "./clock-skew-monitor.ts";
-import { Cluster, type ClusterListener } from "./cluster.ts";
 import type {
   ClusterComponents,
   CoordinatorComponents,
@@ -58,18 +69,7 @@ import type {
   RepairComponents,
   ReplicaComponents,
 } from "./components.ts";
-import { GracefulStop } from "./graceful-stop.ts";
-import { Heartbeats } from "./heartbeats.ts";
-import { IdleDetector } from "./idle-detector.ts";
-import { ViewLease } from "./membership-lease.ts";
-import { MovedSlotCleanup } from "./moved-slot-cleanup.ts";
-import { OutageMonitor } from "./outage-monitor.ts";
 import { PeerDispatcher } from "./peer-dispatcher.ts";
-import { createRecoveryComponents } from "./recovery/recovery-components.ts";
-import { RingLifecycle } from "./ring-lifecycle.ts";
-import { SafetyCheck } from "./safe-to-stop-check.ts";
-import { SkewCorrectedClock } from "./skew-corrected-clock.ts";
-import { SnapshotData } from "./snapshot-restore-state.ts";
 
 /** A snapshot may lack the writes of this many ms before it, because of replication lag and clock skew. */
 const LATE_WRITES_MS = 5_000;
@@ -95,7 +95,7 @@ interface Setup extends NodeCorePorts {
 /** The dependencies that nearly every component has. */
 interface Shared extends Pick<ClusterComponents, "clock" | "outbox" | "slots"> {
   readonly store: Store;
-  readonly view: Cluster;
+  readonly view: LiveClusterView;
   readonly purges: PurgeHistory;
   nextId(): number;
   isTimeKnown(now: Now): boolean;
@@ -109,11 +109,11 @@ export function createComponents(given: Omit<Setup, "later">): NodeComponents {
   const setup: Setup = { ...given, later: () => all };
   const { store, prng } = setup;
   const membership = createCluster(setup);
-  const { cluster, clock, clockWatch, outbox, slots, loaded } = membership;
+  const { cluster, clock, clockSkew, outbox, slots, loaded } = membership;
   const messageIds = new MessageIds(prng.fork("message ids"));
   const nextId = () => messageIds.next();
-  const isTimeKnown = (at: Now) => clockWatch.isTimeKnown(at);
-  const peers = new SlotPeers(cluster);
+  const isTimeKnown = (at: Now) => clockSkew.isTimeKnown(at);
+  const peers = new OtherSlotHolders(cluster);
   const log = new PurgeLog();
   const purges = new PurgeHistory({ log, store, slots, peers }, loaded.isKept);
   const shared = { store, clock, view: cluster, outbox, slots, nextId, isTimeKnown, purges };
@@ -143,7 +143,7 @@ function createCluster({ options, store, hashes, prng, warm, hooks, now, later }
     outbox,
   );
   const clock = new HybridClock(clockSkewMsMax);
-  const loaded = new SnapshotData(store, warm);
+  const loaded = new SnapshotRestoreState(store, warm);
   const parts = {
     ...{ options, hashes, prng, heartbeats, slots },
     formerMembers: () => loaded.formerMembers,
@@ -155,18 +155,18 @@ function createCluster({ options, store, hashes, prng, warm, hooks, now, later }
     isAwaitingRecovery: () =>
       options.recover !== "never" && cluster.ringMemberIds().length > 2 && later().recovery.isMajorityLost,
   };
-  const cluster: Cluster = new Cluster(parts, hooks.listener, now);
-  const clockWatch = new ClockSkewMonitor({ time, heartbeats, clock, cluster, outbox, clockSkewMsMax });
-  const lease = new ViewLease({
+  const cluster: LiveClusterView = new LiveClusterView(parts, hooks.listener, now);
+  const clockSkew = new ClockSkewMonitor({ time, heartbeats, clock, cluster, outbox, clockSkewMsMax });
+  const lease = new MembershipLease({
     self: options.id,
     leaseMs: options.membership.leaseMs,
     ringMemberIds: () => cluster.ringMemberIds(),
     answeredMs: (member) => heartbeats.answeredMs(member),
   });
-  return { time, outbox, heartbeats, clock, clockWatch, slots, loaded, cluster, lease };
+  return { time, outbox, heartbeats, clock, clockSkew, slots, loaded, cluster, lease };
 }
 
-function createEviction(base: Base, log: PurgeLog, peers: SlotPeers): EvictionComponents {
+function createEviction(base: Base, log: PurgeLog, peers: OtherSlotHolders): EvictionComponents {
   const { shared, hooks, later } = base;
   const { store, purges } = shared;
   const suspect = (key: string) => later().coordinator.reads.suspect(key);
@@ -176,7 +176,7 @@ function createEviction(base: Base, log: PurgeLog, peers: SlotPeers): EvictionCo
     suspect,
     mayBeStale: (member, slot, at) => hooks.askToCompare(member, slot, at),
   });
-  const uses = new AccessReports({ ...shared, peers });
+  const uses = new KeyAccessReports({ ...shared, peers });
   const quota = new PinnedQuota(shared);
   store.listen({
     purged: (purged, tombstone) => purges.purged(purged, tombstone),
@@ -191,7 +191,7 @@ function createReplica(base: Base, earlier: EvictionComponents & LockComponents)
   const { shared, store, warm, now, later } = base;
   const { quota, legacyLockWaiters, lockQueues } = earlier;
   const { operationsMax, requestMsMax, clockSkewMsMax } = base.options.replication;
-  const operations = new OperationTable(operationsMax);
+  const operations = new DeduplicationTable(operationsMax);
   const largeCollections = new LargeCollections();
   const onStored = (entry: Entry, at: Now) => {
     later().loads.stored(entry.key, entry.version, at);
@@ -211,11 +211,11 @@ function createReplica(base: Base, earlier: EvictionComponents & LockComponents)
     onSettled: onStored,
     repair: (key, at) => later().coordinator.reads.repair(key, at),
   });
-  const promises = new Promises();
+  const promises = new PaxosPromises();
   const cutoffs = new PendingCutoffs({ ...shared, startedMs: now.monoMs });
   const copies = { ...shared, operations, promises, cutoffs, transactions, clockSkewMsMax, onStored };
-  const replica = new Replica({ ...copies, onDemand: (slot) => later().fill.demand(slot) });
-  const acceptor = new Acceptor(copies, replica);
+  const replica = new Replica({ ...copies, onDemand: (slot) => later().copyScheduler.demand(slot) });
+  const acceptor = new PaxosAcceptor(copies, replica);
   return { operations, promises, cutoffs, transactions, replica, acceptor, largeCollections };
 }
 
@@ -232,7 +232,7 @@ function createRepair(base: Base, earlier: ReplicaComponents): RepairComponents 
     acceptor,
   });
   const invalidationSync = new InvalidationSync({ ...shared, hints, promises });
-  const fill = new CopyScheduler({
+  const copyScheduler = new CopyScheduler({
     ...shared,
     leftGraceMs: options.membership.deadGraceMs,
     startedMs: now.monoMs,
@@ -255,7 +255,7 @@ function createRepair(base: Base, earlier: ReplicaComponents): RepairComponents 
     promises,
     transactions,
   });
-  const catchUp = new CatchUp({
+  const catchUp = new MissedWriteCatchUp({
     ...shared,
     flagShared: (member) => hooks.flagShared(member),
     flagForRepair: (flagged) => {
@@ -267,7 +267,7 @@ function createRepair(base: Base, earlier: ReplicaComponents): RepairComponents 
     hints,
     isWanted: () => cluster.isRestoreWindowOpen && loaded.predates(later().bootstrap.id),
   });
-  return { invalidationSync, hints, fill, copied, catchUp, snapshotHandoff };
+  return { invalidationSync, hints, copyScheduler, copied, catchUp, snapshotHandoff };
 }
 
 function createFeeds({ shared, store, options }: Base): FeedComponents {
@@ -276,7 +276,7 @@ function createFeeds({ shared, store, options }: Base): FeedComponents {
     onWatching: (isWatching) => store.observe?.(isWatching ? keyChanges : undefined),
   });
   const keyChanges: KeyChanges = new KeyChanges({ ...shared, feeds });
-  const channels = new Channels({ ...shared, feeds, valueBytesMax: options.valueBytesMax });
+  const channels = new PubSubChannels({ ...shared, feeds, valueBytesMax: options.valueBytesMax });
   return { feeds, keyChanges, channels };
 }
 
@@ -284,7 +284,7 @@ function createCoordinator(
   base: Base,
   earlier: EvictionComponents & ReplicaComponents & RepairComponents & FeedComponents,
 ): CoordinatorComponents {
-  const { shared, options, hashes, outbox, clockWatch, lease, later } = base;
+  const { shared, options, hashes, outbox, clockSkew, lease, later } = base;
   const { keyChanges, replica, acceptor, transactions, hints, quota, catchUp, promises, cutoffs } = earlier;
   const originOf = (member: MemberId) => Math.min(ORIGIN_MAX, hashes.hash32(member));
   const origin = originOf(options.id);
@@ -303,8 +303,8 @@ function createCoordinator(
     },
     {
       isBehind: () => catchUp.isBehind,
-      writeObstacle: (at) => clockWatch.writeObstacle(at),
-      readObstacle: (at) => clockWatch.readObstacle(at),
+      writeObstacle: (at) => clockSkew.writeObstacle(at),
+      readObstacle: (at) => clockSkew.readObstacle(at),
       hasLease: (at) => lease.isHeld(at) && !later().isolation.mayBeBehind,
       silenceMs: (at) => lease.silenceMs(at),
       valueBytesMax: options.valueBytesMax,
@@ -322,13 +322,13 @@ function createCoordinator(
 function createLifecycle(base: Base, earlier: RepairComponents & CoordinatorComponents): LifecycleComponents {
   const { shared, options, hashes, prng, cluster, heartbeats, slots, outbox, loaded, warm, hooks, now } =
     base;
-  const { fill, hints, copied, coordinator } = earlier;
+  const { copyScheduler, hints, copied, coordinator } = earlier;
   const machineZone = options.zone === "" ? options.machineZone : "";
   const probation = new Probation(options.probationMs);
   const ringLifecycle = new RingLifecycle({
     probation,
     cluster,
-    fill,
+    copyScheduler,
     hints,
     slots,
     outbox,
@@ -359,7 +359,7 @@ function createDispatchers(
   const services = { ...shared, ...earlier };
   const clients = new ClientDispatcher({ ...services, options, changes });
   const foreignSlots = new MovedSlotCleanup(services);
-  const safety = new SafetyCheck(services);
+  const safety = new SafeToStopCheck(services);
   const peers = new PeerDispatcher({ ...services, clients, safety, isInSync: hooks.isInSync });
   return { clients, peers, foreignSlots, safety };
 }

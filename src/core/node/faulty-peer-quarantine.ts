@@ -13,8 +13,8 @@
 import type { MemberId } from "../../base/ids.ts";
 import { stampOf } from "../cluster/hybrid-clock.ts";
 import type { NodeEvent } from "../events.ts";
+import { unpackVersions } from "../eviction/packed-keys.ts";
 import type { PeerMessage } from "../messages/message.ts";
-import { unpackVersions } from "../purge/packed-keys.ts";
 
 /** The ways in which a member can send a message that no correct node would send. */
 export type Offence = "version" | "record" | "members" | "owner";
@@ -37,7 +37,7 @@ interface Record {
 }
 
 /** Counts each member's invalid messages, and quarantines members that keep sending them. */
-export class Quarantine {
+export class FaultyPeerQuarantine {
   readonly #records = new Map<MemberId, Record>();
 
   /** Whether the member is quarantined now. */

@@ -9,22 +9,29 @@ import type { MemberId, RingId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
-import type { AccessReports } from "../eviction/key-access-reports.ts";
-import type { PinnedQuota } from "../eviction/pinned-quota.ts";
-import type { Channels } from "../feeds/pub-sub-channels.ts";
+import type { KeyAccessReports } from "../eviction/key-access-reports.ts";
+import type { PurgeHistory } from "../eviction/purge-history.ts";
+import type { PurgeNotices } from "../eviction/purge-notices.ts";
+import type { PubSubChannels } from "../feeds/pub-sub-channels.ts";
 import type { SubscriberQueues } from "../feeds/subscriber-queues.ts";
 import type { InvalidationSync } from "../invalidation/invalidation-sync.ts";
+import type { GracefulStop } from "../lifecycle/graceful-stop.ts";
+import type { SafeToStopCheck } from "../lifecycle/safe-to-stop-check.ts";
+import type { SnapshotRestoreState } from "../lifecycle/snapshot-restore-state.ts";
+import { type Heartbeats, LONG_STALL_MS } from "../liveness/heartbeats.ts";
+import type { LiveClusterView } from "../liveness/live-cluster-view.ts";
 import type { GossipMessage } from "../messages/members.ts";
 import type { PeerMessage } from "../messages/message.ts";
 import type { ClearReplica, Pull, PullLoaded, PullNewer, Replicate } from "../messages/replicas.ts";
-import type { PurgeHistory } from "../purge/purge-history.ts";
-import type { PurgeNotices } from "../purge/purge-notices.ts";
+import type { PinnedQuota } from "../quota/pinned-quota.ts";
+import type { ClusterMerge } from "../recovery/cluster-merge.ts";
+import type { IsolationGuard } from "../recovery/isolation-guard.ts";
 import type { CopyScheduler } from "../repair/copy-scheduler.ts";
 import type { HintedHandoff } from "../repair/hinted-handoff.ts";
-import type { CatchUp } from "../repair/missed-write-catch-up.ts";
+import type { MissedWriteCatchUp } from "../repair/missed-write-catch-up.ts";
 import { answerPull } from "../repair/pull-handler.ts";
 import type { SnapshotHandoff } from "../repair/snapshot-handoff.ts";
-import type { Acceptor } from "../replica/paxos-acceptor.ts";
+import type { PaxosAcceptor } from "../replica/paxos-acceptor.ts";
 import type { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Input, Now } from "../state-machine.ts";
@@ -32,43 +39,36 @@ import { isPrepared } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 import type { CommitParticipant } from "../transactions/commit-participant.ts";
 import type { ClientDispatcher } from "./client-dispatcher.ts";
-import type { Cluster } from "./cluster.ts";
-import { hasForgedVersion, type Offence, Quarantine } from "./faulty-peer-quarantine.ts";
-import type { GracefulStop } from "./graceful-stop.ts";
-import { type Heartbeats, LONG_STALL_MS } from "./heartbeats.ts";
-import type { ClusterMerge } from "./recovery/cluster-merge.ts";
-import type { IsolationGuard } from "./recovery/isolation-guard.ts";
-import type { SafetyCheck } from "./safe-to-stop-check.ts";
-import type { SnapshotData } from "./snapshot-restore-state.ts";
+import { FaultyPeerQuarantine, hasForgedVersion, type Offence } from "./faulty-peer-quarantine.ts";
 
 export interface PeersParts {
-  readonly cluster: Cluster;
+  readonly cluster: LiveClusterView;
   readonly heartbeats: Heartbeats;
   readonly outbox: Outbox;
   readonly store: Store;
   readonly slots: SlotStates;
   readonly replica: Replica;
-  readonly acceptor: Acceptor;
+  readonly acceptor: PaxosAcceptor;
   readonly cutoffs: PendingCutoffs;
   readonly transactions: CommitParticipant;
   readonly coordinator: Coordinator;
   readonly hints: HintedHandoff;
-  readonly fill: CopyScheduler;
+  readonly copyScheduler: CopyScheduler;
   readonly snapshotHandoff: SnapshotHandoff;
-  readonly catchUp: CatchUp;
+  readonly catchUp: MissedWriteCatchUp;
   readonly clients: ClientDispatcher;
   readonly invalidationSync: InvalidationSync;
   readonly purges: PurgeHistory;
   readonly notices: PurgeNotices;
-  readonly uses: AccessReports;
+  readonly uses: KeyAccessReports;
   readonly feeds: SubscriberQueues;
-  readonly channels: Channels;
+  readonly channels: PubSubChannels;
   readonly quota: PinnedQuota;
-  readonly safety: SafetyCheck;
+  readonly safety: SafeToStopCheck;
   readonly stop: GracefulStop;
   readonly merge: ClusterMerge;
   readonly isolation: IsolationGuard;
-  readonly loaded: SnapshotData;
+  readonly loaded: SnapshotRestoreState;
   /** Whether all replicas on this node are in sync and no hints await handoff. */
   isInSync(): boolean;
 }
@@ -76,7 +76,7 @@ export interface PeersParts {
 /** Dispatches peer messages. `realNow` is the raw local clock; `now` is corrected for clock skew. */
 export class PeerDispatcher {
   readonly #parts: PeersParts;
-  readonly #quarantine = new Quarantine();
+  readonly #quarantine = new FaultyPeerQuarantine();
 
   constructor(parts: PeersParts) {
     this.#parts = parts;
@@ -161,14 +161,14 @@ export class PeerDispatcher {
   /** The member is unreachable: operations that wait for it continue without it. */
   lost(member: MemberId, now: Now): void {
     this.#parts.coordinator.memberLost(member, now);
-    this.#parts.fill.memberLost(member, now);
+    this.#parts.copyScheduler.memberLost(member, now);
     this.#parts.clients.topologyChanged();
   }
 
   #back(member: MemberId, now: Now): void {
     this.#parts.store.reportNextReads();
     this.#parts.catchUp.begin([member], now);
-    this.#parts.fill.memberBack(member, now);
+    this.#parts.copyScheduler.memberBack(member, now);
     this.#parts.hints.replay(now);
   }
 
@@ -183,7 +183,8 @@ export class PeerDispatcher {
       !this.#parts.cluster.mayBeInSync(from)
     )
       return;
-    const { acceptor, catchUp, clients, cluster, coordinator, fill, hints, outbox, replica } = this.#parts;
+    const { acceptor, catchUp, clients, cluster, coordinator, copyScheduler, hints, outbox, replica } =
+      this.#parts;
     const { cutoffs, invalidationSync } = this.#parts;
     switch (message.kind) {
       case "ping": {
@@ -213,7 +214,7 @@ export class PeerDispatcher {
           clients.noteServed(now);
           this.#syncIfOtherRing(from, message.ringId, realNow);
         }
-        if (message.purpose === "rehearsal") fill.written(message.entry, now);
+        if (message.purpose === "rehearsal") copyScheduler.written(message.entry, now);
         else this.#replicate(from, message, now);
         return;
       case "promise": {
@@ -286,7 +287,7 @@ export class PeerDispatcher {
         outbox.peer(from, { kind: "absenceReply", id: message.id, cause: replica.explainAbsence(message) });
         return;
       case "absenceReply":
-        if (!fill.absenceReplied(from, message, now)) coordinator.absenceReplied(from, message, now);
+        if (!copyScheduler.absenceReplied(from, message, now)) coordinator.absenceReplied(from, message, now);
         return;
       case "used":
       case "idle":
@@ -315,7 +316,7 @@ export class PeerDispatcher {
         return;
       case "pulled":
         if (message.status === "ring") this.#sync(from, realNow);
-        fill.pulled(from, message, now, this.#parts.stop.isAnyHandingOver);
+        copyScheduler.pulled(from, message, now, this.#parts.stop.isAnyHandingOver);
         return;
       case "catchUp":
         this.#catchUp(from, message.id, now);

@@ -9,7 +9,7 @@ import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { HybridClock } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
-import type { PinnedQuota } from "../eviction/pinned-quota.ts";
+import type { PurgeHistory } from "../eviction/purge-history.ts";
 import type { AbsenceReply } from "../messages/eviction-notices.ts";
 import type {
   ClearReplicaReply,
@@ -19,10 +19,10 @@ import type {
   ReplicateReply,
 } from "../messages/replicas.ts";
 import type { ReplicationOptions } from "../options.ts";
-import type { PurgeHistory } from "../purge/purge-history.ts";
+import type { PinnedQuota } from "../quota/pinned-quota.ts";
 import type { HintedHandoff } from "../repair/hinted-handoff.ts";
-import type { Acceptor } from "../replica/paxos-acceptor.ts";
-import type { Promises } from "../replica/paxos-promises.ts";
+import type { PaxosAcceptor } from "../replica/paxos-acceptor.ts";
+import type { PaxosPromises } from "../replica/paxos-promises.ts";
 import type { PendingCutoffs } from "../replica/pending-cutoffs.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { PreparedValues } from "../replica/write-intent-resolver.ts";
@@ -31,7 +31,10 @@ import type { Store } from "../store/store.ts";
 
 /** A state machine that waits for other nodes. Each method may end the task. */
 export interface Task {
-  /** The task's message ID and timer, managed by {@link Tasks}; `undefined` while it is not registered. */
+  /**
+   * The task's message ID and timer, managed by {@link InFlightTasks}; `undefined` while it is not
+   * registered.
+   */
   registration: Registration | undefined;
   timer(now: Now): void;
   memberLost(member: MemberId, now: Now): void;
@@ -67,8 +70,8 @@ export interface TaskContext {
   readonly clock: HybridClock;
   readonly slots: SlotStates;
   readonly replica: Replica;
-  readonly acceptor: Acceptor;
-  readonly promises: Promises;
+  readonly acceptor: PaxosAcceptor;
+  readonly promises: PaxosPromises;
   readonly cutoffs: PendingCutoffs;
   readonly transactions: PreparedValues;
   readonly hints: HintedHandoff;
@@ -109,7 +112,7 @@ export interface Registration extends Alarmed {
 }
 
 /** Registry of the requests that wait for other nodes. The node's limit on requests in flight bounds it. */
-export class Tasks {
+export class InFlightTasks {
   readonly #byId = new NumberMap<Registration>();
   readonly #alarms = new TimerWheel<Registration>();
   readonly #nextId: () => number;

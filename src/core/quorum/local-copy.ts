@@ -20,7 +20,7 @@ export interface Contact {
   isBehind(): boolean;
   /**
    * Whether this node holds its membership lease: it is in contact with enough of the ring to start and
-   * acknowledge quorum operations (`node/membership-lease.ts`).
+   * acknowledge quorum operations (`liveness/membership-lease.ts`).
    */
   hasLease(now: Now): boolean;
   /** Milliseconds since the last heartbeat reply of the member that has been silent longest. */

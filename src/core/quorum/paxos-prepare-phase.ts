@@ -35,8 +35,8 @@ import {
   retryOutcomeOf,
   wasApplied,
 } from "./detect-applied-retry.ts";
-import { PurgeAwareRead } from "./eviction-aware-read.ts";
 import type { Registration, Task, TaskContext } from "./in-flight-tasks.ts";
+import { PurgeAwareRead } from "./purge-aware-read.ts";
 import { type Answer, holdersOf, type ReadRoundResult, type ReadRoundSuccess } from "./read-round.ts";
 import type { WriteBacks } from "./write-backs.ts";
 import { WriteRound, type WriteRoundOwner } from "./write-round.ts";
@@ -123,7 +123,7 @@ type Found = Pick<PrepareSuccess, "entry" | "operations" | "retryOutcomes">;
  * deadline no later than the result's `untilMs`. A write that is rejected or late may still have been stored.
  * To find out, the caller must run a new prepare phase with that write in `asked`.
  */
-export class PrepareRound implements Task, WriteRoundOwner {
+export class PaxosPreparePhase implements Task, WriteRoundOwner {
   registration: Registration | undefined;
   readonly #context: TaskContext;
   readonly #plan: PreparePlan;
@@ -297,7 +297,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
     const replyOf = (id: MemberId) => answers.find(({ member }) => member === id)?.reply;
     const others = list.filter((id) => replyOf(id)?.counts !== true);
     const hasEnded = (id: MemberId): boolean =>
-      (replyOf(id) === undefined ? isRefusing?.(id) : view.hasRestarted?.(id)) === true;
+      (replyOf(id) === undefined ? isRefusing?.(id) : view.hasRestarted(id)) === true;
     return others.length > 0 && others.every(hasEnded);
   }
 

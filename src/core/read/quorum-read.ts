@@ -11,7 +11,7 @@
 // A write-back can fail in four ways (the names are statuses in a replica's reply):
 // - `newer`: a write overtook the read. The coordinator reads again.
 // - A replica cannot store the version. If it is full, the others must form the majority. If it rejects a
-//   valid value as older than its last eviction (`quorum/eviction-aware-read.ts`), the value gets a new
+//   valid value as older than its last eviction (`quorum/purge-aware-read.ts`), the value gets a new
 //   version. A replica on an older release cannot tell whether the value is valid. Then the read reports a
 //   miss, unless the others form a majority.
 // - `ring`, repeatedly: replicas have promised a higher ballot. The coordinator runs a Paxos prepare phase
@@ -26,9 +26,9 @@ import { EXACT, HEADS, PATCHES, PURGES } from "../messages/capabilities.ts";
 import type { ReplicateReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import { attemptAbove, newestAlive } from "../quorum/abandoned-write-versions.ts";
-import { PurgeAwareRead } from "../quorum/eviction-aware-read.ts";
 import type { Registration, Task, TaskContext } from "../quorum/in-flight-tasks.ts";
-import { holdsValue, PrepareRound } from "../quorum/paxos-prepare-phase.ts";
+import { holdsValue, PaxosPreparePhase } from "../quorum/paxos-prepare-phase.ts";
+import { PurgeAwareRead } from "../quorum/purge-aware-read.ts";
 import type { Answer, ReadRoundResult } from "../quorum/read-round.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
 import { LAST_REPLICA_WAIT_MS } from "../shared/failover-timing.ts";
@@ -58,7 +58,7 @@ export type ReadResult =
   | { readonly status: "noQuorum" };
 
 /** One quorum read with read repair. Calls `done` exactly once. */
-export class ReadTask implements Task {
+export class QuorumRead implements Task {
   registration: Registration | undefined;
   readonly #context: TaskContext;
   readonly #request: ReadRequest;
@@ -258,7 +258,7 @@ export class ReadTask implements Task {
     const dead = this.#dead.size > 0 ? { dead: this.#dead } : {};
     const plan = { key, slot, deadlineMs, asked: undefined, rejectedVersion, ...dead };
     const above = Math.max(this.#newest?.version ?? 0, ...this.#dead.keys());
-    new PrepareRound(this.#context, plan, above, (promised, at) => {
+    new PaxosPreparePhase(this.#context, plan, above, (promised, at) => {
       if (promised.status === "ok") this.#finish({ status: "ok", entry: promised.entry }, at);
       else this.#finish({ status: "noQuorum" }, at);
     }).start(now);
@@ -306,7 +306,8 @@ export class ReadTask implements Task {
   }
 
   /**
-   * A replica that is still copying discards what a source may have evicted (`purge/stale-value-check.ts`).
+   * A replica that is still copying discards what a source may have evicted
+   * (`eviction/stale-value-check.ts`).
    */
   #willDiscard(member: MemberId): boolean {
     return this.#isBelowFloor && this.#answers.some((each) => each.member === member && !each.reply.counts);

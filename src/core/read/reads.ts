@@ -6,6 +6,7 @@
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { isTooFarAhead, stampOf } from "../cluster/hybrid-clock.ts";
+import { ReadRepairQueue } from "../eviction/read-repair-queue.ts";
 import { replicateOf } from "../messages/replicas.ts";
 import type { GetReply } from "../messages/replies.ts";
 import type {
@@ -17,7 +18,6 @@ import type {
   Want,
 } from "../messages/requests.ts";
 import type { Entry, ReadScope } from "../messages/values.ts";
-import { ReadRepairQueue } from "../purge/read-repair-queue.ts";
 import { isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
@@ -29,7 +29,7 @@ import { compareVersions, isKept, isLive, isPrepared } from "../store/entry.ts";
 import { HEAD } from "../store/value-head.ts";
 import { DeferredReads } from "./deferred-reads.ts";
 import { scanSlots } from "./key-scan.ts";
-import { type ReadResult, ReadTask } from "./quorum-read.ts";
+import { QuorumRead, type ReadResult } from "./quorum-read.ts";
 
 /** How long a background read repair waits for the slowest replica. */
 const REPAIR_WAIT_MS = 1_000;
@@ -90,7 +90,7 @@ export class Reads {
     // `notAfter` is the client's deadline; 0 means none.
     const notAfter = request.notAfter || Number.POSITIVE_INFINITY;
     const deadlineMs = Math.min(now.monoMs + options.requestMsMax, notAfter);
-    new ReadTask(this.#context, { key: request.key, slot, mode, deadlineMs, select }, (result, at) => {
+    new QuorumRead(this.#context, { key: request.key, slot, mode, deadlineMs, select }, (result, at) => {
       this.#requestContext.pending--;
       if (result.status === "ok" && (request.read !== "quorum" || state.hasLease(at))) {
         this.#found(replyTo, request, liveOf(result.entry, at), at);
@@ -175,7 +175,7 @@ export class Reads {
     }
     this.#requestContext.pending++;
     const read = { key, slot, mode: "degraded", deadlineMs: now.monoMs + options.requestMsMax } as const;
-    new ReadTask(this.#context, read, (result, at) => {
+    new QuorumRead(this.#context, read, (result, at) => {
       this.#requestContext.pending--;
       if (result.status === "ok") found(result.entry, at);
       else then(undefined, at);
@@ -309,7 +309,7 @@ export class Reads {
     const deadlineMs = now.monoMs + this.#context.options.requestMsMax;
     // Wait for all replicas, not just a majority: the slowest one may be the one that needs repair.
     const request = { key, slot, mode: "quorum", deadlineMs, othersWaitMs: REPAIR_WAIT_MS } as const;
-    new ReadTask(this.#context, request, then).start(now);
+    new QuorumRead(this.#context, request, then).start(now);
   }
 }
 

@@ -4,7 +4,7 @@
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import { isInRing, type MemberRecord } from "../messages/members.ts";
-import type { FillProgress } from "../repair/slot-copy-job.ts";
+import type { CopyProgress } from "../repair/slot-copy-job.ts";
 import type { RingPlan, RingStateChange } from "./ring-change.ts";
 
 /** The progress of a ring change, as one node sees it. The slot counts cover only that node's work. */
@@ -33,8 +33,8 @@ export interface ChangeStatusInput {
   readonly ringId: RingId | "";
   readonly plan: RingPlan | undefined;
   readonly plannedRingId: RingId | "";
-  readonly preCopy: FillProgress | undefined;
-  readonly warming: FillProgress | undefined;
+  readonly preCopy: CopyProgress | undefined;
+  readonly warming: CopyProgress | undefined;
   readonly monoMs: number;
 }
 
@@ -67,7 +67,7 @@ export function changeStatus(input: ChangeStatusInput): ChangeStatus {
 }
 
 function progressOf(
-  progress: FillProgress | undefined,
+  progress: CopyProgress | undefined,
   monoMs: number,
 ): Pick<ChangeStatus, "slotsDone" | "slotsTotal" | "elapsedMs"> {
   if (progress === undefined) return { slotsDone: 0, slotsTotal: 0, elapsedMs: 0 };

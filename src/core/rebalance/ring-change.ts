@@ -291,7 +291,7 @@ function moveOf(record: MemberRecord): readonly RingStateChange[] {
 /**
  * Whether the member stays in the planned ring. A member marked for eviction stays if it turns out to be
  * alive. A member that asked to leave but now seems dead also stays, until it returns or is marked for
- * eviction: it may only be partitioned and still be serving requests (`node/membership-lease.ts`).
+ * eviction: it may only be partitioned and still be serving requests (`liveness/membership-lease.ts`).
  */
 function isStaying({ ringState, liveness }: MemberRecord): boolean {
   if (ringState === "condemned") return liveness !== "dead";

@@ -12,13 +12,13 @@ import type { Ring } from "../ring/ring.ts";
 import { slotsWith } from "../ring/slots-with.ts";
 import type { Now } from "../state-machine.ts";
 import type { CopySourceCandidates } from "./copy-source-candidates.ts";
-import { Copy, type CopyParts } from "./slot-copy-job.ts";
+import { type CopyParts, SlotCopyJob } from "./slot-copy-job.ts";
 
 export class AntiEntropy {
   readonly #parts: CopyParts;
   readonly #holders: CopySourceCandidates;
   /** The copy job in progress, if any. */
-  copy: Copy | undefined;
+  copy: SlotCopyJob | undefined;
   /** For each member: a 1 for the slots whose comparison skipped it because it was unreachable. */
   readonly #notCompared = new Map<MemberId, Uint8Array>();
   /** Slots that were compared during a ring change. They are compared again when it is complete. */
@@ -52,7 +52,7 @@ export class AntiEntropy {
       // During a ring change the other replicas may all be new and still empty, so also compare with the
       // previous ring's replicas.
       const earlier = view.isSettled ? ring : (this.#holders.previous ?? ring);
-      this.copy = new Copy(this.#parts, {
+      this.copy = new SlotCopyJob(this.#parts, {
         ringId: ring.id,
         isComparison: true,
         slots: wanted,

@@ -15,7 +15,7 @@ import { AntiEntropy } from "./anti-entropy.ts";
 import { CopySourceCandidates } from "./copy-source-candidates.ts";
 import { PreCopy } from "./pre-copy.ts";
 import { ReplicaWarmUp, type WarmingParts } from "./replica-warm-up.ts";
-import type { Copy, FillProgress } from "./slot-copy-job.ts";
+import type { CopyProgress, SlotCopyJob } from "./slot-copy-job.ts";
 
 /**
  * How often unfinished copy jobs are checked for timeouts and retries. A check scans all their slots, so the
@@ -30,7 +30,7 @@ export class CopyScheduler {
   readonly #warming: ReplicaWarmUp;
   readonly #antiEntropy: AntiEntropy;
   readonly #preCopy: PreCopy;
-  readonly #jobs: readonly { readonly copy: Copy | undefined }[];
+  readonly #jobs: readonly { readonly copy: SlotCopyJob | undefined }[];
   #advanceAtMs = Number.POSITIVE_INFINITY;
   /** The current interval between checks of the copy jobs. It doubles while they make no progress. */
   #pauseMs = ADVANCE_MS;
@@ -47,15 +47,15 @@ export class CopyScheduler {
   }
 
   /** The ID of the planned next ring, once this node has copied its data for that ring; else "". */
-  get preparedRingId(): RingId | "" {
-    return this.#preCopy.preparedRingId;
+  get preCopiedRingId(): RingId | "" {
+    return this.#preCopy.preCopiedRingId;
   }
 
-  get preCopyProgress(): FillProgress | undefined {
+  get preCopyProgress(): CopyProgress | undefined {
     return this.#preCopy.progress;
   }
 
-  get warmingProgress(): FillProgress | undefined {
+  get warmingProgress(): CopyProgress | undefined {
     return this.#warming.progress;
   }
 
@@ -65,8 +65,8 @@ export class CopyScheduler {
   }
 
   /** Those of the slots that were not copied in advance for `ring`. */
-  unprepared(ring: Ring, slots: readonly Slot[]): readonly Slot[] {
-    return this.#preCopy.unprepared(ring, slots);
+  notPreCopied(ring: Ring, slots: readonly Slot[]): readonly Slot[] {
+    return this.#preCopy.notPreCopied(ring, slots);
   }
 
   /** Restarts the copy jobs after a ring change, or at startup (no `previous`). Keeps copied slots. */
@@ -169,7 +169,7 @@ export class CopyScheduler {
     return atMs;
   }
 
-  #copies(): readonly Copy[] {
+  #copies(): readonly SlotCopyJob[] {
     return this.#jobs.flatMap(({ copy }) => copy ?? []);
   }
 }

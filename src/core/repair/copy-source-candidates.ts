@@ -5,7 +5,7 @@
 // have not copied the slot when G gains it, only A, B and C have it.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
-import { othersThan } from "../purge/other-slot-holders.ts";
+import { othersThan } from "../eviction/other-slot-holders.ts";
 import { rememberByLists } from "../ring/memoize-list-pairs.ts";
 import type { Ring } from "../ring/ring.ts";
 

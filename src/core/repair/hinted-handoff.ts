@@ -35,7 +35,7 @@ import {
 import type { Entry } from "../messages/values.ts";
 import type { ReplicationOptions } from "../options.ts";
 import { NO_OPERATION } from "../replica/deduplication-table.ts";
-import type { Acceptor } from "../replica/paxos-acceptor.ts";
+import type { PaxosAcceptor } from "../replica/paxos-acceptor.ts";
 import { mayBeRepeated } from "../replica/replica.ts";
 import type { Now } from "../state-machine.ts";
 import { isBatched } from "../store/entry.ts";
@@ -106,7 +106,7 @@ export interface HintsParts {
   repair(key: string, now: Now): void;
   /** Applies a `clear` request to this node's own data in the given slots. */
   clearOwn(message: ClearReplica, now: Now): void;
-  readonly acceptor: Pick<Acceptor, "operationsOf">;
+  readonly acceptor: Pick<PaxosAcceptor, "operationsOf">;
 }
 
 /** Stores the hints that this node keeps for unreachable replicas, and replays them. */

@@ -39,7 +39,7 @@ export interface CatchUpParts {
 }
 
 /** Polls the other members until each has handed off all the writes that this node missed. */
-export class CatchUp {
+export class MissedWriteCatchUp {
   readonly #parts: CatchUpParts;
   readonly #pending = new Map<MemberId, Pending>();
   #sinceMs = 0;

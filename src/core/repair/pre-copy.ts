@@ -1,6 +1,9 @@
 // Pre-copy for rebalancing: copies the slots that this node would gain under a planned ring before the ring
 // changes, so that afterwards only the recent writes have to move. (Live migration of virtual machines does
 // the same: copy first, then a short final pass.)
+//
+// Released fields have older names for it: `rehearsal` and `isRehearsal` in messages, `preparedRingId` in a
+// member's record, and the phase `rehearsing` in the status.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { RingId, Slot } from "../../base/ids.ts";
@@ -9,20 +12,20 @@ import type { Entry } from "../messages/values.ts";
 import type { Ring } from "../ring/ring.ts";
 import type { Now } from "../state-machine.ts";
 import type { CopySourceCandidates } from "./copy-source-candidates.ts";
-import { Copy, type CopyParts, type FillProgress } from "./slot-copy-job.ts";
+import { type CopyParts, type CopyProgress, SlotCopyJob } from "./slot-copy-job.ts";
 
 /** Runs the copy job for a planned ring, and stores the writes that arrive for its slots meanwhile. */
 export class PreCopy {
   readonly #parts: CopyParts;
   readonly #holders: CopySourceCandidates;
   /** The copy job in progress, if any. */
-  copy: Copy | undefined;
+  copy: SlotCopyJob | undefined;
   #ring: Ring | undefined;
   /** The ID of the planned ring for which this node last began a pre-copy, even if it was abandoned. */
   #latestRingId: RingId | "" = "";
   #slots = 0;
   #sinceMs = 0;
-  #preparedRingId: RingId | "" = "";
+  #preCopiedRingId: RingId | "" = "";
 
   constructor(parts: CopyParts, holders: CopySourceCandidates) {
     this.#parts = parts;
@@ -30,12 +33,12 @@ export class PreCopy {
   }
 
   /** The ID of the planned next ring, once this node has copied its data for that ring; else "". */
-  get preparedRingId(): RingId | "" {
-    return this.#preparedRingId;
+  get preCopiedRingId(): RingId | "" {
+    return this.#preCopiedRingId;
   }
 
   /** The pre-copy's progress; `undefined` without a planned ring. */
-  get progress(): FillProgress | undefined {
+  get progress(): CopyProgress | undefined {
     if (this.#ring === undefined) return undefined;
     const slotsDone = this.#slots - (this.copy?.remaining ?? 0);
     return { slotsDone, slotsTotal: this.#slots, sinceMs: this.#sinceMs };
@@ -50,27 +53,27 @@ export class PreCopy {
    * Those of the slots that were not copied in advance for `ring`. An abandoned copy counts too: the member
    * that committed the ring change may have assumed that the data is here.
    */
-  unprepared(ring: Ring, slots: readonly Slot[]): readonly Slot[] {
+  notPreCopied(ring: Ring, slots: readonly Slot[]): readonly Slot[] {
     return ring.id === this.#latestRingId ? [] : slots.filter((slot) => !this.includes(slot));
   }
 
   /** Starts the pre-copy for `ring`; `undefined` cancels the current one. Returns whether a new one began. */
   begin(ring: Ring | undefined, now: Now): boolean {
     if (ring?.id === this.#ring?.id) return false;
-    const prepared = this.#preparedRingId === "" ? undefined : this.#ring;
+    const preCopied = this.#preCopiedRingId === "" ? undefined : this.#ring;
     this.#ring = ring;
     this.copy = undefined;
-    this.#preparedRingId = "";
+    this.#preCopiedRingId = "";
     if (ring === undefined) return false;
     this.#latestRingId = ring.id;
     const { slots, view } = this.#parts;
     // Skip slots that this node holds, is copying under the current ring, or has copied for the last plan.
     const gained = slots.gainedUnder(ring, view.self);
     const wanted =
-      prepared === undefined ? gained : gained.filter((slot) => !prepared.isReplica(slot, view.self));
+      preCopied === undefined ? gained : gained.filter((slot) => !preCopied.isReplica(slot, view.self));
     this.#slots = wanted.length;
     this.#sinceMs = now.monoMs;
-    this.copy = new Copy(this.#parts, {
+    this.copy = new SlotCopyJob(this.#parts, {
       ringId: ring.id,
       isPreCopy: true,
       slots: wanted,
@@ -103,6 +106,6 @@ export class PreCopy {
     if (!this.copy.isDone) return;
     this.copy.notePace(now.monoMs - this.#sinceMs);
     this.copy = undefined;
-    this.#preparedRingId = this.#ring?.id ?? "";
+    this.#preCopiedRingId = this.#ring?.id ?? "";
   }
 }

@@ -10,21 +10,21 @@
 // replica is in sync before that merge, so a delete that only some of them know is not lost. If the ring has
 // changed since this node started, the copies may be on any member.
 //
-// If in-sync copies and trusted snapshots together cannot vouch for a slot (`recovery/copy-trust-rules.ts`),
+// If in-sync copies and trusted snapshots together cannot vouch for a slot (`replica/copy-trust-rules.ts`),
 // the slot is emptied: the remaining copies may hold values that were overwritten or deleted.
 
 import type { Slot } from "../../base/ids.ts";
 import { mark } from "../../base/marks.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
 import { SNAPSHOTS } from "../messages/capabilities.ts";
-import { canVouch } from "../recovery/copy-trust-rules.ts";
 import { forgetSlot, forgettingVersion } from "../replica/clear-after-majority-loss.ts";
+import { canVouch } from "../replica/copy-trust-rules.ts";
 import { rememberByLists } from "../ring/memoize-list-pairs.ts";
 import type { Ring } from "../ring/ring.ts";
 import { PROMISE_MS } from "../shared/failover-timing.ts";
 import type { Now } from "../state-machine.ts";
 import type { CopySourceCandidates } from "./copy-source-candidates.ts";
-import { Copy, type CopyParts, type FillProgress } from "./slot-copy-job.ts";
+import { type CopyParts, type CopyProgress, SlotCopyJob } from "./slot-copy-job.ts";
 
 export interface WarmingParts extends CopyParts {
   /** Whether this node's clock can be trusted. Just after a start it cannot, and copying waits. */
@@ -51,7 +51,7 @@ export class ReplicaWarmUp {
   readonly #parts: WarmingParts;
   readonly #holders: CopySourceCandidates;
   /** The copy job in progress, if any. */
-  copy: Copy | undefined;
+  copy: SlotCopyJob | undefined;
   /** Whether the current job only brings the loaded snapshot up to date. */
   #isRefreshing = false;
   /** Slots that too few in-sync replicas could supply. They are restored from the replicas' snapshots. */
@@ -76,7 +76,7 @@ export class ReplicaWarmUp {
     this.#holders = holders;
   }
 
-  get progress(): FillProgress | undefined {
+  get progress(): CopyProgress | undefined {
     if (this.copy === undefined) return undefined;
     return { slotsDone: this.#slots - this.copy.remaining, slotsTotal: this.#slots, sinceMs: this.#sinceMs };
   }
@@ -134,7 +134,7 @@ export class ReplicaWarmUp {
   #refresh(ring: Ring, now: Now): void {
     const { slots, loadedVersion = 0 } = this.#parts;
     this.#isRefreshing = true;
-    this.copy = new Copy(this.#parts, {
+    this.copy = new SlotCopyJob(this.#parts, {
       ringId: ring.id,
       since: loadedVersion,
       slots: slots.warming(),
@@ -158,7 +158,7 @@ export class ReplicaWarmUp {
     const warming = slots.warming();
     const urgent = warming.filter(isUrgent);
     const others = urgent.length === 0 ? warming : warming.filter((slot) => !isUrgent(slot));
-    this.copy = new Copy(this.#parts, {
+    this.copy = new SlotCopyJob(this.#parts, {
       ringId: ring.id,
       isPlanned: holders.previous !== undefined && others.every((slot) => slots.isGained(slot)),
       slots: urgent.concat(others),
@@ -194,8 +194,7 @@ export class ReplicaWarmUp {
     const candidates = this.#holders.ofFilling(slot, ring);
     const uncopied = candidates.filter((member) => this.copy?.hasCopied(slot, member) !== true);
     const lacking = uncopied.filter(
-      (member) =>
-        ring.isReplica(slot, member) || !view.isUsable(member) || view.hasRestarted?.(member) === true,
+      (member) => ring.isReplica(slot, member) || !view.isUsable(member) || view.hasRestarted(member),
     );
     const lost = lacking.length - filling + Number(!slots.isGained(slot));
     // Without any copy, the writes of a smaller ring before the previous one may be missing too.
@@ -236,11 +235,11 @@ export class ReplicaWarmUp {
     const others = ring.members.map(({ id }) => id).filter((id) => id !== view.self);
     // Any member may have held the slot under a ring that this node never saw: if the nodes stopped one by
     // one, or if the restarted cluster had evicted this node just before it took its place again.
-    const mayHaveMoved = loaded?.isTrusted !== true || view.isRestoreWindowOpen === true;
+    const mayHaveMoved = loaded?.isTrusted !== true || view.isRestoreWindowOpen;
     const asksAll = isOtherRing || (loaded?.isFullRestart === true && mayHaveMoved);
     mark("trusted snapshot merged with all members", asksAll && !isOtherRing && loaded?.isTrusted === true);
     this.#unsourcedSlots = [];
-    this.copy = new Copy(this.#parts, {
+    this.copy = new SlotCopyJob(this.#parts, {
       ringId: ring.id,
       isOfLoaded: true,
       slots: unsourced,
@@ -261,7 +260,7 @@ export class ReplicaWarmUp {
     this.copy.advance(now);
   }
 
-  #finish(copy: Copy, now: Now): void {
+  #finish(copy: SlotCopyJob, now: Now): void {
     const { outbox } = this.#parts;
     const ms = Math.round(now.monoMs - this.#sinceMs);
     outbox.event({ type: "fillFinished", slots: this.#slots, entries: copy.entriesReceived, ms });

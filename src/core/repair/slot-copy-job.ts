@@ -15,13 +15,17 @@
 import { slotOfKey } from "../../base/hash.ts";
 import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { HybridClock } from "../cluster/hybrid-clock.ts";
+import type { PurgeHistory } from "../eviction/purge-history.ts";
+import { SlotWalkQueue, STEP_PAUSE_MS } from "../eviction/slot-walk-queue.ts";
+import {
+  type SourceState,
+  StaleValueCheck,
+  type UnmatchedValuesParts,
+} from "../eviction/stale-value-check.ts";
 import type { AbsenceReply } from "../messages/eviction-notices.ts";
 import type { Pull, PullLoaded, PullNewer, PullReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
-import type { PurgeHistory } from "../purge/purge-history.ts";
-import { SlotWalkQueue, STEP_PAUSE_MS } from "../purge/slot-walk-queue.ts";
-import { type SourceState, UnmatchedValues, type UnmatchedValuesParts } from "../purge/stale-value-check.ts";
-import type { Promises } from "../replica/paxos-promises.ts";
+import type { PaxosPromises } from "../replica/paxos-promises.ts";
 import type { PreparedValues } from "../replica/write-intent-resolver.ts";
 import { slotsWith } from "../ring/slots-with.ts";
 import type { Now } from "../state-machine.ts";
@@ -65,7 +69,7 @@ export interface CopyParts extends UnmatchedValuesParts {
   isDead(entry: Entry): boolean;
   /** Called for each copied entry that was stored, or that this node already held. */
   copied(entry: Entry, slot: Slot, now: Now): void;
-  readonly promises: Promises;
+  readonly promises: PaxosPromises;
   readonly transactions: Pick<PreparedValues, "blocks">;
   /** Totals of the data received by all copy jobs of this node. */
   readonly received: CopyCounts;
@@ -86,7 +90,7 @@ export interface CopyPace {
 }
 
 /** How far this node is with copying its new slots, before or after a ring change. Times are monotonic. */
-export interface FillProgress {
+export interface CopyProgress {
   readonly slotsDone: number;
   readonly slotsTotal: number;
   readonly sinceMs: number;
@@ -162,10 +166,10 @@ interface SentSlot {
 }
 
 /** Runs one {@link CopyJob}. Its state is bounded by the number of members times slots. */
-export class Copy {
+export class SlotCopyJob {
   readonly #parts: CopyParts;
   readonly #job: Required<CopyJob>;
-  readonly #unmatched: UnmatchedValues;
+  readonly #unmatched: StaleValueCheck;
   readonly #walks: SlotWalkQueue;
   readonly #sources = new Map<MemberId, PullQueue>();
   /** Caches the per-member copy state for each list of replicas. Many slots share the same list. */
@@ -202,7 +206,7 @@ export class Copy {
     this.#parts = parts;
     this.#job = { ...JOB_DEFAULTS, ...job };
     this.#walks = new SlotWalkQueue(parts.store);
-    this.#unmatched = new UnmatchedValues(parts, this.#walks, this.#resolved.bind(this));
+    this.#unmatched = new StaleValueCheck(parts, this.#walks, this.#resolved.bind(this));
     this.#unassigned = job.slots.toReversed();
     this.#remaining = job.slots.length;
   }
@@ -396,7 +400,7 @@ export class Copy {
     const { ringId, isPreCopy, isOfLoaded, since } = this.#job;
     const slots = source.next(this.#pace.slotsMax);
     const id = nextId();
-    // See `store/invalidation-rules.ts`, point 4. A source of 0.5.0 or older then sends the whole slot.
+    // See `store/invalidation-table.ts`, point 4. A source of 0.5.0 or older then sends the whole slot.
     const isStrict = store.invalidations.retiredVersion > 0;
     const digests = slots.map((slot) => (isStrict ? store.strictDigest(slot) : store.digest(slot)));
     const question = { id, ringId, slots, digests, after: source.after };

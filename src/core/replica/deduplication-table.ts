@@ -79,7 +79,7 @@ const BLOCKS = 1_024;
 type Batch = Pick<Entry, "opClient" | "opSeq" | "version">;
 
 /** A bounded table of recent writes, by client ID and sequence number. Client IDs are above 0. */
-export class OperationTable {
+export class DeduplicationTable {
   readonly #countMax: number;
   // Allocated at full size, because growing would cause a pause. The OS provides memory only on first use.
   readonly #doubles: Float64Array;

@@ -46,7 +46,7 @@ import { isDead, mayBeRepeated, type Replica, type ReplicaParts, wasStored } fro
 import { isSettledFrom } from "./write-intents.ts";
 
 /** Handles the prepare (`promise`) and accept (`decide`) messages of Paxos on one replica. */
-export class Acceptor {
+export class PaxosAcceptor {
   readonly #parts: ReplicaParts;
   readonly #replica: Replica;
 

@@ -27,7 +27,7 @@ interface Promised extends EntryVersion {
 }
 
 /** One replica's Paxos promises. All times are from the monotonic clock. */
-export class Promises {
+export class PaxosPromises {
   /** How many promises were widened to their slot because the table was full. */
   widenedTotal = 0;
   /** Paxos promises by key and, in the next map, by hash slot. Both maps are ordered oldest first. */

@@ -31,6 +31,7 @@ import { type HybridClock, isTooFarAhead, stampOf, wallMsOf } from "../cluster/h
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import { OUTLINE } from "../collections/selection.ts";
+import type { AbsenceQuestion, PurgeHistory } from "../eviction/purge-history.ts";
 import { HEADS } from "../messages/capabilities.ts";
 import type { AbsenceCause } from "../messages/eviction-notices.ts";
 import type {
@@ -43,23 +44,22 @@ import type {
   ReplicateStatus,
 } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
-import type { AbsenceQuestion, PurgeHistory } from "../purge/purge-history.ts";
 import type { Now } from "../state-machine.ts";
 import { compareVersions, isBatched, isWrittenBy } from "../store/entry.ts";
 import type { EntryHead, Store } from "../store/store.ts";
 import { selectsHead } from "../store/value-head.ts";
 import { rememberedOf } from "./compute-write-effect.ts";
-import { ABOVE_HELD, type KnownOperation, type OperationTable, PLAIN } from "./deduplication-table.ts";
-import type { Promises } from "./paxos-promises.ts";
+import { ABOVE_HELD, type DeduplicationTable, type KnownOperation, PLAIN } from "./deduplication-table.ts";
+import type { PaxosPromises } from "./paxos-promises.ts";
 import type { PendingCutoffs } from "./pending-cutoffs.ts";
 import type { PreparedValues } from "./write-intent-resolver.ts";
 
 export interface ReplicaParts {
   readonly store: Store;
   readonly clock: HybridClock;
-  readonly operations: OperationTable;
+  readonly operations: DeduplicationTable;
   readonly slots: SlotStates;
-  readonly promises: Promises;
+  readonly promises: PaxosPromises;
   readonly cutoffs: PendingCutoffs;
   readonly purges: PurgeHistory;
   readonly view: ClusterView;

@@ -1,4 +1,4 @@
-// The rule of the restore window (`node/recovery/restore-window.ts`) for every write path: a write that finds
+// The rule of the restore window (`recovery/restore-window.ts`) for every write path: a write that finds
 // no entry stores a tombstone, even if it changes nothing. Otherwise a late snapshot could add the key after
 // a caller was told that it is missing.
 
@@ -9,7 +9,7 @@ import { decide, needsCurrent } from "./compute-write-effect.ts";
 
 /** Whether a write that found no entry must store a tombstone. */
 export function missNeedsTombstone(view: Pick<ClusterView, "isRestoreWindowOpen">): boolean {
-  return view.isRestoreWindowOpen === true;
+  return view.isRestoreWindowOpen;
 }
 
 /**

@@ -30,7 +30,7 @@ export interface MemberSite {
 
 /**
  * The largest failure (zone, machine or process) after which every slot still has a write quorum, and half of
- * the members are left to coordinate writes (`node/membership-lease.ts`).
+ * the members are left to coordinate writes (`liveness/membership-lease.ts`).
  *
  * @param sites The ring's members.
  */

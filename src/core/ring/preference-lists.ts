@@ -13,7 +13,7 @@
 import { assert } from "../../base/assert.ts";
 import { type MemberId, SLOT_COUNT } from "../../base/ids.ts";
 import { computeZoneRule, type Zoned } from "../shared/zone-placement-rule.ts";
-import { type ListCount, ListInterner } from "./intern-preference-lists.ts";
+import { type ListCount, PreferenceListInterner } from "./preference-list-interner.ts";
 
 export interface WalkInput {
   /** Owner of each slot, an index into `members`. */
@@ -41,7 +41,7 @@ export function computePreferenceLists({ owners, members, copies }: WalkInput): 
   const memberSlots = new Int32Array(members.length).fill(-1);
   const row = owning.slice(0, copies);
   const walk = { owners, zones, placesApart, row, memberSlots, zoneSlots: memberSlots.slice() };
-  return walkSlots(walk, new ListInterner(members.map(({ id }) => id)));
+  return walkSlots(walk, new PreferenceListInterner(members.map(({ id }) => id)));
 }
 
 /** Numbers the zones, and returns each member's zone number. */
@@ -69,7 +69,7 @@ interface Walk {
  * If one rule chooses all replicas, a slot's list follows from its owner and the next slot's list. A small
  * ring has few such pairs, so going counterclockwise, most slots need one lookup instead of a walk.
  */
-function walkSlots(walk: Walk, lists: ListInterner): PreferenceLists {
+function walkSlots(walk: Walk, lists: PreferenceListInterner): PreferenceLists {
   const { owners, zones, placesApart, row } = walk;
   const { distinct } = lists;
   const memberCount = zones.length;

@@ -17,7 +17,7 @@ import { type Hashes, mix32 } from "../../base/hash.ts";
 import { compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { interned } from "../../base/string-interning.ts";
 import { computeZoneRule, type ZoneRule } from "../shared/zone-placement-rule.ts";
-import type { ListCount } from "./intern-preference-lists.ts";
+import type { ListCount } from "./preference-list-interner.ts";
 import { computePreferenceLists } from "./preference-lists.ts";
 import { computeSlotTable } from "./slot-owners.ts";
 import { slotsWith } from "./slots-with.ts";

@@ -3,7 +3,7 @@
 // (repair/replica-warm-up.ts).
 
 import { configuredPlace, type MemberRecord } from "../messages/members.ts";
-import type { InvalidationRules } from "../store/invalidation-rules.ts";
+import type { InvalidationRules } from "../store/invalidation-table.ts";
 
 /** A ring member at the time of the snapshot. */
 export interface FormerMember

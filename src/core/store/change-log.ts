@@ -11,7 +11,7 @@ import type { Hashes } from "../../base/hash.ts";
 import type { RingId, Slot } from "../../base/ids.ts";
 import type { FollowReply } from "../messages/replies.ts";
 import type { FollowRequest } from "../messages/requests.ts";
-import type { InvalidationRules } from "./invalidation-rules.ts";
+import type { InvalidationRules } from "./invalidation-table.ts";
 import type { StoreWatch } from "./store.ts";
 
 /** Capacity of the log. After this many changes without a poll, logging stops and the buffer is freed. */

@@ -11,10 +11,10 @@
 // orphans. Invalidation rules can be retired only after such a scan, so while rules pile up, each new one
 // adds to the scan's budget. That bounds their number however large the store is.
 
-import { type Invalidations, RULES_MAX } from "./invalidation-rules.ts";
+import { type InvalidationTable, RULES_MAX } from "./invalidation-table.ts";
 import { CHUNK, DEAD, sizeAt, TOMBSTONE } from "./record-layout.ts";
 import type { RecordTable } from "./record-table.ts";
-import { FIRST_OFFSET, type Log, NONE } from "./segment-log.ts";
+import { FIRST_OFFSET, NONE, type SegmentLog } from "./segment-log.ts";
 
 /** The pause between scans is this times the store's record count. It keeps scans near 1 % of CPU time. */
 const REST_MS_PER_RECORD = 0.0015;
@@ -37,9 +37,9 @@ export interface SweeperHandlers {
 }
 
 /** Scans segments incrementally for expired and invalidated records, and for records of dropped slots. */
-export class Sweeper {
+export class ExpirySweeper {
   readonly #recordTable: RecordTable;
-  readonly #log: Log;
+  readonly #log: SegmentLog;
   readonly #handlers: SweeperHandlers;
 
   /** The segment being scanned for expired records. The fields below hold the state of that scan. */
@@ -56,11 +56,11 @@ export class Sweeper {
   #isInvalidationScanDue = false;
   #invalidationScanAtMs = 0;
   #isInvalidationScan = false;
-  readonly #rules: Invalidations;
-  /** {@link Invalidations.seq} at the last sweep. */
+  readonly #rules: InvalidationTable;
+  /** {@link InvalidationTable.seq} at the last sweep. */
   #rulesSeq = 0;
 
-  constructor(recordTable: RecordTable, rules: Invalidations, handlers: SweeperHandlers) {
+  constructor(recordTable: RecordTable, rules: InvalidationTable, handlers: SweeperHandlers) {
     this.#rules = rules;
     this.#recordTable = recordTable;
     this.#log = recordTable.log;

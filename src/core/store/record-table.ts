@@ -53,7 +53,7 @@ import {
   writeChunkHeader,
   writeHeader,
 } from "./record-layout.ts";
-import { FIRST_OFFSET, Log, MAIN, type Queue } from "./segment-log.ts";
+import { FIRST_OFFSET, MAIN, type Queue, SegmentLog } from "./segment-log.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 import { SlotCounters } from "./slot-counters.ts";
 import { SlotIndex } from "./slot-index.ts";
@@ -87,7 +87,7 @@ export interface Put {
 
 /** Finds, reads, stores, moves and removes records by reference. */
 export class RecordTable {
-  readonly log: Log;
+  readonly log: SegmentLog;
   readonly index: SlotIndex;
   readonly ledger = new SlotCounters();
   /** Value counts per numbered database. Created only when a database other than 0 is used or flushed. */
@@ -109,7 +109,7 @@ export class RecordTable {
   constructor(pool: SegmentPool, countsExpiring = false) {
     this.expiring = countsExpiring ? new DatabaseCounts(() => 0) : undefined;
     this.#pool = pool;
-    this.log = new Log(pool);
+    this.log = new SegmentLog(pool);
     this.index = new SlotIndex(pool);
     const inlineMax = Math.floor(pool.segmentBytes * INLINE_SHARE);
     this.#inlineBytesMax = Math.min(inlineMax, INLINE_BYTES_MAX);

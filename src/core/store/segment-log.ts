@@ -33,7 +33,7 @@ export const NONE = -1;
 export const FIRST_OFFSET = 8;
 
 /** Appends records to memory segments, and tracks each segment's queue, live bytes and earliest expiry. */
-export class Log {
+export class SegmentLog {
   readonly pool: SegmentPool;
   readonly #segmentBytes: number;
 

@@ -49,7 +49,7 @@ export interface ReclaimerHandlers {
 }
 
 /** Frees segments by compaction or S3-FIFO eviction. */
-export class Reclaimer {
+export class SegmentReclaimer {
   readonly #recordTable: RecordTable;
   readonly #pool: SegmentPool;
   readonly #handlers: ReclaimerHandlers;

@@ -44,9 +44,9 @@ import {
   isUnevictable,
   tombstoneOf,
 } from "./entry.ts";
-import { Sweeper } from "./expiry-sweeper.ts";
+import { ExpirySweeper } from "./expiry-sweeper.ts";
 import { GhostQueue } from "./ghost-queue.ts";
-import { type InvalidationRules, Invalidations } from "./invalidation-rules.ts";
+import { type InvalidationRules, InvalidationTable } from "./invalidation-table.ts";
 import { KeyBuffer } from "./key-buffer.ts";
 import { PackedEntry } from "./packed-entry.ts";
 import {
@@ -69,17 +69,17 @@ import {
 import { RecordTable } from "./record-table.ts";
 import {
   FIRST_OFFSET,
-  type Log,
   MAIN,
   NONE,
   PINNED,
   type Queue,
+  type SegmentLog,
   SMALL,
   TOMBSTONES,
   TRANSACTIONS,
 } from "./segment-log.ts";
 import { type AllocateMemory, SegmentPool } from "./segment-pool.ts";
-import { Reclaimer } from "./segment-reclaimer.ts";
+import { SegmentReclaimer } from "./segment-reclaimer.ts";
 import {
   type DroppedTombstone,
   type EntryHead,
@@ -216,12 +216,12 @@ export class SegmentStore implements Store {
   readonly #pool: SegmentPool;
   readonly #recordTable: RecordTable;
   readonly #collections: StoredCollections;
-  readonly #log: Log;
-  readonly #reclaimer: Reclaimer;
-  readonly invalidations = new Invalidations();
+  readonly #log: SegmentLog;
+  readonly #reclaimer: SegmentReclaimer;
+  readonly invalidations = new InvalidationTable();
   /** The last wall time that a caller passed. */
   #wallMs = 0;
-  readonly #sweeper: Sweeper;
+  readonly #sweeper: ExpirySweeper;
   /** A reusable buffer for the encoded key that the store is currently working on. */
   readonly #key: KeyBuffer;
   /**
@@ -272,7 +272,7 @@ export class SegmentStore implements Store {
     this.#recordTable = new RecordTable(this.#pool, this.#options.countsExpiring);
     this.#collections = new StoredCollections(this.#recordTable, bytesMax);
     this.#log = this.#recordTable.log;
-    this.#reclaimer = new Reclaimer(this.#recordTable, {
+    this.#reclaimer = new SegmentReclaimer(this.#recordTable, {
       onEvicted: (ref) => {
         this.#evictionsTotal++;
         if (this.#recordTable.dueOf(ref) === 0 && this.#isCollection(ref))
@@ -293,7 +293,7 @@ export class SegmentStore implements Store {
         else this.#holdRulesOfIntent(ref, key);
       },
     });
-    this.#sweeper = new Sweeper(this.#recordTable, this.invalidations, {
+    this.#sweeper = new ExpirySweeper(this.#recordTable, this.invalidations, {
       onDue: (ref) => this.#onDue(ref),
       checkInvalidated: (ref) => {
         const key = this.#recordTable.keyOf(ref);

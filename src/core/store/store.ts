@@ -6,14 +6,14 @@
 //    order of arrival.
 // 2. Dropping a tombstone or evicting a value *purges* the entry: the slot's floor rises to its version, and
 //    an older version of an absent key is refused from then on. So a late write cannot bring back a deleted
-//    value. The floor never removes an entry. `purge/evicted-keys-log.ts` helps to tell whether an absent key
+//    value. The floor never removes an entry. `eviction/purge-log.ts` helps to tell whether an absent key
 //    was purged or its write was missed.
 // 3. Pinned entries, locks and the entries of running transactions are never evicted. With the policy
 //    `volatile`, a value without a TTL counts as pinned.
 // 4. A value reads as a miss from the moment it expires. It is kept as a tombstone, without its bytes, so
 //    that older writes of the key are still rejected.
 // 5. Bytes, tombstones included, stay within the budget; tombstones within their share of it.
-// 6. An invalidated entry (invalidation-rules.ts) becomes a tombstone, even if it arrives after the rule.
+// 6. An invalidated entry (invalidation-table.ts) becomes a tombstone, even if it arrives after the rule.
 // 7. The store owns its bytes. It copies its input, and a value that it returns stays unchanged for as long
 //    as the caller holds it.
 
@@ -22,13 +22,13 @@ import type { OpenCollection } from "../collections/open-collection.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import type { EntryVersion } from "./entry.ts";
-import type { InvalidationRules, Invalidations } from "./invalidation-rules.ts";
+import type { InvalidationRules, InvalidationTable } from "./invalidation-table.ts";
 import type { PackedEntry } from "./packed-entry.ts";
 
 /** The largest share of the memory budget that {@link Store.reserve} sets aside. */
 export const RESERVED_SHARE_MAX = 0.25;
 
-/** The largest share of the budget admitted for pinned entries (`eviction/pinned-quota.ts`). */
+/** The largest share of the budget admitted for pinned entries (`quota/pinned-quota.ts`). */
 export const PINNED_SHARE_MAX = 0.5;
 
 export const EVICTION_POLICIES = ["all", "volatile"] as const;
@@ -336,7 +336,7 @@ export interface Store {
    */
   sweep(wallMs: number, budget: number, versionMax?: number): number;
   /** A read-only view of the invalidation rules; {@link Store.invalidate} adds to them. */
-  readonly invalidations: Omit<Invalidations, "add" | "scanBegan" | "maybeHold" | "scanEnded">;
+  readonly invalidations: Omit<InvalidationTable, "add" | "scanBegan" | "maybeHold" | "scanEnded">;
   /**
    * The cutoff version that covers the entry: that of a rule, or `cleared`, that of its slot. 0 if neither
    * does, and for a tombstone. A write intent is covered if all its values are.

@@ -32,7 +32,7 @@ import { ORIGIN_MAX } from "../replica/write-intents.ts";
 import { CONFIRMED_MS_MAX } from "../shared/failover-timing.ts";
 import type { ClientHandle, Now } from "../state-machine.ts";
 import { isBatched, isPrepared } from "../store/entry.ts";
-import { Unconfirmed } from "./unconfirmed-fast-path-writes.ts";
+import { UnconfirmedFastPathWrites } from "./unconfirmed-fast-path-writes.ts";
 
 /** The most unconfirmed fast-path writes per client. Beyond it, the oldest is queued for hinted handoff. */
 const UNCONFIRMED_MAX = 16_384;
@@ -53,7 +53,7 @@ const PRE_COPIED_BYTES_MAX = 8 * 1024;
 export class FastPathHandler {
   readonly #requestContext: RequestContext;
   readonly #isChanging: (key: string) => boolean;
-  readonly #unconfirmed = new Map<ClientHandle, Unconfirmed>();
+  readonly #unconfirmed = new Map<ClientHandle, UnconfirmedFastPathWrites>();
 
   /** @param isChanging Whether this node is running Paxos for the key, which rules out the fast path. */
   constructor(requestContext: RequestContext, isChanging: (key: string) => boolean) {
@@ -106,7 +106,7 @@ export class FastPathHandler {
   #remember(client: ClientHandle, entry: Entry, now: Now): void {
     let unconfirmed = this.#unconfirmed.get(client);
     if (unconfirmed === undefined) {
-      unconfirmed = new Unconfirmed();
+      unconfirmed = new UnconfirmedFastPathWrites();
       this.#unconfirmed.set(client, unconfirmed);
     }
     unconfirmed.add(entry, now.monoMs);
@@ -161,7 +161,7 @@ export class FastPathHandler {
     }
   }
 
-  #storeAllHints(unconfirmed: Unconfirmed, now: Now): void {
+  #storeAllHints(unconfirmed: UnconfirmedFastPathWrites, now: Now): void {
     while (unconfirmed.size > 0) this.#storeHints(unconfirmed.takeFirst(), now);
   }
 

@@ -34,7 +34,7 @@ export interface RunningWrite {
  * In-flight writes by operation ID (client and sequence number). The map's key is only the sequence number.
  * In the rare case that writes of different clients have the same number, those writes form a linked list.
  */
-export class RunningWrites {
+export class InFlightWrites {
   readonly #bySeq = new NumberMap<RunningWrite>();
 
   find(opClient: number, opSeq: number): RunningWrite | undefined {

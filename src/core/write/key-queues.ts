@@ -13,7 +13,7 @@ import { isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/in-flight-tasks.ts";
 import type { Now } from "../state-machine.ts";
 import { memberCountOf } from "./collection-edits.ts";
-import { type Change, isPreparing, mayBeDone, Proposer } from "./paxos-proposer.ts";
+import { isPreparing, mayBeDone, PaxosProposer, type ProposedWrite } from "./paxos-proposer.ts";
 
 /** The most writes in one Paxos batch, as limited by the message format. Further writes stay queued. */
 const BATCH_CHANGES_MAX = 1_024;
@@ -22,7 +22,7 @@ const BATCH_MEMBERS_MAX = 16_384;
 /** The longest that a client may reserve a key. If the client crashes, other writes wait this long. */
 export const RESERVATION_MS_MAX = 200;
 
-export interface QueuedChange extends Change {
+export interface QueuedWrite extends ProposedWrite {
   readonly slot: Slot;
   readonly deadlineMs: number;
 }
@@ -31,9 +31,9 @@ export interface QueuedChange extends Change {
 type SoloWrite = (done: () => void, now: Now) => void;
 
 interface Queue {
-  waiting: (QueuedChange | SoloWrite)[];
+  waiting: (QueuedWrite | SoloWrite)[];
   /** Batches to propose again, such as the halves of a rejected batch. They run before `waiting`. */
-  readonly again: (readonly QueuedChange[])[];
+  readonly again: (readonly QueuedWrite[])[];
   isBusy: boolean;
 }
 
@@ -65,7 +65,7 @@ export class KeyQueues {
   }
 
   /** Queues the write. It starts no earlier than the next {@link flush}. */
-  add(key: string, write: QueuedChange | SoloWrite): void {
+  add(key: string, write: QueuedWrite | SoloWrite): void {
     const queue = this.#queues.get(key);
     if (queue === undefined) this.#queues.set(key, { waiting: [write], again: [], isBusy: false });
     else queue.waiting.push(write);
@@ -88,7 +88,7 @@ export class KeyQueues {
   }
 
   /** Reserves the key for a client's next write, once earlier writes are done. `holdMs` 0 releases it. */
-  reserve(change: QueuedChange, holdMs: number, now: Now): void {
+  reserve(change: QueuedWrite, holdMs: number, now: Now): void {
     const { key, opClient, write } = change.request;
     // An `async` write bypasses this queue and could not end a reservation, so it gets none.
     if (holdMs === 0 || write === "async") {
@@ -168,7 +168,7 @@ export class KeyQueues {
     else this.#propose(next, queue, done).start(now);
   }
 
-  #propose(changes: readonly QueuedChange[], queue: Queue, done: () => void): Proposer {
+  #propose(changes: readonly QueuedWrite[], queue: Queue, done: () => void): PaxosProposer {
     const { slot, request } = changes[0]!; // batches are never empty
     const plan = {
       key: request.key,
@@ -179,7 +179,7 @@ export class KeyQueues {
       isUsualProposer: this.#ports.isUsualProposer(slot),
       hasWaiters: () => queue.waiting.length > 0,
     };
-    return new Proposer(this.#context, plan, changes, (again) => {
+    return new PaxosProposer(this.#context, plan, changes, (again) => {
       queue.again.push(...again.map((group) => changes.filter((change) => group.includes(change))));
       done();
     });
@@ -190,7 +190,7 @@ export class KeyQueues {
    * first attempts. A write may overtake writes of the other kind to join the batch. In strict queue order,
    * alternating retries and first attempts would make the batches too small to keep up with a busy key.
    */
-  #takeNext(queue: Queue): readonly QueuedChange[] | SoloWrite | undefined {
+  #takeNext(queue: Queue): readonly QueuedWrite[] | SoloWrite | undefined {
     const { waiting } = queue;
     const [first] = waiting;
     // A write that prepares a transaction is never batched: later writes depend on the transaction's outcome.
@@ -199,8 +199,8 @@ export class KeyQueues {
       return typeof first === "object" ? [first] : first;
     }
     const isRetry = mayBeDone(this.#context, first);
-    const taken: QueuedChange[] = [];
-    const passed: QueuedChange[] = [];
+    const taken: QueuedWrite[] = [];
+    const passed: QueuedWrite[] = [];
     let members = 0;
     for (const next of waiting) {
       if (typeof next === "function" || isPreparing(next) || next.request.write !== first.request.write)

@@ -47,14 +47,14 @@ import {
   baseOf,
   type Contention,
   holdsValue,
+  PaxosPreparePhase,
   type PrepareResult,
-  PrepareRound,
   type PrepareSuccess,
   type RetriedOperations,
 } from "../quorum/paxos-prepare-phase.ts";
 import { WriteBacks } from "../quorum/write-backs.ts";
 import { type WriteBasis, WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
-import { ReadTask } from "../read/quorum-read.ts";
+import { QuorumRead } from "../read/quorum-read.ts";
 import { mayBeHeldUnseen } from "../replica/clear-after-majority-loss.ts";
 import { FOUND_NOTHING, needsCurrent, outcomeOf } from "../replica/compute-write-effect.ts";
 import { derivedEntry } from "../replica/derived-writes.ts";
@@ -71,11 +71,11 @@ import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
 /** With more replicas than this, skipping the Paxos prepare phase could lose a write, so it always runs. */
 const REPLICAS_WITHOUT_PREPARE_MAX = 3;
 
-type Outcomes = ReadonlyMap<Change, ChangeOutcome>;
-type Groups = readonly (readonly Change[])[];
+type Outcomes = ReadonlyMap<ProposedWrite, ChangeOutcome>;
+type Groups = readonly (readonly ProposedWrite[])[];
 
 /** A client's write request, queued for a Paxos batch. */
-export interface Change {
+export interface ProposedWrite {
   readonly request: WriteRequest;
   /** Whether this node may already have sent the write to a replica, for example before a ring change. */
   readonly wasSent: boolean;
@@ -101,11 +101,11 @@ export interface ProposerPlan {
 }
 
 /** Runs Paxos for one batch of changes to a key, and answers each change once. */
-export class Proposer implements WriteRoundOwner {
+export class PaxosProposer implements WriteRoundOwner {
   readonly #context: TaskContext;
   readonly #plan: ProposerPlan;
   /** The changes that are not answered yet. */
-  #changes: readonly Change[];
+  #changes: readonly ProposedWrite[];
   /** Called when the proposer ends. `again` lists the batches that must be proposed again, separately. */
   readonly #done: (again: Groups, now: Now) => void;
   /** The latest replication round, until a quorum has acknowledged it. */
@@ -138,12 +138,12 @@ export class Proposer implements WriteRoundOwner {
   /**
    * Retried writes for which the prepare phase could not tell if they were applied. Each is retried alone.
    */
-  readonly #alone: (readonly Change[])[] = [];
+  readonly #alone: (readonly ProposedWrite[])[] = [];
 
   constructor(
     context: TaskContext,
     plan: ProposerPlan,
-    changes: readonly Change[],
+    changes: readonly ProposedWrite[],
     done: (again: Groups, now: Now) => void,
   ) {
     this.#context = context;
@@ -161,7 +161,7 @@ export class Proposer implements WriteRoundOwner {
     else if (
       maySkipPrepare &&
       !this.#isRepeat() &&
-      !this.#context.view.mayBeClearedElsewhere?.(this.#plan.slot)
+      !this.#context.view.mayBeClearedElsewhere(this.#plan.slot)
     )
       this.#decideOnLocalCopy(now);
     else this.#prepare(now);
@@ -272,7 +272,7 @@ export class Proposer implements WriteRoundOwner {
       probeBeforeDelete(this.#context, this.#plan, (probed, at) => this.#probed(probed, at), now);
       return;
     }
-    new ReadTask(this.#context, { key, slot, mode: "quorum", deadlineMs }, (result, at) => {
+    new QuorumRead(this.#context, { key, slot, mode: "quorum", deadlineMs }, (result, at) => {
       if (result.status === "noQuorum") this.#failAll("ERR_NO_QUORUM", REASONS.noMajority, at);
       else this.#answerOrPrepare(result.entry, at);
     }).start(now);
@@ -281,11 +281,15 @@ export class Proposer implements WriteRoundOwner {
   /** Like `#confirm`, but compares only versions, so that no replica sends its copy of a large collection. */
   #confirmVersion(held: Entry, decided: AppliedBatch, now: Now): void {
     const { key, slot, deadlineMs } = this.#plan;
-    new ReadTask(this.#context, { key, slot, mode: "quorum", deadlineMs, select: OUTLINE }, (result, at) => {
-      if (result.status === "noQuorum") this.#failAll("ERR_NO_QUORUM", REASONS.noMajority, at);
-      else if (result.entry?.value === undefined || !isSameVersion(result.entry, held)) this.#prepare(at);
-      else this.#answerAll(this.#outcomesOf(decided), at);
-    }).start(now);
+    new QuorumRead(
+      this.#context,
+      { key, slot, mode: "quorum", deadlineMs, select: OUTLINE },
+      (result, at) => {
+        if (result.status === "noQuorum") this.#failAll("ERR_NO_QUORUM", REASONS.noMajority, at);
+        else if (result.entry?.value === undefined || !isSameVersion(result.entry, held)) this.#prepare(at);
+        else this.#answerAll(this.#outcomesOf(decided), at);
+      },
+    ).start(now);
   }
 
   #answerOrPrepare(entry: Entry | undefined, now: Now): void {
@@ -319,7 +323,7 @@ export class Proposer implements WriteRoundOwner {
       writeBacks: this.#writeBacks,
       wantsOutline: this.#wantsOutline,
     };
-    const round = new PrepareRound(this.#context, plan, this.#newest, (promised, at) => {
+    const round = new PaxosPreparePhase(this.#context, plan, this.#newest, (promised, at) => {
       // If the ring changed meanwhile, the writes may have been applied elsewhere. Prepare again to check.
       if (promised.status === "ok" && asked === undefined && this.#isRepeat()) this.#prepareInTime(at);
       else this.#prepareDone(promised, at);
@@ -383,7 +387,7 @@ export class Proposer implements WriteRoundOwner {
   /** Replies to the retried writes that were already applied, using the results that replicas recorded. */
   #settleFound({ retryOutcomes, isWitnessLost }: PrepareSuccess, now: Now): void {
     const asked = this.#changes;
-    const left: Change[] = [];
+    const left: ProposedWrite[] = [];
     for (const [index, change] of asked.entries()) {
       const retryOutcome = retryOutcomes[index];
       if (retryOutcome === undefined) left.push(change);
@@ -396,7 +400,7 @@ export class Proposer implements WriteRoundOwner {
     this.#changes = left;
   }
 
-  #answerDone(change: Change, remembered: readonly number[], now: Now): void {
+  #answerDone(change: ProposedWrite, remembered: readonly number[], now: Now): void {
     this.#context.outbox.event({ type: "writeDeduplicated" });
     change.answer({ status: "ok", outcome: outcomeOf(change.request.change, remembered) }, now);
   }
@@ -602,22 +606,22 @@ export class Proposer implements WriteRoundOwner {
 }
 
 /** Whether the write is the prepare step of a transaction's two-phase commit. */
-export function isPreparing({ request: { change } }: Pick<Change, "request">): boolean {
+export function isPreparing({ request: { change } }: Pick<ProposedWrite, "request">): boolean {
   return change.type === "put" && isPrepared(change);
 }
 
-function isPatchable({ request: { change } }: Change): boolean {
+function isPatchable({ request: { change } }: ProposedWrite): boolean {
   return change.type === "edit" || change.type === "touch";
 }
 
-function isPlain({ request: { change } }: Change): boolean {
+function isPlain({ request: { change } }: ProposedWrite): boolean {
   return !needsCurrent(change) && !(change.type === "set" && change.wantsVersion);
 }
 
 /** Whether the write may already be applied: it is a retry, was sent before, or was stored on this node. */
 export function mayBeDone(
   { replica }: TaskContext,
-  { request: { attempt, opClient, opSeq }, wasSent }: Pick<Change, "request" | "wasSent">,
+  { request: { attempt, opClient, opSeq }, wasSent }: Pick<ProposedWrite, "request" | "wasSent">,
 ): boolean {
   return wasSent || attempt > 1 || replica.knows(opClient, opSeq);
 }

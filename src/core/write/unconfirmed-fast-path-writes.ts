@@ -5,7 +5,7 @@
 import type { Entry } from "../messages/values.ts";
 
 /** A FIFO queue of unconfirmed writes. The members named `first` require that it is not empty. */
-export class Unconfirmed {
+export class UnconfirmedFastPathWrites {
   /** The total number of writes that the client has reported to this node as missed by some replica. */
   namedCount = 0;
   readonly #keys: string[] = [];

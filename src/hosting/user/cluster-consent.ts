@@ -4,7 +4,7 @@
 import { formatAddress, isIpAddress, parseAddress } from "../../base/address.ts";
 import { CacheError } from "../../base/errors.ts";
 import { Cache } from "../../client/api/cache.ts";
-import { ClientDriver } from "../../client/driver.ts";
+import { ClientDriver } from "../../client/client-driver.ts";
 import { loadHashes } from "../../io/hashes.ts";
 import { type LocalIdentity, NO_HANDLERS } from "../../io/link.ts";
 import { dialLink } from "../../io/link-dial.ts";

@@ -1,5 +1,5 @@
 // A command that finds its key missing, such as GETDEL, normally sends no write. In the restore window
-// (`core/node/recovery/restore-window.ts`) it must, or a late snapshot could bring the key back afterwards.
+// (`core/recovery/restore-window.ts`) it must, or a late snapshot could bring the key back afterwards.
 // A delete always must, because `getOrSet` may hold a stale value under the key, or be loading one.
 
 import type { Failure } from "../../core/messages/replies.ts";

@@ -2,8 +2,8 @@
 // current one. A member announces its budget when a data link opens, so before any entry is copied over it.
 
 import type { MemberId } from "../../base/ids.ts";
+import type { PlannedChange } from "../../core/liveness/live-cluster-view.ts";
 import { configuredPlace, type MemberRecord } from "../../core/messages/members.ts";
-import type { PlannedChange } from "../../core/node/cluster.ts";
 import { type Layout, layoutOf, lostCapacity, lostTolerance } from "../../core/ring/layout.ts";
 import type { Ring } from "../../core/ring/ring.ts";
 import type { MemberStatus } from "../../core/status.ts";

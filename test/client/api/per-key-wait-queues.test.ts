@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { CallerQueues } from "../../../src/client/api/per-key-wait-queues.ts";
+import { PerKeyWaitQueues } from "../../../src/client/api/per-key-wait-queues.ts";
 
-test("CallerQueues gives a turn to just those callers that no earlier one shares a key with", async () => {
+test("PerKeyWaitQueues gives a turn to just those callers that no earlier one shares a key with", async () => {
   const step = fc.oneof(fc.subarray(["a", "b", "c"]), fc.nat());
   const property = fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
-    const queues = new CallerQueues();
+    const queues = new PerKeyWaitQueues();
     const callers: { keys: string[]; hasTurn: boolean; leave: () => void }[] = [];
     for (const each of steps) {
       if (typeof each === "number") callers.splice(each % callers.length, 1)[0]?.leave();

@@ -4,7 +4,7 @@
 import { expect, test } from "vitest";
 import { CacheError } from "../../../src/base/errors.ts";
 import { readMany, writeMany } from "../../../src/client/bulk/bulk-operations.ts";
-import type { ClientDriver } from "../../../src/client/driver.ts";
+import type { ClientDriver } from "../../../src/client/client-driver.ts";
 import type { CallRequest } from "../../../src/client/state-machine-types.ts";
 import type { Waiter } from "../../../src/client/waiters.ts";
 

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
 import type { Outbox } from "../../../src/core/cluster/outbox.ts";
-import { Channels } from "../../../src/core/feeds/pub-sub-channels.ts";
+import { PubSubChannels } from "../../../src/core/feeds/pub-sub-channels.ts";
 import { SubscriberQueues } from "../../../src/core/feeds/subscriber-queues.ts";
 import type { ChannelMessage, Relay } from "../../../src/core/messages/subscriptions.ts";
 import { Harness, type ScriptedNode } from "../../client/core-harness.ts";
@@ -10,7 +10,7 @@ import { Harness, type ScriptedNode } from "../../client/core-harness.ts";
 /** Gives each node real channels. Returns the first byte of each message that each node delivers. */
 function connectChannels(harness: Harness): ReadonlyMap<MemberId, readonly number[]> {
   const delivered = new Map(harness.nodes.map(({ id }) => [id, [] as number[]]));
-  const channels = new Map<MemberId, Channels>();
+  const channels = new Map<MemberId, PubSubChannels>();
   for (const node of harness.nodes) {
     const { ring } = harness.core.view;
     const view = {
@@ -18,6 +18,7 @@ function connectChannels(harness: Harness): ReadonlyMap<MemberId, readonly numbe
       ring,
       allSupport: () => true,
       isUsable: () => true,
+      newcomerIds: () => [],
     } as unknown as ClusterView;
     const outbox = {
       reply: () => {},
@@ -25,7 +26,7 @@ function connectChannels(harness: Harness): ReadonlyMap<MemberId, readonly numbe
       effects: { push: ({ payload }: ChannelMessage) => delivered.get(node.id)!.push(payload[0]!) },
     } as unknown as Outbox;
     const feeds = new SubscriberQueues({ view, outbox, onWatching: () => {} });
-    channels.set(node.id, new Channels({ view, outbox, feeds, valueBytesMax: 100 }));
+    channels.set(node.id, new PubSubChannels({ view, outbox, feeds, valueBytesMax: 100 }));
     node.answer = (request) => {
       if (request.kind === "post") channels.get(node.id)!.post(1, request);
       return 5;

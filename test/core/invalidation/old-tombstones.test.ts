@@ -5,7 +5,7 @@ import { slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Pull } from "../../../src/core/messages/replicas.ts";
 import { answerPull } from "../../../src/core/repair/pull-handler.ts";
-import { Copy } from "../../../src/core/repair/slot-copy-job.ts";
+import { SlotCopyJob } from "../../../src/core/repair/slot-copy-job.ts";
 import { tombstoneOf } from "../../../src/core/store/entry.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture, version } from "../fixture.ts";
@@ -40,7 +40,10 @@ test.each([
     needed: () => 1,
     enough: () => 1,
   };
-  const copy = new Copy({ ...own, isServing: () => false, lags() {}, isDead: () => false, copied() {} }, job);
+  const copy = new SlotCopyJob(
+    { ...own, isServing: () => false, lags() {}, isDead: () => false, copied() {} },
+    job,
+  );
 
   copy.advance(at(0));
   const [pull] = own.outbox.take().flatMap((effect) => (effect.kind === "send" ? effect.message : []));

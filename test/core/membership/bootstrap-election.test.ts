@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { FounderElection, type Verdict } from "../../../src/core/membership/bootstrap-election.ts";
+import { BootstrapElection, type Verdict } from "../../../src/core/membership/bootstrap-election.ts";
 import type { DiscoveryResult, NodeIdentity } from "../../../src/core/state-machine.ts";
 import { budget } from "../../support/budget.ts";
 import { FormationModel } from "./formation-model.ts";
@@ -23,11 +23,11 @@ function sightsOf(...met: NodeIdentity[]): readonly DiscoveryResult[] {
   return met.map((each) => ({ at: each.address, met: [each], isWhole: true }));
 }
 
-const formationOf = (self: string, seeds = SEEDS) => new FounderElection(self as MemberId, seeds);
+const formationOf = (self: string, seeds = SEEDS) => new BootstrapElection(self as MemberId, seeds);
 const B = introductionOf("b");
 const C = introductionOf("c");
 
-describe("FounderElection", () => {
+describe("BootstrapElection", () => {
   test("lets the lowest name found the cluster once two looks met the same nodes without one", () => {
     const formation = formationOf("a");
 
@@ -106,7 +106,7 @@ describe("FounderElection", () => {
 });
 
 /** Simulates cluster bootstrap with successive seeds. Describes the first run that forms two clusters. */
-function firstViolation(worlds: number, Kind: typeof FounderElection): string | undefined {
+function firstViolation(worlds: number, Kind: typeof BootstrapElection): string | undefined {
   for (let seed = 1; seed <= worlds; seed++) {
     const model = new FormationModel(new Prng(seed), (self, seeds) => new Kind(self, seeds));
     model.run(seed % 6);
@@ -116,7 +116,7 @@ function firstViolation(worlds: number, Kind: typeof FounderElection): string | 
 }
 
 /** A broken election that assumes that a node which does not answer does not exist. */
-class Hasty extends FounderElection {
+class Hasty extends BootstrapElection {
   override looked(sights: readonly DiscoveryResult[], nowMs: number): Verdict {
     return super.looked(
       sights.map((sight) => ({ ...sight, isWhole: true })),
@@ -126,7 +126,7 @@ class Hasty extends FounderElection {
 }
 
 /** A broken election that decides after one discovery round where two are required. */
-class Superficial extends FounderElection {
+class Superficial extends BootstrapElection {
   override looked(sights: readonly DiscoveryResult[], nowMs: number): Verdict {
     const verdict = super.looked(sights, nowMs);
     return verdict === "look again" ? super.looked(sights, nowMs) : verdict;
@@ -134,13 +134,13 @@ class Superficial extends FounderElection {
 }
 
 /** A broken election that ignores the nodes that contact it during a discovery round. */
-class Deaf extends FounderElection {
+class Deaf extends BootstrapElection {
   override called(): void {}
 }
 
-describe("FounderElection in any order of events, while processes die and are replaced", () => {
+describe("BootstrapElection in any order of events, while processes die and are replaced", () => {
   test("never founds a second cluster", () => {
-    expect(firstViolation(budget(20_000), FounderElection)).toBeUndefined();
+    expect(firstViolation(budget(20_000), BootstrapElection)).toBeUndefined();
   });
 
   test.each([Hasty, Superficial, Deaf])("founds one when a rule is left out: %o", (Kind) => {
@@ -149,7 +149,7 @@ describe("FounderElection in any order of events, while processes die and are re
 
   test("founds one in the end", () => {
     for (let seed = 1; seed <= 500; seed++) {
-      const model = new FormationModel(new Prng(seed), (self, seeds) => new FounderElection(self, seeds));
+      const model = new FormationModel(new Prng(seed), (self, seeds) => new BootstrapElection(self, seeds));
       model.run(seed % 6);
       expect(model.isOne, `seed ${seed}`).toBe(true);
     }

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
-import { Broadcasts, transmitsMax } from "../../../src/core/membership/broadcast-queue.ts";
+import { BroadcastQueue, transmitsMax } from "../../../src/core/membership/broadcast-queue.ts";
 import { recordOf } from "./records.ts";
 
-const put = (queue: Broadcasts, id: string, incarnation = 0) =>
+const put = (queue: BroadcastQueue, id: string, incarnation = 0) =>
   queue.put({ record: recordOf(id, { incarnation }), accuser: "" });
 const ids = (updates: readonly { record: { id: string } }[]) => updates.map(({ record }) => record.id);
 
@@ -20,9 +20,9 @@ describe("transmitsMax", () => {
   });
 });
 
-describe("Broadcasts", () => {
-  test("Broadcasts drops an update once it was sent often enough", () => {
-    const queue = new Broadcasts();
+describe("BroadcastQueue", () => {
+  test("BroadcastQueue drops an update once it was sent often enough", () => {
+    const queue = new BroadcastQueue();
     put(queue, "a");
 
     expect(queue.take(10, 2)).toHaveLength(1);
@@ -31,8 +31,8 @@ describe("Broadcasts", () => {
     expect(queue.size).toBe(0);
   });
 
-  test("Broadcasts keeps only the newest update of a member, and counts it afresh", () => {
-    const queue = new Broadcasts();
+  test("BroadcastQueue keeps only the newest update of a member, and counts it afresh", () => {
+    const queue = new BroadcastQueue();
     put(queue, "a", 1);
     queue.take(10, 2);
     put(queue, "a", 2);
@@ -42,8 +42,8 @@ describe("Broadcasts", () => {
     expect(queue.take(10, 2)).toHaveLength(1);
   });
 
-  test("Broadcasts sends first what was sent least, then what is newest", () => {
-    const queue = new Broadcasts();
+  test("BroadcastQueue sends first what was sent least, then what is newest", () => {
+    const queue = new BroadcastQueue();
     put(queue, "old");
     queue.take(1, 9);
     put(queue, "b");
@@ -52,8 +52,8 @@ describe("Broadcasts", () => {
     expect(ids(queue.take(3, 9))).toEqual(["c", "b", "old"]);
   });
 
-  test("Broadcasts takes no more than asked for and skips the excepted member", () => {
-    const queue = new Broadcasts();
+  test("BroadcastQueue takes no more than asked for and skips the excepted member", () => {
+    const queue = new BroadcastQueue();
     for (const id of ["a", "b", "c"]) put(queue, id);
 
     expect(ids(queue.take(1, 9, "c" as MemberId))).toEqual(["b"]);

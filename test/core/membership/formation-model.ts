@@ -4,7 +4,7 @@
 
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Prng } from "../../../src/base/prng.ts";
-import type { FounderElection } from "../../../src/core/membership/bootstrap-election.ts";
+import type { BootstrapElection } from "../../../src/core/membership/bootstrap-election.ts";
 import type { DiscoveryResult, NodeIdentity } from "../../../src/core/state-machine.ts";
 
 const STEPS_MAX = 600;
@@ -13,7 +13,7 @@ interface Process {
   readonly address: string;
   readonly id: MemberId;
   readonly generation: number;
-  readonly formation: FounderElection;
+  readonly formation: BootstrapElection;
   genesisId: string;
   /** Whether the process is in its cluster's ring. A cluster exists while at least one such process runs. */
   isMember: boolean;
@@ -26,7 +26,7 @@ export class FormationModel {
   /** Describes the split brain, if a cluster was founded while another one existed. */
   violation: string | undefined;
   readonly #chance: Prng;
-  readonly #create: (self: MemberId, seeds: readonly string[]) => FounderElection;
+  readonly #create: (self: MemberId, seeds: readonly string[]) => BootstrapElection;
   readonly #addresses: readonly string[];
   readonly #running = new Map<string, Process>();
   readonly #inFlight: (() => void)[] = [];
@@ -34,7 +34,7 @@ export class FormationModel {
   /** Whether the network is faulty: on average one call in eight then gets no answer. */
   #isCut = true;
 
-  constructor(chance: Prng, create: (self: MemberId, seeds: readonly string[]) => FounderElection) {
+  constructor(chance: Prng, create: (self: MemberId, seeds: readonly string[]) => BootstrapElection) {
     this.#chance = chance;
     this.#create = create;
     this.#addresses = ["1:1", "2:1", "3:1", "4:1"].slice(0, 2 + chance.below(3));

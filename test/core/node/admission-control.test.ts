@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import {
-  Admission,
+  AdmissionControl,
   CALM_MS,
   STANDING_MS,
   TARGET_MS,
@@ -9,7 +9,7 @@ import {
 
 /** Returns the admission decision for each frame, given as [time, time spent in the queue]. */
 function run(frames: readonly (readonly [atMs: number, waitedMs: number])[]): readonly number[] {
-  const admission = new Admission();
+  const admission = new AdmissionControl();
   return frames.map(([atMs, waitedMs]) => admission.consider(waitedMs, atMs));
 }
 
@@ -20,7 +20,7 @@ function steady(fromMs: number, toMs: number, waitedMs: number): [number, number
   return frames;
 }
 
-describe("Admission", () => {
+describe("AdmissionControl", () => {
   test.each([
     ["frames that did not wait", steady(0, 2_000, 0)],
     ["a standing queue that leaves most of the default timeout", steady(0, 10_000, 150)],
@@ -47,7 +47,7 @@ describe("Admission", () => {
   });
 
   test("ends the overload when nothing waited for a while, with frames or without", () => {
-    const admission = new Admission();
+    const admission = new AdmissionControl();
     for (const [atMs, waitedMs] of steady(0, STANDING_MS + 5, TARGET_MS)) admission.consider(waitedMs, atMs);
     expect(admission.isRefusing).toBe(true);
 
@@ -60,7 +60,7 @@ describe("Admission", () => {
   });
 
   test("sheds no request after an event loop stall", () => {
-    const admission = new Admission();
+    const admission = new AdmissionControl();
     admission.consider(TARGET_MS, 0);
     admission.stalled();
 
@@ -68,7 +68,7 @@ describe("Admission", () => {
   });
 
   test("slows background work for a while when a CPU quota has paused the process", () => {
-    const admission = new Admission();
+    const admission = new AdmissionControl();
 
     admission.throttled(0);
 
@@ -76,7 +76,7 @@ describe("Admission", () => {
   });
 
   test("says that background work should give way as soon as a frame waited, and for a while after", () => {
-    const admission = new Admission();
+    const admission = new AdmissionControl();
     expect(admission.isBusy(0)).toBe(false);
 
     admission.consider(YIELD_MS, 10);

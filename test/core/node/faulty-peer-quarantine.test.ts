@@ -7,10 +7,10 @@ import type { GossipMessage, MemberRecord } from "../../../src/core/messages/mem
 import type { PeerMessage } from "../../../src/core/messages/message.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import {
+  FaultyPeerQuarantine,
   hasForgedVersion,
   OFFENCES_MAX,
   QUARANTINE_MS,
-  Quarantine,
 } from "../../../src/core/node/faulty-peer-quarantine.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { FIRST_TRY } from "../../first-try.ts";
@@ -24,9 +24,9 @@ beforeAll(async () => {
   hashes = await loadHashes();
 });
 
-describe("Quarantine", () => {
+describe("FaultyPeerQuarantine", () => {
   test("holds a member at its third offence within a minute, and lets it go after another", () => {
-    const quarantine = new Quarantine();
+    const quarantine = new FaultyPeerQuarantine();
     const told = [0, 100, 200].map((atMs) => quarantine.offend(EVIL, "version", 4, atMs));
 
     expect(told.map((events) => events.map(({ type }) => type))).toEqual([["forged"], [], ["quarantined"]]);
@@ -36,7 +36,7 @@ describe("Quarantine", () => {
   });
 
   test("forgets offences that are further apart", () => {
-    const quarantine = new Quarantine();
+    const quarantine = new FaultyPeerQuarantine();
 
     for (let atMs = 0; atMs < 1_000_000; atMs += 61_000) quarantine.offend(EVIL, "record", 4, atMs);
 
@@ -44,7 +44,7 @@ describe("Quarantine", () => {
   });
 
   test("never holds half of the cluster or more: then it is this node that is out of order", () => {
-    const quarantine = new Quarantine();
+    const quarantine = new FaultyPeerQuarantine();
 
     for (const member of ["n2", "n3", "n4", "n5"] as MemberId[]) {
       for (let offence = 0; offence <= OFFENCES_MAX; offence++)
@@ -52,7 +52,9 @@ describe("Quarantine", () => {
     }
 
     expect(quarantine.held(10)).toEqual(["n2", "n3"]);
-    expect(new Quarantine().offend(EVIL, "record", 1, 0).map(({ type }) => type)).toEqual(["forged"]);
+    expect(new FaultyPeerQuarantine().offend(EVIL, "record", 1, 0).map(({ type }) => type)).toEqual([
+      "forged",
+    ]);
   });
 
   test.each<readonly [string, (version: number) => PeerMessage]>([

@@ -20,7 +20,7 @@ const valued = (key: string, text: string, ms: number) =>
 const tombstone = (key: string, ms: number) =>
   entry({ key, value: undefined, format: 0, version: version(ms) });
 
-describe("ReadTask", () => {
+describe("QuorumRead", () => {
   test("returns the newest of a majority and leaves it on a majority", () => {
     const trio = new Trio(hashes);
     trio.put("a", valued("k", "old", 1));

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { slotOfKey } from "../../../src/base/hash.ts";
-import { ClusterMerge, type ClusterMergeParts } from "../../../src/core/node/recovery/cluster-merge.ts";
+import { ClusterMerge, type ClusterMergeParts } from "../../../src/core/recovery/cluster-merge.ts";
 import type { NodeIdentity } from "../../../src/core/state-machine.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture, SELF, sent } from "../fixture.ts";

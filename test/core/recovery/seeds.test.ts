@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { hasSeedMajority } from "../../../src/core/recovery/founding-rules.ts";
+import { hasSeedMajority } from "../../../src/core/lifecycle/founding-rules.ts";
 import { SeedAnswers } from "../../../src/core/recovery/seed-answers.ts";
 import { SeedListing } from "../../../src/core/recovery/seed-listing.ts";
 import type { DiscoveryResult, ListedAddress } from "../../../src/core/state-machine.ts";

@@ -25,12 +25,12 @@ beforeAll(async () => {
 type Question = Pull | PullLoaded | PullNewer;
 
 /** @param loadedVersion Given only for a node that restarts from a snapshot */
-function makeFill(startedMs = Number.NEGATIVE_INFINITY, loadedVersion?: number) {
+function makeScheduler(startedMs = Number.NEGATIVE_INFINITY, loadedVersion?: number) {
   const nodes = new Map(
     [...MEMBERS, "d"].map((id) => [id, makeFixture(hashes, MEMBERS, { self: id as MemberId })]),
   );
   const a = nodes.get("a")!;
-  const fill = new CopyScheduler({
+  const copyScheduler = new CopyScheduler({
     ...a,
     leftGraceMs: 6_000,
     startedMs,
@@ -43,7 +43,7 @@ function makeFill(startedMs = Number.NEGATIVE_INFINITY, loadedVersion?: number) 
   const held: [string, Question][] = [];
   let nowMs = 0;
   const answer = (to: string, pull: Question) =>
-    fill.pulled(
+    copyScheduler.pulled(
       to as MemberId,
       answerPull(pull, { ...nodes.get(to)!, hasTrustedSnapshot: true }, false),
       at(nowMs),
@@ -63,12 +63,16 @@ function makeFill(startedMs = Number.NEGATIVE_INFINITY, loadedVersion?: number) 
     const isHeld = typeof rounds === "number" ? () => false : rounds;
     for (let round = 0; round < (typeof rounds === "number" ? rounds : 1); round++) {
       nowMs += 100;
-      if (a.slots.repairCount + a.slots.warmingCount > 0) fill.wake(at(nowMs));
-      fill.tick(at(nowMs));
+      if (a.slots.repairCount + a.slots.warmingCount > 0) copyScheduler.wake(at(nowMs));
+      copyScheduler.tick(at(nowMs));
       deliver(isHeld);
       // A job takes many short steps to queue all its slots.
-      for (let stepMs = nowMs + 1; fill.deadline() <= at(stepMs).monoMs && stepMs < nowMs + 100; stepMs++) {
-        fill.tick(at(stepMs));
+      for (
+        let stepMs = nowMs + 1;
+        copyScheduler.deadline() <= at(stepMs).monoMs && stepMs < nowMs + 100;
+        stepMs++
+      ) {
+        copyScheduler.tick(at(stepMs));
         deliver(isHeld);
       }
     }
@@ -77,7 +81,7 @@ function makeFill(startedMs = Number.NEGATIVE_INFINITY, loadedVersion?: number) 
     for (const [to, pull] of held.splice(0)) answer(to, pull);
     deliver(() => false);
   };
-  return { ...a, fill, run, release, node: (id: string) => nodes.get(id)!, now: () => at(nowMs) };
+  return { ...a, copyScheduler, run, release, node: (id: string) => nodes.get(id)!, now: () => at(nowMs) };
 }
 
 type Node = Pick<ReturnType<typeof makeFixture>, "slots" | "ring" | "view">;
@@ -106,21 +110,21 @@ function ringOf(members: readonly string[]): Ring {
 
 describe("Fill", () => {
   test("counts a warming slot in quorums once it is copied", () => {
-    const { fill, slots, ring, store, node, run, now } = makeFill();
+    const { copyScheduler, slots, ring, store, node, run, now } = makeScheduler();
     slots.reset();
     slots.adopt(ring, SELF, false);
     node("b").store.merge(SLOT, entry(), now().wallMs);
 
-    fill.restart(undefined, now());
+    copyScheduler.restart(undefined, now());
     run();
 
     expect(slots.warmingCount).toBe(0);
     expect(store.peek(SLOT, "k")).toBeDefined();
-    expect(fill.deadline()).toBe(Number.POSITIVE_INFINITY);
+    expect(copyScheduler.deadline()).toBe(Number.POSITIVE_INFINITY);
   });
 
   test("asks for no more than what is newer than its snapshot, where the rest is as it was", () => {
-    const { fill, slots, ring, view, store, received, node, run, now } = makeFill(
+    const { copyScheduler, slots, ring, view, store, received, node, run, now } = makeScheduler(
       Number.NEGATIVE_INFINITY,
       version(10),
     );
@@ -131,7 +135,7 @@ describe("Fill", () => {
     for (const id of ["b", "c"]) for (const each of [...old, news]) node(id).store.merge(SLOT, each, wallMs);
     lose({ slots, ring, view });
 
-    fill.restart(undefined, now());
+    copyScheduler.restart(undefined, now());
     run();
 
     expect(slots.isInSync(SLOT)).toBe(true);
@@ -140,7 +144,7 @@ describe("Fill", () => {
   });
 
   test("puts loaded copies together where nobody counts any more, and the newest of each key stays", () => {
-    const { fill, slots, ring, view, store, node, run, now } = makeFill(
+    const { copyScheduler, slots, ring, view, store, node, run, now } = makeScheduler(
       Number.NEGATIVE_INFINITY,
       version(10),
     );
@@ -151,7 +155,7 @@ describe("Fill", () => {
     node("c").store.merge(SLOT, entry({ key: "{k}c" }), wallMs);
     for (const each of [{ slots, ring, view }, node("b"), node("c")]) lose(each);
 
-    fill.restart(undefined, now());
+    copyScheduler.restart(undefined, now());
     run();
 
     expect(slots.isInSync(SLOT)).toBe(true);
@@ -160,7 +164,7 @@ describe("Fill", () => {
   });
 
   test("does not count before it has what a value that is prepared for a transaction keeps out", () => {
-    const { fill, slots, ring, view, store, transactions, node, run, now } = makeFill();
+    const { copyScheduler, slots, ring, view, store, transactions, node, run, now } = makeScheduler();
     const { wallMs } = now();
     const record = recordKeyOf("t1");
     const item = { key: "k", value: new Uint8Array([1]), format: 2, expiresAt: 0 } as const;
@@ -171,7 +175,7 @@ describe("Fill", () => {
     for (const id of ["b", "c"]) node(id).store.merge(SLOT, entry({ version: version(10) }), wallMs);
     lose({ slots, ring, view });
 
-    fill.restart(undefined, now());
+    copyScheduler.restart(undefined, now());
     run(20);
     expect(slots.isInSync(SLOT)).toBe(false);
 
@@ -183,7 +187,7 @@ describe("Fill", () => {
   });
 
   test("copies nothing before the clock was compared", () => {
-    const { change, slots, store, node, run, now } = makeFill();
+    const { change, slots, store, node, run, now } = makeScheduler();
     lose({ slots, ring: node("a").ring, view: node("a").view });
     node("b").store.merge(SLOT, entry(), now().wallMs);
     change.isTimeKnown = false;
@@ -199,10 +203,10 @@ describe("Fill", () => {
   });
 
   test("copies nothing while what it promised before its restart may be used", () => {
-    const { fill, slots, ring, view, store, node, run, now } = makeFill(0);
+    const { copyScheduler, slots, ring, view, store, node, run, now } = makeScheduler(0);
     for (const id of ["b", "c"]) node(id).store.merge(SLOT, entry(), now().wallMs);
     lose({ slots, ring, view });
-    fill.restart(undefined, now());
+    copyScheduler.restart(undefined, now());
 
     run(PROMISE_MS / 100 - 1);
     const heldBefore = store.head(SLOT, "k");
@@ -214,7 +218,7 @@ describe("Fill", () => {
   });
 
   test("repairs a flagged slot from all reachable replicas", () => {
-    const { slots, store, node, run, now } = makeFill();
+    const { slots, store, node, run, now } = makeScheduler();
     node("c").store.merge(SLOT, entry(), now().wallMs);
     slots.flagForRepair(SLOT);
 
@@ -225,7 +229,7 @@ describe("Fill", () => {
   });
 
   test("repairs a flagged slot from its previous replicas when the others have just gained it", () => {
-    const { fill, ring, slots, store, usable, change, node, run, now } = makeFill();
+    const { copyScheduler, ring, slots, store, usable, change, node, run, now } = makeScheduler();
     const previous = ringOf(["a", "d"]);
     for (const id of ["b", "c"]) gain(node(id));
     const former = node("d");
@@ -236,7 +240,7 @@ describe("Fill", () => {
     change.isSettled = false;
     slots.flagForRepair(SLOT);
 
-    fill.restart(previous, now());
+    copyScheduler.restart(previous, now());
     run();
 
     expect(slots.canServeAlone(SLOT)).toBe(true);
@@ -244,12 +248,12 @@ describe("Fill", () => {
   });
 
   test("retries a repair while the new replicas lack the slot and the previous ones are unreachable", () => {
-    const { fill, slots, store, change, node, run, now } = makeFill();
+    const { copyScheduler, slots, store, change, node, run, now } = makeScheduler();
     for (const id of ["b", "c"]) gain(node(id));
     change.isSettled = false;
     slots.flagForRepair(SLOT);
 
-    fill.restart(ringOf(["a", "d"]), now());
+    copyScheduler.restart(ringOf(["a", "d"]), now());
     run();
     expect(slots.canServeAlone(SLOT)).toBe(false);
     node("b").store.merge(SLOT, entry(), now().wallMs);
@@ -261,7 +265,7 @@ describe("Fill", () => {
   });
 
   test("waits for unreachable replicas to repair a slot when the reachable ones have lost their data", () => {
-    const { slots, store, usable, node, run, now } = makeFill();
+    const { slots, store, usable, node, run, now } = makeScheduler();
     lose(node("b"));
     usable.delete("c");
     node("c").store.merge(SLOT, entry(), now().wallMs);
@@ -277,7 +281,7 @@ describe("Fill", () => {
   });
 
   test("repairs a newly flagged slot while the repair of others is blocked", () => {
-    const { slots, usable, node, run } = makeFill();
+    const { slots, usable, node, run } = makeScheduler();
     const other = slotOfKey("another");
     lose(node("b"));
     node("b").slots.settle(other, 0);
@@ -293,7 +297,7 @@ describe("Fill", () => {
   });
 
   test("compares a slot again when it was flagged after a source had been asked", () => {
-    const { slots, store, node, run, release, now } = makeFill();
+    const { slots, store, node, run, release, now } = makeScheduler();
     slots.flagForRepair(SLOT);
     run((to) => to === "c");
     // After b has answered the comparison, it stores a write that this node misses.
@@ -310,10 +314,10 @@ describe("Fill", () => {
   });
 
   test("compares a slot that was flagged for repair during its copy", () => {
-    const { fill, slots, ring, node, run, release, store, now } = makeFill();
+    const { copyScheduler, slots, ring, node, run, release, store, now } = makeScheduler();
     slots.reset();
     slots.adopt(ring, SELF, false);
-    fill.restart(undefined, now());
+    copyScheduler.restart(undefined, now());
     run((to) => to === "c");
     node("b").store.merge(SLOT, entry({ version: version(5) }), now().wallMs);
     slots.flagForRepair(SLOT);
@@ -327,11 +331,11 @@ describe("Fill", () => {
   });
 
   test("waits, after it has lost its memory, for those who gained a slot and ask who held it before", () => {
-    const { fill, slots, store, node, run, now } = makeFill();
+    const { copyScheduler, slots, store, node, run, now } = makeScheduler();
     // Node a knows no previous ring, so it cannot tell from which nodes c is copying.
     gain(node("c"));
     lose(node("a"));
-    fill.restart(undefined, now());
+    copyScheduler.restart(undefined, now());
     run(20);
     expect(slots.isInSync(SLOT)).toBe(false);
 
@@ -344,14 +348,14 @@ describe("Fill", () => {
   });
 
   test("waits for a former replica that left and cannot be reached as long as if it were dead, unless others are enough", () => {
-    const { fill, slots, ring, usable, gone, left, node, run, now } = makeFill();
+    const { copyScheduler, slots, ring, usable, gone, left, node, run, now } = makeScheduler();
     lose(node("c"));
     usable.delete("d");
     gone.add("d");
     left.add("d");
     slots.reset();
     slots.adopt(ring, SELF, false, true);
-    fill.restart(ringOf(["b", "c", "d"]), now());
+    copyScheduler.restart(ringOf(["b", "c", "d"]), now());
 
     run(50);
     expect(slots.isInSync(SLOT)).toBe(false);
@@ -361,13 +365,13 @@ describe("Fill", () => {
     settle(node("c"));
     slots.reset();
     slots.adopt(ring, SELF, false, true);
-    fill.restart(ringOf(["b", "c", "d"]), now());
+    copyScheduler.restart(ringOf(["b", "c", "d"]), now());
     run(5);
     expect(slots.isInSync(SLOT)).toBe(true);
   });
 
   test("asks those who held a slot before it was gained, although the ring has changed again", () => {
-    const { fill, slots, ring, store, usable, node, run, now } = makeFill();
+    const { copyScheduler, slots, ring, store, usable, node, run, now } = makeScheduler();
     const first = ringOf(["b", "d"]);
     for (const id of ["b", "c"]) gain(node(id));
     const former = node("d");
@@ -376,8 +380,8 @@ describe("Fill", () => {
     former.store.merge(SLOT, entry(), now().wallMs);
     slots.reset();
     slots.adopt(ring, SELF, false, true);
-    fill.restart(first, now());
-    fill.restart(ring, now());
+    copyScheduler.restart(first, now());
+    copyScheduler.restart(ring, now());
     run(20);
     expect(slots.isInSync(SLOT)).toBe(false);
 
@@ -389,7 +393,7 @@ describe("Fill", () => {
   });
 
   test("asks those who held a slot before a ring that was never settled, and waits no less for those who held it since", () => {
-    const { fill, slots, ring, store, usable, change, node, run, now } = makeFill();
+    const { copyScheduler, slots, ring, store, usable, change, node, run, now } = makeScheduler();
     const [first, second] = [ringOf(["b", "d"]), ringOf(["b", "c"])];
     gain(node("c"));
     const former = node("d");
@@ -398,9 +402,9 @@ describe("Fill", () => {
     former.store.merge(SLOT, entry(), now().wallMs);
     slots.reset();
     change.isSettled = false;
-    fill.restart(first, now());
+    copyScheduler.restart(first, now());
     slots.adopt(ring, SELF, false, true);
-    fill.restart(second, now());
+    copyScheduler.restart(second, now());
     run(20);
     expect(slots.isInSync(SLOT)).toBe(false);
 
@@ -414,18 +418,18 @@ describe("Fill", () => {
     settle(node("c"));
     slots.reset();
     slots.adopt(ring, SELF, false, true);
-    fill.restart(second, now());
+    copyScheduler.restart(second, now());
     run(40);
     expect(slots.isInSync(SLOT)).toBe(false);
   });
 
   test("waits for nobody who gained a slot with the same ring, nor for who has lost it", () => {
-    const { fill, slots, ring, node, run, now } = makeFill();
+    const { copyScheduler, slots, ring, node, run, now } = makeScheduler();
     lose(node("b"));
     gain(node("c"));
     slots.reset();
     slots.adopt(ring, SELF, false, true);
-    fill.restart(ringOf(["b"]), now());
+    copyScheduler.restart(ringOf(["b"]), now());
 
     run(20);
 
@@ -433,7 +437,7 @@ describe("Fill", () => {
   });
 
   test("pre-copies a planned ring, and then reports it as preparedRingId", () => {
-    const { fill, usable, run, now, node, store } = makeFill();
+    const { copyScheduler, usable, run, now, node, store } = makeScheduler();
     node("b").store.merge(SLOT, entry(), now().wallMs);
     const target = Ring.build(
       MEMBERS.map((id) => ({ id: id as MemberId, weight: 2, zone: "" })),
@@ -441,19 +445,19 @@ describe("Fill", () => {
       hashes,
     );
 
-    fill.preCopy(target, now());
+    copyScheduler.preCopy(target, now());
     run();
 
     // The node is already in sync for all its slots in the target ring, so there is nothing to copy.
-    expect(fill.preparedRingId).toBe(target.id);
+    expect(copyScheduler.preCopiedRingId).toBe(target.id);
     expect(store.peek(SLOT, "k")).toBeUndefined();
     expect(usable.size).toBe(3);
   });
 
   test("pre-copies a planned ring once when the plan is announced repeatedly", () => {
-    const { fill, slots, outbox, now } = makeFill();
+    const { copyScheduler, slots, outbox, now } = makeScheduler();
     slots.reset();
-    const plan = () => fill.preCopy(ringOf(["a", "b"]), now());
+    const plan = () => copyScheduler.preCopy(ringOf(["a", "b"]), now());
     plan();
     expect(sent(outbox.take()).length).toBeGreaterThan(0);
 
@@ -463,19 +467,19 @@ describe("Fill", () => {
   });
 
   test("preCopy pulls nothing for a new plan whose slots it has copied for the last one", () => {
-    const { fill, slots, outbox, run, now } = makeFill();
+    const { copyScheduler, slots, outbox, run, now } = makeScheduler();
     slots.reset();
-    fill.preCopy(ringOf(["a", "b"]), now());
+    copyScheduler.preCopy(ringOf(["a", "b"]), now());
     run();
     const next = ringOf(["a", "c"]);
 
-    fill.preCopy(next, now());
+    copyScheduler.preCopy(next, now());
 
-    expect([fill.preparedRingId, sent(outbox.take())]).toEqual([next.id, []]);
+    expect([copyScheduler.preCopiedRingId, sent(outbox.take())]).toEqual([next.id, []]);
   });
 
   test("omits a slot from the pre-copy while it is warming under the current ring", () => {
-    const { fill, slots, ring, outbox, now } = makeFill();
+    const { copyScheduler, slots, ring, outbox, now } = makeScheduler();
     slots.reset();
     slots.adopt(ring, SELF, false);
     const target = Ring.build(
@@ -484,10 +488,10 @@ describe("Fill", () => {
       hashes,
     );
 
-    fill.preCopy(target, now());
+    copyScheduler.preCopy(target, now());
 
     const pulls = sent(outbox.take()).flatMap(([, message]) => (message.kind === "pull" ? [message] : []));
     expect(pulls.filter(({ isRehearsal }) => isRehearsal)).toEqual([]);
-    expect(fill.preCopyProgress?.slotsTotal).toBe(0);
+    expect(copyScheduler.preCopyProgress?.slotsTotal).toBe(0);
   });
 });

@@ -3,7 +3,7 @@ import type { Hashes } from "../../../src/base/hash.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { CatchUpReply } from "../../../src/core/messages/replicas.ts";
-import { CatchUp } from "../../../src/core/repair/missed-write-catch-up.ts";
+import { MissedWriteCatchUp } from "../../../src/core/repair/missed-write-catch-up.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, makeFixture, SELF, sent } from "../fixture.ts";
 
@@ -19,7 +19,7 @@ function makeCatchUp() {
   const fixture = makeFixture(hashes);
   const doubted: MemberId[] = [];
   const { slots } = fixture;
-  const catchUp = new CatchUp({
+  const catchUp = new MissedWriteCatchUp({
     ...fixture,
     flagShared: (member) => doubted.push(member),
     flagForRepair: (named) => {
@@ -40,7 +40,7 @@ function makeCatchUp() {
   return { ...fixture, catchUp, doubted, asked, reply };
 }
 
-describe("CatchUp", () => {
+describe("MissedWriteCatchUp", () => {
   test("is behind until everybody but itself said that nothing is left", () => {
     const { catchUp, asked, reply } = makeCatchUp();
     catchUp.begin([SELF, B, C], at(0));

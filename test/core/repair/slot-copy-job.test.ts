@@ -7,7 +7,7 @@ import { allSlots, type MemberId, type Slot } from "../../../src/base/ids.ts";
 import type { Pull } from "../../../src/core/messages/replicas.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { answerPull } from "../../../src/core/repair/pull-handler.ts";
-import { Copy, type CopyJob } from "../../../src/core/repair/slot-copy-job.ts";
+import { type CopyJob, SlotCopyJob } from "../../../src/core/repair/slot-copy-job.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { PULL_ENTRIES_MAX } from "../../../src/wire/limits.ts";
 import { at, entry, makeFixture, sent, version } from "../fixture.ts";
@@ -42,7 +42,7 @@ function makeCopy(over: Partial<CopyJob> = {}) {
   const told: [string, string][] = [];
   const lags = (member: MemberId, key: string) => told.push([member, key]);
   const isDead = (copied: Entry) => a.replica.isDead(copied);
-  const copy = new Copy({ ...a, isServing: () => false, lags, isDead, copied: () => {} }, job);
+  const copy = new SlotCopyJob({ ...a, isServing: () => false, lags, isDead, copied: () => {} }, job);
   const pulls: [string, Pull][] = [];
   const queries: [string, string][] = [];
   /** Delivers requests and replies until none are left. Members in `deaf` receive nothing. */
@@ -83,7 +83,7 @@ function fill({ store }: ReturnType<typeof makeFixture>): void {
   }
 }
 
-describe("Copy", () => {
+describe("SlotCopyJob", () => {
   test("is done with a slot once it was copied from as many sources as needed, and holds what any of them held", () => {
     const { copy, node, store, done, advance } = makeCopy();
     node("b").store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type KnownOperation, OperationTable } from "../../../src/core/replica/deduplication-table.ts";
+import { DeduplicationTable, type KnownOperation } from "../../../src/core/replica/deduplication-table.ts";
 
-describe("OperationTable", () => {
+describe("DeduplicationTable", () => {
   test("knows nothing of an operation it has not seen", () => {
-    expect(new OperationTable(10).find(1, 1)).toEqual({
+    expect(new DeduplicationTable(10).find(1, 1)).toEqual({
       fence: 0,
       version: 0,
       attempt: 0,
@@ -14,7 +14,7 @@ describe("OperationTable", () => {
   });
 
   test("records what was stored and by which attempt", () => {
-    const table = new OperationTable(10);
+    const table = new DeduplicationTable(10);
 
     table.record(1, 5, { version: 100, attempt: 2, number: 7, wasInSync: true });
 
@@ -23,7 +23,7 @@ describe("OperationTable", () => {
   });
 
   test("a fence only rises and keeps what is known", () => {
-    const table = new OperationTable(10);
+    const table = new DeduplicationTable(10);
     table.record(1, 1, { version: 9, attempt: 1, number: 0, wasInSync: true });
 
     table.fence(1, 1, 3);
@@ -33,7 +33,7 @@ describe("OperationTable", () => {
   });
 
   test("find returns the latest attempt that stored a version when that version is reported again", () => {
-    const table = new OperationTable(10);
+    const table = new DeduplicationTable(10);
     table.record(1, 1, { version: 9, attempt: 3, number: 7, wasInSync: true });
 
     table.record(1, 1, { version: 9, attempt: 1, number: 7, wasInSync: true });
@@ -42,7 +42,7 @@ describe("OperationTable", () => {
   });
 
   test("forgets the oldest at its bound", () => {
-    const table = new OperationTable(2);
+    const table = new DeduplicationTable(2);
 
     for (const seq of [1, 2, 3])
       table.record(1, seq, { version: seq, attempt: 1, number: 0, wasInSync: true });
@@ -53,7 +53,7 @@ describe("OperationTable", () => {
   });
 
   test("keeps nothing of writes without an operation", () => {
-    const table = new OperationTable(2);
+    const table = new DeduplicationTable(2);
 
     table.record(0, 1, { version: 1, attempt: 1, number: 0, wasInSync: true });
 
@@ -61,7 +61,7 @@ describe("OperationTable", () => {
   });
 });
 
-describe("OperationTable against a Map", () => {
+describe("DeduplicationTable against a Map", () => {
   test("agrees after any operations at any bound", () => {
     const step = fc.record({
       isFence: fc.boolean(),
@@ -74,12 +74,12 @@ describe("OperationTable against a Map", () => {
         fc.integer({ min: 1, max: 80 }),
         fc.array(step, { maxLength: 400, size: "max" }),
         (countMax, steps) => {
-          const table = new OperationTable(countMax);
+          const table = new DeduplicationTable(countMax);
           const model = new Map<string, KnownOperation>();
 
           for (const [index, { isFence, client, seq, attempt }] of steps.entries()) {
             const key = `${client}:${seq}`;
-            const known = model.get(key) ?? new OperationTable(1).find(1, 1);
+            const known = model.get(key) ?? new DeduplicationTable(1).find(1, 1);
             const fence = Math.max(known.fence, attempt);
             const stored = { version: index + 1, attempt, number: 7 - index, wasInSync: index % 3 > 0 };
             if (isFence) table.fence(client, seq, attempt);
@@ -91,7 +91,7 @@ describe("OperationTable against a Map", () => {
           expect(table.size).toBe(model.size);
           for (const client of [1, 2, 2 ** 40, 2 ** 48 - 1]) {
             for (let seq = 1; seq <= 60; seq++) {
-              const expected = model.get(`${client}:${seq}`) ?? new OperationTable(1).find(1, 1);
+              const expected = model.get(`${client}:${seq}`) ?? new DeduplicationTable(1).find(1, 1);
               expect(table.find(client, seq)).toEqual(expected);
             }
           }
@@ -102,13 +102,13 @@ describe("OperationTable against a Map", () => {
   });
 });
 
-describe("OperationTable at its bound", () => {
+describe("DeduplicationTable at its bound", () => {
   const STORED = { version: 9, attempt: 1, number: 0, wasInSync: true };
 
   test.each([1, 7, 1_024, 2_501])(
     "hasDroppedSince covers every dropped record, and few others, with room for %i",
     (size) => {
-      const table = new OperationTable(size);
+      const table = new DeduplicationTable(size);
 
       for (let ms = 1; ms <= 3 * size; ms++) {
         table.setTime(ms);
@@ -120,12 +120,12 @@ describe("OperationTable at its bound", () => {
     },
   );
 
-  test.each<[string, (table: OperationTable) => void]>([
+  test.each<[string, (table: DeduplicationTable) => void]>([
     ["is dropped", (table) => table.record(3, 1, STORED)],
     ["is retracted", (table) => table.retract(1, 2, 9)],
     ["gets another version", (table) => table.record(1, 2, { ...STORED, version: 10 })],
   ])("operationsOf returns no part of a batch when one of its writes %s", (_name, lose) => {
-    const table = new OperationTable(3);
+    const table = new DeduplicationTable(3);
     const batch = { opClient: 2, opSeq: 1, version: 9 };
     const writes = [1, 2].map((opSeq) => ({ opClient: 1, opSeq, attempt: 1, number: 0 }));
     for (const { opClient, opSeq } of [...writes, batch]) table.record(opClient, opSeq, STORED);

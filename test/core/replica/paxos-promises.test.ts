@@ -1,14 +1,14 @@
 import { describe, expect, it } from "vitest";
 import type { Slot } from "../../../src/base/ids.ts";
-import { Promises } from "../../../src/core/replica/paxos-promises.ts";
+import { PaxosPromises } from "../../../src/core/replica/paxos-promises.ts";
 import { PROMISE_MS } from "../../../src/core/shared/failover-timing.ts";
 
 const SLOT = 3 as Slot;
 const v = (version: number, origin = 1) => ({ version, origin });
 
-describe("Promises", () => {
+describe("PaxosPromises", () => {
   it("takes nothing that is older than what was promised, and just that", () => {
-    const promises = new Promises();
+    const promises = new PaxosPromises();
     promises.make(SLOT, "k", v(10), 0);
 
     expect([v(9), v(10), v(10, 2), v(11)].map((each) => promises.mayStore(SLOT, "k", each))).toEqual([
@@ -21,7 +21,7 @@ describe("Promises", () => {
   });
 
   it("is free of a promise once something at least as new is held", () => {
-    const promises = new Promises();
+    const promises = new PaxosPromises();
     promises.make(SLOT, "k", v(10), 0);
 
     promises.stored("k", 9);
@@ -32,7 +32,7 @@ describe("Promises", () => {
   });
 
   it("forgets what nobody can use any more", () => {
-    const promises = new Promises();
+    const promises = new PaxosPromises();
     promises.make(SLOT, "old", v(20), 0);
     promises.make(SLOT, "new", v(30), 500);
 
@@ -42,7 +42,7 @@ describe("Promises", () => {
   });
 
   it("keeps its promises past the bound, for the slots of the oldest", () => {
-    const promises = new Promises();
+    const promises = new PaxosPromises();
 
     for (let index = 0; index <= 10_000; index++) promises.make(SLOT, `k${index}`, v(100 + index), 0);
 

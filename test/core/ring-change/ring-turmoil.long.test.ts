@@ -4,7 +4,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
-import type { Cluster } from "../../../src/core/node/cluster.ts";
+import type { LiveClusterView } from "../../../src/core/liveness/live-cluster-view.ts";
 import type { NodeCoreInput } from "../../../src/core/options.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
@@ -87,7 +87,7 @@ describe("a change of the ring", () => {
     // n2 misses the message that changes the ring, and one of the two leaving nodes crashes. The first update
     // that n2 then receives is the other leaving node's own record.
     cluster.isLost = (_from, to) => to === "n2";
-    const first = cluster.nodes.get("n1")!.core.view as Cluster;
+    const first = cluster.nodes.get("n1")!.core.view as LiveClusterView;
     while (first.ring!.id === before.id) cluster.run(1);
     cluster.kill("n4");
     cluster.runUntil(() => n4().liveness === "dead", 30_000);

@@ -11,7 +11,7 @@ import {
 } from "../../../src/base/redis-key-encoding.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
-import { Invalidations, RULES_MAX } from "../../../src/core/store/invalidation-rules.ts";
+import { InvalidationTable, RULES_MAX } from "../../../src/core/store/invalidation-table.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { storedKeyOf } from "../../../src/io/long-redis-keys.ts";
@@ -39,8 +39,8 @@ test("The stored forms of keys, which snapshots contain, do not change", () => {
   expect(describeKey(long)).toBe(`(db 3) ${"k".repeat(249)}...(${long.slice(-7)})`);
 });
 
-test("Invalidations keep databases and transaction records out of other rules, also when the table is full", () => {
-  const rules = new Invalidations();
+test("InvalidationTable keep databases and transaction records out of other rules, also when the table is full", () => {
+  const rules = new InvalidationTable();
   rules.add(rule("", 11));
   rules.add(rule(databasePrefix(1), 5));
 

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { prepareChange, readPrepared, settledEntry } from "../../../src/core/replica/write-intents.ts";
 import { withMetadata } from "../../../src/core/shared/entry-metadata.ts";
-import { RULES_MAX } from "../../../src/core/store/invalidation-rules.ts";
+import { RULES_MAX } from "../../../src/core/store/invalidation-table.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import { FrameBuffer } from "../../../src/disk/snapshot-format.ts";
 import { StoreEncoder } from "../../../src/disk/store-encoder.ts";

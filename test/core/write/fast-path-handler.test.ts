@@ -191,6 +191,7 @@ describe("while another node pre-copies the slot", () => {
   function preCopied(): Trio {
     const trio = new Trio(hashes);
     Object.assign(trio.a.change, { newcomers: ["d" as MemberId] });
+    Object.assign(trio.a.view, { plannedRingId: "planned" });
     trio.a.usable.add("d");
     return trio;
   }

@@ -1,7 +1,7 @@
 // Checks that memory, hints and in-flight requests stay within their limits under every fault.
 
 import { SLOT_COUNT } from "../../../src/base/ids.ts";
-import { RULES_MAX } from "../../../src/core/store/invalidation-rules.ts";
+import { RULES_MAX } from "../../../src/core/store/invalidation-table.ts";
 import { Violation } from "../violation.ts";
 import type { World } from "../world.ts";
 

@@ -15,24 +15,24 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   "src/core/repair/slot-copy-job.ts": { ASSIGNED_SLOTS_MAX: 48 },
   "src/core/repair/pull-handler.ts": { ANSWER_ENTRIES_MAX: 5 },
   "src/core/store/slot-walk.ts": { STEP_ENTRIES_MAX: 10 },
-  "src/core/node/moved-slot-cleanup.ts": { DROPS_PER_ROUND: 32 },
+  "src/core/lifecycle/moved-slot-cleanup.ts": { DROPS_PER_ROUND: 32 },
   // Heartbeats rotate as in a cluster of forty nodes: it takes seconds until every peer has been pinged.
-  "src/core/node/heartbeats.ts": { TURNS_MIN: 1 },
+  "src/core/liveness/heartbeats.ts": { TURNS_MIN: 1 },
   // Limits that a short run would never reach at their real values.
   "src/core/coordinator/write-router.ts": { UNCERTAIN_KEYS_MAX: 4 },
-  "src/core/store/invalidation-rules.ts": { RULES_MAX: 16 },
+  "src/core/store/invalidation-table.ts": { RULES_MAX: 16 },
   "src/core/read/reads.ts": { REPAIRS_MAX: 4 },
   "src/core/repair/hinted-handoff.ts": { CLEAR_SLOTS_MAX: 16 },
   "src/core/write/fast-path-handler.ts": { UNCONFIRMED_MAX: 16 },
   // Small eviction logs: a node that is away for seconds misses eviction notices, and batches fill quickly.
-  "src/core/purge/evicted-keys-log.ts": { PURGES_MAX: 256 },
-  "src/core/purge/packed-keys.ts": { PACKED_ITEMS_MAX: 32 },
-  "src/core/purge/read-repair-queue.ts": { SUSPECTS_MAX: 8, SUSPECT_REPAIRS_MAX: 2 },
-  "src/core/purge/stale-value-check.ts": { QUERIES_IN_FLIGHT_MAX: 2 },
+  "src/core/eviction/purge-log.ts": { PURGES_MAX: 256 },
+  "src/core/eviction/packed-keys.ts": { PACKED_ITEMS_MAX: 32 },
+  "src/core/eviction/read-repair-queue.ts": { SUSPECTS_MAX: 8, SUSPECT_REPAIRS_MAX: 2 },
+  "src/core/eviction/stale-value-check.ts": { QUERIES_IN_FLIGHT_MAX: 2 },
 
   // Small client limits, so that calls often have to queue.
   "src/client/flow-control/congestion-window.ts": { START: 2, BATCHING_SIZE: 1, SIZE_MIN: 1 },
-  "src/client/requests/read-batch.ts": { GROUP_READS_MAX: 3 },
+  "src/client/requests/read-group.ts": { GROUP_READS_MAX: 3 },
   "src/client/requests/fast-path-writes.ts": {
     CONFIRM_SETS_MAX: 8,
     LACKING_MAX: 2,

@@ -16,7 +16,7 @@ import type { Entry, Outcome } from "../../messages/values.ts";
 import { knownBegunAt } from "../../quorum/deadlines.ts";
 import type { TaskContext } from "../../quorum/in-flight-tasks.ts";
 import { type Answer, ReadRound, type ReadRoundResult } from "../../quorum/read-round.ts";
-import { isNothing, type ReadResult, ReadTask } from "../../read/quorum-read.ts";
+import { isNothing, QuorumRead, type ReadResult } from "../../read/quorum-read.ts";
 import {
   currentFor,
   decide,
@@ -126,7 +126,7 @@ export class NoPaxosWrite {
   #readNewest(now: Now): void {
     const mode = this.#request.write === "async" ? "degraded" : "quorum";
     const request = { key: this.#request.key, slot: this.#slot, mode, deadlineMs: this.#deadlineMs } as const;
-    new ReadTask(this.#context, request, (result, at) => this.#haveRead(result, at)).start(now);
+    new QuorumRead(this.#context, request, (result, at) => this.#haveRead(result, at)).start(now);
   }
 
   #haveRead(result: ReadResult, now: Now): void {
@@ -257,7 +257,7 @@ export class NoPaxosWrite {
         this.#write.succeed(outcome, at);
       }
     };
-    new ReadTask(this.#context, request, heard).start(now);
+    new QuorumRead(this.#context, request, heard).start(now);
   }
 
   /** Whether a replica that may hold this write did not reply. */

@@ -1,0 +1,301 @@
+// Cluster bootstrap: which cluster this node belongs to. A node without seeds founds a cluster at startup.
+// Otherwise it learns the cluster ID from the first member that it meets. If seed discovery finds no cluster,
+// the nodes elect a founder (membership/bootstrap-election.ts).
+// The cluster ID (`genesisId`) keeps clusters of the same name apart. It changes only when the node abandons
+// a cluster that has died, lost its majority or given way to another (`recovery/`).
+
+import { isRestarted, successorId } from "../../base/cluster-id.ts";
+import type { Hashes } from "../../base/hash.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { mark } from "../../base/marks.ts";
+import type { Prng } from "../../base/prng.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { LiveClusterView } from "../liveness/live-cluster-view.ts";
+import { BootstrapElection } from "../membership/bootstrap-election.ts";
+import { isInRing } from "../messages/members.ts";
+import type { NodeCoreOptions } from "../options.ts";
+import type { Probation } from "../rebalance/probation.ts";
+import { forgetSlot, forgettingVersion } from "../replica/clear-after-majority-loss.ts";
+import { RING_MEMBERS_MAX } from "../ring/ring.ts";
+import type { DiscoveryResult, NodeIdentity, Now } from "../state-machine.ts";
+import type { Store } from "../store/store.ts";
+import { hasSeedMajority } from "./founding-rules.ts";
+import type { SnapshotRestoreState } from "./snapshot-restore-state.ts";
+
+/**
+ * How long to wait for the members of this node's previous cluster. After this time, a cluster that restarted
+ * from snapshots evicts the absent members, and a node without a cluster may found one. Members that come
+ * back later join as new members.
+ */
+const FORMER_MS_MAX = 10_000;
+
+/**
+ * The shortest time between two restarts of seed discovery because the cluster being joined is dead. Nodes on
+ * older releases may keep directing this node to the same dead cluster.
+ */
+const OVER_SPACING_MS = 1_000;
+
+export interface BootstrapParts {
+  readonly options: NodeCoreOptions;
+  readonly cluster: LiveClusterView;
+  readonly outbox: Outbox;
+  readonly hashes: Hashes;
+  readonly prng: Prng;
+  readonly loaded: SnapshotRestoreState;
+  readonly store: Store;
+  readonly probation: Probation;
+}
+
+/** The cluster that this node last belonged to or was joining. Used while the node has no cluster. */
+interface FormerCluster {
+  readonly id: string;
+  readonly ringSize: number;
+  /** The addresses of its members that may still be running. */
+  readonly addresses: readonly string[];
+  /** Until then this node waits for its previous cluster. Afterwards it may found or join another. */
+  readonly awaitedUntilMs: number;
+}
+
+/** Holds the cluster ID, and bootstraps a new cluster or abandons a dead one. */
+export class Bootstrap {
+  readonly #parts: BootstrapParts;
+  #formation: BootstrapElection;
+  #id = "";
+  /** When the cluster was founded, on this node's monotonic clock, as far as its members have said. */
+  #foundedMs = 0;
+  /** The cluster that this node last left for another one. */
+  #yieldedId = "";
+  /** The nodes that were also looking for a cluster while this node was. */
+  readonly #fellows = new Set<MemberId>();
+  #former: FormerCluster | undefined;
+  #mayLeaveAtMs = Number.NEGATIVE_INFINITY;
+  /** When to evict the snapshot's members that have not returned after a full cluster restart. */
+  #restoreUntilMs = Number.POSITIVE_INFINITY;
+  #reviewedMs = 0;
+  /** Whether a live cluster has refused this node. Its later silence does not mean that it has ended. */
+  #wasRefused = false;
+
+  constructor(parts: BootstrapParts, now: Now) {
+    const { options, loaded } = parts;
+    this.#parts = parts;
+    this.#formation = new BootstrapElection(options.id, options.seeds, loaded.isKept);
+    if (loaded.isKept) this.#noteFormer(loaded.genesisId, [], now);
+    if (options.genesisId !== "") this.#founded(loaded.successorIdOf(options.genesisId), now);
+  }
+
+  /** The cluster ID; "" until this node has joined or bootstrapped a cluster. */
+  get id(): string {
+    return this.#id;
+  }
+
+  /** Whether this node has abandoned a cluster, or has loaded a snapshot of one. */
+  get hasFormerCluster(): boolean {
+    return this.#former !== undefined;
+  }
+
+  /** Whole milliseconds since the cluster was founded; 0 without a cluster. */
+  ageMs(now: Now): number {
+    return this.#id === "" ? 0 : Math.max(0, Math.floor(now.monoMs - this.#foundedMs));
+  }
+
+  /** Takes over the cluster's age from a member, so that the age outlives the members that founded it. */
+  learnAge(ageMs: number, now: Now): void {
+    this.#foundedMs = Math.min(this.#foundedMs, now.monoMs - ageMs);
+  }
+
+  /** Whether the cluster restarted from snapshots and is still waiting for its old members to return. */
+  get isRestoring(): boolean {
+    const { cluster } = this.#parts;
+    const isAwaited = this.#parts.loaded.isRestoring && cluster.own.ringState !== "active";
+    return this.#restoreUntilMs !== Number.POSITIVE_INFINITY || isAwaited;
+  }
+
+  /** Whether the founder is still waiting for nodes with snapshots. No node evicts a member meanwhile. */
+  get isAwaitingFormerMembers(): boolean {
+    return isRestarted(this.#id) && this.#reviewedMs < this.#foundedMs + FORMER_MS_MAX;
+  }
+
+  /** Whether this node, while it has no cluster, would join the cluster with this ID. */
+  wouldJoin(id: string, now: Now): boolean {
+    const former = this.#former;
+    return former === undefined || now.monoMs >= former.awaitedUntilMs || id !== this.#yieldedId;
+  }
+
+  /** Adopts the cluster ID of the first member that sends its table. Does nothing if an ID is known. */
+  learn(id: string, now: Now): void {
+    if (this.#id !== "") return;
+    this.#foundedMs = now.monoMs;
+    this.#id = id;
+    this.#wasRefused = false;
+    this.#parts.loaded.belongTo(id);
+    this.#emitBootstrapped(false);
+  }
+
+  /**
+   * Restarts seed discovery if all members of the cluster that this node is joining seem dead. Discovery
+   * dials those members as well as the seeds, in case they are only partitioned. Call this method whenever
+   * member records may have changed.
+   */
+  review(now: Now): void {
+    this.#reviewedMs = now.monoMs;
+    if (now.monoMs >= this.#restoreUntilMs) this.#giveUpFormerMembers(now);
+    const { cluster, options, outbox } = this.#parts;
+    if (this.#fellows.size > 0 && cluster.ring !== undefined) {
+      // Nodes that start a cluster together are equally new.
+      if (cluster.ringMemberIds().every((id) => this.#fellows.has(id))) this.#parts.probation.end();
+      this.#fellows.clear();
+    }
+    if (!cluster.membership.isClusterDead || now.monoMs < this.#mayLeaveAtMs) return;
+    this.#mayLeaveAtMs = now.monoMs + OVER_SPACING_MS;
+    this.#noteFormer(this.#id, cluster.membership.possiblyLiveAddresses, now);
+    this.#id = "";
+    outbox.effects.push({ kind: "unlink" });
+    const seeds = [...options.seeds, ...cluster.membership.possiblyLiveAddresses];
+    cluster.begin(now, { isFounder: false, seeds });
+  }
+
+  /** Abandons the cluster, which has lost its majority, and founds its successor with this node alone. */
+  recover(now: Now): void {
+    const id = successorId(this.#randomId(now), this.#id, now.wallMs);
+    this.#abandon();
+    this.#id = id;
+    this.#foundedMs = now.monoMs;
+    this.#emitBootstrapped(true);
+    this.#parts.cluster.startOver(now, { isFounder: true });
+  }
+
+  /** Abandons this node's cluster, and starts to join the competing cluster that `node` belongs to. */
+  follow(node: NodeIdentity, now: Now): void {
+    const { cluster, options } = this.#parts;
+    this.#noteFormer(node.genesisId, [], now);
+    this.#yieldedId = this.#id;
+    // This node replaces a lost member, or has lasted in its own cluster.
+    this.#parts.probation.end();
+    this.#abandon();
+    this.#formation = new BootstrapElection(options.id, options.seeds);
+    cluster.startOver(now, { isFounder: false, seed: node.address });
+  }
+
+  called(by: NodeIdentity, now: Now): void {
+    if (this.#id !== "") return;
+    this.#formation.called(by);
+    this.#noteFellow(by);
+    this.#parts.cluster.membership.called(by, now);
+  }
+
+  looked(results: readonly DiscoveryResult[], now: Now): void {
+    const { cluster, outbox } = this.#parts;
+    cluster.membership.looked(results, now, outbox.effects);
+    if (this.#id !== "") return;
+    for (const node of results.flatMap(({ met }) => met)) this.#noteFellow(node);
+    this.#wasRefused ||= results.some(({ isRefused }) => isRefused);
+    const verdict = this.#formation.looked(results, now.monoMs, this.#mayIgnoreSilence(results, now));
+    if (verdict === "look again") cluster.membership.hurryDiscovery(now);
+    if (verdict === "found") this.#found(results, now);
+  }
+
+  #noteFellow({ id, genesisId }: NodeIdentity): void {
+    if (genesisId === "" && this.#fellows.size < RING_MEMBERS_MAX) this.#fellows.add(id);
+  }
+
+  /**
+   * Whether this node may found a cluster although some addresses did not answer. A node that knows of a
+   * previous cluster waits for it for a while, and for as long as most of its members are silent seeds.
+   */
+  #mayIgnoreSilence(results: readonly DiscoveryResult[], now: Now): boolean {
+    const { recover, seeds } = this.#parts.options;
+    const former = this.#former;
+    if (recover === "never" || this.#wasRefused || now.monoMs < (former?.awaitedUntilMs ?? 0)) return false;
+    if (recover === "always" && former !== undefined) return true;
+    const ofSeeds = results.filter(({ at }) => seeds.includes(at));
+    const silent = ofSeeds.flatMap(({ at, listed = [] }) =>
+      listed.flatMap(({ address, answer }) => (answer === "node" ? [] : [at, address])),
+    );
+    const mayServe =
+      former !== undefined &&
+      2 * former.addresses.filter((each) => silent.includes(each)).length > former.ringSize;
+    return !mayServe && (seeds.length === 0 || hasSeedMajority(ofSeeds));
+  }
+
+  #found(results: readonly DiscoveryResult[], now: Now): void {
+    const { cluster, loaded, options } = this.#parts;
+    const haveAllAnswered = results.every(({ isWhole }) => isWhole);
+    const others = results.flatMap(({ met }) => met);
+    const hadCluster = this.hasFormerCluster || others.some(({ standing }) => standing?.isUnused === false);
+    mark("founder outlived a cluster", haveAllAnswered && hadCluster && !loaded.isKept);
+    // Silent nodes or an earlier cluster may have granted locks, so each lock first waits out a lease.
+    if ((!haveAllAnswered || hadCluster) && !loaded.isKept) this.#forgetAll(now);
+    const id = loaded.successorIdOf(this.#randomId(now));
+    const former = haveAllAnswered ? undefined : this.#former;
+    this.#founded(former === undefined ? id : successorId(id, former.id, now.wallMs), now);
+    cluster.begin(now, { isFounder: true, seeds: options.seeds });
+  }
+
+  /** A new cluster ID. The time is mixed in because one process may found a cluster more than once. */
+  #randomId(now: Now): string {
+    const { hashes, options, prng } = this.#parts;
+    const random = prng.fork(`genesis ${now.monoMs}`);
+    const identity = `${options.id} ${options.generation} ${random.uint32()}`;
+    const parts = [random.uint32(), hashes.hash32(identity)];
+    return parts.map((part) => part.toString(16).padStart(8, "0")).join("");
+  }
+
+  #founded(id: string, now: Now): void {
+    const { loaded } = this.#parts;
+    if (loaded.formerMembers.length > 0) this.#restoreUntilMs = now.monoMs + FORMER_MS_MAX;
+    this.#id = id;
+    loaded.belongTo(id);
+    this.#foundedMs = now.monoMs;
+    // A node that was alone when it wrote its snapshot has no replica whose warm-up would check the data.
+    if (loaded.stop === "outlived" && loaded.formerMembers.length === 1) {
+      this.#parts.outbox.discarding({ reason: "replicasLost", slots: SLOT_COUNT });
+      this.#forgetAll(now);
+    }
+    this.#emitBootstrapped(true);
+  }
+
+  #forgetAll(now: Now): void {
+    for (let slot = 0; slot < SLOT_COUNT; slot++)
+      forgetSlot(this.#parts.store, slot as Slot, forgettingVersion(now.wallMs));
+  }
+
+  #abandon(): void {
+    this.#id = "";
+    this.#restoreUntilMs = Number.POSITIVE_INFINITY;
+    this.#parts.loaded.discard();
+    this.#parts.outbox.effects.push({ kind: "unlink", hasClients: true });
+  }
+
+  #noteFormer(id: string, addresses: readonly string[], now: Now): void {
+    const ringSize = this.#parts.cluster.ringMemberIds().length;
+    const { loaded, options } = this.#parts;
+    // The node that stopped last has the only data that can be kept, so it is worth a longer wait.
+    const waitMs = loaded.stop === "outlived" ? options.membership.deadGraceMs : FORMER_MS_MAX;
+    this.#former = { id, ringSize, addresses, awaitedUntilMs: now.monoMs + waitMs };
+  }
+
+  /**
+   * After a restart from snapshots, evicts the old members that have not returned. This needs no majority:
+   * they never joined the new cluster that this node founded, so they cannot be serving it. Nodes waiting to
+   * join are added in the same ring change, so that the data is rebalanced only once.
+   */
+  #giveUpFormerMembers(now: Now): void {
+    this.#restoreUntilMs = Number.POSITIVE_INFINITY;
+    const { cluster, loaded, outbox } = this.#parts;
+    const absent = loaded.formerMembers.filter(({ id, generation }) => {
+      const record = cluster.membership.get(id);
+      return record?.generation === generation && record.liveness !== "alive" && isInRing(record.ringState);
+    });
+    if (absent.length === 0) return;
+    const changes = [
+      ...absent.map(({ id }) => ({ id, ringState: "evicted" }) as const),
+      ...cluster.newcomerIds().map((id) => ({ id, ringState: "warming" }) as const),
+    ];
+    cluster.membership.commitRingChange(changes, now, outbox.effects);
+    cluster.refresh(now);
+  }
+
+  #emitBootstrapped(isFounder: boolean): void {
+    this.#parts.outbox.event({ type: "genesis", genesisId: this.#id, isFounder });
+  }
+}

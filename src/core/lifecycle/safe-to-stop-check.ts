@@ -1,0 +1,92 @@
+// The check behind /safez: can the cluster lose any one node now?
+//
+// A node's own view is not enough. A member that died silently looks alive until its heartbeats are missed,
+// and a member may still be catching up on writes that this node knows nothing about. So every member is
+// queried, and only replies to queries sent after the caller's request count.
+
+import type { MemberId } from "../../base/ids.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { Heartbeats } from "../liveness/heartbeats.ts";
+import type { LiveClusterView } from "../liveness/live-cluster-view.ts";
+import { SAFETY } from "../messages/capabilities.ts";
+import type { SafetyReply } from "../messages/node-info.ts";
+import type { Now } from "../state-machine.ts";
+
+/** How long /safez waits for members to answer. Below the usual 1 s timeout of a health check. */
+const SAFETY_TIMEOUT_MS = 750;
+/** /safez requests within this time share one round of queries, so a flood cannot load the cluster. */
+const ROUND_SPACING_MS = 20;
+
+export interface SafetyCheckParts {
+  readonly cluster: LiveClusterView;
+  readonly heartbeats: Heartbeats;
+  readonly outbox: Outbox;
+}
+
+/** Whether the cluster can lose any one node without losing data, with a one-line explanation. */
+export interface SafetyVerdict {
+  readonly isSafe: boolean;
+  readonly verdict: string;
+}
+
+/** Asks all ring members whether their replicas are in sync, for /safez. Times are monotonic. */
+export class SafeToStopCheck {
+  readonly #parts: SafetyCheckParts;
+  readonly #replies = new Map<MemberId, SafetyReply>();
+  #sentMs = Number.NEGATIVE_INFINITY;
+  #isDue = false;
+
+  constructor(parts: SafetyCheckParts) {
+    this.#parts = parts;
+  }
+
+  /** Queries the members now or, if the last query was very recent, at a later {@link tick}. */
+  ask(now: Now): void {
+    this.#isDue = true;
+    this.tick(now);
+  }
+
+  tick(now: Now): void {
+    if (!this.#isDue || now.monoMs - this.#sentMs < ROUND_SPACING_MS) return;
+    const { cluster, outbox } = this.#parts;
+    this.#isDue = false;
+    this.#sentMs = now.monoMs;
+    for (const member of this.#replies.keys()) if (!cluster.isMember(member)) this.#replies.delete(member);
+    // A member on an older release does not know this query. It gets a ping, which shows only that it is
+    // alive.
+    for (const member of this.#others())
+      outbox.peer(member, { kind: cluster.can(member, SAFETY) ? "safetyQuery" : "ping", sentMs: now.monoMs });
+  }
+
+  replied(from: MemberId, reply: SafetyReply): void {
+    if (reply.sentMs >= (this.#replies.get(from)?.sentMs ?? 0)) this.#replies.set(from, reply);
+  }
+
+  /**
+   * Decides whether the cluster can lose a node, from this node's `own` result and the members' replies to
+   * queries sent since `askedMs`. Returns `undefined` while members may still answer.
+   */
+  verdict(own: SafetyVerdict, askedMs: number, now: Now): SafetyVerdict | undefined {
+    if (!own.isSafe) return own;
+    const named = (state: string) => this.#others().filter((id) => this.#stateOf(id, askedMs) === state);
+    const [behind, silent] = [named("behind"), named("silent")];
+    if (behind.length > 0)
+      return { isSafe: false, verdict: `DEGRADED: copies are being repaired on ${behind.join(", ")}` };
+    if (silent.length === 0) return own;
+    if (now.monoMs - askedMs < SAFETY_TIMEOUT_MS) return undefined;
+    return { isSafe: false, verdict: `DEGRADED: no answer from ${silent.join(", ")}` };
+  }
+
+  #stateOf(member: MemberId, askedMs: number): "inSync" | "behind" | "silent" {
+    const { cluster, heartbeats } = this.#parts;
+    if (!cluster.can(member, SAFETY)) return heartbeats.answeredMs(member) >= askedMs ? "inSync" : "silent";
+    const reply = this.#replies.get(member);
+    if (reply === undefined || reply.sentMs < askedMs) return "silent";
+    return reply.isInSync && reply.ringId === cluster.ringId ? "inSync" : "behind";
+  }
+
+  #others(): readonly MemberId[] {
+    const { cluster } = this.#parts;
+    return cluster.ringMemberIds().filter((member) => member !== cluster.self);
+  }
+}

@@ -1,0 +1,121 @@
+// Data loaded from this node's snapshot: whether it belongs to the current cluster, and how far it is
+// trusted.
+//
+// A cluster that is founded again after a full restart gets a new ID, with the same prefix as its previous
+// ID. A node keeps its snapshot's data only if the snapshot's cluster ID has that prefix (the ID's *family*).
+// Data from an unrelated cluster is dropped, because it may include keys that the current cluster deleted.
+//
+// Loaded data is kept when the ring assigns its slots to this node. Such a slot takes no part in quorums
+// until it has been compared with enough other replicas (repair/replica-warm-up.ts). Anti-entropy later
+// compares the slot with the remaining replicas.
+
+import { familyOf, restartedId } from "../../base/cluster-id.ts";
+import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
+import { isSnapshotTrusted } from "../replica/copy-trust-rules.ts";
+import type { FormerMember, StopKind, WarmStart } from "../shared/warm-start.ts";
+import type { Store } from "../store/store.ts";
+
+const NO_MEMBERS: readonly FormerMember[] = Object.freeze([]);
+
+/** Keeps or drops the snapshot's data once the cluster and the ring are known. */
+export class SnapshotRestoreState {
+  readonly #store: Store;
+  #warm: WarmStart | undefined;
+  /**
+   * Keys that hold a write of an unfinished transaction, from the snapshot or copied from a peer. The node
+   * resumes those transactions once it is in sync.
+   */
+  readonly preparedKeys: Set<string>;
+  /** Whether the store holds snapshot data, and the ring has not yet assigned this node any slots. */
+  #isKept: boolean;
+  /** True from loading a snapshot until all members are in sync. Peers may copy the loaded data meanwhile. */
+  #isRestoring: boolean;
+  /** Whether all nodes have restarted together with this one. Reset once all members are in sync. */
+  isFullRestart = false;
+
+  /** @param warm The snapshot's state; `undefined` for a node without snapshots. */
+  constructor(store: Store, warm: WarmStart | undefined) {
+    this.#store = store;
+    this.#warm = warm;
+    this.preparedKeys = new Set(warm?.preparedKeys);
+    this.#isKept = (warm?.genesisId ?? "") !== "";
+    this.#isRestoring = this.#isKept;
+  }
+
+  /** Whether the store has snapshot data that may belong to this cluster. */
+  get isKept(): boolean {
+    return this.#isKept;
+  }
+
+  get isRestoring(): boolean {
+    return this.#isRestoring;
+  }
+
+  /** How the node that wrote the snapshot stopped, while the snapshot's data is being restored. */
+  get stop(): StopKind | undefined {
+    return this.#isRestoring ? this.#warm?.stop : undefined;
+  }
+
+  /** Whether the loaded data counts as a copy that can vouch for its slots. */
+  get isTrusted(): boolean {
+    return this.#isRestoring && isSnapshotTrusted(this.stop, this.isFullRestart);
+  }
+
+  /** The ID of the cluster that wrote the snapshot; "" without one. */
+  get genesisId(): string {
+    return this.#warm?.genesisId ?? "";
+  }
+
+  /** The snapshot's ring members. A node that bootstraps the cluster again starts with them in its ring. */
+  get formerMembers(): readonly FormerMember[] {
+    return this.#warm?.members ?? NO_MEMBERS;
+  }
+
+  /** The ID for a new cluster. After a restore from a snapshot, it shares a prefix with the old ID. */
+  successorIdOf(id: string): string {
+    return this.#isKept ? restartedId(this.genesisId, id) : id;
+  }
+
+  /** Whether the cluster with this ID has restarted since the snapshot was written. */
+  predates(genesisId: string): boolean {
+    return this.genesisId !== "" && this.genesisId !== genesisId;
+  }
+
+  /** Applies the snapshot's invalidations, and drops its entries if the cluster cannot use them. */
+  belongTo(genesisId: string): void {
+    if (!this.#isKept || this.#warm === undefined) return;
+    if (familyOf(genesisId) === familyOf(this.#warm.genesisId)) {
+      for (const rules of this.#warm.rules) this.#store.invalidate(rules);
+      // The nodes that went on may not have restarted, and only they know which entries are out of date.
+      if (this.#warm.stop === "outlived" && this.predates(genesisId)) this.#dropEntries();
+      return;
+    }
+    this.discard();
+    this.#dropEntries();
+  }
+
+  #dropEntries(): void {
+    for (let slot = 0; slot < SLOT_COUNT; slot++) this.#store.drop(slot as Slot);
+  }
+
+  /** Notes that the snapshot no longer applies. The caller removes its entries from the store. */
+  discard(): void {
+    this.#warm = undefined;
+    this.#isKept = false;
+    this.#isRestoring = false;
+  }
+
+  /** Ends the restore from the snapshot, because all ring members now hold their slots. */
+  settled(): void {
+    this.isFullRestart = false;
+    this.#isRestoring = false;
+  }
+
+  /** During a restore, schedules anti-entropy for newly assigned slots: they may hold snapshot data. */
+  placed(slots: readonly Slot[], states: SlotStates): void {
+    if (!this.#isRestoring || slots.length === 0) return;
+    this.#isKept = false;
+    for (const slot of slots) states.flagForRepair(slot);
+  }
+}
