@@ -30,6 +30,8 @@ export type Verdict = "linearizable" | "violated" | "unknown";
 
 /** The number of steps after which the linearizability search gives up and returns "unknown". */
 const STEPS_MAX = 2_000_000;
+/** The subsets of more unknown outcomes than this do not fit into {@link STEPS_MAX}. */
+const FEW_UNKNOWNS_MAX = 4;
 
 interface Node {
   /** Index of the operation. */
@@ -53,8 +55,22 @@ export function checkRegister(operations: readonly RegisterOperation[], initial 
 
 /** Checks whether the operations on one key are linearizable, starting from the state `initial`. */
 export function checkKey<State extends string | number>(
+  operations: readonly KeyOperation<State>[],
+  initial: State,
+): Verdict {
+  const verdict = search(operations, initial, Number.POSITIVE_INFINITY);
+  if (verdict !== "unknown") return verdict;
+  // An outage leaves too many unknown outcomes to try each subset, but few of those writes took effect.
+  for (let unknownsMax = 0; unknownsMax <= FEW_UNKNOWNS_MAX; unknownsMax++)
+    if (search(operations, initial, unknownsMax) === "linearizable") return "linearizable";
+  return "unknown";
+}
+
+/** Looks for an order in which at most `unknownsMax` operations with an unknown outcome take effect. */
+function search<State extends string | number>(
   relevant: readonly KeyOperation<State>[],
   initial: State,
+  unknownsMax: number,
 ): Verdict {
   const head = buildList(relevant);
   const done = new Uint32Array(Math.ceil(relevant.length / 32));
@@ -62,17 +78,20 @@ export function checkKey<State extends string | number>(
   const undo: { node: Node; state: State }[] = [];
   let state = initial;
   let node = head.next;
+  let unknowns = 0;
   let pendingReturns = relevant.filter(({ returnMs }) => returnMs !== Number.POSITIVE_INFINITY).length;
   for (let steps = 0; steps < STEPS_MAX; steps++) {
     if (pendingReturns === 0) return "linearizable";
     if (node === undefined) return "violated";
     if (node.isCall) {
-      const nextState = relevant[node.operation]!.next(state);
+      const mayApply = node.match !== undefined || unknowns < unknownsMax;
+      const nextState = mayApply ? relevant[node.operation]!.next(state) : undefined;
       if (nextState !== undefined && remember(seen, done, node.operation, nextState)) {
         undo.push({ node, state });
         state = nextState;
         done[node.operation >>> 5]! |= 1 << (node.operation & 31);
         if (relevant[node.operation]!.returnMs !== Number.POSITIVE_INFINITY) pendingReturns--;
+        else unknowns++;
         lift(node);
         node = head.next;
       } else {
@@ -87,6 +106,7 @@ export function checkKey<State extends string | number>(
     const { operation } = last.node;
     done[operation >>> 5]! &= ~(1 << (operation & 31));
     if (relevant[operation]!.returnMs !== Number.POSITIVE_INFINITY) pendingReturns++;
+    else unknowns--;
     unlift(last.node);
     node = last.node.next;
   }
