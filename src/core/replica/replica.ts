@@ -365,7 +365,11 @@ export class Replica {
     const { fence, version: known } = operations.find(opClient, opSeq);
     // Advance the clock even if the clear is refused: another replica may have applied this version.
     if (version > 0) clock.observe(version, now.wallMs);
-    if (version > 0 && attempt < fence) return { ...refusal, status: "fenced", newest: 0, known };
+    if (version > 0 && attempt < fence) {
+      // The retry may fail, and then only anti-entropy brings this copy in line with such a replica.
+      for (const slot of slots) if (version > store.clearedVersion(slot)) states.flagForRepair(slot);
+      return { ...refusal, status: "fenced", newest: 0, known };
+    }
     const counts = this.#countsForClear(request, known);
     if (version === 0) {
       if (opClient > 0) operations.fence(opClient, opSeq, attempt);

@@ -415,7 +415,7 @@ describe("Replica.clear", () => {
   });
 
   test("returns the operation's known version, and refuses earlier attempts after a later one (3)", () => {
-    const { replica, ring, store } = makeFixture(hashes);
+    const { replica, ring, store, slots } = makeFixture(hashes);
     const clear = (attempt: number, of: number) =>
       replica.clear(
         {
@@ -428,7 +428,9 @@ describe("Replica.clear", () => {
     expect(clear(1, 0)).toMatchObject({ status: "ok", known: 0 });
     expect(clear(1, version(1))).toMatchObject({ status: "ok" });
     expect(clear(2, 0)).toMatchObject({ status: "ok", known: version(1) });
+    expect(slots.canServeAlone(SLOT)).toBe(true);
     expect(clear(1, version(2))).toMatchObject({ status: "fenced" });
+    expect(slots.canServeAlone(SLOT)).toBe(false);
     expect(store.clearedVersion(SLOT)).toBe(version(1));
   });
 
