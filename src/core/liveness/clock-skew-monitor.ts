@@ -117,9 +117,13 @@ export class ClockSkewMonitor {
     return skewsMs.find((skewMs) => isNear(skewMs, 0) || isNear(skewMs, time.addedMs));
   }
 
-  /** Whether a node in a ring of under three still awaits a peer's time, to check a forward clock jump. */
+  /**
+   * Whether a node in a ring of under three still awaits a peer's time, to check a forward clock jump. One of
+   * two members waits until the other answers or leaves the ring: a wrong time would expire its locks.
+   */
   #awaitsPeerClock(): boolean {
     const { time, heartbeats } = this.#parts;
+    if (time.isLeapUnresolved && this.#ringSize() === 2 && heartbeats.skewsMs().length === 0) return true;
     this.#unresolvedRounds = time.isLeapUnresolved ? this.#unresolvedRounds + 1 : 0;
     return time.isLeapUnresolved && heartbeats.isAnyReachable && this.#unresolvedRounds <= COMPARISON_ROUNDS;
   }

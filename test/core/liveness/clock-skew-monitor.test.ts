@@ -216,8 +216,13 @@ describe("ClockSkewMonitor", () => {
       expect(watch.readObstacle(leapt(200))).toBeDefined();
     });
 
-    test("goes by it in a ring of two when the other node is away", () => {
-      const { watch, time } = afterLeap(2);
+    test("blocks reads in a ring of two until the silent other node has left the ring", () => {
+      const { watch, time, cluster } = afterLeap(2);
+      for (let round = 0; round < 1_000; round++) watch.review();
+      expect(watch.readObstacle(leapt(200))).toMatch("not yet measured");
+
+      cluster.ring.members.length = 1;
+      watch.review();
 
       expect(watch.readObstacle(leapt(200))).toBeUndefined();
       expect(time.at(leapt(200))).toEqual(leapt(200));
@@ -261,8 +266,11 @@ describe("ClockSkewMonitor", () => {
       expect(watch.writeObstacle(leapt(5_000))).toBeUndefined();
     });
 
-    test("waits for the other node for a second at most", () => {
-      const { watch, time } = afterLeap(2, 21);
+    test("adopts the new time after a second when the other clock of two matches neither time", () => {
+      const { watch, measured, time } = afterLeap(2, 1);
+
+      measured.skewsMs = [-HOUR_MS / 2];
+      for (let round = 0; round < 21; round++) watch.review();
 
       expect(watch.readObstacle(leapt(200))).toBeUndefined();
       expect(time.at(leapt(200))).toEqual(leapt(200));
