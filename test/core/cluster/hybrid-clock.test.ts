@@ -65,7 +65,7 @@ describe("HybridClock", () => {
     expect(isTooFarAhead(stampOf(NOW + 501), clock)).toBe(true);
   });
 
-  test("isTooFarAhead lets pass what follows the version held", () => {
+  test("isTooFarAhead accepts the successor of the stored version", () => {
     const clock = { wallMs: NOW, skewMsMax: 500, held: stampOf(NOW + 3_600_000) };
 
     expect(isTooFarAhead(clock.held + 1, clock)).toBe(false);
@@ -80,7 +80,7 @@ describe("HybridClock", () => {
     expect(clock.next(NOW)).toBe(stampOf(NOW) + 1);
   });
 
-  test("tells when its stamps are beyond belief", () => {
+  test("reports when its versions are implausibly far ahead", () => {
     const clock = new HybridClock(500);
     clock.next(NOW + 3_600_000);
 

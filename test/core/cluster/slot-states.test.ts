@@ -52,7 +52,7 @@ describe("SlotStates", () => {
     expect(slots.isInSyncSince(0 as Slot, 1_000)).toBe(true);
   });
 
-  test("warms what it holds for the first time, until settled", () => {
+  test("marks a newly gained slot as warming until it is settled", () => {
     const slots = new SlotStates();
 
     const gained = slots.adopt(ringOf("a", "b", "c"), SELF, false);
@@ -65,7 +65,7 @@ describe("SlotStates", () => {
     expect(slots.warmingCount).toBe(16_383);
   });
 
-  test("stays a source after losing a slot until it is released, and only when it had counted", () => {
+  test("stays a copy source for a lost slot until its release, if it was in sync", () => {
     const three = ringOf("a", "b", "c");
     const six = ringOf("a", "b", "c", "d", "e", "f");
     const seven = ringOf("a", "b", "c", "d", "e", "f", "g");

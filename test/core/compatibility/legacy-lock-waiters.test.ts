@@ -61,7 +61,7 @@ describe("LegacyLockWaiters", () => {
     ]);
   });
 
-  test("tells everybody when the entry is deleted, and when the time is over", () => {
+  test("notifies all waiters when the entry is deleted or the wait times out", () => {
     wait(ADA, 8);
     turns.stored({ ...tagged(2, 0), value: undefined });
     wait(BOB, 8);

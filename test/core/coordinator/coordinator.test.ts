@@ -71,7 +71,7 @@ describe("Coordinator.get", () => {
     expect(textOf(trio.reply(id))).toBe("new");
   });
 
-  test("asks the others about what it does not hold where a clock that was ahead has left a floor that refuses new writes", () => {
+  test("reads a missing key from the other replicas when a fast clock has left a floor in the future", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     trio.a.store.raiseFloor(slotOfKey(key), version(3_600_000));
@@ -97,7 +97,7 @@ describe("Coordinator.get", () => {
     expect(trio.coordinator.reads.getAlone(key, "one", trio.now)).toBe(NOT_ALONE);
   });
 
-  test("answers alone as any replica, with what it has, when any may answer", () => {
+  test("answers from the local copy when the read allows any replica", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("b");
     trio.put("a", entry({ key, value: bytes("old"), format: 1, version: version(1) }));
@@ -160,7 +160,7 @@ describe("Coordinator.get", () => {
     },
   );
 
-  test("does not show what has expired", () => {
+  test("returns a miss for an expired entry", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("b");
     for (const member of ["a", "b", "c"]) trio.put(member, entry({ key, expiresAt: trio.now.wallMs + 10 }));
@@ -299,7 +299,7 @@ describe("Coordinator.write", () => {
     },
   );
 
-  test("brings what another node left here only to a majority before it builds on it: a repeat finds it there", () => {
+  test("replicates a value that only this node holds to a majority before building on it", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     const before = entry({ key, value: bytes("3"), format: 3, version: version(1) });
@@ -315,7 +315,7 @@ describe("Coordinator.write", () => {
     expect(knowing).not.toEqual([]);
   });
 
-  test("does not tell a repeat that nothing was done because an attempt before it did nothing: one elsewhere may have", () => {
+  test("does not reuse an earlier attempt's no-op result for a retry, since another node may have applied it", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     const change = setTo("v", { condition: "absent" });
@@ -335,7 +335,7 @@ describe("Coordinator.write", () => {
     expect(trio.reply(third)).toMatchObject({ kind: "written", outcome: true });
   });
 
-  test("does not tell a repeat that its change was refused because an attempt before it was", () => {
+  test("does not reuse an earlier attempt's refusal for a retry", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     for (const member of trio.nodes.keys()) trio.put(member, entry({ key, value: bytes("text"), format: 1 }));
@@ -384,7 +384,7 @@ describe("Coordinator.write", () => {
     expect(trio.reply(trio.clear(key, begunAt(20)))).toMatchObject({ kind: "cleared" });
   });
 
-  test("refuses what came after its caller stopped waiting, and what is too large", () => {
+  test("refuses a request that is past its deadline or too large", () => {
     const trio = new Trio(hashes);
     const late = trio.write("k", setTo("v"), { notAfter: 1 });
     const large = trio.write("k", { ...setTo(""), type: "set", value: new Uint8Array(1_000_001) } as never);
@@ -427,7 +427,7 @@ describe("Coordinator, out of touch with half of the ring,", () => {
     expect(trio.entryIn("a", key)).toBeUndefined();
   });
 
-  test("reads by quorum from nobody where there is one replica only", () => {
+  test("answers a quorum read locally when there is one replica", () => {
     const trio = new Trio(hashes, ["a", "b", "c"], { replicas: 1 });
     const key = trio.keyOf("a");
     expect(trio.coordinator.reads.getAlone(key, "quorum", trio.now)).toBeUndefined();
@@ -438,7 +438,7 @@ describe("Coordinator, out of touch with half of the ring,", () => {
     expect(trio.reply(trio.get(key, "quorum"))).toMatchObject({ code: "ERR_NO_QUORUM" });
   });
 
-  test("answers what needs no quorum", () => {
+  test("answers requests that need no quorum", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     trio.hasLease = false;

@@ -43,7 +43,7 @@ describe("ClearTask", () => {
     expect(trio.reply(id)).toMatchObject({ kind: "cleared" });
   });
 
-  test("removes what was acknowledged under a version ahead of this node's clock", () => {
+  test("removes an acknowledged entry whose version is ahead of this node's clock", () => {
     const trio = new Trio(hashes);
     for (const member of ["b", "c"])
       trio.put(member, entry({ key: "k", version: version(trio.now.monoMs + 40) }));
@@ -54,7 +54,7 @@ describe("ClearTask", () => {
     expect(textOf(trio.reply(trio.get("k")))).toBeUndefined();
   });
 
-  test("does not count what a replica acknowledged before it restarted: it may have filled up from others without", () => {
+  test("discounts a replica's acknowledgement once that replica has restarted", () => {
     const trio = new Trio(hashes, ["a", "b", "c", "d", "e"], { replicas: 5 });
     trio.write("k", setTo("v"));
     const isLate = new Set(["c", "d", "e"]);
@@ -141,7 +141,7 @@ describe("ClearTask", () => {
       expect(a.hints.count).toBe(0);
     });
 
-    test("clears all copies by hints when nobody has repeated it, its own as well", () => {
+    test("clears all copies by hints, including its own, when there is no retry", () => {
       const trio = new Trio(hashes);
       trio.write("k", setTo("v"));
       abandon(trio);
@@ -218,7 +218,7 @@ describe("ClearTask", () => {
     expect(trio.a.hints.count).toBe(0);
   });
 
-  test("sends again what was lost, and ends as maybe when no majority can be reached", () => {
+  test("resends lost messages, and fails with applied: maybe without a majority", () => {
     const trio = new Trio(hashes);
     trio.lost.add("b").add("c");
 
@@ -232,7 +232,7 @@ describe("ClearTask", () => {
   });
 
   describe("a repeated attempt", () => {
-    test("leaves what was written since the first one cleared", () => {
+    test("keeps entries that were written after the first attempt", () => {
       const trio = new Trio(hashes);
       trio.write("k", setTo("before"));
       trio.clear("k", { opSeq: 50 });
@@ -245,7 +245,7 @@ describe("ClearTask", () => {
       expect(textOf(trio.reply(trio.get("k")))).toBe("after");
     });
 
-    test("completes what only the last replica to answer has cleared", () => {
+    test("completes a clear that only the last replica to answer has applied", () => {
       const trio = new Trio(hashes);
       trio.write("k", setTo("before"));
       const { ring, replica } = trio.node("c");
@@ -263,7 +263,7 @@ describe("ClearTask", () => {
       expect(trio.a.store.clearedVersion(slotOfKey("k"))).toBe(version(1));
     });
 
-    test("clears when nobody knows the first one, and shuts that one out", () => {
+    test("clears and fences the first attempt when no replica has seen it", () => {
       const trio = new Trio(hashes);
       trio.write("k", setTo("v"));
       trio.lost.add("b").add("c");

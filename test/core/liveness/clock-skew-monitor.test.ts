@@ -228,7 +228,7 @@ describe("ClockSkewMonitor", () => {
       expect(time.at(leapt(200))).toEqual(leapt(200));
     });
 
-    test("is told by the other node of a ring of two which time is right", () => {
+    test("takes the correct time from its peer in a ring of two", () => {
       const { watch, measured, time } = afterLeap(2, 20);
       expect(watch.readObstacle(leapt(200))).toMatch("not yet measured");
 

@@ -63,7 +63,7 @@ describe("MembershipLease", () => {
     expect(lease.isHeld(at(11_001))).toBe(true);
   });
 
-  test("is not held without a ring, nor by a node outside the ring that nobody in it has answered", () => {
+  test("is not held without a ring, or outside the ring before a member has answered", () => {
     const { lease, ring } = makeLease(2, []);
     ring[0] = "z" as MemberId;
 

@@ -25,7 +25,7 @@ describe("SkewCorrectedClock", () => {
     expect(time.at(now(1100, 3_600_000))).toEqual(now(1100));
   });
 
-  test("follows no jump by what was measured before it, however long that is ago", () => {
+  test("does not accept a clock jump on measurements from before the jump", () => {
     let jumps = 0;
     const time = new SkewCorrectedClock(now(0), { jumped: () => void jumps++, leapt: () => {} });
     time.correct(0);
@@ -35,7 +35,7 @@ describe("SkewCorrectedClock", () => {
     expect(jumps).toBe(1);
   });
 
-  test("follows a jump after a second when nobody objects", () => {
+  test("accepts a clock jump after a second if no peer disagrees", () => {
     const time = new SkewCorrectedClock(now(0));
     time.correct(0);
     time.at(now(20, 5000));
@@ -44,7 +44,7 @@ describe("SkewCorrectedClock", () => {
     expect(time.at(now(1020, 5000))).toEqual(now(1020, 5000));
   });
 
-  test("stays corrected when those it was compared with have gone, until it is set", () => {
+  test("keeps its correction after its peers have gone, until the clock is set", () => {
     const time = new SkewCorrectedClock(now(0, 3_600_000));
     time.correct(-3_600_000);
     time.trustOwn();

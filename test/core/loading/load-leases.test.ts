@@ -80,7 +80,7 @@ describe("LoadLeases", () => {
     expect(replies()[1]).toEqual([1, "taken", false]);
   });
 
-  test("gives the right to one client, and the value to the others as soon as it is stored", () => {
+  test("grants the lease to one client, and sends the others the value once it is stored", () => {
     for (const client of [1, 2, 3]) claim(client, 0);
     const before = replies();
     held = value("k", 102);
@@ -93,7 +93,7 @@ describe("LoadLeases", () => {
     ]);
   });
 
-  test("serves what is stale at once, and has one client renew it", () => {
+  test("serves a stale value at once, and has one client reload it", () => {
     held = STALE_LATER;
 
     claim(1, 50);
@@ -107,7 +107,7 @@ describe("LoadLeases", () => {
     ]);
   });
 
-  test("lets one client renew early what is still fresh", () => {
+  test("lets one client reload a fresh value early", () => {
     held = STALE_LATER;
 
     claim(1, 50, { isEarly: true });
@@ -151,7 +151,7 @@ describe("LoadLeases", () => {
     expect([whileHeard, replies()]).toEqual([[], [[2, "yours", false]]]);
   });
 
-  test("tells those who have waited for long enough that another client loads", () => {
+  test("replies that another client is loading when a wait times out", () => {
     claim(1, 0);
     claim(2, 0, { waitMs: 40 });
     claim(3, 0, { waitMs: 0 });
@@ -180,7 +180,7 @@ describe("LoadLeases", () => {
     ]);
   });
 
-  test("gives no right where it cannot tell what is there", () => {
+  test("grants no lease when it cannot read the entry", () => {
     isKnown = false;
 
     claim(1, 0);
@@ -189,7 +189,7 @@ describe("LoadLeases", () => {
     expect(loads.count).toBe(0);
   });
 
-  test("forgets a key when nobody loads it any more", () => {
+  test("forgets a key when its last load ends", () => {
     claim(1, 0);
     held = value("k", 102);
     loads.stored("k", 102, at(5));

@@ -33,7 +33,7 @@ describe("LockQueues", () => {
     queues = new LockQueues({ peek: () => held }, outbox);
   });
 
-  test("tells one waiter for each release, by the time of arrival", () => {
+  test("notifies one waiter per release, in order of arrival", () => {
     wait(1, 20);
     wait(2, 10);
 

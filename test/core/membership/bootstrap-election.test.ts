@@ -28,7 +28,7 @@ const B = introductionOf("b");
 const C = introductionOf("c");
 
 describe("BootstrapElection", () => {
-  test("lets the lowest name found the cluster once two looks met the same nodes without one", () => {
+  test("elects the lowest name after two discovery rounds find the same nodes and no cluster", () => {
     const formation = formationOf("a");
 
     expect(formation.looked(sightsOf(B, C), 0)).toBe("look again");

@@ -42,7 +42,7 @@ describe("BroadcastQueue", () => {
     expect(queue.take(10, 2)).toHaveLength(1);
   });
 
-  test("BroadcastQueue sends first what was sent least, then what is newest", () => {
+  test("BroadcastQueue orders updates by fewest transmissions, then newest first", () => {
     const queue = new BroadcastQueue();
     put(queue, "old");
     queue.take(1, 9);

@@ -56,7 +56,7 @@ describe("DiscoverySchedule", () => {
     expect(at.at(-1)! - at.at(-2)!).toBeLessThan(2_500);
   });
 
-  test("DiscoverySchedule has one look under way at a time", () => {
+  test("DiscoverySchedule runs one round at a time", () => {
     const contacts = contactsOf("a:1");
 
     expect([contacts.beginsLook(0), contacts.beginsLook(60_000)]).toEqual([true, false]);
@@ -75,7 +75,7 @@ describe("DiscoverySchedule", () => {
     expect(contacts.discoveryAddresses(20)).toEqual(["a:1", "b:1"]);
   });
 
-  test("DiscoverySchedule looks at once when somebody new calls, or one that has found a cluster", () => {
+  test("DiscoverySchedule starts a round at once when contacted by a new node or one with a cluster", () => {
     const contacts = contactsOf("a:1");
     contacts.beginsLook(0);
     contacts.looked([], true, 0);
@@ -102,7 +102,7 @@ describe("DiscoverySchedule", () => {
     expect(missing("a", "a:1")).toEqual(["all:1", "127.0.0.2:1"]);
   });
 
-  test("DiscoverySchedule tells whom it waits for after 2 s, then at doubling intervals up to a minute", () => {
+  test("DiscoverySchedule reports the awaited seeds after 2 s, then at doubling intervals up to a minute", () => {
     const contacts = contactsOf("a:1", "b:1");
     contacts.looked([sightOf("a:1", "a"), sightOf("b:1")], true, 0);
 

@@ -27,7 +27,7 @@ describe("LaggingMembers", () => {
     expect(setUp(["a", "c"]).asked(7_000)).toEqual(["2000 b", "4000 b", "6000 b"]);
   });
 
-  test("asks nobody once all have settled, nor where there is no ring", () => {
+  test("queries no member when all have settled or there is no ring", () => {
     const { table, laggards, asked, setRing } = setUp(["a", "b"]);
     table.put(recordOf("c", { settledRingId: NEW, ringSeq: 9 }), 0);
 
@@ -37,7 +37,7 @@ describe("LaggingMembers", () => {
     expect(asked(5_000)).toEqual([]);
   });
 
-  test("asks each of several in time, and nobody who joins or is dead", () => {
+  test("queries each lagging member in turn, except joining and dead ones", () => {
     const { table, asked } = setUp([]);
     table.put(recordOf("c", { ringState: "joining", settledRingId: "" }), 0);
     table.put(recordOf("d", { liveness: "dead", settledRingId: OLD as RingId }), 0);

@@ -47,7 +47,7 @@ describe("MemberEvictionGuard", () => {
     expect(guardOf("a").decide(ring, 0).evict).toEqual([]);
   });
 
-  test("MemberEvictionGuard asks the alive that have not said it is dead, and does not count the dead as witnesses", () => {
+  test("MemberEvictionGuard queries live members that have not confirmed a death, and ignores dead witnesses", () => {
     const ring = [alive("a"), alive("b"), alive("c"), alive("d"), dead("e", "bz")];
 
     expect(guardOf("a").decide(ring, 0)).toEqual({ evict: [], ask: ["c", "d"] });
@@ -177,7 +177,7 @@ describe("MemberEvictionGuard", () => {
     expect(guard.decide([...ring, dead("x", "bc")], 600_000).evict).toEqual(["x"]);
   });
 
-  test("MemberEvictionGuard lets a third of a ring go that has grown meanwhile", () => {
+  test("MemberEvictionGuard allows evicting a third of the current ring after it has grown", () => {
     const ring = ["a", "b", "c", "d", "e", "f", "g", "h"].map((name) => alive(name));
     const guard = guardOf("a");
     guard.note({ weight: 1, zone: "" }, 0);
@@ -221,7 +221,7 @@ describe("MemberEvictionGuard and newcomers", () => {
     expect(guardOf("a").decide([...others, crashed("x")], 0, 1).evict).toEqual(["x"]);
   });
 
-  test("MemberEvictionGuard gives the place of a member that is gone for certain away at once, and asks nobody", () => {
+  test("MemberEvictionGuard allows replacing a certainly dead member at once, without witnesses", () => {
     expect(guardOf("a").decide([...others, stopped("x")], 0, 1)).toEqual({ evict: ["x"], ask: [] });
   });
 
@@ -232,7 +232,7 @@ describe("MemberEvictionGuard and newcomers", () => {
     expect(guardOf("a").decide(ring, 0, 2).evict).toEqual(["x", "y"]);
   });
 
-  test("MemberEvictionGuard gives away no more of what may only be cut off than every slot can do without", () => {
+  test("MemberEvictionGuard replaces only as many possibly partitioned members as every slot can spare", () => {
     const ring = [...others, crashed("x"), crashed("y")];
 
     expect(guardOf("a").decide(ring, 0, 2).evict).toEqual([]);
@@ -252,7 +252,7 @@ describe("MemberEvictionGuard and newcomers", () => {
     expect(guardOf("a").decide(ring, 0, 1).evict).toEqual([]);
   });
 
-  test("MemberEvictionGuard lets nobody wait for long for what members had that are gone for certain", () => {
+  test("MemberEvictionGuard shortens the wait for the data of certainly dead members", () => {
     const filling = [alive("a"), alive("b"), alive("c", { isActive: false, isSettled: false })];
     const gone = (deadForMs: number) => dead("x", "", { deadForMs, isGone: true });
 
@@ -268,7 +268,7 @@ describe("MemberEvictionGuard and newcomers", () => {
     expect(guardOf("a").decide([alive("a"), crashed("x"), stopped("y")], 0, 2).evict).toEqual([]);
   });
 
-  test("MemberEvictionGuard counts nobody for the bound whose place was taken in the same change", () => {
+  test("MemberEvictionGuard does not count replaced members towards the eviction limit", () => {
     const guard = guardOf("a");
     for (let change = 1; change <= 4; change++) {
       guard.noteNewcomer(change * 1_000);
@@ -278,7 +278,7 @@ describe("MemberEvictionGuard and newcomers", () => {
     expect(guard.decide([...others, dead("x", "bcd")], 5_000, 0).evict).toEqual(["x"]);
   });
 
-  test("MemberEvictionGuard lets members go that were stopped after newcomers had come for them", () => {
+  test("MemberEvictionGuard evicts members that stopped after their replacements arrived", () => {
     const guard = guardOf("a");
     for (let round = 1; round <= 4; round++) {
       const nowMs = round * 60_000;

@@ -236,7 +236,7 @@ describe("Membership and its own record", () => {
     expect(eventsOf(node.gossip("a", recordOf("me", { address: "other:1" })), "duplicateId")).toHaveLength(1);
   });
 
-  test("Membership accepts that it was evicted, accuses nobody any more, and cannot come back in this boot", () => {
+  test("Membership accepts its eviction, stops suspecting others, and cannot rejoin in this generation", () => {
     const node = nodeWith("a", "b");
 
     node.gossip("a", recordOf("me", { ringState: "evicted" }));
@@ -292,7 +292,7 @@ describe("Membership and its own record", () => {
     expect(messagesOf(effects, "gossip").map(({ to }) => to)).toEqual(["a", "b"]);
   });
 
-  test("Membership tells a change of the ring to everybody in one message each, its own part included", () => {
+  test("Membership sends a ring change to each member in one message, including its own record", () => {
     const node = nodeWith("a", "b");
     node.gossip("a", recordOf("c", { ringState: "joining" }), recordOf("d", { ringState: "joining" }));
 
@@ -321,7 +321,7 @@ describe("Membership and its own record", () => {
     expect(node.membership.self).toMatchObject({ ringSeq: 8, ringState: "active" });
   });
 
-  test("Membership tells a change of itself to all live peers at once, and nothing when nothing changed", () => {
+  test("Membership sends its own record to all live peers at once, only if it changed", () => {
     const node = nodeWith("a", "b", "c");
 
     const effects = node.setSelf({ ringState: "leaving" });
@@ -533,7 +533,7 @@ describe("Membership and others", () => {
     expect(effects[tryIndex - 1]).toEqual({ kind: "redial", member: "a", path: "gossip" });
   });
 
-  test("Membership suspects who answers neither it nor its helpers, and tells the suspect first", () => {
+  test("Membership suspects a member that fails direct and indirect probes, and notifies it first", () => {
     const node = nodeWith("a");
 
     const effects = node.run(1_100);
@@ -568,7 +568,7 @@ describe("Membership and others", () => {
     ]);
   });
 
-  test("Membership tells a dead member that speaks that it must refute, not more than every 200 ms", () => {
+  test("Membership asks a dead member that sends messages to refute, at most every 200 ms", () => {
     const node = nodeWith("a", "b");
     node.gossip("b", recordOf("a", { liveness: "dead" }));
 
@@ -670,7 +670,7 @@ describe("Membership and others", () => {
     expect(sends(out)).toHaveLength(1);
   });
 
-  test("Membership forgets most of a member that has been out for a quarter of an hour, and not that it is", () => {
+  test("Membership keeps only the fact of a member's departure after 15 minutes", () => {
     const node = nodeWith("a", "b");
     node.gossip("b", recordOf("b", { ringState: "left", ringSeq: 1 }));
     node.tickAfter(899_000);

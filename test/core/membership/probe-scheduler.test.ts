@@ -91,7 +91,7 @@ describe("Prober in rounds", () => {
     expect(out).toMatchObject([{ do: "probe", target: "d" }]);
   });
 
-  test("Prober skips who cannot be probed, and does nothing when nobody can", () => {
+  test("Prober skips members that cannot be probed, and is idle if none can", () => {
     const { prober, out, startMs } = start();
 
     for (let turn = 0; turn < 10; turn++) prober.tickRound(viewOf([id("c")]), startMs + turn * 500, out);

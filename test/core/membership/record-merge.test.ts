@@ -103,7 +103,7 @@ describe("mergeRecords lets the greater win", () => {
 });
 
 describe("isPlausible", () => {
-  test("isPlausible refuses boots from more than a day ahead and numbers nobody can have reached", () => {
+  test("isPlausible refuses generations over a day ahead, and impossibly high counters", () => {
     const wallMs = GENERATION;
     const edge = GENERATION + GENERATION_AHEAD_MS_MAX;
 

@@ -37,7 +37,7 @@ describe("suspicionTimeoutMs", () => {
     expect(suspicionTimeoutMs(times, 3)).toBe(2_000);
   });
 
-  test("suspicionTimeoutMs is the shortest at once when nobody could confirm", () => {
+  test("suspicionTimeoutMs returns the minimum when no other member could confirm", () => {
     expect(suspicionTimeoutMs(timesOf(3), 0)).toBe(2_000);
   });
 });

@@ -181,7 +181,7 @@ describe("A healthy node", () => {
     }
   });
 
-  test("answers when it is declared dead by a lie, and the lie spreads no further", () => {
+  test("refutes a false report of its death, which then stops spreading", () => {
     for (const seed of seedsTo(10)) {
       const sim = settledSim({ seed, nodes: 5 });
       const [liar, victim, hearer] = [sim.node(0), sim.node(1), sim.node(2)];

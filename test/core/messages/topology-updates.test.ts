@@ -85,14 +85,14 @@ describe("updateOf", () => {
 });
 
 describe("withUpdate", () => {
-  test("is the same list when another node has told it all", () => {
+  test("is the same list after a full update from another node", () => {
     const news = updateOf(topologyOf(TEN.slice(1)), topologyOf(TEN, "next"));
     if (news?.kind !== "topologyUpdate") throw new Error("expected news");
 
     expect(withUpdate(TEN, news)).toBe(TEN);
   });
 
-  test("forgets who was unwell as another node told", () => {
+  test("forgets the unhealthy members that another node reported", () => {
     const doubted = [member("n0", { liveness: "suspect" }), ...TEN.slice(1)];
     const news = updateOf(topologyOf(TEN), topologyOf(TEN, "next"));
     if (news?.kind !== "topologyUpdate") throw new Error("expected news");

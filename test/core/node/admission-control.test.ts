@@ -37,7 +37,7 @@ describe("AdmissionControl", () => {
     expect(run(frames).every((retryAfterMs) => retryAfterMs === 0)).toBe(true);
   });
 
-  test("refuses what waited above the target once the queue stands, and takes what did not", () => {
+  test("refuses only requests that waited longer than the target during overload", () => {
     const standing = steady(0, STANDING_MS + 1, TARGET_MS);
     const atMs = STANDING_MS + 10;
     const results = run([...standing, [atMs, TARGET_MS], [atMs + 1, TARGET_MS - 1], [atMs + 2, TARGET_MS]]);

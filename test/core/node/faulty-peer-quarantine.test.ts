@@ -25,7 +25,7 @@ beforeAll(async () => {
 });
 
 describe("FaultyPeerQuarantine", () => {
-  test("holds a member at its third offence within a minute, and lets it go after another", () => {
+  test("quarantines a member at its third offence within a minute, and releases it a minute later", () => {
     const quarantine = new FaultyPeerQuarantine();
     const told = [0, 100, 200].map((atMs) => quarantine.offend(EVIL, "version", 4, atMs));
 
@@ -43,7 +43,7 @@ describe("FaultyPeerQuarantine", () => {
     expect(quarantine.held(1_000_000)).toEqual([]);
   });
 
-  test("never holds half of the cluster or more: then it is this node that is out of order", () => {
+  test("never quarantines half of the cluster or more, which would suggest a local fault", () => {
     const quarantine = new FaultyPeerQuarantine();
 
     for (const member of ["n2", "n3", "n4", "n5"] as MemberId[]) {
@@ -211,7 +211,7 @@ describe("A member that holds the secret and forges", () => {
           gossip(recordOf(cluster, name, { generation: cluster.now.wallMs + 31_536_000_000 })),
         ),
     ],
-  ])("%s: is refused, told of, not heard any more, and nobody else's state moves", (_name, attack) => {
+  ])("%s: is refused, reported and quarantined, and changes no other node's state", (_name, attack) => {
     const cluster = started();
     const before = state(cluster);
 
@@ -285,7 +285,7 @@ describe("A member that holds the secret and forges", () => {
     expect(told).toMatchObject([{ node: "n1" }]);
   });
 
-  test("its clock: moves nobody's by half a second", () => {
+  test("its clock shifts no other node's time by half a second", () => {
     const cluster = started();
 
     for (let beat = 0; beat < 40; beat++) {

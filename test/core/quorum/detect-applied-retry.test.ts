@@ -116,7 +116,7 @@ describe("a conditional set that lost its race while the third replica was refil
 });
 
 describe("nobody can tell what became of a set that lost its race", () => {
-  test("when what replaced it may have been built on an older value", () => {
+  test("when its replacement may have been built on an older value", () => {
     const trio = lostRace();
     for (const member of ["a", "b"]) trio.put(member, WINNER);
 

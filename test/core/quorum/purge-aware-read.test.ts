@@ -86,7 +86,7 @@ describe("A quorum read of a key that one replica lacks below its floor", () => 
   test.each([
     { isPinned: false, outcome: false, isKept: false },
     { isPinned: true, outcome: "failed", isKept: true },
-  ])("when nobody can tell: $outcome (pinned: $isPinned)", ({ isPinned, outcome, isKept }) => {
+  ])("when no replica knows the cause: $outcome (pinned: $isPinned)", ({ isPinned, outcome, isKept }) => {
     const { trio, b, read } = trioWith(["a", "c"], { isPinned });
     b.purges.inherit(SLOT, version(5));
     trio.lose("c");

@@ -73,7 +73,7 @@ describe("ReadRound", () => {
     },
   );
 
-  test("a read of one that asks others waits a moment for the last where one has nothing: it may have evicted what is newer", () => {
+  test("a default read briefly waits for the last replica when another may have evicted a newer value", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("b", "a", "c");
     trio.put("b", valued(key, "old", 1));
@@ -172,7 +172,7 @@ describe("ReadRound", () => {
     expect(reads(trio, "b")).toBe(2);
   });
 
-  test("does not count warming replicas, and takes what they hold", () => {
+  test("uses the entries of warming replicas without counting them in the quorum", () => {
     const trio = new Trio(hashes);
     const { slots, ring } = trio.node("b");
     slots.reset();

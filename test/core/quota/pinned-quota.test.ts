@@ -35,7 +35,7 @@ function quotaWithRoomAtB(bytes: number) {
 }
 
 describe("PinnedQuota", () => {
-  test("refuses what another replica has no room for, until that replica's report is old", () => {
+  test("refuses a write that exceeds another replica's quota, until that replica's report is old", () => {
     const { write, outcomes } = quotaWithRoomAtB(100);
 
     write(101);

@@ -62,7 +62,7 @@ describe("QuorumRead", () => {
     expect(b).toMatchObject({ version: version(2), value: undefined });
   });
 
-  test("leaves what it found cleared cleared on a majority: a read that saw the clear must not be followed by the value", () => {
+  test("writes a clear back to a majority, so that no later read returns the value", () => {
     const trio = new Trio(hashes);
     for (const member of ["a", "b", "c"]) trio.put(member, valued("k", "cleared", 1));
     trio.node("b").store.clear(slotOfKey("k"), version(2));
@@ -200,7 +200,7 @@ describe("QuorumRead", () => {
     expect(suspects.has(key)).toBe(false);
   });
 
-  test("finds what a replica has stored since it said that it holds nothing", () => {
+  test("finds an entry that a replica stored after reporting a miss", () => {
     const trio = new Trio(hashes);
     trio.put("a", valued("k", "old", 1));
     trio.lost.add("c");
@@ -325,7 +325,7 @@ describe("QuorumRead", () => {
       },
     );
 
-    test("without Paxos, never puts what it hides above a write that came in between", () => {
+    test("without Paxos, never restores the hidden value over a concurrent write", () => {
       const trio = withDeadVersion({ hasPaxos: false });
       trio.lost.add("b");
       const { replica } = trio.a;
@@ -348,7 +348,7 @@ describe("QuorumRead", () => {
       expect(textOf(trio.reply(id))).toBe("acknowledged");
     });
 
-    test("leaves nothing here above what a majority has gone on to", () => {
+    test("leaves no local version above the majority's newer write", () => {
       const trio = withDeadVersion();
       trio.lost.add("b");
       let isOver = false;

@@ -13,7 +13,7 @@ describe("JoinTimeout", () => {
     expect(patience.isOut).toBe(true);
   });
 
-  test("has nothing to lose while there is no rehearsal", () => {
+  test("does not time out without a pre-copy", () => {
     const patience = new JoinTimeout();
     patience.nextAction("a", 0);
     patience.nextAction(undefined, 50_000);
@@ -22,7 +22,7 @@ describe("JoinTimeout", () => {
     expect(patience.nextAction("a", 129_000)).toBeUndefined();
   });
 
-  test("lets it come back after half a minute, and after twice as long each time", () => {
+  test("retries the join after 30 s, and doubles the delay each time", () => {
     const patience = new JoinTimeout();
     const outMs: number[] = [];
     let nowMs = 0;

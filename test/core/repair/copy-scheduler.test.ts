@@ -123,7 +123,7 @@ describe("Fill", () => {
     expect(copyScheduler.deadline()).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test("asks for no more than what is newer than its snapshot, where the rest is as it was", () => {
+  test("requests only entries newer than its snapshot when the rest is unchanged", () => {
     const { copyScheduler, slots, ring, view, store, received, node, run, now } = makeScheduler(
       Number.NEGATIVE_INFINITY,
       version(10),
@@ -143,7 +143,7 @@ describe("Fill", () => {
     expect(received.entriesTotal).toBe(1);
   });
 
-  test("puts loaded copies together where nobody counts any more, and the newest of each key stays", () => {
+  test("merges snapshots by newest version when no replica is in sync", () => {
     const { copyScheduler, slots, ring, view, store, node, run, now } = makeScheduler(
       Number.NEGATIVE_INFINITY,
       version(10),
@@ -163,7 +163,7 @@ describe("Fill", () => {
     expect(["{k}own", "{k}c"].map((key) => store.head(SLOT, key)?.size)).toEqual([1, 1]);
   });
 
-  test("does not count before it has what a value that is prepared for a transaction keeps out", () => {
+  test("is not in sync until it has the entry that a prepared transaction blocks", () => {
     const { copyScheduler, slots, ring, view, store, transactions, node, run, now } = makeScheduler();
     const { wallMs } = now();
     const record = recordKeyOf("t1");
@@ -202,7 +202,7 @@ describe("Fill", () => {
     expect(store.peek(SLOT, "k")).toBeDefined();
   });
 
-  test("copies nothing while what it promised before its restart may be used", () => {
+  test("copies nothing while its Paxos promises from before the restart may be valid", () => {
     const { copyScheduler, slots, ring, view, store, node, run, now } = makeScheduler(0);
     for (const id of ["b", "c"]) node(id).store.merge(SLOT, entry(), now().wallMs);
     lose({ slots, ring, view });
@@ -423,7 +423,7 @@ describe("Fill", () => {
     expect(slots.isInSync(SLOT)).toBe(false);
   });
 
-  test("waits for nobody who gained a slot with the same ring, nor for who has lost it", () => {
+  test("does not wait for members that gained or lost the slot in the same ring change", () => {
     const { copyScheduler, slots, ring, node, run, now } = makeScheduler();
     lose(node("b"));
     gain(node("c"));

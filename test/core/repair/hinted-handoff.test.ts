@@ -45,7 +45,7 @@ describe("Hints", () => {
     ]);
   });
 
-  test("tells which operations made a version of several, so that the target knows them when they are repeated", () => {
+  test("sends the operation IDs of a batched version, so that the target recognises their retries", () => {
     const { hints, usable, outbox, acceptor, store } = withHints([]);
     const operations = [1, 2].map((opSeq) => ({ opClient: 7, opSeq, attempt: 1, number: opSeq }));
     const written = entry({ key: "k", version: version(2), opClient: 9, opSeq: BATCH_SEQ_MIN + 1 });
@@ -116,7 +116,7 @@ describe("Hints", () => {
     expect(hints.count).toBe(1);
   });
 
-  test("sends again what was not answered", () => {
+  test("resends unacknowledged hints", () => {
     const { hints, usable, outbox } = withHints(["k"]);
     usable.add(TARGET);
     hints.replay(at(20));
@@ -157,7 +157,7 @@ describe("Hints", () => {
     expect(reserved.at(-1)).toBe(0);
   });
 
-  test("are one for a key, however often it is written", () => {
+  test("are merged into one per key, however often it is written", () => {
     const { hints, outbox } = withHints(["k"]);
     const { bytes } = hints;
 
@@ -189,7 +189,7 @@ describe("Hints", () => {
     expect(hints.drain(TARGET)).toEqual({ isDrained: true, slots: [slotOfKey("k")] });
   });
 
-  test("tells the target of a slot that it missed again after it was told of it, however long ago the first time was", () => {
+  test("notifies the target again when it misses another write in a reported slot", () => {
     const { hints, usable, outbox } = withHints(["1", "2", "3", "4", "5", "6"]);
     const slot = slotOfKey("6");
     usable.add(TARGET);
@@ -203,7 +203,7 @@ describe("Hints", () => {
     expect(hints.drain(TARGET).slots).toContain(slot);
   });
 
-  test("has not handed over what the target missed in a slot since it was told to compare that, and tells it soon", () => {
+  test("keeps a handoff pending when the target misses a write after a repair request, and repeats the request", () => {
     const { hints, usable, outbox } = withHints([]);
     const slot = slotOfKey("k");
     const told = () => sent(outbox.take()).filter(([, { kind }]) => kind === "catchUpReply").length;
@@ -220,7 +220,7 @@ describe("Hints", () => {
     expect([told(), hints.isHandedOver(TARGET)]).toEqual([1, true]);
   });
 
-  test("drops what is for a member that is gone for good", () => {
+  test("drops the hints for a removed member", () => {
     const { hints, gone, outbox } = withHints(["k"]);
     gone.add(TARGET);
 

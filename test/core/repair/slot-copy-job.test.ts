@@ -84,7 +84,7 @@ function fill({ store }: ReturnType<typeof makeFixture>): void {
 }
 
 describe("SlotCopyJob", () => {
-  test("is done with a slot once it was copied from as many sources as needed, and holds what any of them held", () => {
+  test("finishes a slot after enough sources, with the union of their entries", () => {
     const { copy, node, store, done, advance } = makeCopy();
     node("b").store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
     node("c").store.merge(SLOT, entry({ version: version(2) }), at(1).wallMs);
@@ -96,7 +96,7 @@ describe("SlotCopyJob", () => {
     expect(store.peek(SLOT, "k")?.version).toBe(version(2));
   });
 
-  test("tells a source that holds something older, or that an earlier one does", () => {
+  test("notifies the current or an earlier source if it holds an older version", () => {
     for (const [b, c] of [
       [1, 2],
       [2, 1],
@@ -111,7 +111,7 @@ describe("SlotCopyJob", () => {
     }
   });
 
-  test("tells those that it has not asked yet, too, for it may lose the slot before", () => {
+  test("also notifies sources not yet asked, in case this node loses the slot first", () => {
     const { node, store, told, advance } = makeCopy();
     store.merge(SLOT, entry({ version: version(3) }), at(1).wallMs);
     for (const id of ["b", "c"]) node(id).store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
@@ -126,7 +126,7 @@ describe("SlotCopyJob", () => {
     );
   });
 
-  test("tells a source that lacks what this node holds when they are compared, unless it has evicted or forgotten it", () => {
+  test("notifies a source that lacks a local entry, unless the source purged it", () => {
     const lacking = makeCopy(COMPARISON);
     lacking.store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
     const forgetful = makeCopy(COMPARISON);
@@ -143,7 +143,7 @@ describe("SlotCopyJob", () => {
     expect(forgetful.told).toEqual([]);
   });
 
-  test("does not take the version of an abandoned attempt over what it hides, and tells who has it", () => {
+  test("keeps the previous entry over an abandoned attempt's version, and notifies its holder", () => {
     const { node, replica, replicate, store, told, advance } = makeCopy(COMPARISON);
     const operation = { opClient: 4, opSeq: 2 } as const;
     const done = entry({ ...operation, opAttempt: 2, version: version(1) });
@@ -158,7 +158,7 @@ describe("SlotCopyJob", () => {
     expect(told).toEqual([["c", "k"]]);
   });
 
-  test("asks the second source after the first, so that what the first brought is not sent again", () => {
+  test("queries sources in sequence, so that no entry is sent twice", () => {
     const { copy, node, pulls, advance } = makeCopy();
     for (const id of ["b", "c"]) node(id).store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
 
@@ -308,7 +308,7 @@ describe("SlotCopyJob", () => {
     expect(store.peek(SLOT, "k")?.version).toBe(version(1));
   });
 
-  test("drops what the source may have deleted and forgotten, and keeps the rest as it is", () => {
+  test("drops only entries whose tombstones the source may have purged", () => {
     const { node, store, advance } = makeCopy({ needed: () => 1 });
     const now = at(10);
     store.merge(SLOT, entry({ key: "{k}forgotten", version: version(1) }), now.wallMs);

@@ -13,7 +13,7 @@ describe("DeduplicationTable", () => {
     });
   });
 
-  test("records what was stored and by which attempt", () => {
+  test("records the stored version and its attempt", () => {
     const table = new DeduplicationTable(10);
 
     table.record(1, 5, { version: 100, attempt: 2, number: 7, wasInSync: true });
@@ -22,7 +22,7 @@ describe("DeduplicationTable", () => {
     expect(table.find(2, 5).version).toBe(0);
   });
 
-  test("a fence only rises and keeps what is known", () => {
+  test("a fence never falls, and keeps the recorded outcome", () => {
     const table = new DeduplicationTable(10);
     table.record(1, 1, { version: 9, attempt: 1, number: 0, wasInSync: true });
 

@@ -27,7 +27,7 @@ describe("Replica.replicate", () => {
     expect(store.peek(SLOT, "k")?.version).toBe(version(0));
   });
 
-  test("refuses what is not newer and names what it holds (1)", () => {
+  test("refuses a version that is not newer, and returns its own (1)", () => {
     const { replica, replicate } = makeFixture(hashes);
     replica.replicate(replicate({ entry: entry({ version: version(5) }) }), FROM, at(10));
 
@@ -248,7 +248,7 @@ describe("Replica.replicate", () => {
     expect(store.peek(SLOT, "k")).toBeUndefined();
   });
 
-  test("takes a new write that follows what is held, however far ahead that is (5)", () => {
+  test("accepts the successor of the stored version, however far ahead (5)", () => {
     const { replica, replicate } = makeFixture(hashes);
     const held = entry({ version: version(3_600_000) });
     replica.replicate(replicate({ entry: held, purpose: "hint" }), FROM, at(0));
@@ -333,7 +333,7 @@ describe("Replica.read", () => {
     expect(replica.read({ ...read, opClient: 7, opSeq: 2, begunAt: 11 }).counts).toBe(true);
   });
 
-  test("does not vouch that an operation is unknown that began before the slot counted (4)", () => {
+  test("does not deny an operation that began before the slot was in sync (4)", () => {
     const { replica, slots, ring } = makeFixture(hashes);
     slots.reset();
     slots.adopt(ring, "a" as MemberId, false);
@@ -388,7 +388,7 @@ describe("Replica.read", () => {
 const NO_OPERATION = { opClient: 0, opSeq: 0, attempt: 0, begunAt: 0 } as const;
 
 describe("Replica.clear", () => {
-  test("removes what is older, keeps what is newer, and refuses older versions from then on", () => {
+  test("removes older entries, keeps newer ones, and then refuses older versions", () => {
     const { replica, replicate, ring, store } = makeFixture(hashes);
     replica.replicate(replicate({ entry: entry({ version: version(1) }) }), FROM, at(10));
 

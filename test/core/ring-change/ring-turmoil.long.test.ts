@@ -31,7 +31,7 @@ function stateOf(cluster: MiniCluster, seenBy: string, name: string) {
 const FOUR = ["n1", "n2", "n3", "n4"];
 
 describe("a change of the ring", () => {
-  test("what two who lost a slot hold is not lost when the ring that they held it under returns", () => {
+  test("entries on two former replicas survive a return to the earlier ring", () => {
     const cluster = started(FOUR);
     const first = cluster.nodes.get("n1")!.core;
     const before = first.view.ring!;
@@ -71,7 +71,7 @@ describe("a change of the ring", () => {
     expect(cluster.get("n1", key, "quorum", 20_000)).toBe("new");
   });
 
-  test("a member that hears of a change in pieces keeps what it holds under the ring before and after", () => {
+  test("a member that learns of a change in parts keeps its slots of both rings", () => {
     const cluster = started(["n1", "n2", "n3", "n4", "n5"]);
     const keys = Array.from({ length: 1_500 }, (_, index) => `key${index}`);
     for (const key of keys) cluster.answer(cluster.set("n1", key, "v"));
@@ -129,7 +129,7 @@ describe("a change of the ring", () => {
     expect(cluster.answer(cluster.set("n1", "key", "v"))).toMatchObject({ kind: "written" });
   });
 
-  test("members that leave are let go although one is dead that does not know the ring", () => {
+  test("members can leave although a dead member has not adopted the ring", () => {
     const over = { membership: { deadGraceMs: 5_000 } };
     const cluster = started(["n1", "n2", "n3"], over);
     cluster.kill("n3");

@@ -124,7 +124,7 @@ describe("A ring of unequal members", () => {
     expect(ring.slotsOwnedBy(giant) / SLOT_COUNT).toBeLessThanOrEqual(1.05 / 3);
   });
 
-  test("moves next to nothing but what the joiner takes when weights differ", () => {
+  test("moves few slots beyond the joining member's share when weights differ", () => {
     const weights = [3, 5, 7, 2, 4, 6, 3, 3];
     const before = weights.map((weight, index) => member(`m${index}`, weight));
     const ring = build(before);

@@ -24,7 +24,7 @@ describe("SegmentPool", () => {
     expect(() => pool.take()).toThrow("a free segment in the pool");
   });
 
-  test("takes what was given back before it asks for more memory, the lowest number first", () => {
+  test("reuses released segments, lowest first, before allocating", () => {
     const pool = new SegmentPool(512, 4 * ARENA_SEGMENTS);
     const segments = takeAll(pool, 2 * ARENA_SEGMENTS);
     for (const segment of [30, 3, 17]) pool.give(segments[segment]!);
@@ -33,7 +33,7 @@ describe("SegmentPool", () => {
     expect(pool.words.length).toBe(2);
   });
 
-  test("lets memory go that is idle, and has it again when it is needed", () => {
+  test("frees idle memory, and allocates it again on demand", () => {
     const count = 4 * ARENA_SEGMENTS;
     const pool = new SegmentPool(512, count);
     const segments = takeAll(pool, count);

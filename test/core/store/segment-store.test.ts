@@ -240,7 +240,7 @@ describe("SegmentStore against the obvious store", () => {
     }
   });
 
-  test("holds nothing but what was put there last, within its budget, while it cleans and evicts all the time", () => {
+  test("returns only the latest values and stays within its budget under constant eviction", () => {
     fc.assert(
       fc.property(
         fc.array(command, { minLength: 50, maxLength: 400 }),
@@ -338,7 +338,7 @@ describe("SegmentStore", () => {
     for (const [index, length] of lengths.entries()) expect(read[index]).toEqual(bytesOf(index, length));
   });
 
-  test("giveBack uses the memory of what get answered again, and never that of what peek answered", () => {
+  test("giveBack reuses buffers from get, but never those from peek", () => {
     const store = new SegmentStore({ bytesMax: 64_000_000 }, TEST_HASHES);
     for (const length of [10_000, 20_000]) {
       store.merge(SLOT, value("a", length, { value: bytesOf(1, length) }), T0);
@@ -356,7 +356,7 @@ describe("SegmentStore", () => {
     }
   });
 
-  test("drops slots with many entries over and over, and holds nothing of what was dropped", () => {
+  test("keeps no entry of large slots that are dropped repeatedly", () => {
     const store = tiny(400_000);
     for (let round = 1; round <= 600; round++) {
       for (let index = 0; index < 12; index++) store.merge(SLOT, value(`k${index}`, round), T0);
@@ -420,7 +420,7 @@ describe("SegmentStore", () => {
     expect(store.stats().bytes).toBeLessThanOrEqual(bytesMax);
   });
 
-  test("keeps within what others leave of the budget, and takes it again when they give it back", () => {
+  test("shrinks when others reserve part of its budget, and grows when they release it", () => {
     const store = tiny(100_000);
     const fill = (from: number) => {
       for (let index = from; index < from + 3_000; index++)
@@ -472,7 +472,7 @@ describe("SegmentStore", () => {
     expect(store.stats().entries).toBeGreaterThan(0.85 * entries);
   });
 
-  test("refuses what is too large for the memory that there is, and evicts nothing for it", () => {
+  test("refuses an entry larger than its memory without evicting others", () => {
     const options = { bytesMax: 10 * ARENA_BYTES, segmentBytes: 512 };
     const store = new SegmentStore(options, TEST_HASHES, undefined, new Giver(ARENA_BYTES).give);
     store.merge(SLOT, value("small", 1), T0);

@@ -36,7 +36,7 @@ describe("ValueBuffers", () => {
     expect(second.length).toBe(LARGE - 8);
   });
 
-  test("giveBack does nothing for what was not lent, and nothing the second time", () => {
+  test("giveBack ignores a foreign buffer, and one that was already returned", () => {
     const lender = new ValueBuffers();
     const copied = lender.copy(source, 0, LARGE);
     lender.giveBack(copied);

@@ -48,7 +48,7 @@ describe("outcomes of repeated attempts", () => {
     },
   );
 
-  test("a repeat that stores what expired meanwhile leaves replicas the increment's number", () => {
+  test("a retried increment whose entry has expired still records its result on the replicas", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     const operation = { opClient: 8, opSeq: 77 } as const;
@@ -83,7 +83,7 @@ describe("outcomes of repeated attempts", () => {
 });
 
 describe("asynchronous deletes", () => {
-  test("of what this node has swept reach those who still show it", () => {
+  test("of a locally expired entry reach the replicas that still serve it", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     const expiresAt = expire(trio, key);
@@ -98,7 +98,7 @@ describe("asynchronous deletes", () => {
       expect(trio.node(member).store.get(slotOfKey(key), key, expiresAt - 1)).toBeUndefined();
   });
 
-  test("of what this node has evicted reach those who hold it", () => {
+  test("of a locally evicted entry reach the replicas that still hold it", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     const held = { ...valued("v", 1), key };
@@ -146,7 +146,7 @@ describe("clears", () => {
 });
 
 describe("hints", () => {
-  test("slots to be pulled are not forgotten while their member cannot be reached, though it was told once", () => {
+  test("keeps slots flagged for an unreachable member, even after one notification", () => {
     const { hints, usable, options, store } = makeFixture(hashes);
     const b = "b" as MemberId;
     usable.delete("b");

@@ -124,7 +124,7 @@ describe("FastPathHandler.take", () => {
     expect(reply).toMatchObject({ kind: "replicated", status: "ring" });
   });
 
-  test("is told from a repeat by a coordinator, which completes it under its version", () => {
+  test("is recognised by the coordinator of a retry, which completes it under its version", () => {
     const trio = new Trio(hashes);
     const { entry: stamped } = directWrite(trio);
     take(trio, directWrite(trio));
@@ -173,7 +173,7 @@ describe("FastPathHandler, for a client that is gone or slow", () => {
         trio.coordinator.direct.review(trio.now);
       },
     ],
-  ])("sees to it that the others get what they may lack when %s", (_, end) => {
+  ])("passes the write on to the other replicas when %s", (_, end) => {
     const trio = new Trio(hashes);
     const request = directWrite(trio);
     take(trio, request);

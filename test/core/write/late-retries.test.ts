@@ -99,7 +99,7 @@ describe("a retry after the deduplication table has overflowed", () => {
     expect(trio.reply(id)).toMatchObject({ outcome: 1 });
   });
 
-  test("clear fails and keeps what was written since", () => {
+  test("clear fails and keeps later writes", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     trio.clear(key, FIRST);

@@ -117,7 +117,7 @@ describe("a change that depends on what is there", () => {
     expect(trio.sent).toHaveLength(2);
   });
 
-  test("tells the version that it was stored as to a set that asks, unless others went with it", () => {
+  test("returns the stored version to a set that asks for it, unless the set was batched", () => {
     const trio = exactTrio();
     const [key, other] = [trio.keyOf("a", "b"), trio.keyOf("a", "c")];
     const set = setTo("1", { condition: "absent", wantsVersion: true });
@@ -182,7 +182,7 @@ describe("a change that depends on what is there", () => {
     });
   });
 
-  test("does not bring back what a majority refused", () => {
+  test("does not revive a write that a majority refused", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     for (const member of ["a", "b", "c"]) trio.put(member, number("4", 1, { key }));
@@ -209,7 +209,7 @@ describe("a change that depends on what is there", () => {
     expect(textIn(trio.entryIn("a", key))).toBe("4");
   });
 
-  test("is applied once when its answers were lost and it is repeated", () => {
+  test("is applied once when it is retried after lost replies", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     const operation = { opClient: 7, opSeq: 900 } as const;
@@ -223,7 +223,7 @@ describe("a change that depends on what is there", () => {
     expect(textIn(trio.entryIn("a", key))).toBe("2");
   });
 
-  test("is brought to the first replica when it is repeated and only the others have it", () => {
+  test("is copied to the first replica on a retry if only the others have it", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     const operation = { opClient: 7, opSeq: 900 } as const;
@@ -252,7 +252,7 @@ describe("a change that depends on what is there", () => {
     expect(textIn(trio.entryIn("b", key))).toBe("3");
   });
 
-  test("that writes nothing keeps the list of what went into the version that it stores again", () => {
+  test("that writes nothing keeps the operation IDs of the version that it rewrites", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     const operations = [901, 902].map((opSeq) => ({ opClient: 7, opSeq, attempt: 1, number: 0 }));
@@ -280,7 +280,7 @@ describe("a change that depends on what is there", () => {
     expect(trio.node("b").acceptor.operationsOf(held)).toEqual(operations);
   });
 
-  test("that is repeated goes with other repeats, and only what was not done is applied", () => {
+  test("that is retried is batched with other retries, of which only the unapplied take effect", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     const operations = [901, 902, 903, 904].map((opSeq) => ({ opClient: 7, opSeq }));
@@ -295,7 +295,7 @@ describe("a change that depends on what is there", () => {
     expect(rounds(trio)).toEqual(["promise", "decide"]);
   });
 
-  test("finds a majority's newest version, and stores again what only one replica holds", () => {
+  test("finds a majority's newest version, and rewrites it if only one replica holds it", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     for (const member of ["a", "c"]) trio.put(member, number("4", 1, { key }));
@@ -309,7 +309,7 @@ describe("a change that depends on what is there", () => {
     expect(trio.node("a").operations.find(9, 1).version).toBeGreaterThan(0);
   });
 
-  test("that is to write nothing answers by what a majority holds", () => {
+  test("that writes nothing answers from a majority's entry", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     trio.put("a", number("old", 1, { key }));
@@ -338,7 +338,7 @@ describe("a change that depends on what is there", () => {
     expect(textIn(trio.entryIn("a", key))).toBe("1");
   });
 
-  test("answers a repeat by what it did last, not by what an earlier try had found", () => {
+  test("answers a retry with the outcome of the latest attempt", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     const removal = { opClient: 4, opSeq: 2 };
@@ -352,7 +352,7 @@ describe("a change that depends on what is there", () => {
     expect(outcomeOf(trio.reply(id))).toBe(true);
   });
 
-  test("is not built on what an attempt has left whose operation completed under another version", () => {
+  test("ignores a value left by an abandoned attempt", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     const operation = { opClient: 4, opSeq: 2 };
@@ -455,7 +455,7 @@ describe("what a change has stored on one replica alone is compared with the oth
     expect(trio.a.slots.needsRepair(slotOfKey(key))).toBe(true);
   });
 
-  test("when it was what the change was to build on", () => {
+  test("when the write would have built on it", () => {
     const { trio, key } = losing(["c"]);
 
     const id = trio.write(key, increment, { attempt: 2 });
@@ -542,11 +542,11 @@ describe("a change that another node has done before the ring changed", () => {
 });
 
 describe("a promise that was lost with a replica's memory", () => {
-  test("does no harm, because the replica counts again only when it is over", () => {
+  test("is harmless, because the replica rejoins quorums only after it has expired", () => {
     expect(countedAfterRestart(PROMISE_MS)).toBe(6);
   });
 
-  test("would lose what was decided meanwhile if the replica counted at once", () => {
+  test("would lose a concurrent write if the replica rejoined quorums at once", () => {
     expect(countedAfterRestart(PROMISE_MS / 2)).toBe(5);
   });
 });

@@ -64,7 +64,7 @@ describe("An unconditional write", () => {
     expect(trio.reply(id)?.kind).toBe(isDone ? "written" : undefined);
   });
 
-  test("leaves nothing on its own node while nobody else accepted", () => {
+  test("stores nothing locally until another replica has accepted", () => {
     const trio = new Trio(hashes);
     trio.lost.add("b").add("c");
 
@@ -101,7 +101,7 @@ describe("An unconditional write", () => {
     expect(trio.reply(id)?.kind).toBe("written");
   });
 
-  test("is issued again above what replicas hold that is newer", () => {
+  test("is resent with a higher version when replicas hold a newer one", () => {
     const trio = new Trio(hashes);
     for (const member of ["b", "c"]) trio.put(member, entry({ version: version(1_400) }));
 
@@ -130,7 +130,7 @@ describe("An unconditional write", () => {
     expect(trio.a.hints.drain("c" as MemberId).isDrained).toBe(false);
   });
 
-  test("does not count what a replica acknowledged before it restarted: it may have filled up from others without", () => {
+  test("discounts a replica's acknowledgement once that replica has restarted", () => {
     const trio = new Trio(hashes, ["a", "b", "c", "d", "e"], { replicas: 5 });
     for (const member of ["c", "d", "e"]) trio.held.add(member);
     const id = trio.write("k", setTo("v"));
@@ -268,7 +268,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
       expect(textOf(trio.reply(trio.get(key)))).toBeUndefined();
     });
 
-    test("delete of what a clear left leaves a tombstone above what another replica may hold", () => {
+    test("delete of a cleared key stores a tombstone above any other replica's version", () => {
       const trio = new Trio(hashes, undefined, { hasPaxos });
       const key = trio.keyOf("a");
       trio.node("b").store.clear(slotOfKey(key), version(10));
@@ -284,7 +284,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
       expect(textOf(trio.reply(trio.get(key)))).toBeUndefined();
     });
 
-    test("delete of a key that nobody holds leaves nothing behind", () => {
+    test("delete stores no tombstone when no replica holds the key", () => {
       const trio = new Trio(hashes, undefined, { hasPaxos });
       const key = trio.keyOf("a");
       const id = trio.write(key, { type: "delete" });
@@ -296,7 +296,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
   });
 
   describe("when it is a repeated attempt", () => {
-    test("is written when nobody knows it", () => {
+    test("is applied when no replica has seen it", () => {
       const trio = new Trio(hashes, undefined, { hasPaxos });
 
       const id = trio.write("k", setTo("v"), again);
@@ -363,7 +363,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
 
 describe("A write without Paxos", () => {
   describe("when it depends on what is there", () => {
-    test("is decided by what a majority holds while not everybody goes by the ring", () => {
+    test("is decided from a majority's entries until all members have adopted the ring", () => {
       const trio = withoutPaxos();
       const key = trio.keyOf("a");
       trio.a.change.isSettled = false;
@@ -537,7 +537,7 @@ describe("A write without Paxos", () => {
       },
     );
 
-    test("increment is not built on what another node's write left on one replica", () => {
+    test("increment ignores a value that another node's write left on one replica", () => {
       const trio = withoutPaxos();
       const key = trio.keyOf("a");
       trio.write(key, increment(1));
@@ -650,7 +650,7 @@ describe("A write without Paxos", () => {
       },
     );
 
-    test("is done only when what replaced it is on a majority: one that is left would show what was there before", () => {
+    test("succeeds only once the write that replaced it is on a majority", () => {
       const trio = withoutPaxos();
       const known = { version: version(500), attempt: 1, number: 0, wasInSync: true };
       trio.node("b").operations.record(7, 77, known);
@@ -665,7 +665,7 @@ describe("A write without Paxos", () => {
       expect(trio.entryIn("a", "k")?.version).toBe(version(600));
     });
 
-    test("issued where nobody knew it stays below what followed the first attempt, though its clock is ahead", () => {
+    test("stays below writes that followed its first attempt, even on a new coordinator with a fast clock", () => {
       const trio = withoutPaxos();
       const { a, now } = trio;
       const [b, c] = [trio.node("b"), trio.node("c")];
