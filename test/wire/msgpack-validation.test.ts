@@ -99,12 +99,18 @@ describe("scanFrame", () => {
       Buffer.concat([bytes(0xc9, 0x00, 0x10, 0x00, 0x00, 0x42), new Uint8Array(0x100000)]),
     ],
     ["nothing at all", bytes()],
-  ])("refuses %s at once", (_name, bomb) => {
-    const before = performance.now();
+  ])("refuses %s after reading only headers", (_name, bomb) => {
+    let bytesRead = 0;
+    const counted = new Proxy(bomb, {
+      get(target, property): unknown {
+        if (property !== "length") bytesRead++;
+        return Reflect.get(target, property);
+      },
+    });
 
-    expect(scanFrame(bomb)).toEqual(expect.any(String));
+    expect(scanFrame(counted)).toEqual(expect.any(String));
 
-    // This takes milliseconds at worst. The higher limit allows for a busy machine.
-    expect(performance.now() - before).toBeLessThan(200);
+    // At most one header, of up to five bytes, for each level of nesting.
+    expect(bytesRead).toBeLessThanOrEqual(5 * (FRAME_DEPTH_MAX + 1));
   });
 });
