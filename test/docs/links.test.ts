@@ -1,7 +1,7 @@
 // Checks that the manual has no broken links, and that every command it names exists.
 
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
-import { basename, dirname, join, normalize } from "node:path";
+import { basename, dirname, join, normalize, posix } from "node:path";
 import { describe, expect, test } from "vitest";
 import { ROOT } from "../support/ensure-built.ts";
 import {
@@ -60,6 +60,20 @@ describe("The manual", () => {
       "README.md: no.md",
       "README.md: docs/sdk.md#nothing",
     ]);
+  });
+
+  test("links only to files in the package from the pages that the package has", () => {
+    const { files } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { files: string[] };
+    const isPacked = (path: string): boolean => files.some((file) => `${path}/`.startsWith(`${file}/`));
+    const targetsOf = (page: Page): string[] =>
+      linksOf(page)
+        .filter((link) => !/^(?:https?:|#)/.test(link))
+        .map((link) => posix.join(posix.dirname(page.path), link.split("#")[0]!));
+
+    const targets = pages.filter(({ path }) => isPacked(path)).flatMap(targetsOf);
+
+    expect(targets).toContain("docs/sdk.md");
+    expect(targets.filter((path) => !isPacked(path))).toEqual([]);
   });
 
   test("names no command that does not exist", () => {

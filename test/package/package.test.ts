@@ -94,7 +94,7 @@ const IMPORT = `import { CacheError, connect, startNode } from "ringhold";\n`;
 
 describe("The installed package", () => {
   test("holds what runs and nothing of our tools", () => {
-    expect(packed.filter((path) => !/^(dist|docs)\//.test(path)).sort()).toEqual([
+    expect(packed.filter((path) => !/^(dist|docs|cluster\/deploy)\//.test(path)).sort()).toEqual([
       "CHANGELOG.md",
       "LICENSE",
       "README.md",
