@@ -11,7 +11,7 @@ import { link, readFile, rename, rm, stat, utimes, writeFile } from "node:fs/pro
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { wallMs } from "../io/clock.ts";
-import { identifyProcess, processState } from "../io/os-process.ts";
+import { identifyProcessAsync, processStateAsync } from "../io/os-process.ts";
 import { clearInterval, setInterval, sleep } from "../io/real-timers.ts";
 import { giveToFolderOwner } from "./file-owner.ts";
 
@@ -54,7 +54,7 @@ export class FolderLock {
    */
   static async take(folder: string, node: string): Promise<FolderLock> {
     const file = join(folder, FILE);
-    const startTime = identifyProcess(process.pid)?.startTime ?? "";
+    const startTime = (await identifyProcessAsync(process.pid))?.startTime ?? "";
     const owner: Owner = { node, machine: machine(), pid: process.pid, startTime };
     const text = JSON.stringify({ ...owner, token: randomBytes(8).toString("hex") });
     while (!(await maybeCreate(file, text))) await removeIfStale(file);
@@ -109,7 +109,8 @@ async function removeIfStale(file: string): Promise<void> {
   const text = await readText(file);
   if (text === undefined) return;
   const owner = parseOwner(text);
-  const isAlive = owner?.machine === machine() ? processState(owner) !== "gone" : await isTouched(file);
+  const isAlive =
+    owner?.machine === machine() ? (await processStateAsync(owner)) !== "gone" : await isTouched(file);
   if (isAlive) throw new FolderTaken(describe(owner));
   // Another process may have replaced the stale lock file with its own meanwhile. So move the file aside
   // first, and put it back if it is not the stale one.

@@ -1,10 +1,11 @@
 // Process identity and state, from the operating system. PIDs are reused, so a process is identified by PID
-// and start time, and is signalled only while both still match.
+// and start time, and is signalled only while both still match. A process that serves requests uses the
+// asynchronous functions: outside Linux, the others block while `ps` or PowerShell runs.
 
 import { readFileSync } from "node:fs";
-import { type ProcessState, processReader, THIS_SYSTEM } from "./process-info.ts";
+import { type ProcessInfo, type ProcessState, processReader, THIS_SYSTEM } from "./process-info.ts";
 
-const readInfo = processReader(THIS_SYSTEM);
+const reader = processReader(THIS_SYSTEM);
 
 /** Identifies one process despite PID reuse. */
 export interface ProcessIdentity {
@@ -15,13 +16,27 @@ export interface ProcessIdentity {
 
 /** The identity of the process with this PID; `undefined` if there is none. */
 export function identifyProcess(pid: number): ProcessIdentity | undefined {
-  const info = readInfo(pid);
+  return identityFrom(pid, reader.read(pid));
+}
+
+export async function identifyProcessAsync(pid: number): Promise<ProcessIdentity | undefined> {
+  return identityFrom(pid, await reader.readAsync(pid));
+}
+
+function identityFrom(pid: number, info: ProcessInfo | undefined): ProcessIdentity | undefined {
   return info === undefined || info.state === "gone" ? undefined : { pid, startTime: info.startTime };
 }
 
 /** The state of the identified process; "gone" also when its PID has been reused. */
 export function processState(identity: ProcessIdentity): ProcessState {
-  const info = readInfo(identity.pid);
+  return stateFrom(identity, reader.read(identity.pid));
+}
+
+export async function processStateAsync(identity: ProcessIdentity): Promise<ProcessState> {
+  return stateFrom(identity, await reader.readAsync(identity.pid));
+}
+
+function stateFrom(identity: ProcessIdentity, info: ProcessInfo | undefined): ProcessState {
   if (info === undefined) return "gone";
   if (identity.startTime !== "" && info.startTime !== identity.startTime) return "gone";
   return info.state;
@@ -29,9 +44,13 @@ export function processState(identity: ProcessIdentity): ProcessState {
 
 /** Signals the process unless its PID has been reused. Returns whether it was signalled. */
 export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals): boolean {
-  if (processState(identity) === "gone") return false;
+  return processState(identity) !== "gone" && sendSignal(identity.pid, signal);
+}
+
+/** Signals a process whose identity the caller has just checked. Returns whether it was signalled. */
+export function sendSignal(pid: number, signal: NodeJS.Signals): boolean {
   try {
-    process.kill(identity.pid, signal);
+    process.kill(pid, signal);
     return true;
   } catch {
     // The process exited between the check and the signal.

@@ -1,8 +1,9 @@
 // Reads the state and start time of a process: from /proc on Linux, from PowerShell on Windows, and from `ps`
 // elsewhere. The operating system is a parameter, so that each path can be tested on any of them.
 
-import { execFileSync } from "node:child_process";
+import { type ExecFileOptionsWithStringEncoding, execFile, execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { promisify } from "node:util";
 import { monotonicMs } from "./clock.ts";
 
 /** On Windows, a PID that was alive this recently is taken to be the same process. Callers poll faster. */
@@ -18,22 +19,57 @@ export interface ProcessInfo {
   readonly state: ProcessState;
 }
 
-/** Returns `undefined` if there is no such process. */
-export type ProcessReader = (pid: number) => ProcessInfo | undefined;
+/** Both methods give `undefined` if there is no such process. */
+export interface ProcessReader {
+  /** Outside Linux, blocks the event loop while a program runs: for up to a second with PowerShell. */
+  read(pid: number): ProcessInfo | undefined;
+  readAsync(pid: number): Promise<ProcessInfo | undefined>;
+}
+
+interface Command {
+  readonly program: string;
+  readonly args: readonly string[];
+  /** Further environment variables. */
+  readonly variables?: NodeJS.ProcessEnv;
+}
+
+/** What is known of a process at once, or the command that finds it out. */
+type Lookup = ProcessInfo | undefined | (Command & { parse(output: string): ProcessInfo | undefined });
 
 export interface OperatingSystem {
   readonly platform: NodeJS.Platform;
-  /** Runs a program with further environment variables. Returns its trimmed output, or "" if it fails. */
-  run(program: string, args: readonly string[], variables?: NodeJS.ProcessEnv): string;
+  /** Returns the command's trimmed output, or "" if it fails. */
+  run(command: Command): string;
+  runAsync(command: Command): Promise<string>;
   exists(pid: number): boolean;
   nowMs(): number;
 }
 
-export const THIS_SYSTEM: OperatingSystem = { platform: process.platform, run, exists, nowMs: monotonicMs };
+export const THIS_SYSTEM: OperatingSystem = {
+  platform: process.platform,
+  run,
+  runAsync,
+  exists,
+  nowMs: monotonicMs,
+};
 
 export function processReader(system: OperatingSystem): ProcessReader {
+  const lookUp = lookupOn(system);
+  return {
+    read(pid) {
+      const found = lookUp(pid);
+      return found && "parse" in found ? found.parse(system.run(found)) : found;
+    },
+    async readAsync(pid) {
+      const found = lookUp(pid);
+      return found && "parse" in found ? found.parse(await system.runAsync(found)) : found;
+    },
+  };
+}
+
+function lookupOn(system: OperatingSystem): (pid: number) => Lookup {
   if (system.platform === "linux") return readLinuxInfo;
-  return system.platform === "win32" ? windowsReader(system) : (pid) => readPsInfo(pid, system);
+  return system.platform === "win32" ? windowsLookup(system) : psLookup;
 }
 
 /** Parses /proc/PID/stat (proc(5)), counting fields from the last ")": the name may contain anything. */
@@ -49,18 +85,19 @@ function readLinuxInfo(pid: number): ProcessInfo | undefined {
   }
 }
 
-function readPsInfo(pid: number, system: OperatingSystem): ProcessInfo | undefined {
+function psLookup(pid: number): Lookup {
+  const args = ["-o", "state=", "-o", "lstart=", "-p", String(pid)];
   // `ps` prints the start time in the caller's time zone and language, which differ between terminals.
-  const line = system.run("ps", ["-o", "state=", "-o", "lstart=", "-p", String(pid)], {
-    TZ: "UTC",
-    LC_ALL: "C",
-  });
+  return { program: "ps", args, variables: { TZ: "UTC", LC_ALL: "C" }, parse: parsePsLine };
+}
+
+function parsePsLine(line: string): ProcessInfo | undefined {
   const [letters = "", ...start] = line.split(/\s+/);
   return line === "" ? undefined : { startTime: start.join(" "), state: stateOfLetter(letters[0] ?? "") };
 }
 
 /** Remembers the start time of a process while it is being polled, because PowerShell is slow to start. */
-function windowsReader(system: OperatingSystem): ProcessReader {
+function windowsLookup(system: OperatingSystem): (pid: number) => Lookup {
   const known = new Map<number, { readonly startTime: string; readonly seenMs: number }>();
   return (pid) => {
     for (const [each, { startTime, seenMs }] of known) {
@@ -70,12 +107,14 @@ function windowsReader(system: OperatingSystem): ProcessReader {
     }
     // The PID may come from a file, and becomes part of a script.
     if (!Number.isInteger(pid) || !system.exists(pid)) return undefined;
+    const parse = (startTime: string): ProcessInfo => {
+      known.set(pid, { startTime, seenMs: system.nowMs() });
+      return { startTime, state: "running" };
+    };
+    const remembered = known.get(pid);
+    if (remembered !== undefined) return parse(remembered.startTime);
     const script = `(Get-Process -Id ${pid}).StartTime.ToFileTimeUtc()`;
-    const startTime =
-      known.get(pid)?.startTime ??
-      system.run("powershell.exe", ["-NoProfile", "-NonInteractive", "-Command", script]);
-    known.set(pid, { startTime, seenMs: system.nowMs() });
-    return { startTime, state: "running" };
+    return { program: "powershell.exe", args: ["-NoProfile", "-NonInteractive", "-Command", script], parse };
   };
 }
 
@@ -84,17 +123,30 @@ function stateOfLetter(letter: string): ProcessState {
   return letter === "T" ? "paused" : "running";
 }
 
-function run(program: string, args: readonly string[], variables?: NodeJS.ProcessEnv): string {
+function run({ program, args, variables }: Command): string {
   try {
-    const options = { env: { ...process.env, ...variables }, windowsHide: true, timeout: RUN_MS_MAX };
     return execFileSync(program, args, {
-      ...options,
-      encoding: "utf8",
+      ...runOptions(variables),
       stdio: ["ignore", "pipe", "ignore"],
     }).trim();
   } catch {
     return "";
   }
+}
+
+async function runAsync({ program, args, variables }: Command): Promise<string> {
+  try {
+    const running = promisify(execFile)(program, args, runOptions(variables));
+    // PowerShell may wait for the end of its input.
+    running.child.stdin?.end();
+    return (await running).stdout.trim();
+  } catch {
+    return "";
+  }
+}
+
+function runOptions(variables: Command["variables"]): ExecFileOptionsWithStringEncoding {
+  return { env: { ...process.env, ...variables }, windowsHide: true, timeout: RUN_MS_MAX, encoding: "utf8" };
 }
 
 function exists(pid: number): boolean {

@@ -12,7 +12,7 @@ import { randomBytes } from "node:crypto";
 import { resolve } from "node:path";
 import type { NodeStatus } from "../core/status.ts";
 import { monotonicMs } from "../io/clock.ts";
-import { identifyProcess, processState, signalProcess } from "../io/os-process.ts";
+import { identifyProcess, processState } from "../io/os-process.ts";
 import type { ProcessState } from "../io/process-info.ts";
 import { readText } from "../io/text-file.ts";
 import { secretLines, secretsInVariable } from "../server/security/secret.ts";
@@ -22,6 +22,7 @@ import { isPortFree } from "./free-port.ts";
 import { namesMissingNodes, needsOtherNodes, notReadyReason, unsafeReason } from "./node-health.ts";
 import { fetchNodeStatus, type NodeHttpOptions } from "./node-http.ts";
 import { spawnNode } from "./node-process.ts";
+import { type ProcessTable, SYSTEM_PROCESSES } from "./process-table.ts";
 import {
   addressOf,
   advertisedAddressOf,
@@ -55,6 +56,8 @@ export interface LocalClusterOptions {
   readonly nodeArguments?: readonly string[];
   /** Chooses the nodes' ports instead of `basePort`, and may cut nodes off. */
   readonly network?: LocalNetwork;
+  /** Tracks the nodes' processes. With one, no other process can open the cluster. @default the system's */
+  readonly processes?: ProcessTable;
   readonly clusterName?: string | undefined;
   readonly secretFile?: string | undefined;
   /** Snapshot directory, with a subfolder named after each node. @default no snapshots */
@@ -73,9 +76,14 @@ export interface LocalClusterOptions {
 /** The network between the nodes, if their owner controls it. */
 export interface LocalNetwork {
   /** Returns the ports of a node, which are the same in every call. */
-  assignPorts(name: string): Promise<Pick<NodeEntry, "port" | "advertisedPort">>;
-  isIsolated(name: string): boolean;
+  assignPorts(name: string): Promise<AssignedPorts>;
+  /** Whether the node cannot reach the main part of the cluster. */
+  isCutOff(name: string): boolean;
+  /** Whether nothing passes between these two nodes. */
+  isCut(ends: readonly [string, string]): boolean;
 }
+
+export type AssignedPorts = Pick<NodeEntry, "port" | "advertisedPort" | "redisPort">;
 
 interface ReadyOptions {
   /** Time limit for the node to become ready. @default 30000; longer for more than five nodes */
@@ -122,11 +130,13 @@ export class LocalCluster {
   /** Distinguishes this cluster from a later one that reuses the same state directory. */
   readonly #id: string;
   readonly #network: LocalNetwork | undefined;
+  readonly #processes: ProcessTable;
 
-  private constructor(directory: StateDirectory, id: string, network?: LocalNetwork) {
+  private constructor(directory: StateDirectory, id: string, options: LocalClusterOptions = {}) {
     this.#directory = directory;
     this.#id = id;
-    this.#network = network;
+    this.#network = options.network;
+    this.#processes = options.processes ?? SYSTEM_PROCESSES;
   }
 
   /**
@@ -155,7 +165,7 @@ export class LocalCluster {
       redisBasePort === undefined
         ? []
         : await choosePorts("--redis-port", { basePort: redisBasePort, count, besides: ports });
-    const cluster = new LocalCluster(directory, randomBytes(8).toString("hex"), network);
+    const cluster = new LocalCluster(directory, randomBytes(8).toString("hex"), options);
     directory.write({
       format: 1,
       id: cluster.#id,
@@ -169,10 +179,10 @@ export class LocalCluster {
       nodes: ports.map((port, index) => ({
         name: names[index]!,
         port,
-        advertisedPort: assigned?.[index]?.advertisedPort,
         place: places?.[index],
         redisPort: redisPorts[index],
         command: options.command,
+        ...assigned?.[index],
       })),
     });
     try {
@@ -205,7 +215,7 @@ export class LocalCluster {
 
   /** Returns all nodes in creation order, with their current process states. */
   nodes(): LocalNode[] {
-    return (this.#read()?.nodes ?? []).map(describeNode);
+    return (this.#read()?.nodes ?? []).map((node) => describeNode(node, this.#processes));
   }
 
   runningNodes(): LocalNode[] {
@@ -294,14 +304,13 @@ export class LocalCluster {
     return waitsFor;
   }
 
-  /** Waits until all other reachable nodes report the node as dead or removed. Returns the elapsed ms. */
+  /** Waits until the nodes that have lost this one report it as dead or removed. Returns the elapsed ms. */
   async untilDead(name: string): Promise<number> {
     const startMs = monotonicMs();
     await waitFor(
       async () => {
-        const statuses = [...(await this.statuses())].filter(
-          ([other]) => other !== name && this.#network?.isIsolated(other) !== true,
-        );
+        const observers = this.#observersOf(name);
+        const statuses = [...(await this.statuses())].filter(([other]) => observers.includes(other));
         return statuses.length > 0 && statuses.every(([, status]) => isGoneFor(status, name));
       },
       { what: `all nodes to see that ${name} is dead`, timeoutMs: 30_000 },
@@ -341,7 +350,7 @@ export class LocalCluster {
         throw new LocalClusterError(`No other node is running that could evict ${name}`);
       await sendCommand(other.address, { command: "evict", member: name, secret: this.secrets() });
     } else {
-      if (livingNodes(this.#readOrThrow()).length === 1) {
+      if (livingNodes(this.#readOrThrow(), this.#processes).length === 1) {
         throw new LocalClusterError(
           `${name} is the last node, so no other can take its slots: use \`ringhold cluster stop\``,
         );
@@ -419,7 +428,11 @@ export class LocalCluster {
     const state = this.#read();
     if (state === undefined) return;
     const processes = state.nodes.filter(matches).flatMap((node) => node.process ?? []);
-    await stopProcesses(processes, stopMsMax(state.nodeArguments, state.dataDirectory !== undefined));
+    await stopProcesses(
+      processes,
+      stopMsMax(state.nodeArguments, state.dataDirectory !== undefined),
+      this.#processes,
+    );
   }
 
   /** Returns this cluster's state, or `undefined` if it was stopped or another cluster took its directory. */
@@ -456,7 +469,7 @@ export class LocalCluster {
       const port = assigned?.port ?? (isBasePort ? state.basePort : await nextPort(state, "port", taken));
       const redisPort =
         state.redisBasePort === undefined ? undefined : await nextPort(state, "redisPort", [...taken, port]);
-      const entry: NodeEntry = { ...assigned, name, port, place, redisPort };
+      const entry: NodeEntry = { name, port, place, redisPort, ...assigned };
       const { nodes } = this.#update((now) => {
         const isTaken = now.nodes.some(
           (node) =>
@@ -499,12 +512,13 @@ export class LocalCluster {
   /** Starts the node's process. By default it joins the running nodes, or creates a cluster if none runs. */
   #spawn(entry: NodeEntry, givenSeeds?: readonly string[]): void {
     const state = this.#readOrThrow();
-    const running = livingNodes(state).filter((node) => node.name !== entry.name);
-    const process = spawnNode(entry, {
+    const running = livingNodes(state, this.#processes).filter((node) => node.name !== entry.name);
+    const child = spawnNode(entry, {
       state,
       seeds: givenSeeds ?? running.map(advertisedAddressOf),
       logFile: this.logFile(entry.name),
     });
+    const process = this.#processes.add(child);
     this.#update((now) => ({
       ...now,
       nodes: now.nodes.map((node) => (node.name === entry.name ? { ...entry, process } : node)),
@@ -529,7 +543,16 @@ export class LocalCluster {
   }
 
   #reachableNodes(): LocalNode[] {
-    return this.runningNodes().filter((node) => this.#network?.isIsolated(node.name) !== true);
+    return this.runningNodes().filter((node) => this.#network?.isCutOff(node.name) !== true);
+  }
+
+  /** Returns the nodes that should detect this one's failure: the main part, unless the node runs in it. */
+  #observersOf(name: string): string[] {
+    const reachable = this.#reachableNodes().map((node) => node.name);
+    const others = this.nodes().flatMap((node) => (node.name === name ? [] : node.name));
+    const beyondCut = others.filter((other) => this.#network?.isCut([name, other]));
+    if (reachable.includes(name) && beyondCut.length > 0) return beyondCut;
+    return others.filter((other) => reachable.includes(other));
   }
 
   #isAnyNodeDown(): boolean {
@@ -539,8 +562,8 @@ export class LocalCluster {
   #signal(name: string, signal: NodeJS.Signals): void {
     if (process.platform === "win32" && (signal === "SIGSTOP" || signal === "SIGCONT"))
       throw new LocalClusterError("Windows cannot pause or resume a node: use `ringhold cluster kill`");
-    const entry = findNode(this.#readOrThrow().nodes, name);
-    if (entry.process === undefined || !signalProcess(entry.process, signal)) {
+    const { pid } = describeNode(findNode(this.#readOrThrow().nodes, name), this.#processes);
+    if (pid === undefined || !this.#processes.signal(pid, signal)) {
       throw new LocalClusterError(
         `${name} is not running: start it with \`ringhold cluster restart ${name}\`. Its log ends with: ${this.#directory.logTail(name, 1)}`,
       );
@@ -578,8 +601,8 @@ function findNode<Node extends { readonly name: string }>(nodes: readonly Node[]
   throw new LocalClusterError(`There is no node ${name} in this cluster: it has ${names}`);
 }
 
-function describeNode(entry: NodeEntry): LocalNode {
-  const state = entry.process === undefined ? "gone" : processState(entry.process);
+function describeNode(entry: NodeEntry, processes: ProcessTable): LocalNode {
+  const state = entry.process === undefined ? "gone" : processes.state(entry.process);
   return {
     name: entry.name,
     port: entry.port,

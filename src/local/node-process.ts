@@ -1,9 +1,8 @@
 // Starts a node as a child process: its script, arguments and environment.
 
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync } from "node:fs";
 import { join } from "node:path";
-import { identifyProcess, type ProcessIdentity } from "../io/os-process.ts";
 import { packageFolder } from "./package-folder.ts";
 import {
   addressOf,
@@ -21,8 +20,8 @@ interface SpawnOptions {
   readonly logFile: string;
 }
 
-/** Starts the node's process, and returns its identity; `undefined` if it could not be started. */
-export function spawnNode(entry: NodeEntry, options: SpawnOptions): ProcessIdentity | undefined {
+/** Starts the node's process. It has no PID if it could not be started. */
+export function spawnNode(entry: NodeEntry, options: SpawnOptions): ChildProcess {
   const log = openSync(options.logFile, "a");
   try {
     const { launcher = [], environment = {} } = entry.place ?? {};
@@ -36,7 +35,7 @@ export function spawnNode(entry: NodeEntry, options: SpawnOptions): ProcessIdent
     // Ignore spawn errors here: the wait for readiness reports a process that did not start.
     child.on("error", () => {});
     child.unref();
-    return child.pid === undefined ? undefined : identifyProcess(child.pid);
+    return child;
   } finally {
     closeSync(log);
   }

@@ -4,8 +4,9 @@
 
 import { existsSync, mkdirSync, renameSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { type ProcessIdentity, processState } from "../io/os-process.ts";
+import type { ProcessIdentity } from "../io/os-process.ts";
 import { readText } from "../io/text-file.ts";
+import { type ProcessTable, SYSTEM_PROCESSES } from "./process-table.ts";
 
 /** The default state directory, relative to the working directory. */
 export const STATE_DIRECTORY = ".ringhold";
@@ -168,8 +169,8 @@ export function redisAddressOf(entry: NodeEntry): string | undefined {
 }
 
 /** Returns the nodes whose processes are running or paused. */
-export function livingNodes(state: ClusterState): NodeEntry[] {
-  return state.nodes.filter((node) => node.process !== undefined && processState(node.process) !== "gone");
+export function livingNodes(state: ClusterState, processes: ProcessTable = SYSTEM_PROCESSES): NodeEntry[] {
+  return state.nodes.filter((node) => node.process !== undefined && processes.state(node.process) !== "gone");
 }
 
 /** Creates a directory and its parents. A recursive `mkdirSync` would hang on a path inside `/proc`. */

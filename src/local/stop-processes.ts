@@ -1,8 +1,9 @@
 // Stops node processes together: SIGTERM, and SIGKILL for those that exceed the time limit of their shutdown.
 
 import { parseDurationSetting } from "../base/units.ts";
-import { type ProcessIdentity, processState, signalProcess } from "../io/os-process.ts";
+import type { ProcessIdentity } from "../io/os-process.ts";
 import { resolveNodeOptions } from "../server/options.ts";
+import type { ProcessTable } from "./process-table.ts";
 import { waitFor } from "./wait.ts";
 
 /** Time allowed for a stopping node to finish its calls and close its connections. It needs 1 to 2 s. */
@@ -26,24 +27,21 @@ export function stopMsMax(nodeArguments: readonly string[], hasData: boolean): n
  * Stops the node processes, and resolves when all have exited. All are signalled at the same moment, because
  * a node that stops before the others would needlessly transfer its data to them.
  */
-export async function stopProcesses(processes: readonly ProcessIdentity[], timeoutMs: number): Promise<void> {
-  const living = processes.filter((each) => processState(each) !== "gone");
+export async function stopProcesses(
+  processes: readonly ProcessIdentity[],
+  timeoutMs: number,
+  table: ProcessTable,
+): Promise<void> {
+  const isLiving = (each: ProcessIdentity): boolean => table.state(each) !== "gone";
+  const living = processes.filter(isLiving);
   // A paused process handles SIGTERM only after it is resumed.
-  for (const signal of ["SIGTERM", "SIGCONT"] as const) for (const { pid } of living) send(pid, signal);
-  const areGone = () => living.every((each) => processState(each) === "gone");
+  for (const signal of ["SIGTERM", "SIGCONT"] as const)
+    for (const { pid } of living) table.signal(pid, signal);
+  const areGone = () => !living.some(isLiving);
   try {
     await waitFor(areGone, { what: "the nodes to stop", timeoutMs, intervalMs: 10 });
   } catch {
-    for (const each of living) signalProcess(each, "SIGKILL");
+    for (const { pid } of living.filter(isLiving)) table.signal(pid, "SIGKILL");
     await waitFor(areGone, { what: "the killed nodes to be gone", intervalMs: 10 });
-  }
-}
-
-/** Sends a signal. Relies on the caller's check for pid reuse, because that check is slow outside Linux. */
-function send(pid: number, signal: NodeJS.Signals): void {
-  try {
-    process.kill(pid, signal);
-  } catch {
-    // Ignore the error: the process has already exited.
   }
 }

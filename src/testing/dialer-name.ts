@@ -15,10 +15,16 @@ const MASK_BYTES = 4;
  * Returns the name in a connection's first bytes: "" if no node sent them, `undefined` if more are needed.
  */
 export function dialerName(opening: Buffer): string | undefined {
+  if (isPlainHttp(opening)) return "";
   const hello = firstPayload(opening);
   if (hello === undefined) return opening.length > OPENING_BYTES_MAX ? "" : undefined;
   const message = decodeHandshake(hello);
   return message?.type === "hello" ? message.identity.id : "";
+}
+
+function isPlainHttp(opening: Buffer): boolean {
+  const end = opening.indexOf(HEADERS_END);
+  return end !== -1 && !/^upgrade:/im.test(opening.toString("latin1", 0, end));
 }
 
 function firstPayload(opening: Buffer): Buffer | undefined {

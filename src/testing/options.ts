@@ -40,9 +40,11 @@ export interface TestClusterOptions {
   readonly nodes?: number | undefined;
   /** @default those of `ringhold node` */
   readonly node?: TestNodeOptions | undefined;
+  /** Whether each node has a Redis port, which `redisUrls` lists. @default false */
+  readonly redis?: boolean | undefined;
   /**
-   * Whether all traffic passes through relays, which `isolate` and `delay` need. Turn them off in a load
-   * test, because they cost processor time.
+   * Whether all traffic passes through relays, which `isolate`, `partition` and `delay` need. Turn them off
+   * in a load test, because they cost processor time.
    * @default true
    */
   readonly relays?: boolean | undefined;
@@ -52,16 +54,18 @@ export interface TestClusterOptions {
 export interface ClusterPlan {
   readonly nodes: number;
   readonly hasRelays: boolean;
+  readonly hasRedis: boolean;
   readonly nodeArguments: readonly string[];
   readonly dataDirectory: string | undefined;
 }
 
 /** Validates the options. @throws {CacheError} ERR_INVALID_OPTION naming the option */
 export function resolveClusterPlan(options: TestClusterOptions): ClusterPlan {
-  checkNames("options", options, ["nodes", "node", "relays"]);
-  const { nodes = 3, node = {}, relays = true } = options;
+  checkNames("options", options, ["nodes", "node", "redis", "relays"]);
+  const { nodes = 3, node = {}, redis = false, relays = true } = options;
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX)
     throw invalidOption("nodes", `an integer from 1 to ${NODES_MAX}`, nodes);
+  if (typeof redis !== "boolean") throw invalidOption("redis", "true or false", redis);
   if (typeof relays !== "boolean") throw invalidOption("relays", "true or false", relays);
   checkNames("node", node, [...FLAG_OPTIONS, "data", "secret"]);
   if (Array.isArray(node.secret)) throw invalidOption("node.secret", "one secret", "a list");
@@ -69,7 +73,7 @@ export function resolveClusterPlan(options: TestClusterOptions): ClusterPlan {
   const nodeArguments = FLAG_OPTIONS.flatMap((name) =>
     node[name] === undefined ? [] : [`--${name.replaceAll(/[A-Z]/g, "-$&").toLowerCase()}`, `${node[name]}`],
   );
-  return { nodes, hasRelays: relays, nodeArguments, dataDirectory: node.data };
+  return { nodes, hasRelays: relays, hasRedis: redis, nodeArguments, dataDirectory: node.data };
 }
 
 function checkNames(group: string, given: object, known: readonly string[]): void {

@@ -1,101 +1,119 @@
 // The network of a test cluster. Each node advertises the port of a TCP relay, so every connection between
 // nodes, and from clients, passes through here. A fault applies to the connections that a node has accepted
-// and to those that it has opened. The nodes run unchanged, and know nothing of it.
+// and to those that it has opened. The nodes run unchanged, and know nothing of it. A Redis port has a relay
+// of its own, on which every connection is a client's.
 
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
-import type { LocalNetwork } from "../local/local-cluster.ts";
+import type { AssignedPorts, LocalNetwork } from "../local/local-cluster.ts";
 import { DelayLine } from "./delay-line.ts";
 import { dialerName } from "./dialer-name.ts";
+import { CLIENT, NetworkFaults } from "./network-faults.ts";
+import type { ClusterPlan } from "./options.ts";
 import { reservePort } from "./reserve-port.ts";
 
 const HOST = "127.0.0.1";
 
-interface Ports {
+type NetworkPlan = Pick<ClusterPlan, "hasRelays" | "hasRedis">;
+
+/** The node's port behind a relay. */
+interface Destination {
+  readonly name: string;
   readonly port: number;
-  readonly advertisedPort: number | undefined;
+  readonly isRedis: boolean;
 }
 
-/** Assigns the nodes' ports, runs their relays, and applies isolations and delays. */
+/** Assigns the nodes' ports, runs their relays, and applies the faults. */
 export class RelayNetwork implements LocalNetwork {
-  readonly #hasRelays: boolean;
-  readonly #ports = new Map<string, Promise<Ports>>();
-  readonly #relays = new Map<string, Server>();
-  readonly #isolated = new Set<string>();
-  readonly #delaysMs = new Map<string, number>();
+  readonly #plan: NetworkPlan;
+  readonly #ports = new Map<string, Promise<AssignedPorts>>();
+  /** The port of each relay, by the node's port behind it. */
+  readonly #relayPorts = new Map<number, number>();
+  readonly #relays = new Map<string, readonly Server[]>();
+  readonly #faults = new NetworkFaults();
   readonly #lines = new Set<DelayLine>();
 
-  constructor(hasRelays: boolean) {
-    this.#hasRelays = hasRelays;
+  constructor(plan: NetworkPlan) {
+    this.#plan = plan;
   }
 
-  /** Returns the ports of a node that is about to start, and opens its relay. */
-  async assignPorts(name: string): Promise<Ports> {
+  /** Returns the ports of a node that is about to start, and opens its relays. */
+  async assignPorts(name: string): Promise<AssignedPorts> {
     const reserved = this.#ports.get(name) ?? this.#reservePorts();
     this.#ports.set(name, reserved);
-    const { port, advertisedPort } = await reserved;
-    if (advertisedPort !== undefined && !this.#relays.has(name)) {
-      const relay = createServer({ noDelay: true }, (socket) => this.#relay(socket, name, port));
-      this.#relays.set(name, relay);
-      await once(relay.listen(advertisedPort, HOST), "listening");
+    const { port, redisPort } = await reserved;
+    if (this.#plan.hasRelays && !this.#relays.has(name)) {
+      const relays = [this.#listen({ name, port, isRedis: false })];
+      if (redisPort !== undefined) relays.push(this.#listen({ name, port: redisPort, isRedis: true }));
+      this.#relays.set(name, relays);
+      await Promise.all(relays.map((relay) => once(relay, "listening")));
     }
     return reserved;
   }
 
-  /** Makes the node's address refuse connections, as that of an ended process does. */
-  closeRelay(name: string): void {
-    this.#relays.get(name)?.close();
+  /** Returns the URL at which clients reach the node's Redis port, if it has one. */
+  async redisUrl(name: string): Promise<string | undefined> {
+    const port = (await this.#ports.get(name))?.redisPort;
+    return port === undefined ? undefined : `redis://${HOST}:${this.#relayPorts.get(port) ?? port}`;
+  }
+
+  /** Makes the node's addresses refuse connections, as those of an ended process do. */
+  closeRelays(name: string): void {
+    for (const relay of this.#relays.get(name) ?? []) relay.close();
     this.#relays.delete(name);
   }
 
-  /** Drops the faults of a removed node, so that a new node with its name starts without them. */
-  forget(name: string): void {
-    this.closeRelay(name);
-    this.#isolated.delete(name);
-    this.delay(name, 0);
-  }
-
-  isIsolated(name: string): boolean {
-    return this.#isolated.has(name);
-  }
-
-  isolate(name: string): void {
-    this.#isolated.add(name);
-  }
-
-  /** Delays everything that the node sends. */
-  delay(name: string, ms: number): void {
-    this.#delaysMs.set(name, ms);
+  /** Changes the faults, and passes on what they no longer hold back. */
+  change(apply: (faults: NetworkFaults) => void): void {
+    apply(this.#faults);
     for (const line of this.#lines) line.flush();
   }
 
-  heal(): void {
-    this.#isolated.clear();
-    this.#delaysMs.clear();
-    for (const line of this.#lines) line.flush();
+  isCutOff(name: string): boolean {
+    return this.#faults.isCutOff(name);
   }
 
-  async #reservePorts(): Promise<Ports> {
-    return { port: await reservePort(), advertisedPort: this.#hasRelays ? await reservePort() : undefined };
+  isCut(ends: readonly [string, string]): boolean {
+    return this.#faults.isCut(ends);
   }
 
-  #relay(incoming: Socket, acceptor: string, port: number): void {
-    let dialer = "";
+  async #reservePorts(): Promise<AssignedPorts> {
+    const port = await this.#reserveWithRelay();
+    const redisPort = this.#plan.hasRedis ? await this.#reserveWithRelay() : undefined;
+    return { port, advertisedPort: this.#relayPorts.get(port), redisPort };
+  }
+
+  async #reserveWithRelay(): Promise<number> {
+    const port = await reservePort();
+    if (this.#plan.hasRelays) this.#relayPorts.set(port, await reservePort());
+    return port;
+  }
+
+  #listen(destination: Destination): Server {
+    const relay = createServer({ noDelay: true }, (socket) => this.#relay(socket, destination));
+    return relay.listen(this.#relayPorts.get(destination.port), HOST);
+  }
+
+  #relay(incoming: Socket, { name: acceptor, port, isRedis }: Destination): void {
+    let dialer = isRedis ? CLIENT : undefined;
     let opening = Buffer.alloc(0);
-    // This listener comes first, so the dialer's faults already apply to its hello.
-    incoming.on("data", function identify(chunk: Buffer): void {
+    const identify = (chunk: Buffer): void => {
       opening = Buffer.concat([opening, chunk]);
       const name = dialerName(opening);
       if (name === undefined) return;
-      dialer = name;
+      dialer = this.#ports.has(name) ? name : CLIENT;
       incoming.off("data", identify);
-    });
-    const delayMsFrom = (sender: string): number =>
-      this.isIsolated(dialer) || this.isIsolated(acceptor)
-        ? Number.POSITIVE_INFINITY
-        : (this.#delaysMs.get(sender) ?? 0);
+    };
+    // This listener comes first, so the dialer's faults already apply to its hello.
+    if (!isRedis) incoming.on("data", identify);
+    const delayMsFrom = (sender: string): number => {
+      // A dialer names itself only after the WebSocket upgrade, so that has to pass if anyone may connect.
+      const isCut =
+        dialer === undefined ? this.#faults.isFullyIsolated(acceptor) : this.isCut([dialer, acceptor]);
+      return isCut ? Number.POSITIVE_INFINITY : this.#faults.delayMsOf(sender);
+    };
     const outgoing = connect({ host: HOST, port, noDelay: true });
-    this.#addLine({ source: incoming, target: outgoing }, () => delayMsFrom(dialer));
+    this.#addLine({ source: incoming, target: outgoing }, () => delayMsFrom(dialer ?? CLIENT));
     this.#addLine({ source: outgoing, target: incoming }, () => delayMsFrom(acceptor));
   }
 

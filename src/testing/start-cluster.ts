@@ -1,9 +1,8 @@
 // `startCluster`: the side of a test cluster that runs in the test's process. It checks arguments and owns
 // the clients. The nodes and their network belong to a supervisor process.
 
-import { CacheError } from "../base/errors.ts";
-import { parseDurationMs } from "../base/units.ts";
 import { type Cache, connect } from "../index.ts";
+import { checkedGroups, checkedIsolation, checkedSignal, toMs } from "./arguments.ts";
 import { resolveClusterPlan, type TestClusterOptions, type TestNodeOptions } from "./options.ts";
 import type { ClusterLayout } from "./supervisor.ts";
 import { SupervisorProcess } from "./supervisor-process.ts";
@@ -60,6 +59,9 @@ function createTestCluster(
     get names() {
       return layout.names;
     },
+    get redisUrls() {
+      return layout.redisUrls;
+    },
     get env() {
       return {
         ...Object.fromEntries(BLANKED_VARIABLES.map((name) => [`RINGHOLD_${name}`, ""])),
@@ -81,7 +83,8 @@ function createTestCluster(
     restart: (name) => supervisor.call("restart", name),
     add: () => supervisor.call("add").finally(updateLayout),
     remove: (name) => supervisor.call("remove", name).finally(updateLayout),
-    isolate: (name) => supervisor.call("isolate", name),
+    isolate: async (name, options) => supervisor.call("isolate", name, checkedIsolation(options)),
+    partition: async (...groups) => supervisor.call("partition", checkedGroups(groups)),
     delay: async (name, duration) => supervisor.call("delay", name, toMs(duration)),
     heal: () => supervisor.call("heal"),
     untilSafe: async ({ timeout = SAFE_TIMEOUT_MS } = {}) => supervisor.call("untilSafe", toMs(timeout)),
@@ -91,18 +94,4 @@ function createTestCluster(
     stop,
     [Symbol.asyncDispose]: stop,
   };
-}
-
-function checkedSignal(signal: string): "SIGKILL" | "SIGTERM" {
-  if (signal === "SIGKILL" || signal === "SIGTERM") return signal;
-  throw new CacheError("ERR_INVALID_ARGUMENT", `The signal must be SIGKILL or SIGTERM, received ${signal}`);
-}
-
-function toMs(duration: number | string): number {
-  const ms = typeof duration === "string" ? parseDurationMs(duration) : duration;
-  if (typeof ms === "number" && ms >= 0 && ms < 2 ** 31) return ms;
-  throw new CacheError(
-    "ERR_INVALID_ARGUMENT",
-    `A duration must be milliseconds from 0 to 2147483647, or a text such as "200ms", received ${duration}`,
-  );
 }

@@ -5,9 +5,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CacheError } from "../base/errors.ts";
-import { signalProcess } from "../io/os-process.ts";
 import { sleep } from "../io/real-timers.ts";
-import { livingNodes, StateDirectory } from "../local/state-directory.ts";
+import { StateDirectory } from "../local/state-directory.ts";
+import { ChildProcesses } from "./child-processes.ts";
 import type { ClusterPlan } from "./options.ts";
 import { Supervisor } from "./supervisor.ts";
 import type { SupervisorCall, SupervisorReply } from "./supervisor-process.ts";
@@ -15,7 +15,8 @@ import type { SupervisorCall, SupervisorReply } from "./supervisor-process.ts";
 const KILL_POLL_MS = 20;
 
 const directory = new StateDirectory(mkdtempSync(join(tmpdir(), "ringhold-testing-")));
-const supervisor = new Supervisor(JSON.parse(process.argv[2]!) as ClusterPlan, directory);
+const children = new ChildProcesses();
+const supervisor = new Supervisor(JSON.parse(process.argv[2]!) as ClusterPlan, directory, children);
 
 process.on("message", async (call: SupervisorCall) => {
   // A failed send means that the test process has disconnected, which is handled below.
@@ -36,8 +37,8 @@ async function run({ id, method, args }: SupervisorCall): Promise<SupervisorRepl
 
 /** Kills the nodes, which also ends paused ones. Repeats that, because a call in flight may start another. */
 async function end(): Promise<void> {
-  for (let state = directory.read(); state && livingNodes(state).length > 0; state = directory.read()) {
-    for (const node of state.nodes) if (node.process) signalProcess(node.process, "SIGKILL");
+  while (children.pids().length > 0) {
+    for (const pid of children.pids()) children.signal(pid, "SIGKILL");
     await sleep(KILL_POLL_MS);
   }
   rmSync(directory.path, { recursive: true, force: true });

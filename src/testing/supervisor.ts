@@ -3,7 +3,9 @@
 import { CacheError } from "../base/errors.ts";
 import type { NodeStatus } from "../core/status.ts";
 import { LocalCluster, type LocalNode } from "../local/local-cluster.ts";
+import type { ProcessTable } from "../local/process-table.ts";
 import type { StateDirectory } from "../local/state-directory.ts";
+import type { IsolatedFrom } from "./network-faults.ts";
 import type { ClusterPlan } from "./options.ts";
 import { RelayNetwork } from "./relay-network.ts";
 
@@ -14,6 +16,7 @@ const LOG_LINES_MAX = 20;
 export interface ClusterLayout {
   readonly url: string;
   readonly names: readonly string[];
+  readonly redisUrls: readonly string[];
 }
 
 /** Starts and controls one test cluster. `TestCluster` documents the operations. */
@@ -21,33 +24,41 @@ export class Supervisor {
   readonly #plan: ClusterPlan;
   readonly #directory: StateDirectory;
   readonly #network: RelayNetwork;
+  readonly #processes: ProcessTable;
   /** Set by {@link start}, which the test process awaits before any other call. */
   #cluster!: LocalCluster;
 
-  constructor(plan: ClusterPlan, directory: StateDirectory) {
+  constructor(plan: ClusterPlan, directory: StateDirectory, processes: ProcessTable) {
     this.#plan = plan;
     this.#directory = directory;
-    this.#network = new RelayNetwork(plan.hasRelays);
+    this.#network = new RelayNetwork(plan);
+    this.#processes = processes;
   }
 
   async start(): Promise<ClusterLayout> {
     const { nodes, nodeArguments, dataDirectory } = this.#plan;
     const options = { nodes, nodeArguments, dataDirectory, stateDirectory: this.#directory.path };
     await this.#showingLog(async () => {
-      this.#cluster = await LocalCluster.start({ ...options, network: this.#network });
+      this.#cluster = await LocalCluster.start({
+        ...options,
+        network: this.#network,
+        processes: this.#processes,
+      });
       await this.#cluster.untilSafe();
     });
     return this.layout();
   }
 
-  layout(): ClusterLayout {
-    return { url: this.#cluster.url(), names: this.#cluster.nodes().map(({ name }) => name) };
+  async layout(): Promise<ClusterLayout> {
+    const [url, names] = [this.#cluster.url(), this.#names()];
+    const redisUrls = await Promise.all(names.map((name) => this.#network.redisUrl(name)));
+    return { url, names, redisUrls: redisUrls.filter((each) => each !== undefined) };
   }
 
   async kill(name: string, signal: "SIGKILL" | "SIGTERM"): Promise<void> {
     if (this.#find(name).state !== "gone")
       await (signal === "SIGTERM" ? this.#cluster.stopNode(name) : this.#cluster.kill(name));
-    this.#network.closeRelay(name);
+    this.#network.closeRelays(name);
   }
 
   pause(name: string): void {
@@ -69,22 +80,30 @@ export class Supervisor {
   }
 
   async remove(name: string): Promise<void> {
-    // An isolated node cannot transfer its slots.
-    if (this.#network.isIsolated(this.#find(name).name)) await this.kill(name, "SIGKILL");
+    // A node that is cut off cannot transfer its slots.
+    if (this.#network.isCutOff(this.#find(name).name)) await this.kill(name, "SIGKILL");
     await this.#cluster.remove(name);
-    this.#network.forget(name);
+    this.#network.closeRelays(name);
+    this.#network.change((faults) => faults.forget(name));
   }
 
-  isolate(name: string): void {
-    this.#network.isolate(this.#findRelayed(name).name);
+  isolate(name: string, { from }: { readonly from?: IsolatedFrom }): void {
+    this.#checkRelayed([name]);
+    this.#network.change((faults) => faults.isolate(name, from));
+  }
+
+  partition(groups: readonly (readonly string[])[]): void {
+    this.#checkRelayed(groups.flat());
+    this.#network.change((faults) => faults.partition(groups, this.#names()));
   }
 
   delay(name: string, ms: number): void {
-    this.#network.delay(this.#findRelayed(name).name, ms);
+    this.#checkRelayed([name]);
+    this.#network.change((faults) => faults.delay(name, ms));
   }
 
   heal(): void {
-    this.#network.heal();
+    this.#network.change((faults) => faults.heal());
   }
 
   async untilSafe(timeoutMs: number): Promise<void> {
@@ -120,10 +139,14 @@ export class Supervisor {
     }
   }
 
+  #names(): string[] {
+    return this.#cluster.nodes().map(({ name }) => name);
+  }
+
   #find(name: string): LocalNode {
     const node = this.#cluster.nodes().find((each) => each.name === name);
     if (node !== undefined) return node;
-    const names = this.layout().names.join(", ");
+    const names = this.#names().join(", ");
     throw new CacheError("ERR_INVALID_ARGUMENT", `There is no node ${name} in this cluster: it has ${names}`);
   }
 
@@ -133,11 +156,12 @@ export class Supervisor {
     throw new CacheError("ERR_UNREACHABLE", `Node ${name} is not running: call restart("${name}") first`);
   }
 
-  #findRelayed(name: string): LocalNode {
-    if (this.#plan.hasRelays) return this.#find(name);
+  #checkRelayed(names: readonly string[]): void {
+    for (const name of names) this.#find(name);
+    if (this.#plan.hasRelays) return;
     throw new CacheError(
       "ERR_UNSUPPORTED",
-      "Cannot isolate or delay a node: start the cluster without relays: false",
+      "Cannot isolate, partition or delay nodes: start the cluster without relays: false",
     );
   }
 }

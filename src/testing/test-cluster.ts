@@ -13,6 +13,8 @@ export interface TestCluster {
   readonly env: Readonly<Record<string, string>>;
   /** The nodes' names, as in `cache.locate(key).replicas`. A killed node is listed until it is removed. */
   readonly names: readonly string[];
+  /** `redis://host:port` of each node, in the order of `names`. Empty without the option `redis`. */
+  readonly redisUrls: readonly string[];
   /** Returns a new client, which is closed with the cluster. */
   connect(options?: CacheOptions): Promise<Cache>;
   /** Ends the node's process if it runs: as a crash, or gracefully with "SIGTERM". */
@@ -27,13 +29,21 @@ export interface TestCluster {
   restart(name: string): Promise<void>;
   /** Starts another node, and resolves to its name when it serves. */
   add(): Promise<string>;
-  /** Removes the node for good. It first transfers its keys, unless it is killed or isolated. */
+  /** Removes the node for good. It first transfers its keys, unless it is killed or cut off from nodes. */
   remove(name: string): Promise<void>;
-  /** Cuts the node off from nodes and clients in both directions. Its connections go silent. */
-  isolate(name: string): Promise<void>;
+  /**
+   * Cuts the node off in both directions: from clients, which include Redis clients, from nodes, or by
+   * default from both. Those connections go silent.
+   */
+  isolate(name: string, options?: { readonly from?: "clients" | "nodes" | undefined }): Promise<void>;
+  /**
+   * Silences the connections between two or more groups of nodes, in place of any earlier partition. Clients,
+   * and nodes in no group, still reach all nodes. A node that is added later is in the largest group.
+   */
+  partition(...groups: readonly (readonly string[])[]): Promise<void>;
   /** Delays all that the node sends, and so each round trip, by milliseconds or a time such as "200ms". */
   delay(name: string, duration: number | string): Promise<void>;
-  /** Ends every isolation and delay. */
+  /** Ends every isolation, partition and delay. They outlast a restart. */
   heal(): Promise<void>;
   /**
    * Waits until every key has all its copies. A node that is down holds that up until it returns, is removed
@@ -42,7 +52,11 @@ export interface TestCluster {
    * @throws {CacheError} ERR_TIMEOUT with the nodes' verdicts after `timeout`, by default two minutes
    */
   untilSafe(options?: { readonly timeout?: number | string }): Promise<void>;
-  /** Waits until the other nodes have detected the failure. @throws {CacheError} ERR_TIMEOUT after 30 s */
+  /**
+   * Waits until the nodes that cannot reach this one have detected its failure.
+   *
+   * @throws {CacheError} ERR_TIMEOUT after 30 s
+   */
   untilDead(name: string): Promise<void>;
   /** Returns the node's view of the cluster, even while it is isolated. */
   status(name: string): Promise<NodeStatus>;

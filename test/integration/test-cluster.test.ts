@@ -3,11 +3,11 @@
 
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { processState } from "../../src/io/os-process.ts";
+import { identifyProcess, processState } from "../../src/io/os-process.ts";
 import { StateDirectory } from "../../src/local/state-directory.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { COMMAND, ROOT } from "../support/ensure-built.ts";
@@ -85,11 +85,13 @@ test("env connects another process while this one is blocked, whatever the envir
 test("calls reject with a code for a wrong argument, a killed node and a stopped cluster", async () => {
   await using cluster = await startCluster({ nodes: 1, relays: false });
   const cache = await cluster.connect();
+  expect(cluster.redisUrls).toEqual([]);
 
   await expect(cluster.kill("n1")).rejects.toMatchObject({
     code: "ERR_INVALID_ARGUMENT",
     message: "There is no node n1 in this cluster: it has node-1",
   });
+  await expect(cluster.partition(["node-1"], ["n2"])).rejects.toThrow("There is no node n2");
   await expect(cluster.delay("node-1", "slow")).rejects.toMatchObject({ code: "ERR_INVALID_ARGUMENT" });
   await expect(cluster.isolate("node-1")).rejects.toMatchObject({ code: "ERR_UNSUPPORTED" });
   await cluster.kill("node-1");
@@ -105,6 +107,7 @@ test("calls reject with a code for a wrong argument, a killed node and a stopped
 
 test.each([
   ["nodes", { nodes: 0 }],
+  ["redis", { redis: 6379 }],
   ["count", { count: 3 }],
   ["memory", { node: { memory: "lots" } }],
   ["listen", { node: { listen: "127.0.0.1:7400" } }],
@@ -122,6 +125,31 @@ test("startCluster rejects with the log of a node that cannot start", async () =
       /^node-1 exited during start-up.*\nThe log of node-1:\n.*is not a folder/s,
     ),
   });
+});
+
+test("startCluster on macOS waits for ps only before the nodes start", { tags: "ps" }, async () => {
+  const folder = mkdtempSync(join(tmpdir(), "ringhold-test-"));
+  onTestFinished(() => {
+    vi.unstubAllEnvs();
+    rmSync(folder, { recursive: true });
+  });
+  const imitation = `Object.defineProperty(process, "platform", { value: "darwin" });
+    const children = require("node:child_process");
+    const { execFileSync } = children;
+    children.execFileSync = (program, ...rest) => {
+      require("node:fs").appendFileSync(__dirname + "/blocked", program);
+      return execFileSync(program, ...rest);
+    };`;
+  writeFileSync(join(folder, "macos.cjs"), imitation);
+  vi.stubEnv("NODE_OPTIONS", `--require ${join(folder, "macos.cjs")}`);
+  await using cluster = await startCluster({ nodes: 1, node: { data: folder } });
+
+  await cluster.pause("node-1");
+  await cluster.restart("node-1");
+  await cluster.untilSafe();
+
+  // The supervisor identifies itself.
+  expect(readFileSync(join(folder, "blocked"), "utf8")).toBe("ps");
 });
 
 test.each(["is killed with its process group", "ends without stop"])(
@@ -142,11 +170,12 @@ test.each(["is killed with its process group", "ends without stop"])(
     });
     await once(runner.stdout, "data");
     const { owner, nodes } = new StateDirectory(join(folder, readdirSync(folder)[0]!)).readOrThrow();
+    const node = identifyProcess(nodes[0]!.process!.pid)!;
 
     if (how === "ends without stop") runner.stdin.end();
     else process.kill(-runner.pid!, "SIGKILL");
 
-    await vi.waitFor(() => expect([owner!, nodes[0]!.process!].map(processState)).toEqual(["gone", "gone"]));
+    await vi.waitFor(() => expect([owner!, node].map(processState)).toEqual(["gone", "gone"]));
     expect(readdirSync(folder)).toEqual([]);
   },
 );

@@ -6,9 +6,10 @@ import { processReader, THIS_SYSTEM } from "../../src/io/process-info.ts";
 function windows() {
   const machine = { nowMs: 0, isAlive: true, startTime: "100" };
   const run = vi.fn(() => machine.startTime);
-  const read = processReader({
+  const { read } = processReader({
     platform: "win32",
     run,
+    runAsync: async () => run(),
     exists: () => machine.isAlive,
     nowMs: () => machine.nowMs,
   });
@@ -16,9 +17,9 @@ function windows() {
 }
 
 test("processReader on macOS gives the same start time in every time zone", { tags: "posix" }, ({ skip }) => {
-  if (THIS_SYSTEM.run("ps", ["-p", `${process.pid}`]) === "") skip("ps is not installed");
+  if (THIS_SYSTEM.run({ program: "ps", args: ["-p", `${process.pid}`] }) === "") skip("ps is not installed");
   onTestFinished(() => void vi.unstubAllEnvs());
-  const read = processReader({ ...THIS_SYSTEM, platform: "darwin" });
+  const { read } = processReader({ ...THIS_SYSTEM, platform: "darwin" });
 
   const [east, west] = ["JST-9", "PST8"].map((zone) => {
     vi.stubEnv("TZ", zone);
@@ -51,7 +52,20 @@ test("processReader on Windows notices a reused PID after an exit, and after a b
 });
 
 test("processReader on Windows tells a running process from a missing one when PowerShell fails", () => {
-  const read = processReader({ ...THIS_SYSTEM, platform: "win32", run: () => "" });
+  const { read } = processReader({ ...THIS_SYSTEM, platform: "win32", run: () => "" });
 
   expect([read(process.pid), read(2 ** 22 + 1)]).toEqual([{ state: "running", startTime: "" }, undefined]);
+});
+
+test("readAsync on macOS agrees with read, and lets the event loop run", {
+  tags: ["posix", "ps"],
+}, async () => {
+  const { read, readAsync } = processReader({ ...THIS_SYSTEM, platform: "darwin" });
+  const onTurn = vi.fn();
+  setImmediate(onTurn);
+
+  const found = [await readAsync(process.pid), await readAsync(2 ** 22 + 1)];
+
+  expect(onTurn).toHaveBeenCalled();
+  expect(found).toEqual([{ state: "running", startTime: read(process.pid)!.startTime }, undefined]);
 });

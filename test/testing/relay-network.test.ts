@@ -10,12 +10,12 @@ import { RelayNetwork } from "../../src/testing/relay-network.ts";
 
 /** Starts a node that sends `reply` and closes. */
 async function relayTo(reply: Buffer) {
-  const network = new RelayNetwork(true);
+  const network = new RelayNetwork({ hasRelays: true, hasRedis: false });
   const { port, advertisedPort } = await network.assignPorts("a");
   const server = createServer((socket) => socket.end(reply)).listen(port, "127.0.0.1");
   await once(server, "listening");
   onTestFinished(() => {
-    network.forget("a");
+    network.closeRelays("a");
     server.close();
   });
   return { network, server, port: advertisedPort!, dial: () => connect(advertisedPort!, "127.0.0.1") };
@@ -23,13 +23,13 @@ async function relayTo(reply: Buffer) {
 
 test("heal delivers the bytes and the close that an isolation held back", async () => {
   const { network, server, dial } = await relayTo(Buffer.from("held"));
-  network.isolate("a");
+  network.change((faults) => faults.isolate("a"));
   const client = dial();
   const [accepted] = await once(server, "connection");
   await vi.waitFor(() => expect(accepted.closed).toBe(true));
   expect(client).toMatchObject({ bytesRead: 0, closed: false });
 
-  network.heal();
+  network.change((faults) => faults.heal());
 
   expect(String(await buffer(client))).toBe("held");
 });
@@ -38,17 +38,17 @@ test("delay keeps a stream whole that is larger than the relay's buffer", async 
   const sent = randomBytes(12 * 1024 * 1024);
   const { network, dial } = await relayTo(sent);
 
-  network.delay("a", 50);
+  network.change((faults) => faults.delay("a", 50));
 
   expect((await buffer(dial())).equals(sent)).toBe(true);
 });
 
-test("closeRelay refuses connections, and keeps the port reserved for the node's restart", async () => {
+test("closeRelays refuses connections, and keeps the port reserved for the node's restart", async () => {
   const { network, port, dial } = await relayTo(Buffer.from("back"));
   const rival = createSocket("udp4");
   onTestFinished(() => void rival.close());
 
-  network.closeRelay("a");
+  network.closeRelays("a");
 
   await expect(buffer(dial())).rejects.toMatchObject({ code: "ECONNREFUSED" });
   await expect(once(rival.bind(port, "127.0.0.1"), "listening")).rejects.toMatchObject({

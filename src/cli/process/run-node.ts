@@ -7,7 +7,7 @@
 
 import type { NodeEvent } from "../../core/events.ts";
 import { readNow } from "../../io/clock.ts";
-import { identifyProcess, processState } from "../../io/os-process.ts";
+import { identifyProcessAsync, processStateAsync } from "../../io/os-process.ts";
 import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
 import { openServer, type RunningServer } from "../../server/node.ts";
 import { cpuQuota } from "../../server/resources/cpu-quota.ts";
@@ -93,12 +93,16 @@ function stopOnSignals(stop: () => boolean, { ownerPid, leaveOnStop, supervised 
 /** Stops the node when its owner process, if any, exits. Returns a function that cancels the check. */
 function stopWithOwner(server: RunningServer, ownerPid: number | undefined): () => void {
   if (ownerPid === undefined) return () => {};
-  const owner = identifyProcess(ownerPid);
+  const identified = identifyProcessAsync(ownerPid);
+  let isCancelled = false;
   // Align the checks to the wall clock, so that all nodes notice the exit of their parent at the same moment.
   // A node that stopped before the others would needlessly transfer its data to them.
   const schedule = () => setTimeout(check, OWNER_CHECK_MS - (readNow().wallMs % OWNER_CHECK_MS)).unref();
-  const check = (): void => {
-    if (owner !== undefined && processState(owner) !== "gone") {
+  const check = async (): Promise<void> => {
+    const owner = await identified;
+    const isAlive = owner !== undefined && (await processStateAsync(owner)) !== "gone";
+    if (isCancelled) return;
+    if (isAlive) {
       timer = schedule();
       return;
     }
@@ -108,5 +112,8 @@ function stopWithOwner(server: RunningServer, ownerPid: number | undefined): () 
     server.stop().catch(() => process.exit(1));
   };
   let timer = schedule();
-  return () => clearTimeout(timer);
+  return () => {
+    isCancelled = true;
+    clearTimeout(timer);
+  };
 }
