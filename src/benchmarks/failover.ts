@@ -12,8 +12,8 @@ import { parseArgs } from "node:util";
 import { Histogram } from "../base/histogram.ts";
 import { parsePositive, parsePositiveInteger, parseReplicas, parseSize, runBenchmark } from "./arguments.ts";
 import type { Target, TargetSpec } from "./load/client-interface.ts";
-import { hasClient, openTarget } from "./load/clients.ts";
-import { findRedis } from "./peers/find-redis-server.ts";
+import { openTarget, whyClientUnavailable } from "./load/clients.ts";
+import { findRedis, NO_REDIS } from "./peers/find-redis-server.ts";
 import { type Servers, startRedisCluster, startRingholdNodes } from "./peers/start-servers.ts";
 import { PacedLoad } from "./traffic/paced-load.ts";
 import { FAILOVER_USAGE } from "./usage.ts";
@@ -164,8 +164,9 @@ async function compare({ traffic, replicas, quick, only }: Settings): Promise<vo
   }
   if (only === "ringhold") return;
   const program = findRedis();
-  if (program === undefined || !hasClient("ioredis")) {
-    process.stdout.write("skipped: needs valkey-server or redis-server, and the package for ioredis\n");
+  const obstacle = whyClientUnavailable("ioredis");
+  if (program === undefined || obstacle !== undefined) {
+    process.stdout.write(`skipped: ${program === undefined ? NO_REDIS : obstacle}\n`);
     return;
   }
   for (const nodeTimeoutMs of quick ? [2_000] : [2_000, 15_000]) {

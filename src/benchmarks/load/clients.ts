@@ -1,12 +1,16 @@
-// Connects the cache clients that can be benchmarked. Third-party clients are loaded on demand with
-// `require`. TypeScript does not resolve `require` calls, so these packages remain optional.
+// Connects the cache clients that can be benchmarked. Third-party clients are loaded on demand.
 
-import { createRequire } from "node:module";
 import { slotOfKey } from "../../base/hash.ts";
 import { connect } from "../../index.ts";
 import type { Target, TargetSpec } from "./client-interface.ts";
+import { findPackage, loadPackage, notInstalled } from "./client-packages.ts";
 
-const require = createRequire(import.meta.url);
+const PACKAGES = {
+  ioredis: "ioredis",
+  "ioredis+auto": "ioredis",
+  "node-redis": "redis",
+  memjs: "memjs",
+} as const;
 
 /** Connects the client that `spec` names. Rejects if its package is missing or its servers do not answer. */
 export async function openTarget(spec: TargetSpec): Promise<Target> {
@@ -27,19 +31,13 @@ export async function openTarget(spec: TargetSpec): Promise<Target> {
 
 /** Returns whether the client's npm package is installed. */
 export function hasClient(client: TargetSpec["client"]): boolean {
-  if (client === "null" || client === "ringhold") return true;
-  const packages = {
-    ioredis: "ioredis6",
-    "ioredis+auto": "ioredis6",
-    "node-redis": "redis6",
-    memjs: "memjs",
-  };
-  try {
-    require.resolve(packages[client]);
-    return true;
-  } catch {
-    return false;
-  }
+  return whyClientUnavailable(client) === undefined;
+}
+
+/** Returns how to install the client's npm package, or `undefined` if the client can be used. */
+export function whyClientUnavailable(client: TargetSpec["client"]): string | undefined {
+  if (client === "null" || client === "ringhold") return undefined;
+  return findPackage(PACKAGES[client]) === undefined ? notInstalled(PACKAGES[client]) : undefined;
 }
 
 /** Returns an in-memory fake client, to measure the benchmark's own overhead. It answers asynchronously. */
@@ -118,7 +116,7 @@ interface IoredisModule {
 
 /** Connects ioredis to a Redis Cluster, and resolves when the client is ready. */
 export async function connectIoredis(addresses: readonly string[], options: object): Promise<Ioredis> {
-  const { Cluster } = require("ioredis6") as IoredisModule;
+  const { Cluster } = loadPackage("ioredis") as IoredisModule;
   const cluster = new Cluster(hostsOf(addresses), options);
   cluster.on("error", () => {});
   await new Promise<void>((resolve) => cluster.once("ready", resolve));
@@ -153,19 +151,25 @@ async function openIoredis({ client, addresses, timeoutMs, ttlMs }: TargetSpec):
 
 interface NodeRedis extends RedisClient {
   connect(): Promise<unknown>;
-  destroy(): void;
+  /** Replaces `disconnect` from version 5 on. */
+  destroy?(): void;
+  disconnect(): Promise<void>;
 }
 interface NodeRedisModule {
   createCluster(options: { rootNodes: readonly { url: string }[] }): NodeRedis;
 }
 
 async function openNodeRedis({ addresses, ttlMs }: TargetSpec): Promise<Target> {
-  const { createCluster } = require("redis6") as NodeRedisModule;
+  const { createCluster } = loadPackage("redis") as NodeRedisModule;
   const cluster = createCluster({ rootNodes: addresses.map((address) => ({ url: `redis://${address}` })) });
   cluster.on("error", () => {});
   await cluster.connect();
-  const expiry = ttlMs === undefined ? [] : [{ expiration: { type: "PX", value: ttlMs } }];
-  return { ...redisCalls(cluster, expiry), close: async () => cluster.destroy() };
+  // Version 4 knows only `PX`, and would leave keys that never expire.
+  const expiry = ttlMs === undefined ? [] : [{ expiration: { type: "PX", value: ttlMs }, PX: ttlMs }];
+  return {
+    ...redisCalls(cluster, expiry),
+    close: async () => (cluster.destroy ? cluster.destroy() : cluster.disconnect()),
+  };
 }
 
 interface Memjs {
@@ -178,7 +182,7 @@ interface MemjsModule {
 }
 
 async function openMemjs({ addresses, ttlMs }: TargetSpec): Promise<Target> {
-  const { Client } = require("memjs") as MemjsModule;
+  const { Client } = loadPackage("memjs") as MemjsModule;
   const client = Client.create(addresses.join(","));
   const expiry = { expires: Math.ceil((ttlMs ?? 0) / 1_000) };
   const get = async (key: string) => (await client.get(key)).value?.toString();

@@ -9,7 +9,7 @@ import { basename, join } from "node:path";
 import { promisify } from "node:util";
 import { findFreePorts } from "../../local/free-port.ts";
 import { waitFor } from "../../local/wait.ts";
-import { connectIoredis, hasClient, type Ioredis } from "../load/clients.ts";
+import { connectIoredis, type Ioredis, whyClientUnavailable } from "../load/clients.ts";
 import { findRedis, NO_REDIS, requireRedis } from "../peers/find-redis-server.ts";
 import { killAll, spawnRedisClusterNode, versionOf } from "../peers/start-servers.ts";
 import type { LoadTarget } from "../traffic/load-generator.ts";
@@ -39,8 +39,7 @@ export function whyRedisUnavailable({
   if (versionOf(program.cli) === undefined) return `${program.cli} is not installed`;
   if (isAtomic && program.title.localeCompare("Valkey 9.1", "en", { numeric: true }) < 0)
     return `atomic slot migration needs Valkey 9.1 or later, found ${program.title}`;
-  if (hasClient("ioredis")) return undefined;
-  return "the client ioredis is not installed (it is a development dependency: npm ci)";
+  return whyClientUnavailable("ioredis");
 }
 
 /** Starts the Redis masters, forms a cluster from them and connects a client. */

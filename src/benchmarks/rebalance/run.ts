@@ -18,6 +18,7 @@ import { commandFile } from "../../local/node-process.ts";
 import { oneOf, parsePositiveInteger, parseReplicas, parseSecondsAsMs, parseSize } from "../arguments.ts";
 import { REBALANCE_USAGE } from "../usage.ts";
 import { svgChart, terminalChart } from "./chart.ts";
+import { withProgress } from "./progress.ts";
 import { startRedis, whyRedisUnavailable } from "./redis.ts";
 import { isClean, renderMoves, renderPhases, renderVerdicts } from "./report.ts";
 import { startRinghold } from "./ringhold.ts";
@@ -101,7 +102,10 @@ async function runSubject(name: SubjectName, settings: Settings): Promise<Subjec
     tell(`Skipping ${name === "redis" ? "Redis Cluster" : name}: ${obstacle}`);
     return undefined;
   }
-  const subject = await (peer === undefined ? startRinghold(settings) : startRedis(peer));
+  const subject = await withProgress(peer === undefined ? startRinghold(settings) : startRedis(peer), {
+    describe: () => `Starting ${name}`,
+    print: tell,
+  });
   const onInterrupt = (): void => {
     subject.stop().finally(() => process.exit(130));
   };
@@ -119,11 +123,12 @@ async function runSubject(name: SubjectName, settings: Settings): Promise<Subjec
 }
 
 function text(results: readonly SubjectResult[], title: string): string {
+  const warnings = results.flatMap(({ subject, warning }) => (warning ? `${subject}: ${warning}` : []));
   const blocks = [
     [environment(), title, ...results.map(({ subject, description }) => `${subject}: ${description}`)],
     renderMoves(results),
     renderPhases(results),
-    renderVerdicts(results),
+    [...renderVerdicts(results), ...warnings],
     terminalChart(results),
   ];
   return `\n${blocks.map((lines) => `${lines.join("\n")}\n`).join("\n")}\n`;

@@ -4,6 +4,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { LoadGenerator, type LoadResult, type Verdict } from "../traffic/load-generator.ts";
+import { withBulkRetries } from "./bulk-retries.ts";
+import { withProgress } from "./progress.ts";
+import { saturationWarning } from "./saturation.ts";
 import type { Moved, Step, Subject } from "./system-under-test.ts";
 import { type Bucket, type SpanStats, Timeline } from "./timeline.ts";
 
@@ -41,6 +44,8 @@ export interface SubjectResult {
   readonly buckets: readonly Bucket[];
   readonly load: LoadResult;
   readonly verdict: Verdict;
+  /** Present if the machine was saturated before the first step. */
+  readonly warning?: string | undefined;
 }
 
 /** Lets JIT compilation and connections settle before measuring. */
@@ -52,11 +57,22 @@ const BUCKET_MS = 250;
 export async function runScenario(subject: Subject, options: ScenarioOptions): Promise<SubjectResult> {
   const { keys, valueBytes, rate, steps, quietMs, onProgress } = options;
   const timeline = new Timeline();
-  const load = new LoadGenerator(subject.target, { keys, valueBytes, rate, onCall: timeline.add });
+  const print = (line: string): void => onProgress(`${subject.name}: ${line}`);
+  const stage = <T>(work: Promise<T>, describe: () => string): Promise<T> =>
+    withProgress(work, { describe, print });
+  const bulk = { keys: 0, retries: 0 };
+  const retries = (): string => (bulk.retries === 0 ? "" : `; batches retried: ${bulk.retries}`);
+  const target = withBulkRetries(subject.target, {
+    onKeys: (count) => {
+      bulk.keys += count;
+    },
+    onRetry: () => bulk.retries++,
+  });
+  const load = new LoadGenerator(target, { keys, valueBytes, rate, onCall: timeline.add });
   const fillStartMs = performance.now();
-  await load.fill();
+  await stage(load.fill(), () => `${bulk.keys} of ${keys} keys written${retries()}`);
   const fillSeconds = (performance.now() - fillStartMs) / 1000;
-  onProgress(`${subject.name}: ${keys} keys written in ${fillSeconds.toFixed(1)} s`);
+  print(`${keys} keys written in ${fillSeconds.toFixed(1)} s${retries()}`);
   load.start();
   try {
     await sleep(WARM_UP_MS);
@@ -65,30 +81,48 @@ export async function runScenario(subject: Subject, options: ScenarioOptions): P
     const phases: Phase[] = [];
     const phase = async (name: string, run: () => Promise<Moved | undefined>): Promise<void> => {
       const fromMs = performance.now();
-      const moved = await run();
+      const moved = await stage(run(), () => `measuring "${name}"`);
       const toMs = performance.now();
       const stats = timeline.span(fromMs, toMs);
       const [fromSeconds, toSeconds] = [(fromMs - originMs) / 1000, (toMs - originMs) / 1000];
       const isMove = moved !== undefined;
       phases.push({ name, isMove, fromSeconds, toSeconds, stats, ...(isMove ? { moved } : {}) });
-      onProgress(`${subject.name}: ${phaseLine(phases.at(-1)!)}`);
+      print(phaseLine(phases.at(-1)!));
     };
     const quietPeriod = async (): Promise<undefined> => {
       await sleep(quietMs);
     };
     await phase("before", quietPeriod);
+    const warning = saturationWarning(phases[0]!.stats, options);
+    if (warning !== undefined) print(warning);
     for (const step of steps) {
       await phase(step, () => subject.take(step));
-      await subject.untilMovedKeysDropped();
+      await stage(subject.untilMovedKeysDropped(), () => "waiting for moved keys to be dropped");
       await phase(`after ${step}`, quietPeriod);
     }
     const endMs = performance.now();
-    const result = await load.stop();
-    onProgress(`${subject.name}: comparing every key with what was acknowledged`);
-    const verdict = await load.verify();
+    const result = await stage(load.stop(), () => "waiting for overdue calls");
+    print("comparing every key with what was acknowledged");
+    const verdict = await stage(load.verify(), () => `${bulk.keys - keys} keys compared${retries()}`);
+    // Count again, to include the calls that were still unanswered when their phase ended.
+    for (const [index, each] of phases.entries()) {
+      const stats = timeline.span(originMs + each.fromSeconds * 1000, originMs + each.toSeconds * 1000);
+      phases[index] = { ...each, stats };
+    }
     const { name, description, copies } = subject;
     const buckets = timeline.buckets(originMs, endMs, BUCKET_MS);
-    return { subject: name, description, copies, keys, fillSeconds, phases, buckets, load: result, verdict };
+    return {
+      subject: name,
+      description,
+      copies,
+      keys,
+      fillSeconds,
+      phases,
+      buckets,
+      load: result,
+      verdict,
+      warning,
+    };
   } finally {
     await load.stop();
   }

@@ -1,0 +1,34 @@
+// Finds the npm packages of third-party clients, which are optional: in the current folder's project, or else
+// beside Ringhold. The two differ when Ringhold is installed globally or run by npx.
+
+import { createRequire } from "node:module";
+import { resolve } from "node:path";
+
+/** The names to try. Ringhold's own repository has several major versions, under aliases. */
+const NAMES = { ioredis: ["ioredis", "ioredis6"], redis: ["redis", "redis6"], memjs: ["memjs"] } as const;
+export type ClientPackage = keyof typeof NAMES;
+
+/** Returns the path of the package's main file, or `undefined` if it is not installed. */
+export function findPackage(name: ClientPackage): string | undefined {
+  for (const loader of [createRequire(resolve("package.json")), createRequire(import.meta.url)]) {
+    for (const each of NAMES[name]) {
+      try {
+        return loader.resolve(each);
+      } catch {
+        // Try the next name or place.
+      }
+    }
+  }
+  return undefined;
+}
+
+/** Returns the package's exports. @throws {Error} if it is not installed */
+export function loadPackage(name: ClientPackage): unknown {
+  const path = findPackage(name);
+  if (path === undefined) throw new Error(notInstalled(name));
+  return createRequire(import.meta.url)(path);
+}
+
+export function notInstalled(name: ClientPackage): string {
+  return `the package ${name} is not installed: run \`npm install ${name}\` in this folder`;
+}
