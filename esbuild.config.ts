@@ -69,6 +69,12 @@ const smallClient: Plugin = {
   },
 };
 
+/** Leaves out the compression of `ws` and its negotiation, which every link turns off (`webSocketLimits`). */
+const noCompression = replacing(
+  /[\\/]ws[\\/]lib[\\/](permessage-deflate|extension)\.js$/,
+  'module.exports = { extensionName: "permessage-deflate" };',
+);
+
 const ADAPTERS = readdirSync(join(ROOT, "src", "adapters"))
   .filter((file) => file.endsWith(".ts"))
   .map((file) => `src/adapters/${file}`);
@@ -294,6 +300,7 @@ export const hostProgram = () => brotliDecompressSync(Buffer.from("${packedHost}
     plugins: [
       builtinImports,
       smallClient,
+      noCompression,
       replacing(/worker-source\.ts$/, threadSource),
       replacing(/host-program\.ts$/, hostSource),
       pageInPlace(page),
