@@ -10,7 +10,7 @@ export type IsolatedFrom = "clients" | "nodes";
 export class NetworkFaults {
   readonly #isolated = { clients: new Set<string>(), nodes: new Set<string>() };
   readonly #delaysMs = new Map<string, number>();
-  /** The nodes outside the partition's largest group: each one's group, or "none" if it reaches all groups. */
+  /** The nodes outside the partition's largest group: each one's group, or "none" if it reaches all. */
   readonly #groups = new Map<string, number | "none">();
 
   /** Cuts the node off from clients or nodes, or from both. Earlier isolations stay. */

@@ -2,7 +2,7 @@
 // default timeout, so this file belongs to `npm run test:availability`.
 
 import { exec } from "node:child_process";
-import { copyFileSync, readdirSync, readFileSync } from "node:fs";
+import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -15,7 +15,7 @@ let folder: string;
 
 beforeAll(async () => {
   folder = await examples.install("resilience", {
-    alsoInstalls: { "express-session": "^1.19.0", "@opentelemetry/api": "^1.3.0" },
+    alsoInstalls: { "express-session": "^1.19.0", "@opentelemetry/api": "^1.3.0", ioredis: "^6.0.0" },
   });
 }, 600_000);
 afterAll(() => examples.remove());
@@ -31,8 +31,8 @@ async function run(command: string, variables = {}): Promise<string> {
   return stdout + stderr;
 }
 
-test("docs/testing.md shows the example's test as it is", () => {
-  expect(readPage("docs/testing.md").text).toContain(readFileSync(join(folder, "app.test.js"), "utf8"));
+test.each(["app.test.js", "cluster-setup.mjs"])("docs/testing.md shows %s as it is", (file) => {
+  expect(readPage("docs/testing.md").text).toContain(readFileSync(join(folder, file), "utf8"));
 });
 
 test.each(["test", "test:jest", "test:vitest"])(
@@ -45,6 +45,21 @@ test.each(["test", "test:jest", "test:vitest"])(
     expect(readdirSync(folder)).toEqual(before);
   },
 );
+
+test.each([
+  ["jest", '{ globalSetup: "./cluster-setup.mjs" }'],
+  ["vitest", '{ test: { globalSetup: "./cluster-setup.mjs" } }'],
+])("%s gives the cluster of a global set-up to two test files, and ends", async (runner, config) => {
+  expect(readPage("docs/testing.md").text).toContain(config);
+  writeFileSync(join(folder, "global.config.mjs"), `export default ${config};`);
+  for (const name of ["shared-1.test.js", "shared-2.test.js"])
+    copyFileSync(new URL("shared-cluster.runner.cjs", import.meta.url), join(folder, name));
+
+  const output = await run(`npm run test:${runner} -- shared- --config global.config.mjs --maxWorkers 2`);
+
+  expect(output).toMatch(/Tests:? +2 passed/);
+  expect(output).not.toMatch(/did not exit|prevents .* from exiting/);
+});
 
 test("Jest passes and ends with every entry point, under fake timers", async () => {
   copyFileSync(new URL("entry-points.jest.cjs", import.meta.url), join(folder, "entry-points.test.js"));
