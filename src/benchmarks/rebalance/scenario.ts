@@ -132,5 +132,6 @@ function phaseLine({ name, fromSeconds, toSeconds, stats, moved }: Phase): strin
   const seconds = (toSeconds - fromSeconds).toFixed(1);
   const keys =
     moved === undefined ? "" : `, ${moved.keysMoved} copies in ${(moved.moveMs / 1000).toFixed(1)} s`;
+  if (stats.calls === 0) return `${name} ${seconds} s${keys}: none of its calls has been answered yet`;
   return `${name} ${seconds} s${keys}: p50 ${stats.p50Ms.toFixed(2)} p99 ${stats.p99Ms.toFixed(2)} p99.9 ${stats.p999Ms.toFixed(2)} max ${stats.maxMs.toFixed(0)} ms, ${stats.failed} failed, ${stats.missed} missed`;
 }
