@@ -54,6 +54,15 @@ export function formatCount(count: number): string {
   return String(Math.round(count)).replace(/\B(?=(\d{3})+$)/g, ",");
 }
 
+/** Joins a count, which may be formatted already, to the right form of its noun: `1 copy`, `2 copies`. */
+export function countOf(
+  count: number | string,
+  one: string,
+  many: string = `${one.replace(/(?<![aeiou])y$/, "ie")}s`,
+): string {
+  return `${count} ${String(count) === "1" ? one : many}`;
+}
+
 /** Formats a fraction (0 to 1) as a percentage, such as `20.1 %`. */
 export function formatPercent(share: number): string {
   return `${(share * 100).toFixed(1)} %`;

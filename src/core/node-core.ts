@@ -242,6 +242,7 @@ export class NodeCore implements Machine<Input, Effect> {
       records,
       uptimeMs: now.monoMs - this.#startedMs,
       isReachable: (member) => cluster.isUsable(member),
+      slowRoundTripMs: (member) => parts.heartbeats.slowRoundTripMs(member),
       lacking: (capability) => cluster.lacking(capability),
       change: changeStatus({
         records,

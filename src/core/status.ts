@@ -2,6 +2,7 @@
 // the results of the health checks /readyz and /safez.
 
 import { type MemberId, type RingId, SLOT_COUNT } from "../base/ids.ts";
+import { countOf } from "../base/text-table.ts";
 import type { SlotStates } from "./cluster/slot-states.ts";
 import type { LargeCollection } from "./collections/large-collections.ts";
 import { CLUSTER_CAPABILITIES } from "./messages/capabilities.ts";
@@ -34,6 +35,10 @@ export interface MemberStatus extends TopologyMember {
   readonly build?: string;
   /** The member's memory budget. Missing if the member is unreachable or runs a release up to 0.4.0. */
   readonly memoryBytes?: number;
+  /** This node's heartbeat round trip to the member, while it stays above 100 ms. Added after 0.5.0. */
+  readonly slowRoundTripMs?: number;
+  /** The address of an earlier process that still runs with the member's name. Added after 0.5.0. */
+  readonly duplicateAddress?: string;
 }
 
 export interface NodeStatus {
@@ -67,6 +72,8 @@ export interface NodeStatus {
   readonly lacking?: Readonly<Record<string, readonly MemberId[]>>;
   /** How many slots have at least one replica that is not alive or not in sync, as far as this node knows. */
   readonly slotsUnderReplicated: number;
+  /** The fewest usable copies that any key has, as far as this node knows. Added after 0.5.0. */
+  readonly copiesMin?: number;
   /** How many slots cannot be written because too many replicas are missing. Added after 0.2.0. */
   readonly slotsUnavailable?: number;
   /** The largest single failure (zone, machine, process) that leaves all keys writable. Added after 0.2.0. */
@@ -159,6 +166,7 @@ export interface StatusInput {
   readonly records: readonly MemberRecord[];
   readonly uptimeMs: number;
   readonly isReachable: (member: MemberId) => boolean;
+  readonly slowRoundTripMs: (member: MemberId) => number | undefined;
   readonly lacking: (capability: string) => readonly MemberId[];
   readonly change: ChangeStatus;
   readonly copied: CopyCounts;
@@ -188,6 +196,7 @@ export function nodeStatus(input: StatusInput): NodeStatus {
   const members = records.map((record) => memberStatus(record, input));
   const lacking = CLUSTER_CAPABILITIES.map((name) => [name, input.lacking(name)] as const);
   const copies = ring === undefined ? 0 : Math.min(options.replicas, ring.members.length);
+  const copiesMin = ring === undefined ? 0 : fewestCopies(ring, members);
   const isSafe = copies > 1 && slotsUnderReplicated === 0 && input.isInSync;
   return {
     id: options.id,
@@ -199,13 +208,14 @@ export function nodeStatus(input: StatusInput): NodeStatus {
     uptimeMs: Math.round(input.uptimeMs),
     isReady: input.isReady,
     isSafe,
-    verdict: verdict(input, { isJoining: self?.ringState === "joining", copies, isSafe, members }),
+    verdict: verdict(input, { isJoining: self?.ringState === "joining", copies, copiesMin, isSafe, members }),
     members,
     change: input.change,
     copied: { ...input.copied },
     slotsWarming: slots.warmingCount,
     lacking: Object.fromEntries(lacking.filter(([, ids]) => ids.length > 0)),
     slotsUnderReplicated,
+    copiesMin,
     slotsUnavailable: input.slotsUnavailable,
     tolerates: input.tolerates,
     recover: options.recover,
@@ -220,11 +230,12 @@ export function nodeStatus(input: StatusInput): NodeStatus {
 
 function memberStatus(
   record: MemberRecord,
-  { ring, options, isReachable, change }: StatusInput,
+  { ring, options, isReachable, slowRoundTripMs, change }: StatusInput,
 ): MemberStatus {
   const { id, address, weight, liveness, ringState } = record;
   const isRequestPending = wantedPlace(record) !== undefined && change.moving.includes(id);
   const { zone } = isRequestPending ? record : configuredPlace(record);
+  const slowMs = slowRoundTripMs(id);
   const isMember = ring?.has(id) === true;
   const slotsOwned = isMember ? ring.slotsOwnedBy(id) : 0;
   return {
@@ -236,6 +247,7 @@ function memberStatus(
     liveness,
     ringState,
     isReachable: id === options.id || isReachable(id),
+    ...(slowMs !== undefined && { slowRoundTripMs: slowMs }),
     isSettled: ring !== undefined && record.settledRingId === ring.id,
     slotsOwned,
     slotsReplicated: isMember ? ring.slotsReplicatedBy(id) : 0,
@@ -305,11 +317,16 @@ function joinVerdict({ change, options }: StatusInput, missing: readonly MemberS
     : `WAITING to join: joins are blocked while these members are dead or suspect and not evicted (${ids.join(", ")})`;
 }
 
-function verdict(
-  input: StatusInput,
-  facts: { isJoining: boolean; copies: number; isSafe: boolean; members: readonly MemberStatus[] },
-): string {
-  const { slotsUnderReplicated, hints } = input;
+interface VerdictFacts {
+  readonly isJoining: boolean;
+  readonly copies: number;
+  readonly copiesMin: number;
+  readonly isSafe: boolean;
+  readonly members: readonly MemberStatus[];
+}
+
+function verdict(input: StatusInput, facts: VerdictFacts): string {
+  const { hints } = input;
   const { replicas } = input.options;
   const { copies, isSafe, members } = facts;
   if (input.namesakeAddress !== undefined)
@@ -327,12 +344,44 @@ function verdict(
     const note = members.length > 1 && !input.isInSync ? "; entries are being moved" : "";
     return `UNSAFE: every key has 1 copy, because replicas is set to 1${note}`;
   }
-  const reasons = members
-    .filter(({ ringState }) => isInRing(ringState))
-    .filter(({ liveness, isSettled }) => liveness !== "alive" || !isSettled)
-    .map(({ id, liveness }) => `${id} is ${liveness === "alive" ? "copying its slots" : liveness}`);
-  if (hints.count > 0) reasons.push(`${hints.count} writes await hinted handoff`);
-  if (slotsUnderReplicated === 0)
-    return `DEGRADED: copies are being compared${reasons.length > 0 ? `; ${reasons.join(", ")}` : ""}`;
-  return `DEGRADED: ${slotsUnderReplicated} of ${SLOT_COUNT} slots lack a copy; ${reasons.join(", ")}`;
+  if (facts.isJoining && members.some((member) => isInRing(member.ringState) && !member.isReachable))
+    return "DEGRADED: this node is joining, and does not reach all members yet";
+  const reasons = members.filter(({ ringState }) => isInRing(ringState)).flatMap(reasonOf);
+  if (hints.count > 0) reasons.push(`${countOf(hints.count, "write awaits", "writes await")} hinted handoff`);
+  return `DEGRADED: ${describeService(input, facts)}${reasons.length > 0 ? `; ${reasons.join(", ")}` : ""}`;
+}
+
+function reasonOf({ id, liveness, isReachable, isSettled }: MemberStatus): readonly string[] {
+  if (liveness !== "alive") return [`${id} is ${liveness}`];
+  if (!isReachable) return [`${id} is unreachable`];
+  return isSettled ? [] : [`${id} is copying its slots`];
+}
+
+/** Says whether calls succeed, and how many copies are left. */
+function describeService(
+  { options, ring }: StatusInput,
+  { copies, copiesMin, members }: VerdictFacts,
+): string {
+  if (copiesMin === copies) return "still serving, copies are being compared";
+  const left = `${copiesMin} of ${copies} copies`;
+  if (2 * copiesMin <= copies) return `some keys have ${left} available`;
+  const isAnyAway = members.some((member) => isInRing(member.ringState) && !member.isReachable);
+  const serving =
+    options.defaultWrite === "all" && isAnyAway
+      ? "still serving reads (--write all needs every copy)"
+      : "still serving";
+  return `${serving}, every key has ${ring?.members.length === copies ? "" : "at least "}${left}`;
+}
+
+/** The fewest copies of any key on members that answer and are not filling an empty store. */
+function fewestCopies(ring: Ring, members: readonly MemberStatus[]): number {
+  const lacks = ({ id, liveness, isReachable, ringState }: MemberStatus) =>
+    ring.has(id) && (liveness !== "alive" || !isReachable || ringState === "warming");
+  const lacking = new Set(members.filter(lacks).map(({ id }) => id));
+  let most = 0;
+  for (const { list } of lacking.size === 0 ? [] : ring.distinctLists) {
+    most = Math.max(most, list.filter((id) => lacking.has(id)).length);
+    if (most === Math.min(lacking.size, ring.copies)) break;
+  }
+  return ring.copies - most;
 }

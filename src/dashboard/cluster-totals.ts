@@ -1,7 +1,8 @@
 // Cluster-wide totals for the dashboard: the number of keys, and how fully they are replicated. Pure.
 
 import { SLOT_COUNT } from "../base/ids.ts";
-import type { ClusterReport } from "./node-and-cluster-reports.ts";
+import { countOf } from "../base/text-table.ts";
+import type { ClusterReport, PrefixShare } from "./node-and-cluster-reports.ts";
 
 /**
  * Estimates the number of distinct keys in the cluster: the entries stored on the responding nodes, divided
@@ -11,12 +12,33 @@ export function estimateKeys({
   members,
   nodes,
 }: Pick<ClusterReport, "members" | "nodes">): number | undefined {
-  const entriesOf = new Map(nodes.map(({ id, keys }) => [id, keys]));
+  const entriesOf = new Map(nodes.map(({ id, keys, keysInTransit }) => [id, keys - keysInTransit]));
   const counted = members.filter(({ id, ringState }) => ringState === "active" && entriesOf.has(id));
   const slots = counted.reduce((sum, { slotsReplicated }) => sum + slotsReplicated, 0);
   if (slots === 0) return undefined;
   const entries = counted.reduce((sum, { id }) => sum + (entriesOf.get(id) ?? 0), 0);
   return Math.round(entries / Math.max(1, slots / SLOT_COUNT));
+}
+
+/**
+ * Estimates the keys and bytes of each prefix, the largest first. A node samples only the slots that it owns,
+ * so the sums are scaled up for the slots of silent nodes, as far as other copies of them exist.
+ */
+export function estimatePrefixes({
+  members,
+  nodes,
+}: Pick<ClusterReport, "members" | "nodes">): readonly PrefixShare[] {
+  const prefixesOf = new Map(nodes.map(({ id, prefixes }) => [id, prefixes]));
+  const counted = members.filter(({ id, ringState }) => ringState === "active" && prefixesOf.has(id));
+  const owned = counted.reduce((sum, { slotsOwned }) => sum + slotsOwned, 0);
+  const held = counted.reduce((sum, { slotsReplicated }) => sum + slotsReplicated, 0);
+  const scale = Math.min(SLOT_COUNT, held) / Math.max(1, owned);
+  const sums = new Map<string, PrefixShare>();
+  for (const { prefix, keys, bytes } of counted.flatMap(({ id }) => prefixesOf.get(id) ?? [])) {
+    const sum = sums.get(prefix) ?? { keys: 0, bytes: 0 };
+    sums.set(prefix, { prefix, keys: sum.keys + scale * keys, bytes: sum.bytes + scale * bytes });
+  }
+  return [...sums.values()].sort((a, b) => b.bytes - a.bytes);
 }
 
 export interface Replication {
@@ -26,14 +48,22 @@ export interface Replication {
   readonly caption: readonly [large: string, small: string];
 }
 
-/** Returns how many hash slots have all their replicas, and a caption that says so. */
-export function replicationOf(report: Pick<ClusterReport, "members" | "lacking" | "replicas">): Replication {
+/** Returns how many hash slots have all their replicas, and a caption with the copies that every key has. */
+export function replicationOf(
+  report: Pick<ClusterReport, "members" | "lacking" | "replicas" | "copiesMin">,
+): Replication {
   const copies = Math.min(report.replicas, report.members.filter(({ slotsOwned }) => slotsOwned > 0).length);
   if (copies === 0) return { slotsComplete: 0, caption: ["No ring", "is known yet"] };
   const slotsComplete = Object.values(report.lacking).reduce((left, count) => left - count, SLOT_COUNT);
-  const wanted = copies === 1 ? "1 copy" : `${copies} copies`;
-  if (slotsComplete === SLOT_COUNT) return { slotsComplete, caption: [wanted, "of every key"] };
-  // Round down, so that the dashboard never shows 100 % while some slots lack a copy.
-  const percent = Math.floor((100 * slotsComplete) / SLOT_COUNT);
-  return { slotsComplete, caption: [`${percent} %`, `of keys have ${wanted}`] };
+  const { copiesMin } = report;
+  if (slotsComplete === SLOT_COUNT || copiesMin === copies)
+    return { slotsComplete, caption: [countOf(copies, "copy"), "of every key"] };
+  if (copiesMin === 0) return { slotsComplete, caption: ["No copy", "of some keys is usable"] };
+  return {
+    slotsComplete,
+    caption: [
+      `${copiesMin} of ${copies} copies`,
+      slotsComplete === 0 ? "of every key" : "or more of every key",
+    ],
+  };
 }

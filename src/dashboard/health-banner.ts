@@ -1,15 +1,18 @@
 // The dashboard's health banner: a severity, a sentence, a start time and advice. Pure.
 
+import { findSlowMembers } from "../core/liveness/slow-members.ts";
 import { isInRing } from "../core/messages/members.ts";
+import { summarizePlannedChange } from "../core/rebalance/planned-change-summary.ts";
 import type { Tolerance } from "../core/ring/fault-domains.ts";
 import { describeCapacity, usableCapacity } from "../core/ring/usable-capacity.ts";
 import type { ClusterReport } from "./node-and-cluster-reports.ts";
 
 export interface Verdict {
   /** `fragile`: every key has all its copies, but the failure of one node would interrupt writes. */
-  readonly degree: "safe" | "fragile" | "degraded" | "unsafe" | "unavailable";
+  readonly degree: "safe" | "fragile" | "changing" | "degraded" | "unsafe" | "unavailable";
   readonly sentence: string;
-  readonly sinceMs: number;
+  /** Missing for a planned change, whose sentence has its progress. */
+  readonly sinceMs?: number;
   readonly advice: string;
 }
 
@@ -28,6 +31,16 @@ export function verdictOf(report: ClusterReport): Verdict | undefined {
   const { nodes, self, tolerates } = report;
   const own = nodes.find(({ id }) => id === self);
   if (own === undefined) return undefined;
+  const change = summarizePlannedChange(
+    [report],
+    nodes.map((node) => ({ ...node, elapsedMs: node.copyingMs })),
+  );
+  if (change !== undefined)
+    return {
+      degree: "changing",
+      sentence: change,
+      advice: `This is a planned change, and no action is needed. ${WAIT}`,
+    };
   const unsafe = [own, ...nodes].filter(({ isSafe }) => !isSafe);
   const unavailable = unsafe.filter(({ verdict }) => verdict.startsWith("UNAVAILABLE"));
   const witnesses = unavailable.length > 0 ? unavailable : unsafe;
@@ -52,7 +65,18 @@ export function verdictOf(report: ClusterReport): Verdict | undefined {
   return { degree: isUnsafe ? "unsafe" : "degraded", sentence: `${worst.verdict}${by}`, sinceMs, advice };
 }
 
-function adviceFor({ members, phase, replicas }: ClusterReport, isUnsafe: boolean): string {
+/** Names the slow nodes, and the names that two processes use. */
+export function warningsOf({ self, members }: Pick<ClusterReport, "self" | "members">): readonly string[] {
+  const duplicates = members.filter(({ duplicateAddress }) => duplicateAddress !== undefined);
+  return [
+    ...findSlowMembers(self, members).map(({ text }) => `${text}.`),
+    ...duplicates.map(
+      ({ id, duplicateAddress }) => `A second process named ${id} stands by at ${duplicateAddress}.`,
+    ),
+  ];
+}
+
+function adviceFor({ self, members, phase, replicas }: ClusterReport, isUnsafe: boolean): string {
   const isChanging = phase !== "none";
   const dead = members
     .filter((each) => each.liveness === "dead" && isInRing(each.ringState))
@@ -63,5 +87,6 @@ function adviceFor({ members, phase, replicas }: ClusterReport, isUnsafe: boolea
   if (isUnsafe && replicas > 1) return "Add nodes: each key needs a replica on a second node.";
   if (isUnsafe) return "Start the nodes with --replicas 3 if values must survive the loss of a node.";
   if (isChanging) return `Slots are being copied; no action is needed. ${WAIT}`;
+  if (findSlowMembers(self, members).length > 0) return `Check the slow node's network and CPU. ${WAIT}`;
   return `No action is needed yet. ${WAIT}`;
 }

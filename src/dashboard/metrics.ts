@@ -31,7 +31,10 @@ export function sumOfNodes(samples: readonly Sample[]): Sample {
     evictions: sum(({ evictions }) => evictions),
     bytes: sum(({ bytes }) => bytes),
     bytesMax: sum(({ bytesMax }) => bytesMax),
-    clients: sum(({ clients }) => clients),
+    // A Ringhold client connects to every node, and a Redis connection goes to one.
+    clients:
+      most(({ clients, redisClients = 0 }) => clients - redisClients) +
+      sum(({ redisClients = 0 }) => redisClients),
     lateMs: most(({ lateMs }) => lateMs),
     times: sumByBucket(samples.map(({ times }) => times)),
   };

@@ -1,6 +1,7 @@
 // The dashboard's JSON reports: one from each node, and one for the whole cluster. Nodes of different builds
 // exchange them, so missing fields get empty defaults and unknown fields are ignored.
 
+import type { ChangeStatus } from "../core/rebalance/ring-change-status.ts";
 import type { Tolerance } from "../core/ring/fault-domains.ts";
 import type { MemberStatus } from "../core/status.ts";
 
@@ -20,6 +21,8 @@ export interface Sample {
   readonly bytes: number;
   readonly bytesMax: number;
   readonly clients: number;
+  /** How many of the `clients` are Redis connections. Missing if none is, and up to release 0.5.0. */
+  readonly redisClients?: number;
   /** The worst event loop lag during the sample's interval. */
   readonly lateMs: number;
   /** Call counts by latency: one count per bucket in `NodeReport.boundsMs`, then one for all slower calls. */
@@ -52,9 +55,13 @@ export interface NodeReport {
   /** When `isSafe` last changed, or an outage of some hash slots began or ended, whichever was latest. */
   readonly safeSinceMs: number;
   readonly keys: number;
+  /** How many of the `keys` are in slots that the node is about to gain, or has just lost. */
+  readonly keysInTransit: number;
   /** Rebalancing progress: how many hash slots the node has copied, out of `slotsTotal`. */
   readonly slotsDone: number;
   readonly slotsTotal: number;
+  /** See `ChangeStatus.slotsReceived`. */
+  readonly slotsReceived?: number | undefined;
   readonly copyingMs: number;
   /** Upper bounds of the latency histogram's buckets (`Sample.times`). */
   readonly boundsMs: readonly number[];
@@ -94,6 +101,9 @@ export interface ClusterReport {
   /** For each node ID, how many of the hash slots that the node owns have too few replicas. */
   readonly lacking: Readonly<Record<string, number>>;
   readonly phase: "none" | "rehearsing" | "settling";
+  readonly change: ChangeStatus;
+  /** The fewest usable copies that any key has. */
+  readonly copiesMin: number;
   readonly moves: readonly Move[];
   /** The reports of the nodes that answered the latest poll. */
   readonly nodes: readonly NodeReport[];
@@ -154,7 +164,9 @@ const COLUMNS = [
 /** Serializes a node's report as JSON, for sending to another node. */
 export function packReport(report: NodeReport): string {
   const samples = report.samples.map((sample) => [...COLUMNS.map((name) => sample[name]), ...sample.times]);
-  return JSON.stringify({ ...report, samples });
+  // Released nodes would take a further column for a latency count.
+  const redisClients = report.samples.map((sample) => sample.redisClients ?? 0);
+  return JSON.stringify({ ...report, samples, redisClients });
 }
 
 /**
@@ -169,6 +181,7 @@ export function parseReport(text: string): NodeReport | undefined {
     return undefined;
   }
   if (typeof raw.id !== "string") return undefined;
+  const redisClients = listOf(raw.redisClients, SAMPLES_MAX, numberOf);
   return {
     id: textOf(raw.id),
     untilMs: numberOf(raw.untilMs),
@@ -177,11 +190,15 @@ export function parseReport(text: string): NodeReport | undefined {
     verdict: textOf(raw.verdict),
     safeSinceMs: numberOf(raw.safeSinceMs),
     keys: numberOf(raw.keys),
+    keysInTransit: numberOf(raw.keysInTransit),
+    slotsReceived: raw.slotsReceived === undefined ? undefined : numberOf(raw.slotsReceived),
     slotsDone: numberOf(raw.slotsDone),
     slotsTotal: numberOf(raw.slotsTotal),
     copyingMs: numberOf(raw.copyingMs),
     boundsMs: listOf(raw.boundsMs, LIST_MAX, numberOf),
-    samples: listOf(raw.samples, SAMPLES_MAX, sampleOf),
+    samples: listOf(raw.samples, SAMPLES_MAX, sampleOf).map((sample, index) =>
+      redisClients[index] ? { ...sample, redisClients: redisClients[index] } : sample,
+    ),
     journal: listOf(raw.journal, JOURNAL_MAX, entryOf),
     busiest: listOf(raw.busiest, LIST_MAX, pairOf),
     prefixes: listOf(raw.prefixes, LIST_MAX, prefixOf),

@@ -27,6 +27,8 @@ import { PeerRouter } from "./links/peer-router.ts";
 import { nodeStopping } from "./links/rejection-replies.ts";
 import { liveMembers, SeedDiscovery } from "./links/seed-discovery.ts";
 import type { FinalState, NodeHosting } from "./node-hosting.ts";
+import { DuplicateNames } from "./observability/duplicate-names.ts";
+import { EnactedChangeMonitor } from "./observability/enacted-change-monitor.ts";
 import { EventRecorder } from "./observability/events.ts";
 import { LargeSlotMonitor } from "./observability/large-slot-monitor.ts";
 import { LayoutMonitor } from "./observability/layout-monitor.ts";
@@ -94,6 +96,8 @@ export class NodeComponents {
   readonly #store: Store | undefined;
   readonly #largeSlots: LargeSlotMonitor | undefined;
   readonly #layout: LayoutMonitor;
+  readonly #duplicates = new DuplicateNames();
+  readonly #enacted = new EnactedChangeMonitor(() => this.#core.view.ring?.members.map(({ id }) => id) ?? []);
   #messagesDropped = 0;
   #loopLateMsMax = 0;
 
@@ -201,7 +205,8 @@ export class NodeComponents {
 
   status(): NodeStatus {
     const core = this.#core.status(readNow());
-    const members = this.#layout.withMemory(this.#peerRouter.withBuilds(core.members));
+    const known = this.#duplicates.annotate(core.members, monotonicMs());
+    const members = this.#layout.withMemory(this.#peerRouter.withBuilds(known));
     const [capacity, largeSlot] = [usableCapacity(members), this.#largeSlots?.largeSlot];
     const balance = { ...(capacity && { capacity }), ...(largeSlot && { largeSlot }) };
     const disk = this.#snapshots === undefined ? {} : { snapshots: this.#snapshots.status };
@@ -211,6 +216,7 @@ export class NodeComponents {
     const status = {
       ...core,
       members,
+      change: this.#enacted.annotate(core.change, monotonicMs()),
       traffic: this.#dashboard.own.traffic,
       ...disk,
       ...cpu,
@@ -334,6 +340,7 @@ export class NodeComponents {
       view: this.#core.view,
       store,
       clients: () => this.#clients.count + (this.#redis?.counts.connections ?? 0),
+      redisClients: () => this.#redis?.counts.connections ?? 0,
       metrics: this.#requests,
       feed: (input) => this.#driver.feed(input),
       wallMs: () => this.#core.wallMs(readNow()),
@@ -381,7 +388,11 @@ export class NodeComponents {
       nowMs: monotonicMs,
       refusal: (id) => nodeStopping(options.name, id),
       self: () => ({ id: options.name, generation: generation(), genesisId: this.#core.genesisId }),
-      noticeIfSuperseded: (peer, isLaterLinked) => this.#core.noticeIfSuperseded?.(peer, isLaterLinked),
+      noticeIfSuperseded: (peer, isLaterLinked) => {
+        const notice = this.#core.noticeIfSuperseded?.(peer, isLaterLinked);
+        if (notice !== undefined) this.#duplicates.note(peer, monotonicMs());
+        return notice;
+      },
       standing: () => this.#core.standing?.(readNow()),
       wouldJoin: (genesisId) => this.#core.wouldJoin?.(genesisId, readNow()) ?? true,
       dial: (address, path, onLink, ip) => this.#endpoint.dial({ address, path, onLink, ip }),
@@ -425,6 +436,7 @@ export class NodeComponents {
       onEvent: (event) => {
         this.#events.record(event, event.type === "waitingForSeeds" ? this.#seedReasons() : undefined);
         this.#dashboard.own.note(event);
+        this.#enacted.note(event, monotonicMs());
         this.#layout.review();
         listener.onChange();
       },

@@ -1,12 +1,16 @@
 // `ringhold member remove`, `status --check` and `doctor` against real processes that are killed.
 
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { connect } from "../../src/index.ts";
 import { LocalCluster } from "../../src/local/local-cluster.ts";
 import { waitFor } from "../../src/local/wait.ts";
+import { COMMAND } from "../support/ensure-built.ts";
 import { ringhold } from "../support/run-command.ts";
 
 const KEYS = Array.from({ length: 200 }, (_, index) => `key:${index}`);
@@ -54,4 +58,18 @@ test("an operator evicts a dead member, and ends a lost majority with --force", 
   expect(await cache.getMany(KEYS)).toEqual(KEYS.map(() => undefined));
   await cache.set("after", 1);
   expect(await cache.get("after")).toBe(1);
+});
+
+test("member remove says on Ctrl-C that the removal goes on, with the command that works under npm", async () => {
+  const stateDirectory = mkdtempSync(join(tmpdir(), "ringhold-test-"));
+  const cluster = await LocalCluster.start({ nodes: 4, basePort: 0, stateDirectory });
+  onTestFinished(() => cluster.destroy());
+  const env = { RINGHOLD_URL: cluster.url(), npm_lifecycle_event: "start" };
+  const child = spawn(process.execPath, [COMMAND, "member", "remove", "node-4"], { env });
+
+  await once(child.stderr, "readable");
+  child.kill("SIGINT");
+
+  expect(await text(child.stderr)).toMatch(/the removal of node-4 goes on.*`npx ringhold status --watch`/);
+  await waitFor(() => cluster.runningNodes().length === 3, { what: "node-4 to exit" });
 });

@@ -82,7 +82,7 @@ describe("ringhold snapshot", () => {
 
     expect({ code, stdout }).toEqual({
       code: 1,
-      stdout: "2 entries stored, 1 had expired, 1 lines left out\n",
+      stdout: "2 entries stored, 1 had expired, 1 line left out\n",
     });
     expect(stderr).toContain("line 2 is left out");
     expect(await other.cache().getMany(["one", "ü", "old"])).toEqual([1, 2, undefined]);
@@ -151,7 +151,7 @@ describe("ringhold snapshot import", () => {
       code: 0,
       stdout: "5 entries stored, 0 had expired, 0 lines left out\n",
     });
-    expect(stderr).toContain("1 locks of the exporting cluster were not stored");
+    expect(stderr).toContain("1 lock of the exporting cluster was not stored");
     expect(await cache.getEntry("text")).toMatchObject({
       value: "a\u2028b\u0085ü",
       tags: ["t"],
@@ -168,7 +168,7 @@ describe("ringhold snapshot import", () => {
 
     expect({ code, stdout }).toEqual({
       code: 1,
-      stdout: "1 entries stored, 0 had expired, 2 lines left out\n",
+      stdout: "1 entry stored, 0 had expired, 2 lines left out\n",
     });
     expect(stderr).toMatch(
       /^line 1 is left out: the line is not UTF-8.*\nline 3 is left out: the line is not UTF-8/,
@@ -238,6 +238,6 @@ describe("ringhold snapshot import", () => {
       isTerminal: true,
     });
 
-    expect(stderr).toBe("\r\x1b[2K100 %, line 1, 1 entries stored\r\x1b[2K");
+    expect(stderr).toBe("\r\x1b[2K100 %, line 1, 1 entry stored\r\x1b[2K");
   });
 });

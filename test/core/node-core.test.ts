@@ -209,6 +209,33 @@ describe("NodeCore", () => {
     expect(cluster.nodes.get("n1")!.core.status(cluster.now).isSafe).toBe(true);
   });
 
+  test.each([
+    [3, "2 of 3"],
+    [4, "at least 2 of 3"],
+  ])("status says first that the cluster serves when one of %i nodes is killed", (count, left) => {
+    const cluster = started(NAMES.slice(0, count));
+
+    cluster.kill("n3");
+    cluster.run(4_000);
+
+    expect(cluster.nodes.get("n1")!.core.status(cluster.now).verdict).toBe(
+      `DEGRADED: still serving, every key has ${left} copies; n3 is dead`,
+    );
+  });
+
+  test("status counts a joining node's slots as received before they are compared", () => {
+    const cluster = started(NAMES.slice(0, 3));
+    let replies = 0;
+    cluster.isLost = (_from, to, kind) => to === "n4" && kind === "pulled" && ++replies > 12;
+
+    cluster.start("n4");
+    cluster.runUntil(() => replies > 12, 20_000);
+
+    const { slotsDone, slotsReceived, slotsTotal } = cluster.nodes.get("n4")!.core.status(cluster.now).change;
+    expect(slotsReceived).toBeGreaterThan(slotsDone);
+    expect(slotsReceived).toBeLessThan(slotsTotal);
+  });
+
   test("status stops calling a join blocked once the node copies slots to replace the dead member", () => {
     const cluster = started(NAMES.slice(0, 3));
     const status = () => cluster.nodes.get("n4")!.core.status(cluster.now);

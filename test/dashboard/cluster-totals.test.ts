@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { SLOT_COUNT } from "../../src/base/ids.ts";
 import type { MemberStatus } from "../../src/core/status.ts";
-import { estimateKeys, replicationOf } from "../../src/dashboard/cluster-totals.ts";
+import { estimateKeys, estimatePrefixes, replicationOf } from "../../src/dashboard/cluster-totals.ts";
 import { type NodeReport, parseReport } from "../../src/dashboard/node-and-cluster-reports.ts";
 
 function fourMembers(replicas: number): MemberStatus[] {
@@ -35,14 +35,37 @@ describe("estimateKeys", () => {
 
 describe("replicationOf", () => {
   test.each([
-    [{}, "3 copies of every key"],
-    [{ n1: 1 }, "99 % of keys have 3 copies"],
-    [{ n1: SLOT_COUNT / 2, n2: SLOT_COUNT / 2 }, "0 % of keys have 3 copies"],
-  ])("says how many keys have their copies when %j slots lack one", (lacking, text) => {
-    expect(replicationOf({ members: fourMembers(3), replicas: 3, lacking }).caption.join(" ")).toBe(text);
+    [{}, 3, "3 copies of every key"],
+    [{ n1: 1 }, 2, "2 of 3 copies or more of every key"],
+    [{ n1: SLOT_COUNT / 2, n2: SLOT_COUNT / 2 }, 2, "2 of 3 copies of every key"],
+    [{ n1: SLOT_COUNT }, 0, "No copy of some keys is usable"],
+  ])("says how many copies are left when %j slots lack one", (lacking, copiesMin, text) => {
+    expect(
+      replicationOf({ members: fourMembers(3), replicas: 3, lacking, copiesMin }).caption.join(" "),
+    ).toBe(text);
   });
 
   test("promises no copy while the node has no ring, as during a recovery", () => {
-    expect(replicationOf({ members: [], replicas: 3, lacking: {} }).slotsComplete).toBe(0);
+    expect(replicationOf({ members: [], replicas: 3, lacking: {}, copiesMin: 0 }).slotsComplete).toBe(0);
   });
+});
+
+test("estimateKeys does not count the copies that a ring change moves", () => {
+  const nodes = reports(900, 900, 900, 900).map((node) => ({ ...node, keysInTransit: 150 }));
+
+  expect(estimateKeys({ members: fourMembers(3), nodes })).toBe(1_000);
+});
+
+test.each([
+  [3, 1_200],
+  [1, 900],
+])("estimatePrefixes with %i replicas finds %i of 1,200 keys when a node is silent", (replicas, keys) => {
+  const nodes = reports(0, 0, 0).map((node) => ({
+    ...node,
+    prefixes: [{ prefix: "a:", keys: 300, bytes: 300 }],
+  }));
+
+  expect(estimatePrefixes({ members: fourMembers(replicas), nodes })).toEqual([
+    { prefix: "a:", keys, bytes: keys },
+  ]);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { MemberStatus } from "../../src/core/status.ts";
-import { verdictOf } from "../../src/dashboard/health-banner.ts";
+import { verdictOf, warningsOf } from "../../src/dashboard/health-banner.ts";
 import {
   type ClusterReport,
   type NodeReport,
@@ -27,7 +27,15 @@ function clusterOf(
   const members = dead.map(
     (id) => ({ id, liveness: "dead", ringState: "active" }) as unknown as MemberStatus,
   );
-  return { self: "n1", nodes, members, phase, replicas, tolerates } as unknown as ClusterReport;
+  return {
+    self: "n1",
+    nodes,
+    members,
+    phase,
+    change: { phase, entering: [], going: dead },
+    replicas,
+    tolerates,
+  } as unknown as ClusterReport;
 }
 
 test("verdictOf is safe since the last node is", () => {
@@ -119,4 +127,22 @@ test("stepsFor offers to remove a node by force only in an outage", () => {
     ...commands(false),
     "ringhold member remove n2 --force --server 10.0.0.1:7400",
   ]);
+});
+
+test("verdictOf reports a planned change instead of a node's DEGRADED", () => {
+  const report = clusterOf([node({ isSafe: false, verdict: "DEGRADED: x" })], { phase: "rehearsing" });
+
+  expect(verdictOf(report)?.degree).toBe("changing");
+});
+
+test.each([
+  [[400, undefined], "n2 is slow"],
+  [[400, 400], "n1 is slow"],
+  [[400], "n2 or n1 is slow"],
+])("warningsOf turns n1's slow round trips %j into %j", (trips, text) => {
+  const members = trips.map(
+    (slowRoundTripMs, index) => ({ id: `n${index + 2}`, isReachable: true, slowRoundTripMs }) as MemberStatus,
+  );
+
+  expect(warningsOf({ self: "n1", members }).map((each) => each.split(":")[0])).toEqual([text]);
 });

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { metricsOf, quantile, sumOfNodes, sumOfTime } from "../../src/dashboard/metrics.ts";
+import { packReport, parseReport } from "../../src/dashboard/node-and-cluster-reports.ts";
 import { sampleWith } from "./samples.ts";
 
 describe("quantile", () => {
@@ -37,4 +38,12 @@ describe("Figures", () => {
     expect(both).toMatchObject({ ms: 6_000, calls: 120, bytes: 6, clients: 2 });
     expect(sumOfTime([])).toBeUndefined();
   });
+});
+
+test("sumOfNodes counts a client of all nodes once, and each Redis connection that a node reports", () => {
+  const samples = [0, 2, 3].map((redisClients) => sampleWith({ clients: 1 + redisClients, redisClients }));
+
+  const received = parseReport(packReport({ ...parseReport('{"id":"n1"}')!, samples }))!;
+
+  expect(sumOfNodes(received.samples).clients).toBe(6);
 });

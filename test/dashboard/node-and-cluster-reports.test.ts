@@ -17,6 +17,8 @@ const REPORT: NodeReport = {
   keys: 2,
   slotsDone: 1,
   slotsTotal: 2,
+  slotsReceived: 2,
+  keysInTransit: 1,
   copyingMs: 3,
   boundsMs: [1, 2],
   samples: [sampleWith({ calls: 3, times: [1, 2, 0] })],

@@ -4,6 +4,7 @@
 
 import { Command } from "commander";
 import { DEFAULT_PORT, PORT_MAX } from "../../base/address.ts";
+import { countOf } from "../../base/text-table.ts";
 import { monotonicMs } from "../../io/clock.ts";
 import type { LocalCluster } from "../../local/local-cluster.ts";
 import { STATE_DIRECTORY } from "../../local/state-directory.ts";
@@ -16,9 +17,10 @@ import {
 } from "../node-options.ts";
 import { integer, option, withOptions } from "../options.ts";
 import { type ClusterView, collectLocalView, processesOf } from "../output/fetch-cluster-status.ts";
+import { widthOf } from "../output/fit-width.ts";
 import { redraw } from "../output/live-view.ts";
-import { renderMembers, renderVerdict, stateOf } from "../output/members-table.ts";
-import { paintFor, printJson, printLine, printMessage } from "../output/output.ts";
+import { renderMembers, renderVerdict, stateOf, worstVerdict } from "../output/members-table.ts";
+import { commandName, paintFor, printJson, printLine, printMessage } from "../output/output.ts";
 import { untilInterrupted } from "../process/signals.ts";
 
 interface StartOptions extends SharedNodeFlags {
@@ -102,7 +104,7 @@ function checkPorts({ nodes, port, redisPort, redisCluster }: StartOptions): voi
   if (redisPort === undefined || redisPort === 0 || port === 0) return;
   if (Math.abs(port - redisPort) < nodes)
     throw new UsageError(
-      `${nodes} nodes (--port ${port}) and their Redis servers (--redis-port ${redisPort}) would share ports: choose ports further apart`,
+      `${countOf(nodes, "node")} (--port ${port}) and their Redis servers (--redis-port ${redisPort}) would share ports: choose ports further apart`,
     );
 }
 
@@ -113,7 +115,7 @@ function announce(cluster: LocalCluster, options: StartOptions, ms: number): voi
     printJson({ url, readyMs: Math.round(ms), nodes: cluster.nodes() });
     return;
   }
-  printLine(`${cluster.nodes().length} nodes ready in ${(ms / 1000).toFixed(1)} s: ${url}`);
+  printLine(`${countOf(cluster.nodes().length, "node")} ready in ${(ms / 1000).toFixed(1)} s: ${url}`);
   if (redis.length > 0)
     printLine(
       `Redis clients: redis://${redis[0]}${redis.length > 1 ? ` (also ${redis.slice(1).join(", ")})` : ""}`,
@@ -126,8 +128,8 @@ function announce(cluster: LocalCluster, options: StartOptions, ms: number): voi
   const state = isFoundHere ? "" : ` --state ${options.state}`;
   printMessage(
     options.detach
-      ? `stop them with: ringhold cluster stop${state}`
-      : `Ctrl-C stops them; in another terminal try: ringhold cluster kill node-3${state}`,
+      ? `stop them with: ${commandName()} cluster stop${state}`
+      : `Ctrl-C stops them; in another terminal try: ${commandName()} cluster kill node-${Math.min(3, options.nodes)}${state}`,
   );
 }
 
@@ -148,7 +150,7 @@ async function show(cluster: LocalCluster, options: StartOptions, interrupted: A
     lines: async () => {
       const view = await fetchView();
       if (view === undefined) return [NO_ANSWER];
-      return renderMembers({ ...view, processes: processesOf(cluster) }, paint);
+      return renderMembers({ ...view, processes: processesOf(cluster) }, paint, widthOf(process.stdout));
     },
     plain: async () => {
       const view = await fetchView();
@@ -162,7 +164,7 @@ async function show(cluster: LocalCluster, options: StartOptions, interrupted: A
 function statesLine(view: ClusterView, cluster: LocalCluster, isJson: boolean): string {
   const processes = processesOf(cluster);
   const states = view.asked.members.map((member) => [member.id, stateOf(member, processes.get(member.id))]);
-  const verdict = renderVerdict(view);
+  const [, verdict] = worstVerdict(view);
   if (isJson) return JSON.stringify({ members: Object.fromEntries(states) as unknown, verdict });
-  return `${states.map(([id, state]) => `${id} ${state}`).join(", ")}; ${verdict}`;
+  return `${states.map(([id, state]) => `${id} ${state}`).join(", ")}; ${renderVerdict(view)}`;
 }

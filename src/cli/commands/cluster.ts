@@ -3,16 +3,23 @@
 
 import { resolve } from "node:path";
 import { Command } from "commander";
+import { sleep } from "../../io/real-timers.ts";
 import type { LocalCluster } from "../../local/local-cluster.ts";
 import { STATE_DIRECTORY } from "../../local/state-directory.ts";
 import { option } from "../options.ts";
 import { collectLocalView, processesOf } from "../output/fetch-cluster-status.ts";
+import { widthOf } from "../output/fit-width.ts";
 import { renderMembers } from "../output/members-table.ts";
 import { paintFor, printMessage, printResult } from "../output/output.ts";
+import { Progress } from "../output/progress.ts";
+import { changeLine } from "../output/rebalance-progress.ts";
+import { withRemovalNote } from "../output/removal-note.ts";
 import { renderPlan } from "../output/ring-table.ts";
 import { namedCommand } from "../parse-command-signature.ts";
 import { type SimulatedChange, simulate } from "../planning/simulate-ring-change.ts";
 import { clusterStartCommand } from "./cluster-start.ts";
+
+const PROGRESS_INTERVAL_MS = 500;
 
 interface StateOptions {
   readonly state: string;
@@ -75,13 +82,17 @@ async function showStatus(options: StateOptions): Promise<void> {
   const cluster = await openCluster(options);
   const nodes = cluster.nodes();
   const view = await collectLocalView(cluster);
-  const table = renderMembers({ ...view, processes: processesOf(cluster) }, paintFor(process.stdout));
+  const table = renderMembers(
+    { ...view, processes: processesOf(cluster) },
+    paintFor(process.stdout),
+    widthOf(process.stdout),
+  );
   printResult(options, { state: resolve(options.state), processes: nodes, status: view.asked }, ...table);
 }
 
 async function restart(name: string, options: StateOptions): Promise<void> {
   const cluster = await openCluster(options, { mayBeDown: true });
-  const waiting = await cluster.restart(name, { onProgress: printMessage });
+  const waiting = await withProgress(cluster, (onProgress) => cluster.restart(name, { onProgress }));
   if (waiting === "") return printDone(options, { restarted: name });
   const down = cluster.nodes().filter(({ state }) => state !== "running");
   const flag = options.state === STATE_DIRECTORY ? "" : ` --state ${options.state}`;
@@ -108,15 +119,42 @@ async function add(options: ChangeOptions): Promise<void> {
   const cluster = await openCluster(options);
   if (options.dryRun)
     return showPlan(cluster, { verb: "add", count: 1, names: [cluster.nextName()] }, options);
-  const { name, address, pid } = await cluster.add({ onProgress: printMessage });
+  const { name, address, pid } = await withProgress(cluster, (onProgress) => cluster.add({ onProgress }));
   printDone(options, { added: name, address, pid });
 }
 
 async function remove(name: string, options: ChangeOptions): Promise<void> {
   const cluster = await openCluster(options);
   if (options.dryRun) return showPlan(cluster, { verb: "remove", name }, options);
-  await cluster.remove(name);
+  await withProgress(cluster, () => withRemovalNote(name, () => cluster.remove(name)));
   printDone(options, { removed: name });
+}
+
+/** Runs `change`, and meanwhile shows on a terminal how far the nodes are with copying. */
+async function withProgress<T>(
+  cluster: LocalCluster,
+  change: (print: (line: string) => void) => Promise<T>,
+): Promise<T> {
+  const progress = new Progress();
+  const over = new AbortController();
+  const follow = async (): Promise<void> => {
+    while (process.stderr.isTTY && !over.signal.aborted) {
+      const line = await collectLocalView(cluster).then(changeLine, () => undefined);
+      progress.show(() => line ?? "");
+      await sleep(PROGRESS_INTERVAL_MS, over.signal);
+    }
+  };
+  const following = follow();
+  try {
+    return await change((line) => {
+      progress.clear();
+      printMessage(line);
+    });
+  } finally {
+    over.abort();
+    await following;
+    progress.clear();
+  }
 }
 
 /** Prints how much data a ring change would move, without applying the change. */

@@ -2,15 +2,20 @@
 // remedy. Exits with 1 if there is a problem.
 
 import type { Command } from "commander";
-import { monotonicMs } from "../../io/clock.ts";
+import { countOf } from "../../base/text-table.ts";
+import { monotonicMs, readNow } from "../../io/clock.ts";
 import { sleep } from "../../io/real-timers.ts";
 import type { NodeHttpOptions } from "../../local/node-http.ts";
 import { type ConnectionOptions, connectionArguments, httpOptions } from "../connection.ts";
+import type { CertificateState } from "../doctor/certificate-check.ts";
 import { diagnose, type Sample } from "../doctor/health-checks.ts";
 import { option, timeout, withOptions } from "../options.ts";
 import { type ClusterView, collectView, ringMembersOf } from "../output/fetch-cluster-status.ts";
 import { paintFor, printJson, printLine } from "../output/output.ts";
 import { clientCommand } from "./client-command.ts";
+
+/** Longer than `status` waits, so that a slow node is examined and not taken for a silent one. */
+const ANSWER_MS_MAX = 3_000;
 
 interface DoctorOptions extends ConnectionOptions {
   readonly for: number;
@@ -49,21 +54,29 @@ async function examine(options: DoctorOptions, command: Command): Promise<void> 
     for (const line of commands) printLine(`         ${[line, ...connectionArguments(command)].join(" ")}`);
   }
   if (findings.length === 0)
-    printLine(`${paint("green", "WELL")}   nothing is wrong with ${now.answers.size} nodes`);
+    printLine(`${paint("green", "WELL")}   nothing is wrong with ${countOf(now.answers.size, "node")}`);
 }
 
 async function takeSample({ server }: DoctorOptions, http: NodeHttpOptions): Promise<Sample & ClusterView> {
-  const { asked, answers } = await collectView(server.seeds, http);
-  const lags = await Promise.all(
-    [...answers.values()].map(async ({ id, address }) => [id, await eventLoopLagMs(address, http)] as const),
+  const view = await collectView(server.seeds, http, ANSWER_MS_MAX);
+  const lagMs = new Map<string, number>();
+  const certificates = new Map<string, CertificateState>();
+  await Promise.all(
+    [...view.answers.values()].map(async ({ id, address }) => {
+      const gauge = await fetchGauges(address, http);
+      lagMs.set(id, 1_000 * gauge("event_loop_late_seconds_max"));
+      const expiresAt = 1_000 * gauge("certificate_expiry_timestamp_seconds");
+      const isExpiring = gauge("certificate_expiring") === 1;
+      if (expiresAt > 0)
+        certificates.set(id, { expiresAt, leftMs: expiresAt - readNow().wallMs, isExpiring });
+    }),
   );
-  return { atMs: monotonicMs(), asked, answers, lagMs: new Map(lags) };
+  return { ...view, atMs: monotonicMs(), lagMs, certificates };
 }
 
-/** Returns the node's worst event loop lag in ms since its metrics were last read; 0 if unavailable. */
-async function eventLoopLagMs(address: string, http: NodeHttpOptions): Promise<number> {
+/** Fetches the node's metrics, and returns a look-up by name. A missing metric is 0. */
+async function fetchGauges(address: string, http: NodeHttpOptions): Promise<(name: string) => number> {
   const { httpGet } = await import("../../local/node-http.ts");
   const page = await httpGet(address, "/metrics", http).catch(() => undefined);
-  const [, seconds = "0"] = /^ringhold_event_loop_late_seconds_max (\S+)$/m.exec(page?.body ?? "") ?? [];
-  return 1_000 * Number(seconds);
+  return (name) => Number(new RegExp(`^ringhold_${name} (\\S+)$`, "m").exec(page?.body ?? "")?.[1] ?? 0);
 }

@@ -12,6 +12,7 @@ import { type ClusterView, collectView, ringMembersOf } from "../output/fetch-cl
 import { printMessage, printNote, printResult } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import { changeLine } from "../output/rebalance-progress.ts";
+import { withRemovalNote } from "../output/removal-note.ts";
 import { renderPlan } from "../output/ring-table.ts";
 import type { RemovalPlan } from "../planning/removal-plan.ts";
 import { checkPresence, simulate } from "../planning/simulate-ring-change.ts";
@@ -55,7 +56,7 @@ async function remove(name: string, options: RemoveOptions): Promise<void> {
   if (plan.needsForce && !options.force) throw new Error(`Cannot remove ${name}. ${forceWarning(plan)}`);
   if (!plan.needsForce && moves.shortfall !== undefined) printNote(moves.shortfall);
   const done = await send(plan, name, options);
-  await untilRemoved(done, view.asked, options);
+  await withRemovalNote(namesOf(done.removed), () => untilRemoved(done, view.asked, options));
   const text = `removed ${namesOf(done.removed)}: ${done.loss}`;
   printResult(options, summaryOf(done), text);
 }
@@ -130,7 +131,7 @@ async function untilRemoved(plan: RemovalPlan, before: NodeStatus, options: Remo
   const isDone = async (): Promise<boolean> => {
     const view = await collectView(addresses, httpOptions(options));
     state = changeLine(view) ?? view.asked.verdict;
-    progress.show(() => state.slice(0, (process.stderr.columns ?? 80) - 1));
+    progress.show(() => state);
     const ring = ringMembersOf(view);
     if (ring.length === 0 || ring.some(isRemoved)) return false;
     if (plan.action === "evict") return true;

@@ -2,7 +2,7 @@
 // the free capacity of a running cluster.
 
 import { Command } from "commander";
-import { formatCount } from "../../base/text-table.ts";
+import { countOf, formatCount } from "../../base/text-table.ts";
 import { formatBytes } from "../../base/units.ts";
 import { describeCapacity } from "../../core/ring/usable-capacity.ts";
 import { MEMORY_BYTES_MAX } from "../../server/options.ts";
@@ -62,7 +62,9 @@ async function showRoom(options: PlanOptions): Promise<void> {
   else if (room === undefined)
     printLine("The cluster holds too little data for an estimate: load some of your data and try again.");
   else {
-    printLine(`${formatCount(room.keys)} keys take ${(100 * room.usedShare).toFixed(0)} % of the memory.`);
+    printLine(
+      `${countOf(formatCount(room.keys), "key takes", "keys take")} ${(100 * room.usedShare).toFixed(0)} % of the memory.`,
+    );
     printLine(`There is room for ${formatCount(room.moreKeys)} more like them; then entries are evicted.`);
     printLine(`Usable ${describeCapacity(room.capacity)}.`);
   }
@@ -115,7 +117,7 @@ function linesOf(capacity: Capacity, { survive }: PlanOptions, costs: CallCosts)
   const { coreShare, inBytesPerSecond, outBytesPerSecond } = capacity;
   const failing = survive === 1 ? "Any one of them" : `Any ${survive} of them`;
   const missing = survive === 0 ? "" : `, while ${survive} ${survive === 1 ? "is" : "are"} missing`;
-  const copies = replicas === 1 ? "1 copy" : `${replicas} copies`;
+  const copies = countOf(replicas, "copy");
   const safety =
     survive === 0
       ? "A node's data is lost when it fails"

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import { isReservedKey } from "../../base/redis-key-encoding.ts";
+import { countOf } from "../../base/text-table.ts";
 import type { ClientDriver } from "../../client/client-driver.ts";
 import type { Cache } from "../../index.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
@@ -51,7 +52,7 @@ async function exportTo(file: string, options: ExportOptions): Promise<void> {
       for await (const line of exportedLines(cache, driver, options)) {
         if (line === undefined) continue;
         count++;
-        if (isShown) progress.show(() => `${count} entries`);
+        if (isShown) progress.show(() => countOf(count, "entry"));
         batch += `${line}\n`;
         if (batch.length < BATCH_LENGTH) continue;
         await write(batch);
@@ -60,7 +61,7 @@ async function exportTo(file: string, options: ExportOptions): Promise<void> {
       await write(batch);
     }),
   ).finally(() => progress.clear());
-  printMessage(`${count} entries written`);
+  printMessage(`${countOf(count, "entry")} written`);
 }
 
 /** Yields one JSON line per key. Yields `undefined` for skipped keys: locks, and keys deleted meanwhile. */

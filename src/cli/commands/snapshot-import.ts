@@ -2,6 +2,7 @@
 // program, and prints a summary. Exits with 1 if a line was rejected.
 
 import type { Command } from "commander";
+import { countOf } from "../../base/text-table.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
 import { EXIT } from "../errors.ts";
 import type { ImportPlan, LineOutcome } from "../import-export/entry-import.ts";
@@ -69,7 +70,7 @@ class ImportReport {
     }
     this.#progress.show(() => {
       const percent = share === undefined ? "" : `${Math.floor(100 * share)} %, `;
-      return `${percent}line ${number}, ${this.#counts.stored} entries stored`;
+      return `${percent}line ${number}, ${countOf(this.#counts.stored, "entry")} stored`;
     });
   }
 
@@ -85,11 +86,18 @@ class ImportReport {
     if (this.#done === 0) printNote("the input is empty");
     else if (this.#skip > this.#done)
       printNote(`--skip ${this.#skip} is beyond the last line, ${this.#done}`);
-    if (lock > 0) printNote(`${lock} locks of the exporting cluster were not stored`);
-    if (bad > REMARKS_MAX) printMessage(`${bad - REMARKS_MAX} more lines are left out`);
+    if (lock > 0)
+      printNote(
+        `${countOf(lock, "lock")} of the exporting cluster ${lock === 1 ? "was" : "were"} not stored`,
+      );
+    if (bad > REMARKS_MAX)
+      printMessage(`${countOf(bad - REMARKS_MAX, "more line is", "more lines are")} left out`);
     if (bad > 0) process.exitCode = EXIT.failed;
     if (isJson) printJson({ stored, expired, bad });
-    else printLine(`${stored} entries stored, ${expired} had expired, ${bad} lines left out`);
+    else
+      printLine(
+        `${countOf(stored, "entry")} stored, ${expired} had expired, ${countOf(bad, "line")} left out`,
+      );
   }
 
   #nameBadLine(number: number, reason: string): void {

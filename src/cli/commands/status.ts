@@ -12,10 +12,10 @@ import {
   isUnavailable,
   worstStatus,
 } from "../output/fetch-cluster-status.ts";
+import { widthOf } from "../output/fit-width.ts";
 import { redraw } from "../output/live-view.ts";
-import { renderMembers, renderVerdict } from "../output/members-table.ts";
+import { noteLines, renderMembers, renderVerdict } from "../output/members-table.ts";
 import { paintFor, printJson, printResult } from "../output/output.ts";
-import { changeLine } from "../output/rebalance-progress.ts";
 import { untilInterrupted } from "../process/signals.ts";
 import { clientCommand } from "./client-command.ts";
 
@@ -40,7 +40,7 @@ async function showOnce(options: StatusOptions): Promise<void> {
   const http = httpOptions(options);
   if (options.json && !options.check) return printJson(await fetchFirstStatus(options.server.seeds, http));
   const view = await collectView(options.server.seeds, http);
-  printResult(options, view.asked, ...renderMembers(view, paintFor(process.stdout)));
+  printResult(options, view.asked, ...renderMembers(view, paintFor(process.stdout), widthOf(process.stdout)));
   if (!options.check) return;
   const worst = worstStatus(view);
   if (isUnavailable(worst)) process.exitCode = EXIT.unavailable;
@@ -59,7 +59,7 @@ async function watch(options: StatusOptions): Promise<void> {
       stream: process.stdout,
       isLive: process.stdout.isTTY && !options.json,
       signal,
-      lines: () => render((view) => renderMembers(view, paint)),
+      lines: () => render((view) => renderMembers(view, paint, widthOf(process.stdout))),
       plain: async () =>
         options.json
           ? jsonLine(options.server.seeds, http)
@@ -68,10 +68,9 @@ async function watch(options: StatusOptions): Promise<void> {
   );
 }
 
-/** Returns the cluster's health as one line, preceded by the progress of any rebalance. */
+/** Returns the cluster's health as one line, preceded by any notes. */
 function plainLine(view: ClusterView): string {
-  const change = changeLine(view);
-  return change === undefined ? renderVerdict(view) : `${change}; ${renderVerdict(view)}`;
+  return [...noteLines(view), renderVerdict(view)].join("; ");
 }
 
 async function jsonLine(...asked: Parameters<typeof fetchFirstStatus>): Promise<string> {

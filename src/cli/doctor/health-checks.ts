@@ -1,6 +1,7 @@
 // Health checks for `ringhold doctor`: rules that turn node statuses into problems and risks, each with a
 // remedy. Pure; `commands/doctor.ts` collects the statuses.
 
+import { countOf } from "../../base/text-table.ts";
 import { formatDuration } from "../../base/units.ts";
 import { isInRing } from "../../core/messages/members.ts";
 import {
@@ -9,7 +10,11 @@ import {
   THROTTLED_SHARE_MAX,
   throttledShare,
 } from "../../core/status.ts";
+import { namesOf } from "../count-unreachable-members.ts";
+import { duplicatesOf, slowMembersOf } from "../output/member-warnings.ts";
 import { hasLeftRing } from "../output/members-table.ts";
+import { plannedChangeLine } from "../output/rebalance-progress.ts";
+import { type CertificateState, checkCertificate } from "./certificate-check.ts";
 import { checkEviction } from "./eviction-checks.ts";
 import type { Finding } from "./finding.ts";
 import { checkCollections } from "./large-collection-check.ts";
@@ -24,6 +29,9 @@ export interface Sample {
   readonly answers: ReadonlyMap<string, NodeStatus>;
   /** Each node's worst recent event loop lag. */
   readonly lagMs: ReadonlyMap<string, number>;
+  readonly certificates?: ReadonlyMap<string, CertificateState>;
+  /** Why alive members gave no status. */
+  readonly failures?: ReadonlyMap<string, string>;
 }
 
 /** Clock skew above this is reported. A smaller measured skew may be only network latency. */
@@ -33,6 +41,9 @@ const LAG_MS_MAX = 500;
 const FULL_SOON_MS = 7 * 24 * 3_600_000;
 /** `doctor` predicts when a node's memory will be full only once this fraction of it is in use. */
 const USED_MIN = 0.5;
+
+const SLOW_CURE = "check its network, CPU limit and swapping; if it stays slow, replace it";
+const DUPLICATE_CURE = "stop one of the two processes, and give every node its own --name";
 
 /** Returns the findings from two samples taken some seconds apart. */
 export function diagnose(before: Sample, now: Sample): readonly Finding[] {
@@ -44,7 +55,10 @@ export function diagnose(before: Sample, now: Sample): readonly Finding[] {
     ...outage,
     ...checkMembers(now, members, outage.length > 0),
     ...checkLinks(now),
-    ...(outage.length > 0 ? [] : checkReplication(statuses)),
+    ...slowMembersOf(statuses).map(({ text }): Finding => ({ degree: "wrong", what: text, cure: SLOW_CURE })),
+    ...duplicatesOf(statuses).map((what): Finding => ({ degree: "wrong", what, cure: DUPLICATE_CURE })),
+    ...(outage.length > 0 ? [] : checkReplication(before, now)),
+    ...[...(now.certificates ?? [])].flatMap(([id, certificate]) => checkCertificate(id, certificate)),
     ...checkPlacement(
       statuses,
       members.filter(({ ringState }) => isInRing(ringState)),
@@ -63,7 +77,7 @@ export function diagnose(before: Sample, now: Sample): readonly Finding[] {
 }
 
 function checkMembers(
-  { answers }: Sample,
+  { answers, failures }: Sample,
   members: readonly MemberStatus[],
   isOutage: boolean,
 ): readonly Finding[] {
@@ -75,7 +89,8 @@ function checkMembers(
       return [{ degree: "wrong", what: `${id} is dead`, cure }];
     }
     const cure = "check its log, and that its port is reachable from this machine";
-    return [{ degree: "wrong", what: `${id} (${address}) does not report its status`, cure }];
+    const reason = failures?.has(id) ? `: ${failures.get(id)}` : "";
+    return [{ degree: "wrong", what: `${id} (${address}) does not report its status${reason}`, cure }];
   });
 }
 
@@ -96,17 +111,35 @@ function checkLinks({ answers }: Sample): readonly Finding[] {
   );
 }
 
-function checkReplication(statuses: readonly NodeStatus[]): readonly Finding[] {
+function checkReplication(before: Sample, now: Sample): readonly Finding[] {
+  const statuses = [...now.answers.values()];
   const unsafe = statuses.find(({ isSafe }) => !isSafe);
+  const change = plannedChangeLine(now);
+  const isAwaited = statuses.some((status) => status.change.waitingFor.length > 0);
+  // A planned change is a problem only if it leaves the cluster unsafe and does not advance.
+  if (change !== undefined && (unsafe === undefined ? isAwaited : progressOf(before) !== progressOf(now)))
+    return [{ degree: "risk", what: change, cure: "stop no node before `ringhold status` says SAFE" }];
   if (unsafe === undefined) return [];
-  const isChanging = unsafe.change.phase !== "none" || statuses.some(({ slotsWarming }) => slotsWarming > 0);
-  const settledCure = unsafe.verdict.startsWith("UNSAFE")
-    ? "run at least three nodes, with --replicas 3"
-    : "stop no node; bring back those that are missing";
-  const cure = isChanging
-    ? "data is being replicated: stop no node before `ringhold status` says SAFE"
-    : settledCure;
-  return [{ degree: "wrong", what: unsafe.verdict, cure }];
+  return [{ degree: "wrong", what: unsafe.verdict, cure: replicationCure(unsafe, statuses) }];
+}
+
+function progressOf({ answers }: Sample): string {
+  return [...answers.values()]
+    .map(({ change, copied }) => [change.phase, change.slotsDone, copied.entriesTotal])
+    .join();
+}
+
+function replicationCure({ verdict, change, members }: NodeStatus, statuses: readonly NodeStatus[]): string {
+  if (verdict.includes("has taken this node's name")) return DUPLICATE_CURE;
+  if (change.phase !== "none" || statuses.some(({ slotsWarming }) => slotsWarming > 0))
+    return "data is being replicated: stop no node before `ringhold status` says SAFE";
+  if (verdict.startsWith("UNSAFE")) return "run at least three nodes, with --replicas 3";
+  const missing = members.filter(
+    (each) => isInRing(each.ringState) && (each.liveness !== "alive" || !each.isReachable),
+  );
+  if (missing.length > 0) return `stop no node; bring back ${namesOf(missing)}`;
+  if (verdict.startsWith("WAITING")) return "check its --join, and that its seeds are running";
+  return "no node is missing: stop none until the replicas have caught up";
 }
 
 /** Checks the settings that must be equal on all nodes. */
@@ -127,7 +160,7 @@ function checkSettings(statuses: readonly NodeStatus[]): readonly Finding[] {
   }
   const older = new Set(statuses.flatMap(({ lacking = {} }) => Object.values(lacking).flat()));
   if (older.size > 0) {
-    const what = `${[...older].join(", ")} run an earlier build: new features stay disabled until they are upgraded`;
+    const what = `${[...older].join(", ")} ${older.size === 1 ? "runs" : "run"} an earlier build: new features stay disabled until all nodes are upgraded`;
     findings.push({ degree: "risk", what, cure: "upgrade them, one at a time" });
   }
   const behind = new Map(
@@ -170,7 +203,7 @@ function checkThrottling(before: NodeStatus | undefined, { id, cpu }: NodeStatus
   if (before?.cpu === undefined || cpu === undefined) return [];
   const share = throttledShare(before.cpu, cpu);
   if (share <= THROTTLED_SHARE_MAX) return [];
-  const quota = `its CPU quota of ${Number(cpu.quotaCores.toFixed(2))} cores`;
+  const quota = `its CPU quota of ${countOf(Number(cpu.quotaCores.toFixed(2)), "core")}`;
   const what = `${id} is throttled by ${quota} in ${Math.round(100 * share)} % of the scheduler periods, which delays calls`;
   return [{ degree: "risk", what, cure: "raise or remove its CPU limit, or add nodes" }];
 }
@@ -192,7 +225,7 @@ function checkMemory(
   const evicted = store.evictionsTotal - before.store.evictionsTotal;
   if (evicted > 0) {
     const rate = Math.ceil((1_000 * evicted) / ms);
-    return [{ degree: "risk", what: `${id} is full: it evicts ${rate} entries a second`, cure }];
+    return [{ degree: "risk", what: `${id} is full: it evicts ${countOf(rate, "entry")} a second`, cure }];
   }
   const growth = (store.bytes - before.store.bytes) / ms;
   const leftMs = (store.bytesMax - store.bytes) / growth;

@@ -1,6 +1,7 @@
 // The `ringhold doctor` check for large collections that are often replicated or decoded whole. Pure.
 
 import { describeKey } from "../../base/redis-key-encoding.ts";
+import { countOf } from "../../base/text-table.ts";
 import { formatBytes } from "../../base/units.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import type { Finding } from "./finding.ts";
@@ -28,7 +29,7 @@ export function checkCollections(
       const writes = writesTotal >= counted ? writesTotal - counted : writesTotal;
       const rate = (1_000 * writes) / ms;
       if (writes < WRITES_MIN || rate * bytes < BYTES_PER_SECOND_MIN) continue;
-      const what = `the collection ${JSON.stringify(describeKey(key))} has ${formatBytes(bytes)} and is rewritten ${Math.ceil(rate)} times a second`;
+      const what = `the collection ${JSON.stringify(describeKey(key))} has ${formatBytes(bytes)} and is rewritten ${countOf(Math.ceil(rate), "time")} a second`;
       const cure =
         "split it over several keys, or write no other key in the same MULTI or script: that rewrites all of it";
       findings.set(key, { degree: "risk", what, cure });

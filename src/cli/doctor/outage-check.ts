@@ -20,7 +20,7 @@ export function checkOutage(statuses: readonly NodeStatus[]): readonly Finding[]
   const some = share === 0 ? "some keys" : `about ${share} % of the keys`;
   const keys = share === 100 || missing.length > survivors.length ? "all keys" : some;
   const count = `${missing.length} of ${missing.length + survivors.length}`;
-  const what = `UNAVAILABLE: writes, locks and quorum reads fail for ${keys}, because ${count} nodes are missing (${namesOf(missing)})`;
+  const what = `UNAVAILABLE: writes, locks and quorum reads fail for ${keys}, because ${count} nodes ${missing.length === 1 ? "is" : "are"} missing (${namesOf(missing)})`;
   return [{ degree: "wrong", what, cure: cureOf(census, statuses) }];
 }
 

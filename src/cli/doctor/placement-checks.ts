@@ -45,7 +45,8 @@ function checkMachines(ring: readonly MemberStatus[], copies: number): readonly 
 function checkZones(ring: readonly MemberStatus[], copies: number): readonly Finding[] {
   const zones = new Set(ring.map(({ zone }) => zone));
   if (zones.has("") && zones.size > 1) {
-    const what = `${namesOf(ring.filter(({ zone }) => zone === ""))} have no zone, but other nodes do`;
+    const without = ring.filter(({ zone }) => zone === "");
+    const what = `${namesOf(without)} ${without.length === 1 ? "has" : "have"} no zone, but other nodes do`;
     return [{ degree: "risk", what, cure: "give every node a --zone, or none" }];
   }
   if (zones.has("") || zones.size >= copies) return [];

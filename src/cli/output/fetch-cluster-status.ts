@@ -5,6 +5,7 @@ import { isInRing } from "../../core/messages/members.ts";
 import type { MemberStatus, NodeStatus } from "../../core/status.ts";
 import type { LocalCluster } from "../../local/local-cluster.ts";
 import type { NodeHttpOptions } from "../../local/node-http.ts";
+import { describeError } from "../errors.ts";
 
 /** A member whose `/status` takes longer than this is shown without its keys, memory and uptime. */
 const OWN_ANSWER_TIMEOUT_MS = 500;
@@ -15,6 +16,8 @@ export interface ClusterView {
   readonly asked: NodeStatus;
   /** The status that each node reported about itself, by node ID. */
   readonly answers: ReadonlyMap<string, NodeStatus>;
+  /** Why alive members gave no status, by node ID. */
+  readonly failures?: ReadonlyMap<string, string>;
   /** For a local cluster: the processes by name. */
   readonly processes?: ReadonlyMap<string, MemberProcess>;
 }
@@ -29,17 +32,25 @@ export interface MemberProcess {
  *
  * @throws {CacheError} ERR_UNREACHABLE if no server answers, with the reason for each
  */
-export async function collectView(servers: readonly string[], http: NodeHttpOptions): Promise<ClusterView> {
+export async function collectView(
+  servers: readonly string[],
+  http: NodeHttpOptions,
+  answerMsMax: number = OWN_ANSWER_TIMEOUT_MS,
+): Promise<ClusterView> {
   const { fetchNodeStatus } = await import("../../local/node-http.ts");
   const asked = await fetchFirstStatus(servers, http);
   const alive = asked.members.filter((member) => member.liveness === "alive" && member.id !== asked.id);
-  const timeoutMs = Math.min(OWN_ANSWER_TIMEOUT_MS, http.timeoutMs ?? OWN_ANSWER_TIMEOUT_MS);
+  const timeoutMs = Math.min(answerMsMax, http.timeoutMs ?? answerMsMax);
   const own = await Promise.allSettled(
     alive.map((member) => fetchNodeStatus(member.address, { ...http, timeoutMs })),
   );
   const answers = new Map<string, NodeStatus>([[asked.id, asked]]);
-  for (const result of own) if (result.status === "fulfilled") answers.set(result.value.id, result.value);
-  return { asked, answers };
+  const failures = new Map<string, string>();
+  for (const [index, result] of own.entries()) {
+    if (result.status === "fulfilled") answers.set(result.value.id, result.value);
+    else failures.set(alive[index]!.id, describeError(result.reason).message); // one result for each member
+  }
+  return { asked, answers, failures };
 }
 
 /** Fetches `/status` from the first server that answers. @throws {CacheError} ERR_UNREACHABLE if none does */
@@ -69,10 +80,19 @@ export function ringMembersOf({ asked, answers }: ClusterView): readonly MemberS
     });
 }
 
-/** Returns the status that reports the worst cluster health. On a tie, prefers the node queried first. */
+/** Returns the status that reports the worst cluster health. Prefers a newer node, then the first. */
 export function worstStatus({ asked, answers }: ClusterView): NodeStatus {
   const all = [asked, ...answers.values()];
-  return all.find(isUnavailable) ?? all.find(({ isSafe }) => !isSafe) ?? asked;
+  const unsafe = all.filter(({ isSafe }) => !isSafe);
+  const detailed = hasDetailedHealth(asked)
+    ? undefined
+    : unsafe.find((it) => it.isReady && hasDetailedHealth(it));
+  return all.find(isUnavailable) ?? detailed ?? unsafe[0] ?? asked;
+}
+
+/** Whether the node reports slow peers and the copies left, which releases up to 0.5.0 do not. */
+export function hasDetailedHealth({ copiesMin }: NodeStatus): boolean {
+  return copiesMin !== undefined;
 }
 
 export function isUnavailable({ verdict }: NodeStatus): boolean {
@@ -80,7 +100,7 @@ export function isUnavailable({ verdict }: NodeStatus): boolean {
 }
 
 /** Calls {@link collectView} with the running nodes of a local cluster. */
-export function collectLocalView(cluster: LocalCluster): Promise<ClusterView> {
+export async function collectLocalView(cluster: LocalCluster): Promise<ClusterView> {
   const addresses = cluster.runningNodes().map((node) => node.address);
   return collectView(addresses, cluster.http());
 }

@@ -28,7 +28,7 @@ export async function redraw(options: {
     if (options.isLive) {
       const lines = await options.lines();
       if (signal.aborted) return;
-      const clipped = lines.map((line) => clip(escapeExceptColours(line), stream.columns ?? 80));
+      const clipped = lines.map((line) => clip(escapeExceptColours(line), stream.columns || 80));
       stream.write(replaceLines(drawn, clipped));
       drawn = lines.length;
     } else {

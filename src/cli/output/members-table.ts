@@ -14,16 +14,35 @@ import {
   ringMembersOf,
   worstStatus,
 } from "./fetch-cluster-status.ts";
-import { changeLine } from "./rebalance-progress.ts";
+import { fitTable, wrapWords } from "./fit-width.ts";
+import { duplicatesOf, slowMembersOf } from "./member-warnings.ts";
+import { copyLine, plannedChangeLine } from "./rebalance-progress.ts";
 import { formatCopyShare } from "./ring-table.ts";
 
 const UNKNOWN = "-";
+/** The columns that a narrow terminal loses, the least useful first. */
+const OPTIONAL_COLUMNS = [
+  "slots",
+  "copies",
+  "uptime",
+  "hits",
+  "share",
+  "zone",
+  "pid",
+  "p99",
+  "calls/s",
+  "address",
+];
 
 /**
  * Returns the lines of `ringhold status`: the members table, any rebalance in progress, and the cluster's
  * health. Members are sorted by ID. Processes of a local cluster that are not members are listed last.
  */
-export function renderMembers(view: ClusterView, paint: Paint = plainPaint): string[] {
+export function renderMembers(
+  view: ClusterView,
+  paint: Paint = plainPaint,
+  width: number = Number.POSITIVE_INFINITY,
+): string[] {
   const { processes } = view;
   const columns = [
     ...["node", "state", "zone"].map((title) => ({ title })),
@@ -40,19 +59,31 @@ export function renderMembers(view: ClusterView, paint: Paint = plainPaint): str
   for (const [name, process] of processes ?? []) {
     if (!known.has(name)) rows.push([name, process.state === "gone" ? "stopped" : process.state]);
   }
-  const table = renderTable(columns, rows, {
+  const fitted = fitTable({ columns, rows }, OPTIONAL_COLUMNS, width);
+  const [color, verdict] = verdictOf(view);
+  const table = renderTable(fitted.columns, fitted.rows, {
     paint,
-    look: (row, column) => (column === 1 ? colorOfState(rows[row]?.[1] ?? "") : undefined),
+    look: (row, column) => (column === 1 ? colorOfState(rows[row]?.[1] ?? "", color === "red") : undefined),
   });
-  const change = changeLine(view);
   const capacity = usableCapacity(ringMembersOf(view));
+  const notes = [...noteLines(view), ...buildLines(view), ...secretLines(view)];
   return [
     ...table,
     "",
-    ...(capacity === undefined ? [] : [describeCapacity(capacity)]),
-    ...(change === undefined ? [] : [paint("yellow", change)]),
-    ...[...buildLines(view), ...secretLines(view)].map((line) => paint("yellow", line)),
-    renderVerdict(view, paint),
+    ...(capacity === undefined ? [] : wrapWords(describeCapacity(capacity), width)),
+    ...notes.flatMap((note) => wrapWords(note, width)).map((line) => paint("yellow", line)),
+    ...wrapWords(verdict, width).map((line) => paint(color, line)),
+  ];
+}
+
+/** Returns what the verdict leaves out: copying after a failure, slow nodes and duplicate names. */
+export function noteLines(view: ClusterView): string[] {
+  const statuses = [...view.answers.values()];
+  const copying = plannedChangeLine(view) === undefined ? copyLine(view) : undefined;
+  return [
+    ...(copying === undefined ? [] : [copying]),
+    ...slowMembersOf(statuses).map(({ text }) => `SLOW: ${text}`),
+    ...duplicatesOf(statuses).map((text) => `DUPLICATE: ${text}`),
   ];
 }
 
@@ -101,13 +132,23 @@ function secretLines({ asked }: ClusterView): string[] {
   return behind.map(({ member, difference }) => `SECRETS: ${member} ${difference}`);
 }
 
-/** Returns the worst cluster health (such as SAFE or DEGRADED) that any node reports. */
+/** Returns the planned change in progress, or else the worst health that any node reports. */
 export function renderVerdict(view: ClusterView, paint: Paint = plainPaint): string {
+  return paint(...verdictOf(view));
+}
+
+function verdictOf(view: ClusterView): Parameters<Paint> {
+  const change = plannedChangeLine(view);
+  return change === undefined ? worstVerdict(view) : ["bold", change];
+}
+
+/** Returns the worst health (such as SAFE or DEGRADED) that any node reports, with its colour. */
+export function worstVerdict(view: ClusterView): Parameters<Paint> {
   const worst = worstStatus(view);
   const seenBy = worst === view.asked ? "" : ` (as ${worst.id} sees it)`;
-  if (isUnavailable(worst)) return paint("red", worst.verdict + seenBy);
-  if (worst.isSafe) return paint("green", withPrefix("SAFE", worst.verdict));
-  return paint("yellow", withPrefix("DEGRADED", worst.verdict) + seenBy);
+  if (isUnavailable(worst)) return ["red", worst.verdict + seenBy];
+  if (worst.isSafe) return ["green", withPrefix("SAFE", worst.verdict)];
+  return ["yellow", withPrefix("DEGRADED", worst.verdict) + seenBy];
 }
 
 /** Returns one word for a member's state. Problems such as `paused` or `dead` take precedence. */
@@ -154,9 +195,9 @@ export function hasLeftRing(member: MemberStatus): boolean {
   return member.ringState === "left" || member.ringState === "evicted";
 }
 
-function colorOfState(state: string): Parameters<Paint>[0] | undefined {
+function colorOfState(state: string, isOutage: boolean): Parameters<Paint>[0] | undefined {
   if (state === "active") return "green";
-  if (["dead", "stopped", "evicted"].includes(state)) return "red";
+  if (isOutage && ["dead", "stopped", "evicted"].includes(state)) return "red";
   return state === "left" ? "dim" : "yellow";
 }
 

@@ -35,6 +35,11 @@ export function isJsonAsked(args: readonly string[] = process.argv): boolean {
   return args.includes("--json") || isFlagSet("RINGHOLD_JSON");
 }
 
+/** What the user must type to run this program. npm puts it on the PATH only for its own children. */
+export function commandName(): string {
+  return process.env.npm_lifecycle_event === undefined ? "ringhold" : "npx ringhold";
+}
+
 /** Prints a warning on stderr, such as that the input may have been misinterpreted. */
 export function printNote(text: string): void {
   printMessage(isJsonAsked() ? JSON.stringify({ note: text }) : `note: ${text}`);

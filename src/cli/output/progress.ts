@@ -1,6 +1,8 @@
 // A progress line on stderr for long commands, shown only on a terminal.
 
+import { escapeControls } from "../../base/escape-controls.ts";
 import { monotonicMs } from "../../io/clock.ts";
+import { widthOf } from "./fit-width.ts";
 
 /** Minimum time between redraws, so that the progress line stays readable. */
 const REDRAW_MS = 200;
@@ -15,7 +17,7 @@ export class Progress {
     const nowMs = monotonicMs();
     if (this.#drawnMs !== undefined && nowMs - this.#drawnMs < REDRAW_MS) return;
     this.#drawnMs = nowMs;
-    process.stderr.write(`${ERASE_LINE}${text()}`);
+    process.stderr.write(`${ERASE_LINE}${escapeControls(text()).slice(0, widthOf(process.stderr) - 1)}`);
   }
 
   /** Erases the progress line. Call this before printing anything else. */

@@ -1,6 +1,6 @@
 // Renders the ring, and the plan for a ring change, as text tables. Pure.
 
-import { type Column, formatCount, formatPercent, renderTable } from "../../base/text-table.ts";
+import { type Column, countOf, formatCount, formatPercent, renderTable } from "../../base/text-table.ts";
 import { formatBytes, formatDuration } from "../../base/units.ts";
 import { type Layout, lostCapacity, lostTolerance } from "../../core/ring/layout.ts";
 import { describeCapacity } from "../../core/ring/usable-capacity.ts";
@@ -23,7 +23,7 @@ export function renderPlan(plan: ChangePlan): string[] {
   ];
   const columns = [{ title: "node" }, ...rightAligned("slots", "copies", "share", "held", "receives")];
   return [
-    `${words.join(", ")}: ring ${plan.ringIdBefore} to ${plan.ringIdAfter}, ${plan.replicas} copies of each key. Nothing was changed.`,
+    `${words.join(", ")}: ring ${plan.ringIdBefore} to ${plan.ringIdAfter}, ${countOf(plan.replicas, "copy")} of each key. Nothing was changed.`,
     "",
     ...renderTable(
       columns,
@@ -72,7 +72,7 @@ function planRow(member: MemberPlan, { members }: ChangePlan): string[] {
     change(({ bytes }) => formatBytes(bytes)),
     slotsGained === 0
       ? ABSENT
-      : `${formatCount(slotsGained)} slots, ${formatCount(entriesReceived)} keys, ${formatBytes(bytesReceived)}`,
+      : `${countOf(formatCount(slotsGained), "slot")}, ${countOf(formatCount(entriesReceived), "key")}, ${formatBytes(bytesReceived)}`,
   ];
 }
 
@@ -80,7 +80,7 @@ function movesLine(plan: ChangePlan): string {
   const { slotsMoved, slotsMovedIdeal, slotCopies, entriesMoved, bytesMoved } = plan;
   const share = slotCopies === 0 ? 0 : slotsMoved / slotCopies;
   const ideal = slotCopies === 0 ? 0 : slotsMovedIdeal / slotCopies;
-  return `moves  ${formatCount(slotsMoved)} of ${formatCount(slotCopies)} copies of slots (${formatPercent(share)}, ideal ${formatPercent(ideal)}): about ${formatCount(entriesMoved)} keys, ${formatBytes(bytesMoved)}`;
+  return `moves  ${formatCount(slotsMoved)} of ${formatCount(slotCopies)} copies of slots (${formatPercent(share)}, ideal ${formatPercent(ideal)}): about ${countOf(formatCount(entriesMoved), "key")}, ${formatBytes(bytesMoved)}`;
 }
 
 function timeLine({ seconds, rate, entriesMoved }: ChangePlan): string {
@@ -89,7 +89,7 @@ function timeLine({ seconds, rate, entriesMoved }: ChangePlan): string {
   const source =
     measuredAt === undefined
       ? "default rate: no node of this cluster has copied enough data to measure one"
-      : `${measuredAt} copied ${formatCount(pace.entries)} keys in ${formatDuration(pace.ms)}`;
+      : `${measuredAt} copied ${countOf(formatCount(pace.entries), "key")} in ${formatDuration(pace.ms)}`;
   return `time   ${seconds < 1 ? "under 1 s" : `about ${formatDuration(seconds * 1000)}`} at ${formatCount(entriesPerSecond)} keys a second for each node that receives (${source})`;
 }
 
@@ -137,7 +137,7 @@ export function renderRing(ring: RingReport): string[] {
   ]);
   const slots = ring.members.reduce((sum, { slotsOwned }) => sum + slotsOwned, 0);
   const ratios = ring.members.map(({ load }) => load);
-  const name = `ring ${ring.ringId}: ${formatCount(slots)} slots on ${ring.members.length} nodes, ${Math.min(ring.replicas, ring.members.length)} copies of each`;
+  const name = `ring ${ring.ringId}: ${formatCount(slots)} slots on ${countOf(ring.members.length, "node")}, ${countOf(Math.min(ring.replicas, ring.members.length), "copy")} of each`;
   const imbalance = `the fullest node owns ${Math.max(0, ...ratios).toFixed(3)} times its fair share of copies`;
   const groups = ring.members.flatMap(({ zone, placementZone }) =>
     placementZone === undefined ? [] : `zone "${zone}" counts as "${placementZone}" when copies are placed`,

@@ -1,7 +1,7 @@
 // Estimates what will not fit in memory after a ring change. Pure.
 
 import type { MemberId } from "../../base/ids.ts";
-import { formatCount } from "../../base/text-table.ts";
+import { countOf, formatCount } from "../../base/text-table.ts";
 import { formatBytes } from "../../base/units.ts";
 import { PINNED_SHARE_MAX, type StoreStats } from "../../core/store/store.ts";
 
@@ -32,7 +32,7 @@ export function memoryShortfall(loads: readonly ProjectedLoad[], copies: number)
         `${each.id} needs ${formatBytes(each.bytes / FULL_SHARE)} and has ${formatBytes(each.memoryBytes)}`,
     );
     problems.push(
-      `about ${formatCount(Math.ceil(keys))} keys do not fit and are evicted (${needs.join(", ")})`,
+      `about ${countOf(formatCount(Math.ceil(keys)), "key does not fit and is", "keys do not fit and are")} evicted (${needs.join(", ")})`,
     );
   }
   const pinned = loads.filter(({ pinnedBytes, memoryBytes }) => pinnedBytes > PINNED_SHARE_MAX * memoryBytes);

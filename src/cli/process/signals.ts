@@ -57,16 +57,23 @@ export async function untilInterrupted(
  * process ends by that signal, without waiting for `work`, which may be blocked on a pipe.
  */
 export async function withCleanUp<T>(work: () => Promise<T>, cleanUp: () => void): Promise<T> {
-  const stopListening = onSignals(STOP_SIGNALS, (name) => {
+  try {
+    return await withInterruptHandler(work, cleanUp);
+  } catch (error) {
     cleanUp();
+    throw error;
+  }
+}
+
+/** Runs `work`. SIGINT, SIGTERM or SIGHUP calls `handler`, and then ends the process by that signal. */
+export async function withInterruptHandler<T>(work: () => Promise<T>, handler: () => void): Promise<T> {
+  const stopListening = onSignals(STOP_SIGNALS, (name) => {
+    handler();
     stopListening();
     process.kill(process.pid, name);
   });
   try {
     return await work();
-  } catch (error) {
-    cleanUp();
-    throw error;
   } finally {
     stopListening();
   }

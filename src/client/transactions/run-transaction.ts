@@ -57,7 +57,7 @@ export async function runTransaction<T>(
 }
 
 function conflictError(runs: number): CacheError {
-  const message = `The transaction conflicted with other writes in all ${runs} attempts`;
+  const message = `The transaction conflicted with other writes in ${runs === 1 ? "its only attempt" : `all ${runs} attempts`}`;
   return new CacheError("ERR_CONFLICT", message, { details: { runs }, applied: "no" });
 }
 

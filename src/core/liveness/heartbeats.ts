@@ -40,6 +40,9 @@ const SAMPLE_LIFE_MS = 30_000;
 const DRIFT_MS_MAX = 20;
 /** A ping with a longer round trip than this gives only bounds for the clock skew, not an estimate. */
 const TRIP_MS_MAX = 50;
+/** A member is reported as slow when every reply for 1.5 s was this late. One stall is not enough. */
+const SLOW_TRIP_MS = 100;
+const SLOW_FOR_MS = 1_500;
 /** Shortest time between two redials of an unreachable member. */
 const REDIAL_SPACING_MS = 500;
 
@@ -70,6 +73,9 @@ interface Peer {
    */
   offset: { current: number; older: number; sinceMs: number };
   wallSkewMs: number | undefined;
+  /** When the current run of slow round trips began; `Infinity` if the last one was fast. */
+  slowSinceMs: number;
+  slowTripMs: number | undefined;
 }
 
 /** Pings the other members on their data connections, to track reachability and clock offsets. */
@@ -132,6 +138,11 @@ export class Heartbeats {
     return silentMs <= FRESH_MS;
   }
 
+  /** The latest round trip to the member, while its answers are steadily slow. Only for the status. */
+  slowRoundTripMs(member: MemberId): number | undefined {
+    return this.#peers.get(member)?.slowTripMs;
+  }
+
   /** The monotonic send time of the latest ping that the member answered; `-Infinity` for none. */
   answeredMs(member: MemberId): number {
     return this.#peers.get(member)?.answeredMs ?? Number.NEGATIVE_INFINITY;
@@ -184,6 +195,9 @@ export class Heartbeats {
     peer.answeredMs = Math.max(peer.answeredMs, Math.min(pong.sentMs, now.monoMs));
     const sample = pong.monoMs - now.monoMs;
     const tripMs = Math.max(0, now.monoMs - pong.sentMs);
+    peer.slowSinceMs =
+      tripMs > SLOW_TRIP_MS ? Math.min(peer.slowSinceMs, now.monoMs) : Number.POSITIVE_INFINITY;
+    peer.slowTripMs = now.monoMs - peer.slowSinceMs >= SLOW_FOR_MS ? Math.round(tripMs) : undefined;
     // If the peer's clock is further behind the known offset than network delay explains, the peer restarted.
     if (largestOf(peer.offset) > sample + tripMs + DRIFT_MS_MAX) peer.offset = noOffset();
     if (now.monoMs - peer.offset.sinceMs > SAMPLE_LIFE_MS / 2) {
@@ -390,5 +404,7 @@ function newPeer(): Peer {
     lastRedialMs: Number.NEGATIVE_INFINITY,
     offset: noOffset(),
     wallSkewMs: undefined,
+    slowSinceMs: Number.POSITIVE_INFINITY,
+    slowTripMs: undefined,
   };
 }

@@ -24,6 +24,10 @@ export interface ChangeStatus {
   /** How many slots this node has copied in this phase, and how many it must copy in total. */
   readonly slotsDone: number;
   readonly slotsTotal: number;
+  /** The slots whose entries have arrived, compared or not. Missing without a copy job, and up to 0.5.0. */
+  readonly slotsReceived?: number | undefined;
+  /** The change that has just taken effect, while the nodes finish it. Added after 0.5.0. */
+  readonly enacted?: Pick<ChangeStatus, "entering" | "going">;
   /** Milliseconds since this node began copying in this phase; 0 if it has nothing to copy. */
   readonly elapsedMs: number;
 }
@@ -69,8 +73,8 @@ export function changeStatus(input: ChangeStatusInput): ChangeStatus {
 function progressOf(
   progress: CopyProgress | undefined,
   monoMs: number,
-): Pick<ChangeStatus, "slotsDone" | "slotsTotal" | "elapsedMs"> {
+): Pick<ChangeStatus, "slotsDone" | "slotsReceived" | "slotsTotal" | "elapsedMs"> {
   if (progress === undefined) return { slotsDone: 0, slotsTotal: 0, elapsedMs: 0 };
-  const { slotsDone, slotsTotal, sinceMs } = progress;
-  return { slotsDone, slotsTotal, elapsedMs: Math.max(0, Math.round(monoMs - sinceMs)) };
+  const { sinceMs, ...slots } = progress;
+  return { ...slots, elapsedMs: Math.max(0, Math.round(monoMs - sinceMs)) };
 }

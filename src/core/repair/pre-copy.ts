@@ -41,7 +41,8 @@ export class PreCopy {
   get progress(): CopyProgress | undefined {
     if (this.#ring === undefined) return undefined;
     const slotsDone = this.#slots - (this.copy?.remaining ?? 0);
-    return { slotsDone, slotsTotal: this.#slots, sinceMs: this.#sinceMs };
+    const slotsReceived = this.#slots - (this.copy?.unreceived ?? 0);
+    return { slotsDone, slotsReceived, slotsTotal: this.#slots, sinceMs: this.#sinceMs };
   }
 
   /** Whether this node is a replica of the slot under the planned ring. */

@@ -78,7 +78,13 @@ export class ReplicaWarmUp {
 
   get progress(): CopyProgress | undefined {
     if (this.copy === undefined) return undefined;
-    return { slotsDone: this.#slots - this.copy.remaining, slotsTotal: this.#slots, sinceMs: this.#sinceMs };
+    const slotsReceived = this.#slots - this.copy.unreceived;
+    return {
+      slotsDone: this.#slots - this.copy.remaining,
+      slotsReceived,
+      slotsTotal: this.#slots,
+      sinceMs: this.#sinceMs,
+    };
   }
 
   /** Called at startup. Delays copying until any Paxos promises made before a restart have expired. */

@@ -92,6 +92,7 @@ export interface CopyPace {
 /** How far this node is with copying its new slots, before or after a ring change. Times are monotonic. */
 export interface CopyProgress {
   readonly slotsDone: number;
+  readonly slotsReceived: number;
   readonly slotsTotal: number;
   readonly sinceMs: number;
 }
@@ -199,6 +200,8 @@ export class SlotCopyJob {
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #askAgainMs = Number.NEGATIVE_INFINITY;
   #remaining: number;
+  /** How many slots have been copied from at least one member. */
+  #slotsReceived = 0;
   #entriesReceived = 0;
   #bytesReceived = 0;
 
@@ -222,6 +225,12 @@ export class SlotCopyJob {
 
   get remaining(): number {
     return this.#remaining;
+  }
+
+  /** How many slots no source has sent yet. After a ring change, the pre-copy has brought them all. */
+  get unreceived(): number {
+    if (this.#job.isPlanned) return 0;
+    return Math.min(this.#remaining, this.#job.slots.length - this.#slotsReceived);
   }
 
   hasCopied(slot: Slot, member: MemberId): boolean {
@@ -385,6 +394,7 @@ export class SlotCopyJob {
       return;
     }
     for (const source of this.#sources.values()) source.status[slot] = SLOT_UNKNOWN;
+    if (this.#copied[slot] !== 0) this.#slotsReceived--;
     this.#copied[slot] = 0;
     this.#blank[slot] = 0;
     this.#idle.add(slot);
@@ -586,7 +596,7 @@ export class SlotCopyJob {
         source.status[slot] = SLOT_LATER;
       } else {
         source.status[slot] = SLOT_COPIED;
-        if (this.#job.isRequired(slot, source.member)) this.#copied[slot]! += 1;
+        if (this.#job.isRequired(slot, source.member) && ++this.#copied[slot]! === 1) this.#slotsReceived++;
       }
       // In an incremental pull (`since` > 0) the source omits old entries, so their absence means nothing.
       if (source.status[slot] === SLOT_COPIED && this.#job.since === 0) {

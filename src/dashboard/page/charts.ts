@@ -1,13 +1,11 @@
-// Small charts of the last 15 minutes, one per metric.
+// Small charts of up to 15 minutes, one per metric.
 
 import { metricsOf, type SampleMetrics } from "../metrics.ts";
 import type { Sample } from "../node-and-cluster-reports.ts";
+import type { TimeAxis } from "../time-axis.ts";
 import { make, setText } from "./dom.ts";
 import { formats } from "./formats.ts";
 
-const SPAN_MS = 15 * 60_000;
-/** Interval between the labels on a chart's time axis. Labels fall on round times, such as 12:05. */
-const TICK_MS = 5 * 60_000;
 const [WIDTH, HEIGHT] = [300, 56];
 /** Samples further apart than this leave a gap in the line. */
 const GAP_MS = 10_000;
@@ -78,7 +76,7 @@ export class Charts {
     });
   }
 
-  show(samples: readonly Sample[], boundsMs: readonly number[], nowMs: number): void {
+  show(samples: readonly Sample[], boundsMs: readonly number[], time: TimeAxis): void {
     const points = samples.map((sample) => ({ atMs: sample.atMs, figures: metricsOf(sample, boundsMs) }));
     const last = points.at(-1)?.figures;
     for (const { kind, figure, now, most, line, area, axis } of this.#charts) {
@@ -86,12 +84,12 @@ export class Charts {
       const high = values.reduce<number>((top, value) => Math.max(top, value ?? 0), 0);
       const top = (last && kind.top?.(last)) || high || 1;
       figure.toggleAttribute("data-fault", kind.isFault === true && high > 0);
-      axis.replaceChildren(...ticksAt(nowMs));
+      axis.replaceChildren(...labelsOf(time));
       setText(now, kind.word(last && kind.pick(last)));
       const isMemory = kind.title === "Memory" && last !== undefined;
       setText(most, isMemory ? `of ${formats.bytes(last.bytesMax)}` : `at most ${kind.word(high)}`);
       const runs = runsOf(points.map(({ atMs }, index) => ({ atMs, value: values[index] })));
-      const x = (atMs: number) => (WIDTH * (1 - (nowMs - atMs) / SPAN_MS)).toFixed(1);
+      const x = (atMs: number) => ((WIDTH * (atMs - time.fromMs)) / time.spanMs).toFixed(1);
       const y = (value: number) => (HEIGHT - 1 - (HEIGHT - 3) * Math.min(1, value / top)).toFixed(1);
       const lines = runs.map((run) => run.map(({ atMs, value }) => `${x(atMs)} ${y(value)}`).join("L"));
       line.setAttribute("d", lines.map((run) => `M${run}`).join(""));
@@ -103,12 +101,11 @@ export class Charts {
   }
 }
 
-/** The labels of a time axis that ends at `nowMs`. */
-function ticksAt(nowMs: number): readonly Node[] {
-  return Array.from({ length: SPAN_MS / TICK_MS }, (_, index) => {
-    const atMs = (Math.ceil((nowMs - SPAN_MS) / TICK_MS) + index) * TICK_MS;
-    const label = make("time", { datetime: new Date(atMs).toISOString() }, formats.clock(atMs).slice(0, 5));
-    label.style.left = `${100 * (1 - (nowMs - atMs) / SPAN_MS)}%`;
+function labelsOf({ fromMs, spanMs, stepMs, labelsMs }: TimeAxis): readonly Node[] {
+  return labelsMs.map((atMs) => {
+    const text = formats.clock(atMs).slice(0, stepMs < 60_000 ? 8 : 5);
+    const label = make("time", { datetime: new Date(atMs).toISOString() }, text);
+    label.style.left = `${(100 * (atMs - fromMs)) / spanMs}%`;
     return label;
   });
 }

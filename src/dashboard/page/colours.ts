@@ -1,4 +1,4 @@
-// Assigns each node a distinct colour. Red is reserved for under-replicated slots.
+// Assigns each node a distinct colour. Red is reserved for lost service or data.
 
 /** Stepping by the golden ratio spreads the hues evenly for any number of nodes. */
 const GOLDEN = 0.618034;

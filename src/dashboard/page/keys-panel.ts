@@ -1,6 +1,7 @@
 // The dashboard's keys panel: key total, lookup and search, hot keys, largest keys and usage by prefix.
 
-import { estimateKeys } from "../cluster-totals.ts";
+import { countOf } from "../../base/text-table.ts";
+import { estimateKeys, estimatePrefixes } from "../cluster-totals.ts";
 import type { ClusterReport, KeyReport, NodeReport, SearchReport } from "../node-and-cluster-reports.ts";
 import { byId, fill, make, setText } from "./dom.ts";
 import { formats } from "./formats.ts";
@@ -41,7 +42,7 @@ async function load<T>(target: Element, url: string, render: (report: T) => read
 }
 
 function matchesOf({ keys, hasMore, problem }: SearchReport): readonly Node[] {
-  const count = keys.length === 1 ? "1 key" : `${keys.length} keys`;
+  const count = countOf(keys.length, "key");
   const summary = hasMore ? `${count} shown, and more match: use a longer prefix.` : `${count} found.`;
   const buttons = keys.map((key) => {
     const button = make("button", { type: "button", title: key }, make("code", {}, key));
@@ -77,7 +78,7 @@ function factsOf(report: KeyReport): readonly Node[] {
 /** Renders the key total, and the lists of hot keys, largest keys and usage by prefix. */
 export function showCensus({ members, nodes }: ClusterReport): void {
   const total = estimateKeys({ members, nodes });
-  const text = `About ${formats.count(total ?? 0)} keys, estimated from the nodes that answer`;
+  const text = `About ${countOf(formats.count(total ?? 0), "key")}, estimated from the nodes that answer`;
   setText(byId("key-total"), total === undefined ? "" : text);
   const reads = nodes.map(({ samples }) => samples.reduce((sum, { hits, misses }) => sum + hits + misses, 0));
   const all = reads.reduce((sum, count) => sum + count, 0);
@@ -90,12 +91,15 @@ export function showCensus({ members, nodes }: ClusterReport): void {
   list("busiest", lastBusiest, formats.share);
   const largest = new Map(nodes.flatMap((node) => node.largest));
   list("largest", highest([...largest]), formats.bytes);
-  const bytes = summed(nodes, ({ prefixes }) => prefixes.map((each) => [each.prefix, each.bytes]));
-  const keys = new Map(summed(nodes, ({ prefixes }) => prefixes.map((each) => [each.prefix, each.keys])));
-  const prefixes = bytes.map(
-    ([prefix, sum]) =>
-      [prefix || "(others)", `~${formats.rate(keys.get(prefix) ?? 0)} keys, ${formats.bytes(sum)}`] as const,
-  );
+  const prefixes = estimatePrefixes({ members, nodes })
+    .slice(0, SHOWN)
+    .map(
+      ({ prefix, keys, bytes }) =>
+        [
+          prefix || "(others)",
+          `~${countOf(formats.rate(Math.round(keys)), "key")}, ${formats.bytes(bytes)}`,
+        ] as const,
+    );
   fill(byId("prefixes"), prefixes, () => items(prefixes));
 }
 

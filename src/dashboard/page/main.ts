@@ -2,13 +2,17 @@
 // tab is hidden.
 
 import { SLOT_COUNT } from "../../base/ids.ts";
+import { countOf } from "../../base/text-table.ts";
+import { findSlowMembers } from "../../core/liveness/slow-members.ts";
 import { isInRing } from "../../core/messages/members.ts";
+import { describeProgress } from "../../core/rebalance/copy-progress.ts";
 import type { MemberStatus } from "../../core/status.ts";
 import { replicationOf } from "../cluster-totals.ts";
-import { verdictOf } from "../health-banner.ts";
+import { verdictOf, warningsOf } from "../health-banner.ts";
 import { History, type Line } from "../history.ts";
 import type { ClusterReport, Move, NodeReport } from "../node-and-cluster-reports.ts";
 import { type Change, stepsFor } from "../operator-commands.ts";
+import { timeAxisOf } from "../time-axis.ts";
 import { Charts } from "./charts.ts";
 import { Colours } from "./colours.ts";
 import { byId, fill, make, setOptions, setText } from "./dom.ts";
@@ -67,19 +71,21 @@ function untilVisible(): Promise<void> {
 
 function show(report: ClusterReport): void {
   const members = report.members.filter(({ ringState }) => isInRing(ringState) || ringState === "joining");
-  const size = members.length === 1 ? "1 node" : `${formats.count(members.length)} nodes`;
+  const size = countOf(formats.count(members.length), "node");
   setText(byId("cluster"), `${report.clusterName} · ${size} · as ${report.self} sees it`);
   showVerdict(report);
   showRing(report, members);
+  const slow = new Set(findSlowMembers(report.self, members).map(({ id }) => id));
   const rows = members.map((member) => ({
     member,
+    isSlow: slow.has(member.id),
     report: report.nodes.find(({ id }) => id === member.id),
     last: history.of(member.id).at(-1),
   }));
   // If the table scrolls, unhealthy nodes come first.
   const order = ["bad", "news", "good"];
   if (rows.length > ROWS_SEEN)
-    rows.sort((a, b) => order.indexOf(stateOf(a.member)[1]) - order.indexOf(stateOf(b.member)[1]));
+    rows.sort((a, b) => order.indexOf(stateOf(a)[1]) - order.indexOf(stateOf(b)[1]));
   const shown = rows.filter(({ member }, index) => index < ROWS_MAX || member.id === chosen.value);
   table.show(shown, chosen.value);
   const left = rows.length - shown.length;
@@ -99,7 +105,9 @@ function showVerdict(report: ClusterReport): void {
   byId("verdict").dataset.degree = degree;
   document.title = `${sentence.split(/\W/)[0]} · Ringhold ${report.clusterName}`;
   setText(byId("sentence"), sentence);
-  setText(byId("advice"), `For ${formats.duration(report.nowMs - sinceMs)}. ${advice}`);
+  const since = sinceMs === undefined ? "" : `For ${formats.duration(report.nowMs - sinceMs)}. `;
+  setText(byId("advice"), since + advice);
+  setText(byId("warnings"), warningsOf(report).join(" "));
 }
 
 /** Shows that the serving node does not answer, with links to the dashboards of other nodes. */
@@ -108,7 +116,7 @@ function showNoAnswer(reason: string): void {
   document.title = "No answer · Ringhold";
   ring.show({ arcs: [], moves: [], centre: ["Unknown", "the node does not answer"] });
   byId("ring").setAttribute("aria-label", "Unknown");
-  setText(byId("ring-note"), "");
+  for (const id of ["ring-note", "warnings"]) setText(byId(id), "");
   setText(byId("sentence"), `${latest?.self ?? "This node"} is not responding`);
   const others =
     latest?.members.filter(({ id, liveness }) => id !== latest?.self && liveness === "alive") ?? [];
@@ -122,30 +130,38 @@ function showNoAnswer(reason: string): void {
 }
 
 function showRing(report: ClusterReport, members: readonly MemberStatus[]): void {
-  const { lacking, moves, nodes } = report;
+  const { moves, nodes } = report;
+  // In a planned change the old replicas keep their copies until the new ones are in sync.
+  const degree = verdictOf(report)?.degree;
+  const lacking = degree === "changing" ? {} : report.lacking;
   const arcs = members.map(({ id, zone, share, liveness }) => ({
     ...{ id, zone, share, colour: colours.of(id) },
     lacking: (lacking[id] ?? 0) / SLOT_COUNT,
     isAlive: liveness !== "dead",
   }));
-  const { slotsComplete, caption } = replicationOf(report);
+  const { slotsComplete, caption } = replicationOf({ ...report, lacking });
   ring.show({ arcs, moves, centre: caption });
-  const text = `${formats.count(slotsComplete)} of ${formats.count(SLOT_COUNT)} slots have all their copies`;
+  const text =
+    slotsComplete < SLOT_COUNT && degree === "degraded"
+      ? "Inner band: keys that wait for a copy"
+      : `${formats.count(slotsComplete)} of ${formats.count(SLOT_COUNT)} slots have all their copies`;
   const shares = members.map(({ id, share }) => `${id} ${formats.share(share)}`);
   byId("ring").setAttribute("aria-label", `${text}. ${shares.join(", ")}`);
   if (!isPointed) setText(byId("ring-note"), text);
   const copying = nodes.filter(({ slotsTotal }) => slotsTotal > 0);
-  const progress = copying.map((node) => [node.id, node.slotsDone, node.slotsTotal]);
+  const progress = copying.map((node) => [node.id, node.slotsDone, node.slotsReceived, node.slotsTotal]);
   fill(byId("moves"), [progress, moves], () => copying.map((node) => transferItem(node, moves)));
 }
 
-function transferItem({ id, slotsDone, slotsTotal, copyingMs }: NodeReport, moves: readonly Move[]): Node {
-  const from = moves.filter(({ to }) => to === id).map((move) => `${move.from} ${formats.count(move.slots)}`);
-  const leftMs = ((slotsTotal - slotsDone) * copyingMs) / slotsDone;
-  const hasEstimate = slotsDone !== 0 && slotsDone !== slotsTotal;
-  const left = hasEstimate ? `, about ${formats.duration(leftMs + 500)} left` : "";
-  const progress = make("progress", { max: String(slotsTotal), value: String(slotsDone) });
-  const label = `${id} copies slots: ${formats.count(slotsDone)} of ${formats.count(slotsTotal)}${left}`;
+function transferItem(node: NodeReport, moves: readonly Move[]): Node {
+  const { id, slotsReceived, slotsTotal, copyingMs } = node;
+  const from = moves
+    .filter(({ to }) => to === id)
+    .map((move) => move.from)
+    .sort();
+  const value = slotsReceived === undefined ? {} : { value: String(slotsReceived) };
+  const progress = make("progress", { max: String(slotsTotal), ...value });
+  const label = `${id}: ${describeProgress([{ ...node, elapsedMs: copyingMs }])}`;
   const sources = from.length > 0 ? [make("small", {}, `from ${from.join(", ")}`)] : [];
   return make("li", {}, make("label", {}, label, progress), ...sources);
 }
@@ -159,7 +175,7 @@ function describeArc(id: string | undefined): void {
   if (member === undefined || latest === undefined) return;
   const lacking = latest.lacking[member.id] ?? 0;
   const missing = lacking === 0 ? "" : `; ${formats.count(lacking)} lack a copy`;
-  const slots = `${formats.count(member.slotsOwned)} slots, ${formats.share(member.share)}`;
+  const slots = `${countOf(formats.count(member.slotsOwned), "slot")}, ${formats.share(member.share)}`;
   setText(byId("ring-note"), `${member.id}: ${slots}${missing}`);
 }
 
@@ -171,7 +187,9 @@ function choose(member: string): void {
 
 function showCharts({ nodes, nowMs }: ClusterReport): void {
   const samples = chosen.value === "" ? history.ofAll() : history.of(chosen.value);
-  charts.show(samples, nodes[0]?.boundsMs ?? [], nowMs);
+  const time = timeAxisOf(samples, nowMs);
+  setText(byId("charts-title"), `Last ${formats.duration(time.spanMs)}`);
+  charts.show(samples, nodes[0]?.boundsMs ?? [], time);
 }
 
 function showJournal({ nodes }: ClusterReport): void {

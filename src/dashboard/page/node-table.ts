@@ -11,18 +11,23 @@ const COLUMNS = 10;
 
 export interface NodeRow {
   readonly member: MemberStatus;
+  readonly isSlow: boolean;
   /** The member's own report; `undefined` if the member did not answer. */
   readonly report: NodeReport | undefined;
   readonly last: Sample | undefined;
 }
 
 /** Returns a member's state in one word, and its severity. */
-export function stateOf(member: MemberStatus): readonly [word: string, degree: "good" | "news" | "bad"] {
+export function stateOf({
+  member,
+  isSlow,
+}: NodeRow): readonly [word: string, degree: "good" | "news" | "bad"] {
   const { liveness, ringState, isSettled, isReachable } = member;
   if (ringState === "left" || ringState === "evicted") return [ringState, "news"];
   if (liveness === "dead") return ["dead", "bad"];
   if (!isReachable) return ["unreachable", "bad"];
   if (liveness === "suspect") return ["suspect", "news"];
+  if (isSlow) return ["slow", "news"];
   if (ringState === "active") return isSettled ? ["active", "good"] : ["filling", "news"];
   return [ringState, "news"];
 }
@@ -52,7 +57,7 @@ export class NodeTable {
         this.#body.insertBefore(row, this.#body.children[index] ?? null);
       row.toggleAttribute("data-chosen", id === chosen);
       row.title = each.member.build === undefined ? "" : `runs ${each.member.build}`;
-      const [state, degree] = stateOf(each.member);
+      const [state, degree] = stateOf(each);
       cells[0]!.dataset.degree = degree;
       const { address, zone } = each.member;
       for (const [column, text] of [state, address, ...figures(each), zone || "–"].entries())

@@ -1,6 +1,6 @@
 // Draws the ring diagram. Each node gets one arc, sized by the number of hash slots that it owns. Nodes of a
-// zone are adjacent, under an outer band for the zone. Under-replicated slots are red. Lines between the arcs
-// show data transfers.
+// zone are adjacent, under an outer band for the zone. Under-replicated slots get an inner band: amber, or
+// red in an outage. Lines between the arcs show data transfers.
 
 import type { Move } from "../node-and-cluster-reports.ts";
 
@@ -111,7 +111,7 @@ export class RingView {
     centre(pen, size);
     const style = getComputedStyle(this.#canvas);
     const colour = (name: string) => style.getPropertyValue(name);
-    const bad = colour("--bad");
+    const missing = colour("--missing");
     const { middle, width, zone } = bandOf(size);
     const gap = this.#placed.length > 60 ? 0 : 0.006;
     for (const arc of this.#placed) {
@@ -121,8 +121,8 @@ export class RingView {
       pen.globalAlpha = isFaint ? 0.5 : 1;
       if (arc.lacking === 0) continue;
       const from = arc.to - (arc.to - arc.from) * Math.min(1, arc.lacking / Math.max(arc.share, 1e-9));
-      const inner = { radius: middle - width * 0.36, width: width * 0.28 };
-      stroke(pen, { ...inner, from, to: arc.to - gap, colour: bad });
+      const inner = { radius: middle - width * 0.66, width: width * 0.14 };
+      stroke(pen, { ...inner, from, to: arc.to - gap, colour: missing });
     }
     pen.globalAlpha = 1;
     const radius = size / 2;
@@ -131,8 +131,8 @@ export class RingView {
     const [large, small] = this.#picture.centre;
     pen.textAlign = "center";
     pen.fillStyle = colour("--text");
-    pen.font = `600 ${Math.round(radius * 0.17)}px system-ui, sans-serif`;
-    pen.fillText(large, 0, radius * 0.02, radius);
+    pen.font = `600 ${Math.round(radius * 0.15)}px system-ui, sans-serif`;
+    pen.fillText(large, 0, radius * 0.02, radius * 1.15);
     pen.fillStyle = colour("--quiet");
     pen.font = `${Math.round(Math.max(11, radius * 0.075))}px system-ui, sans-serif`;
     pen.fillText(small, 0, radius * 0.15, radius);

@@ -120,6 +120,8 @@ export class ClusterReports {
       members: status.members,
       lacking: status.isSafe ? {} : underReplicatedByOwner(this.#ports.view, status),
       phase: status.change.phase,
+      change: status.change,
+      copiesMin: status.copiesMin ?? 0,
       moves: status.change.phase === "none" ? [] : movesOf(this.#ports.view),
       nodes,
     };
@@ -136,7 +138,9 @@ export class ClusterReports {
     if (!this.#asked.delete(from)) return;
     const report = parseReport(Buffer.from(message.text).toString());
     // Store the report under the sender's authenticated ID, because the ID inside it could be forged.
-    if (report !== undefined) this.#cache({ ...report, id: from });
+    // A late reply belongs to the next round, because browsers have already been sent this one.
+    if (report !== undefined)
+      this.#cache({ ...report, id: from }, this.#round + Number(this.#inFlight === undefined));
     if (this.#asked.size === 0) this.#end();
   }
 
@@ -157,7 +161,7 @@ export class ClusterReports {
   #noteChanges(): void {
     const { members, change } = this.#ports.status();
     const nodes = [...this.#reports.values()].map(({ last, round }) => [
-      ...[last.id, last.isSafe, last.verdict, last.slotsDone],
+      ...[last.id, last.isSafe, last.verdict, last.slotsDone, last.slotsReceived],
       this.#round - round < RECENT_ROUNDS,
     ]);
     const summary = JSON.stringify([members, change.phase, nodes]);
@@ -193,13 +197,13 @@ export class ClusterReports {
     });
   }
 
-  #cache(report: NodeReport): void {
+  #cache(report: NodeReport, round: number = this.#round): void {
     const cached = this.#reports.get(report.id) ?? { last: report, round: 0, samples: [], journal: [] };
     this.#reports.set(report.id, cached);
     cached.round = this.#round;
     cached.last = { ...report, samples: [], journal: [] };
-    for (const sample of report.samples) cached.samples.push([this.#round, sample]);
-    for (const entry of report.journal) cached.journal.push([this.#round, entry]);
+    for (const sample of report.samples) cached.samples.push([round, sample]);
+    for (const entry of report.journal) cached.journal.push([round, entry]);
     cached.samples.splice(0, cached.samples.length - SAMPLES_MAX);
     cached.journal.splice(0, cached.journal.length - JOURNAL_MAX);
   }

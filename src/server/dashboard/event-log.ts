@@ -16,11 +16,11 @@ export function lineOf(event: NodeEvent): Line | undefined {
     case "memberLiveness":
       if (event.liveness === "alive") return about(event.member, "is alive", "good");
       if (event.liveness === "suspect") return about(event.member, "is suspected", "news");
-      return about(event.member, "is dead", "bad");
+      return about(event.member, "is dead", "news");
     case "memberRingState":
       if (event.ringState === "active") return about(event.member, "joined the ring", "good");
       if (event.ringState === "left") return about(event.member, "left", "news");
-      if (event.ringState === "evicted") return about(event.member, "was evicted", "bad");
+      if (event.ringState === "evicted") return about(event.member, "was evicted", "news");
       return undefined;
     case "memberPlace": {
       const zone = event.zone && ` in zone ${event.zone}`;

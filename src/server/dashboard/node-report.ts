@@ -1,6 +1,7 @@
 // Builds this node's dashboard report: current status, plus traffic samples and events since a given time.
 // The only background cost is one sample every few seconds; the rest is computed on request.
 
+import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { NodeEvent } from "../../core/events.ts";
 import type { NodeStatus, TrafficStatus } from "../../core/status.ts";
@@ -21,6 +22,7 @@ export interface OwnReportPorts {
   /** The node's store; `undefined` if a test has replaced the node's state machine. */
   store(): Store | undefined;
   clients(): number;
+  redisClients(): number;
   readonly metrics: RequestMetrics;
 }
 
@@ -50,8 +52,8 @@ export class OwnReport {
 
   note(event: NodeEvent): void {
     this.#journal.note(event, this.nowMs);
-    // Discard the cached key statistics when hash slots are reassigned: this node may now own other keys.
-    if (event.type === "ringChanged") this.#census = undefined;
+    // Discard the cached key statistics when slots are reassigned or filled: this node has other keys.
+    if (event.type === "ringChanged" || event.type === "settled") this.#census = undefined;
   }
 
   /** Adds a message about this node to the dashboard's event log. Use it where no `NodeEvent` exists. */
@@ -71,6 +73,7 @@ export class OwnReport {
       ...{ evictionsTotal, bytes, bytesMax, lateMs: this.#lateMs },
       totals: this.#ports.metrics.totals,
       clients: this.#ports.clients(),
+      redisClients: this.#ports.redisClients(),
     });
     this.#lateMs = 0;
   }
@@ -80,13 +83,14 @@ export class OwnReport {
     const untilMs = this.nowMs;
     const status = this.#ports.coreStatus();
     this.#noteSafety(status, untilMs);
-    const { slotsDone, slotsTotal, elapsedMs } = status.change;
+    const { slotsDone, slotsReceived, slotsTotal, elapsedMs } = status.change;
     return {
       id: status.id,
       ...{ untilMs, uptimeMs: status.uptimeMs },
       ...{ isSafe: status.isSafe, verdict: status.verdict, safeSinceMs: this.#safe.sinceMs },
       keys: status.store.entries,
-      ...{ slotsDone, slotsTotal, copyingMs: elapsedMs },
+      keysInTransit: this.#countKeysInTransit(),
+      ...{ slotsDone, slotsReceived, slotsTotal, copyingMs: elapsedMs },
       boundsMs: BUCKETS_MS,
       samples: this.#samples.since(sinceMs),
       journal: this.#journal.since(sinceMs),
@@ -99,6 +103,15 @@ export class OwnReport {
     const isUnavailable = slotsUnavailable > 0;
     if (isSafe !== this.#safe.isSafe || isUnavailable !== this.#safe.isUnavailable)
       this.#safe = { isSafe, isUnavailable, sinceMs: atMs };
+  }
+
+  #countKeysInTransit(): number {
+    const [{ ring, self }, store] = [this.#ports.view, this.#ports.store()];
+    if (ring === undefined || store === undefined) return 0;
+    let keys = 0;
+    for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++)
+      if (!ring.isReplica(slot, self)) keys += store.count(slot);
+    return keys;
   }
 
   #censusAt(atMs: number): KeyStats {

@@ -15,6 +15,7 @@ export interface Readings {
   readonly bytes: number;
   readonly bytesMax: number;
   readonly clients: number;
+  readonly redisClients?: number;
   /** The maximum event loop lag since the previous sample. */
   readonly lateMs: number;
 }
@@ -32,10 +33,11 @@ export class Samples {
     const before = this.#last;
     this.#last = { atMs, readings };
     if (before === undefined) return;
-    const { totals, evictionsTotal, bytes, bytesMax, clients, lateMs } = readings;
+    const { totals, evictionsTotal, bytes, bytesMax, clients, redisClients = 0, lateMs } = readings;
     const old = before.readings.totals;
     this.#samples.push({
       ...{ atMs, ms: atMs - before.atMs, bytes, bytesMax, clients, lateMs },
+      ...(redisClients > 0 && { redisClients }),
       calls: totals.calls - old.calls,
       errors: totals.errors - old.errors,
       hits: totals.hits - old.hits,

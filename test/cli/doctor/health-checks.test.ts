@@ -84,7 +84,7 @@ describe("diagnose", () => {
     [
       "a node without a zone",
       look(5_000, everywhere({ members: seen(({ id }) => ({ zone: id === "n1" ? "" : id })) })),
-      /n1 have no zone/,
+      /n1 has no zone/,
     ],
     ["memory that fills up", look(5_000, { n1: store({ bytes: 900 }) }), /n1 will be full in 1 min/],
     [
@@ -92,7 +92,7 @@ describe("diagnose", () => {
       look(5_000, { n1: store({ evictionsTotal: 50 }) }),
       /n1 is full: it evicts 10 entries/,
     ],
-    ["an earlier build", look(5_000, { n1: { lacking: { loads: [IDS[1]!] } } }), /n2 run an earlier build/],
+    ["an earlier build", look(5_000, { n1: { lacking: { loads: [IDS[1]!] } } }), /n2 runs an earlier build/],
     ["different options", look(5_000, { n1: { replicas: 2 } }), /n1 2, n2 3, n3 3/],
     [
       "different recover modes",
@@ -196,4 +196,41 @@ describe("diagnose, when two of three nodes are dead,", () => {
     expect(outage?.cure).toMatch(cure);
     expect(others.map((finding) => finding.cure).join()).not.toContain("evict");
   });
+});
+
+test("diagnose names only the slow node, and no missing one, although all peers seem slow to that node", () => {
+  const slow = (...ids: string[]) => ({
+    copiesMin: 3,
+    members: seen(({ id }) => (ids.includes(id) ? { slowRoundTripMs: 400 } : {})),
+  });
+  const now = look(5_000, { n1: slow("n2", "n3"), n2: { ...slow("n1"), isSafe: false }, n3: slow("n1") });
+
+  expect(diagnose(look(0), look(5_000, { n1: slow("n2"), n2: slow(), n3: slow() }))).toEqual([]);
+  expect(diagnose(look(0), now)).toMatchObject([
+    { what: "n1 is slow: a round trip takes 400 ms" },
+    { cure: expect.stringContaining("no node is missing") },
+  ]);
+});
+
+test.each([
+  [-1_000, true, ["wrong"]],
+  [21_000, false, ["wrong"]],
+  [86_400_000, true, ["risk"]],
+  [86_400_000, false, []],
+])(
+  "diagnose rates a certificate with %i ms left (the node warns: %s) as %j",
+  (leftMs, isExpiring, degrees) => {
+    const certificates = new Map([["n2", { expiresAt: 1e12, leftMs, isExpiring }]]);
+
+    expect(diagnose(look(0), { ...look(5_000), certificates }).map(({ degree }) => degree)).toEqual(degrees);
+  },
+);
+
+test("diagnose calls a planned change a risk while it advances, and wrong when it is stuck", () => {
+  const change = { ...aStatus().change, phase: "settling", enacted: { entering: [], going: [] } } as const;
+  const at = (slotsDone: number) =>
+    look(0, everywhere({ isSafe: false, verdict: "DEGRADED: x", change: { ...change, slotsDone } }));
+
+  expect(diagnose(at(1), at(2))).toMatchObject([{ degree: "risk" }]);
+  expect(diagnose(at(1), at(1))).toMatchObject([{ degree: "wrong" }]);
 });

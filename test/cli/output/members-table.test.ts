@@ -174,3 +174,36 @@ test("renderVerdict prefers one node's UNAVAILABLE to another's DEGRADED, and pa
 
   expect(line).toBe("red UNAVAILABLE: writes fail (as n2 sees it)");
 });
+
+test.each([100, 80, 60])(
+  "renderMembers fits %i columns, and keeps the keys and the whole verdict",
+  (width) => {
+    const verdict = `DEGRADED: ${"node-2 has 12 writes, ".repeat(9)}and that is all`;
+    const asked = status("node-1", [member("node-1"), member("node-2")], { isSafe: false, verdict });
+
+    const lines = renderMembers(viewOf(asked), undefined, width);
+
+    expect(lines.filter((line) => line.length > width || line.endsWith(" 12"))).toEqual([]);
+    expect(lines[1]).toContain("12,345");
+    expect(lines.join("\n").replaceAll("\n  ", " ")).toContain(verdict);
+  },
+);
+
+test("renderMembers names a slow node and a duplicate name", () => {
+  const members = [
+    member("n1"),
+    member("n2", { slowRoundTripMs: 400 }),
+    member("n3", { duplicateAddress: "old:1" }),
+  ];
+
+  expect(renderMembers(viewOf(status("n1", members, { copiesMin: 3 }))).join("\n")).toMatch(
+    /^SLOW: n2 .*400 ms\nDUPLICATE: .* n3.*old:1/m,
+  );
+});
+
+test("renderVerdict prefers the DEGRADED of an upgraded node to that of a 0.5.0 node", () => {
+  const older = status("n1", [], { isSafe: false, verdict: "DEGRADED: 9 slots lack a copy" });
+  const newer = status("n2", [], { isSafe: false, verdict: "DEGRADED: still serving", copiesMin: 2 });
+
+  expect(renderVerdict(viewOf(older, newer))).toBe("DEGRADED: still serving (as n2 sees it)");
+});

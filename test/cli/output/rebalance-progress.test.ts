@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { changeLine } from "../../../src/cli/output/rebalance-progress.ts";
 import type { ChangeStatus } from "../../../src/core/rebalance/ring-change-status.ts";
-import type { NodeStatus } from "../../../src/core/status.ts";
+import type { MemberStatus, NodeStatus } from "../../../src/core/status.ts";
 import { aStatus } from "../../server/fakes.ts";
 
 const NONE: ChangeStatus = {
@@ -12,47 +12,59 @@ const NONE: ChangeStatus = {
   ...{ slotsDone: 0, slotsTotal: 0, elapsedMs: 0 },
 };
 
-function lineOf(...changes: readonly Partial<ChangeStatus>[]): string | undefined {
+const N1 = "n1" as MemberId;
+const JOIN = { phase: "rehearsing", entering: [N1], slotsTotal: 1_000, elapsedMs: 9_000 } as const;
+const ENACTED = { enacted: { entering: [N1], going: [] } };
+const DEGRADED = { isSafe: false, verdict: "DEGRADED: x" };
+
+function lineOf(
+  changes: readonly Partial<ChangeStatus>[],
+  status: Partial<NodeStatus> = {},
+): string | undefined {
   const all = changes.map((change, index) =>
-    aStatus({ id: `n${index}` as MemberId, change: { ...NONE, ...change } }),
+    aStatus({ id: `n${index}` as MemberId, verdict: "SAFE", change: { ...NONE, ...change }, ...status }),
   );
-  return changeLine({ asked: all[0]!, answers: new Map(all.map((status) => [status.id, status])) });
+  return changeLine({ answers: new Map(all.map((each) => [each.id, each])) });
 }
 
 describe("changeLine", () => {
   test("returns undefined without a ring change, or for nodes that report none", () => {
-    expect(lineOf({}, {})).toBeUndefined();
+    expect(lineOf([{}, {}])).toBeUndefined();
     const { change: _change, ...older } = aStatus({});
-    expect(changeLine({ asked: older as NodeStatus, answers: new Map() })).toBeUndefined();
+    expect(changeLine({ answers: new Map([["n0", older as NodeStatus]]) })).toBeUndefined();
   });
 
-  test("adds up the nodes' slots, and goes by the slowest for the time left", () => {
-    const change = {
-      phase: "rehearsing",
-      entering: ["n3" as MemberId],
-      going: ["n1" as MemberId],
-      waitingFor: ["n3" as MemberId],
-    } as const;
+  test.each([
+    ["estimates by the slots received, not those compared", [600], "60 % copied, about 8 s left"],
+    ["estimates by the slowest node", [900, 500], "70 % copied, about 11 s left"],
+    ["gives no time at the start", [20], "2 % copied"],
+    ["gives no time near the end", [950], "95 % copied"],
+    ["gives no figure for a node of 0.5.0", [undefined], "older nodes report no progress"],
+  ])("%s", (_, received, text) => {
+    const changes = received.map((slotsReceived) => ({ ...JOIN, slotsDone: 20, slotsReceived }));
 
-    const line = lineOf(
-      { ...change, slotsDone: 900, slotsTotal: 1_000, elapsedMs: 9_000 },
-      { ...change, slotsDone: 200, slotsTotal: 1_000, elapsedMs: 9_000 },
-    );
-
-    expect(line).toBe(
-      "REHEARSING the next ring: n3 to enter; n1 to go; 1,100 of 2,000 slots copied, about 36.0 s left; waiting for n3",
-    );
+    expect(lineOf([{}, ...changes])).toBe(`CHANGING: still serving, adding n1; ${text}`);
   });
 
-  test("names no time before a node has copied a first slot", () => {
-    expect(lineOf({ phase: "settling", slotsTotal: 10, elapsedMs: 900 })).toBe(
-      "SETTLING into the new ring: 0 of 10 slots copied",
-    );
+  test("gives no figure before the new node has reported", () => {
+    expect(lineOf([{ ...JOIN, slotsReceived: 700, waitingFor: [N1] }])).toContain("; preparing;");
   });
 
-  test("tells of a change that only another node knows of yet", () => {
-    expect(lineOf({}, { phase: "settling", waitingFor: ["n1" as MemberId] })).toBe(
-      "SETTLING into the new ring: waiting for n1",
+  test("reports an enacted change until every node is safe", () => {
+    const line = "CHANGING: still serving, adding n1; comparing copies";
+
+    expect(lineOf([{ ...ENACTED, phase: "settling", waitingFor: [N1] }], DEGRADED)).toBe(
+      `${line}; waiting for n1`,
     );
+    expect(lineOf([ENACTED], DEGRADED)).toBe(line);
+    expect(lineOf([ENACTED])).toBeUndefined();
+  });
+
+  test.each<[string, Partial<ChangeStatus>, Partial<NodeStatus>]>([
+    ["a restart", { phase: "settling" }, DEGRADED],
+    ["an outage", {}, { isSafe: false, verdict: "UNAVAILABLE: x" }],
+    ["a death", {}, { members: [{ id: "n2", ringState: "active", liveness: "dead" } as MemberStatus] }],
+  ])("reports no planned change after %s", (_, change, status) => {
+    expect(lineOf([{ ...JOIN, slotsReceived: 20, ...change }], status)).toBe("COPYING to n0: 2 % copied");
   });
 });

@@ -293,3 +293,14 @@ describe("Heartbeats of a large cluster", () => {
     expect(pings.map(({ to }) => to)).not.toContain(longAgo);
   });
 });
+
+test("Heartbeats reports a slow round trip only while it lasts, and not for one stall", () => {
+  const { heartbeats } = makeHeartbeats();
+  const answer = (sentMs: number, tripMs: number) => {
+    heartbeats.pong(B, pong(sentMs, tripMs, {}), at(sentMs + tripMs));
+    return heartbeats.slowRoundTripMs(B);
+  };
+
+  expect([answer(0, 3_000), answer(2_800, 200), answer(3_050, 1)]).toEqual([undefined, undefined, undefined]);
+  expect([answer(4_000, 400), answer(5_500, 400), answer(6_000, 1)]).toEqual([undefined, 400, undefined]);
+});

@@ -60,7 +60,7 @@ describe("changeStatus", () => {
     ];
 
     const status = changeStatus(
-      inputOf(records, { preCopy: { slotsDone: 10, slotsTotal: 40, sinceMs: 3_000 } }),
+      inputOf(records, { preCopy: { slotsDone: 10, slotsReceived: 30, slotsTotal: 40, sinceMs: 3_000 } }),
     );
 
     expect(status).toEqual({
@@ -70,6 +70,7 @@ describe("changeStatus", () => {
       moving: [],
       waitingFor: ["d"],
       slotsDone: 10,
+      slotsReceived: 30,
       slotsTotal: 40,
       elapsedMs: 2_000,
     });
@@ -96,7 +97,7 @@ describe("changeStatus", () => {
   });
 
   test("tells of its own warming slots while it settles", () => {
-    const warming = { slotsDone: 1, slotsTotal: 4, sinceMs: 4_990 };
+    const warming = { slotsDone: 1, slotsReceived: 1, slotsTotal: 4, sinceMs: 4_990 };
 
     const status = changeStatus(inputOf([member("a"), member("b")], { warming }));
 

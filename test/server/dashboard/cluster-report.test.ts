@@ -177,3 +177,13 @@ describe("ClusterReports", () => {
     expect(asked.map(({ to, message }) => [to, message.kind])).toEqual([["n2", "report"]]);
   });
 });
+
+test("ClusterReports delivers a slow node's samples in the round after its late reply", async () => {
+  const { round } = await since(0);
+  answer();
+  nowMs += 1_000;
+
+  const { nodes } = await since(round);
+
+  expect(nodes.find(({ id }) => id === "n2")?.samples).toHaveLength(1);
+});
