@@ -903,13 +903,18 @@ async function startDrippingProxy(target: string, pieceBytes: number): Promise<s
     outbound.pipe(inbound);
     inbound.on("error", () => outbound.destroy());
     outbound.on("error", () => inbound.destroy());
-    for await (const chunk of inbound as AsyncIterable<Buffer>) {
-      for (let start = 0; start < chunk.length; start += pieceBytes) {
-        outbound.write(chunk.subarray(start, start + pieceBytes));
-        await new Promise(setImmediate);
+    try {
+      for await (const chunk of inbound as AsyncIterable<Buffer>) {
+        for (let start = 0; start < chunk.length; start += pieceBytes) {
+          outbound.write(chunk.subarray(start, start + pieceBytes));
+          await new Promise(setImmediate);
+        }
       }
+      outbound.end();
+    } catch {
+      // A client that closes with unread progress reports resets the connection.
+      outbound.destroy();
     }
-    outbound.end();
   });
   return listen(server);
 }
