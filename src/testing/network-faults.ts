@@ -56,7 +56,7 @@ export class NetworkFaults {
     return first !== second && first !== "none" && second !== "none";
   }
 
-  /** Whether nothing reaches the node, whoever sends it. */
+  /** Whether the node is isolated from both clients and other nodes. */
   isFullyIsolated(name: string): boolean {
     return this.#isolated.clients.has(name) && this.#isolated.nodes.has(name);
   }
