@@ -226,10 +226,10 @@ describe("NodeCore", () => {
   test("status counts a joining node's slots as received before they are compared", () => {
     const cluster = started(NAMES.slice(0, 3));
     let replies = 0;
-    cluster.isLost = (_from, to, kind) => to === "n4" && kind === "pulled" && ++replies > 12;
+    cluster.isLost = (_from, to, kind) => to === "n4" && kind === "pulled" && ++replies > 1;
 
     cluster.start("n4");
-    cluster.runUntil(() => replies > 12, 20_000);
+    cluster.runUntil(() => replies > 1, 20_000);
 
     const { slotsDone, slotsReceived, slotsTotal } = cluster.nodes.get("n4")!.core.status(cluster.now).change;
     expect(slotsReceived).toBeGreaterThan(slotsDone);
