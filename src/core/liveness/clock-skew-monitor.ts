@@ -100,9 +100,10 @@ export class ClockSkewMonitor {
 
   /**
    * The correction for this node's clock in ms; `undefined` if unknown. Normally this is the median skew of
-   * three or more clocks, because two clocks cannot show which one is wrong. One peer is enough in two cases:
+   * three or more clocks, because two clocks cannot show which one is wrong. One peer is enough in these cases:
    * - The two clocks agree, and either the ring has two members or the wait for a third clock has timed out.
    * - This node's clock jumped forward, and the peer agrees with the time before or after the jump.
+   * - This node is starting in a ring of two. It takes the earlier time, which expires nothing too soon.
    */
   #measuredMs(): number | undefined {
     const { time, heartbeats, clockSkewMsMax } = this.#parts;
@@ -113,8 +114,10 @@ export class ClockSkewMonitor {
     const skewsMs = heartbeats.skewsMs();
     const areTwoEnough = this.#ringSize() === 2 || (this.#hasWaited && !this.#isCompared);
     if (areTwoEnough && skewsMs.some((skewMs) => isNear(skewMs, 0))) return 0;
-    if (!time.isLeapUnresolved) return undefined;
-    return skewsMs.find((skewMs) => isNear(skewMs, 0) || isNear(skewMs, time.addedMs));
+    if (time.isLeapUnresolved)
+      return skewsMs.find((skewMs) => isNear(skewMs, 0) || isNear(skewMs, time.addedMs));
+    const isStartingInPair = this.#ringSize() === 2 && !this.#isCompared && !this.#hasWaited;
+    return isStartingInPair ? skewsMs.find((skewMs) => skewMs < 0) : undefined;
   }
 
   /**

@@ -156,6 +156,21 @@ describe("ClockSkewMonitor", () => {
     expect(makeWatch(2).watch.writeObstacle(at(0))).toBeUndefined();
   });
 
+  test.each([
+    ["the peer's time if its own clock is ahead", 0, -3_600_000, -3_600_000],
+    ["its own time if its clock is behind", 0, 3_600_000, 0],
+    ["its own time if it has run alone before", 200, -3_600_000, 0],
+  ])("in a ring of two, first uses %s", (_, roundsAlone, peerSkewMs, skewMs) => {
+    const { watch, measured, time } = makeWatch(2);
+    for (let round = 0; round < roundsAlone; round++) watch.review();
+
+    measured.skewsMs = [peerSkewMs];
+    watch.heard();
+    watch.review();
+
+    expect(time.at(at(100)).wallMs).toBe(at(100).wallMs + skewMs);
+  });
+
   describe("after its clock leapt forward by an hour", () => {
     const HOUR_MS = 3_600_000;
     const leapt = (ms: number) => ({ ...at(ms), wallMs: at(ms).wallMs + HOUR_MS });
