@@ -7,9 +7,9 @@
 // reply took beyond that was work or queueing on the two nodes, and the pause after it is a multiple of that
 // delay. So copying yields to a busy node, but is not slowed further by distance.
 //
-// Slots whose copies agree settle in bulk: after a reply with hardly any entries, the next pull is large and
-// follows at once. Until a slot has settled, its calls need quorums, which cost more than the comparison. One
-// digest for a range of slots would be smaller, but under load most ranges have a write in flight.
+// Slots whose copies agree cost a digest each, so one pull settles hundreds. Such pulls pause too: without the
+// pause they settle sooner, but double the latency of calls. One digest for a range of slots would be
+// smaller, but under load most ranges have a write in flight.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { PullReply } from "../messages/replicas.ts";
@@ -18,10 +18,8 @@ import type { KeyFingerprints } from "./key-fingerprints.ts";
 /** A pull asks for twice the slots that the last reply had room for, within these bounds. */
 const SLOTS_MIN = 4;
 const SLOTS_MAX = 256;
-/** The size of a pull while the copies agree: the protocol's limit. */
-const BULK_SLOTS_MAX = 1_024;
-/** The copies count as agreeing if a complete reply has at least this many slots for each entry. */
-const BULK_SLOTS_PER_ENTRY = 4;
+/** Only slots that clients wait for make a pull this large: the protocol's limit. */
+const AWAITED_SLOTS_MAX = 1_024;
 /** The pause after a reply, as a multiple of its delay. Storing the entries uses up about half of it. */
 const PAUSE_PER_DELAY = 2;
 /** A longer pause would answer a stall rather than load. */
@@ -91,7 +89,6 @@ export class PullQueue {
   #slotsUseful = SLOTS_MAX;
   /** Whether the last reply had no room for all requested slots. */
   #wasFull = false;
-  #isAgreeing = false;
   #quickestMs = Number.POSITIVE_INFINITY;
 
   /** @param isUrgent Whether client requests are waiting for the slot. */
@@ -144,7 +141,7 @@ export class PullQueue {
     // A reply ends when it is full, so other slots with much data would crowd out the awaited ones. But light
     // pulls stay whole: under steady load some slot is always awaited, and the others would never be reached.
     const front = this.isAwaited ? this.#bringForward() : 0;
-    const useful = this.#isAgreeing ? this.#slotsUseful : Math.min(slotsMax, this.#slotsUseful);
+    const useful = Math.min(slotsMax, this.#slotsUseful);
     // The first pull is small, to measure the round-trip time.
     const wanted = this.#quickestMs === Number.POSITIVE_INFINITY ? SLOTS_MIN : useful;
     const sizeMax = front > 0 && this.#wasFull ? front : Math.max(front, wanted);
@@ -152,7 +149,7 @@ export class PullQueue {
     const head = this.#head;
     const first = todo[head]!;
     const isUrgent = this.#isUrgent(first);
-    const endMax = Math.min(todo.length, head + Math.min(BULK_SLOTS_MAX, sizeMax));
+    const endMax = Math.min(todo.length, head + Math.min(AWAITED_SLOTS_MAX, sizeMax));
     let end = head + 1;
     while (end < endMax && (end < head + front || this.#isUrgent(todo[end]!) === isUrgent)) end++;
     const slots = todo.slice(head, end).sort((a, b) => a - b);
@@ -191,21 +188,14 @@ export class PullQueue {
   }
 
   /** Sizes the next pull after a reply. Returns the pause that is due if clients are served. */
-  answered(
-    { slots, sentMs }: Asked,
-    { slotsDone, entries }: Pick<PullReply, "slotsDone" | "entries">,
-    nowMs: number,
-  ): number {
+  answered({ slots, sentMs }: Asked, { slotsDone }: Pick<PullReply, "slotsDone">, nowMs: number): number {
     this.asked = undefined;
     this.#wasFull = slotsDone < slots.length;
-    this.#isAgreeing = !this.#wasFull && entries.length * BULK_SLOTS_PER_ENTRY <= slotsDone;
     this.#slotsUseful = Math.max(this.#wasFull ? SLOTS_MIN : this.#slotsUseful, 2 * slotsDone);
     const tookMs = nowMs - sentMs;
     this.#quickestMs = Math.min(this.#quickestMs, tookMs);
     // Timers round up to whole milliseconds.
-    return this.#isAgreeing
-      ? 0
-      : Math.min(PAUSE_MS_MAX, Math.floor(PAUSE_PER_DELAY * (tookMs - this.#quickestMs)));
+    return Math.min(PAUSE_MS_MAX, Math.floor(PAUSE_PER_DELAY * (tookMs - this.#quickestMs)));
   }
 
   #forgetPartial(): void {

@@ -3,10 +3,6 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId, Slot } from "../../../src/base/ids.ts";
 import { PullQueue } from "../../../src/core/repair/pull-queue.ts";
-import { SLOTS_MAX } from "../../../src/wire/limits.ts";
-import { entry } from "../fixture.ts";
-
-const ENTRIES = Array.from({ length: 300 }, () => entry({}));
 
 function makeSource(slots: number): PullQueue {
   const source = new PullQueue("a" as MemberId);
@@ -24,11 +20,11 @@ function sourceWith(slots: readonly number[], isUrgent?: (slot: Slot) => boolean
 function exchange(
   source: PullQueue,
   nowMs: number,
-  { slotsDone = Number.POSITIVE_INFINITY, tookMs = 1, entries = ENTRIES },
+  { slotsDone = Number.POSITIVE_INFINITY, tookMs = 1 },
 ): number {
   const slots = source.next();
   const done = Math.min(slotsDone, slots.length);
-  source.answered({ id: 1, slots, sentMs: nowMs - tookMs }, { slotsDone: done, entries }, nowMs);
+  source.answered({ id: 1, slots, sentMs: nowMs - tookMs }, { slotsDone: done }, nowMs);
   source.taken(done);
   return slots.length;
 }
@@ -40,16 +36,6 @@ describe("PullQueue", () => {
     const asked = [1, 2, 3].map((ms) => exchange(source, ms, {}));
 
     expect(asked).toEqual([4, 256, 256]);
-  });
-
-  test("next doubles the pulls up to the protocol's limit while the copies agree", () => {
-    const source = makeSource(8_000);
-
-    const asked = [0, 9, 9, 0, 300, 0].map((count, ms) =>
-      exchange(source, ms, { entries: ENTRIES.slice(0, count) }),
-    );
-
-    expect(asked).toEqual([4, 256, 512, SLOTS_MAX, SLOTS_MAX, 256]);
   });
 
   test("next asks for twice the slots that a full reply had room for", () => {
@@ -99,11 +85,7 @@ describe("PullQueue", () => {
   test.each([0, 50])("answered leaves a round-trip time of %i ms out of the pause", (roundTripMs) => {
     const source = makeSource(100);
     const pauseOf = (workMs: number) =>
-      source.answered(
-        { id: 1, slots: source.next(), sentMs: 0 },
-        { slotsDone: 1, entries: ENTRIES },
-        roundTripMs + workMs,
-      );
+      source.answered({ id: 1, slots: source.next(), sentMs: 0 }, { slotsDone: 1 }, roundTripMs + workMs);
 
     expect([0, 3, 40].map(pauseOf)).toEqual([0, 6, 80]);
   });
@@ -127,7 +109,7 @@ describe("a slot that a request is waiting for", () => {
     source.asked = inFlight;
 
     source.promote(1_500 as Slot);
-    source.answered(inFlight, { slotsDone: 3, entries: ENTRIES }, 1);
+    source.answered(inFlight, { slotsDone: 3 }, 1);
     source.taken(3);
 
     expect(source.next()).toEqual([1_500]);

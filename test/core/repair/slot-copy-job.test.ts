@@ -331,7 +331,7 @@ describe("SlotCopyJob", () => {
   test.each([
     ["a planned copy", { isPlanned: true }, 16],
     ["a restore", {}, 16],
-    ["copies that agree", { isSame: true }, 0],
+    ["copies that agree", { isSame: true }, 16],
     ["a pre-copy with a source down", { isPreCopy: true, isDown: true }, 16],
     ["a slot without a quorum", { isPlanned: true, isUrgent: () => true }, 0],
     ["an idle source", { isPlanned: true, isIdle: true }, 0],
@@ -351,7 +351,7 @@ describe("SlotCopyJob", () => {
     expect(isSent ? 0 : copy.deadline() - at(10).monoMs).toBe(pauseMs);
   });
 
-  test("advance settles all slots in few pulls, and fetches the one entry that only the second source has", () => {
+  test("advance compares 256 slots in a pull, and fetches the one entry that only the second source has", () => {
     const { copy, node, store, pulls, advance } = makeCopy({ slots: allSlots() });
     node("c").store.merge(SLOT, entry({ version: version(2) }), at(1).wallMs);
     for (let ms = 0; ms < 32; ms++) copy.pump(at(ms));
@@ -360,7 +360,7 @@ describe("SlotCopyJob", () => {
 
     expect(copy.isDone).toBe(true);
     expect(store.peek(SLOT, "k")?.version).toBe(version(2));
-    expect(pulls.length).toBeLessThan(40);
+    expect(pulls.length).toBe(2 * (1 + allSlots().length / 256));
   });
 
   test("advance passes a lost source's slots on in several steps", () => {
