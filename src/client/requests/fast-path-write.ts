@@ -78,9 +78,21 @@ export class FastPathWrite {
     return this.isSettled && this.waiting === 0;
   }
 
-  /** Whether these replicas are a majority that includes the first. There are at most three. */
-  isQuorum(bits: number): boolean {
-    return (bits & FIRST) !== 0 && 1 + ((bits >> 1) & 1) + ((bits >> 2) & 1) >= majorityOf(this.links.length);
+  /** Whether a majority of in-sync replicas has the write, and so does the first replica, in sync or not. */
+  get isAcknowledged(): boolean {
+    return this.#succeedsWith(0);
+  }
+
+  /** Whether the acks that are still due can complete this round. */
+  get maySucceed(): boolean {
+    return this.#succeedsWith(this.waiting);
+  }
+
+  #succeedsWith(furtherAcks: number): boolean {
+    const bits = this.counted | furtherAcks;
+    // There are at most three replicas.
+    const count = (bits & 1) + ((bits >> 1) & 1) + (bits >> 2);
+    return ((this.stored | furtherAcks) & FIRST) !== 0 && count >= majorityOf(this.links.length);
   }
 
   /** The link's bit; 0 if the latest round was not sent on the link. */

@@ -1,7 +1,7 @@
 // Fast path for plain sets (direct writes): the client assigns the version, sends the write to all replicas
 // of the key at once, and counts their acks. This takes one round trip instead of a coordinator's two.
 //
-//   sent to all --> a quorum (including the first replica) acks: success --> all have acked: done
+//   sent to all --> a quorum and the first replica ack: success --> all have acked: done
 //              |--> refused while the ring changes: send the same version again, under the new ring
 //              \--> anything else: retry the same operation through a coordinator
 //
@@ -18,7 +18,7 @@
 //
 // Invariants:
 // 1. Nothing is acknowledged without the key's first replica, because that replica answers reads without
-//    asking the others.
+//    asking the others. If it is still copying the slot, it must store the write, but is not in the quorum.
 // 2. Acks are accepted only within {@link FAST_PATH_MS} of sending. A replica that restarts in between
 //    stays out of quorums for longer than that (`core/replica/paxos-promises.ts`).
 // 3. If a replica may have missed a write, the client tells a replica that has the write. Replicas track each
@@ -200,7 +200,7 @@ export class FastPathWrites {
       const link = member === undefined ? undefined : table.get(member.address);
       if (link?.phase !== "up" || !link.isResponsive || !link.can(DIRECT)) return undefined;
       // A replica that is still copying stores the write, but the quorum must do without it.
-      const isSpare = index > 0 && member?.ringState === "warming" && member.liveness === "alive";
+      const isSpare = member?.ringState === "warming" && member.liveness === "alive";
       if (isSpare ? spare-- === 0 : !view.isHealthy(id)) return undefined;
       const isFree = index === 0 ? link.hasRoom(bytes) && !link.isEjected(nowMs) : link.hasRoomAside(bytes);
       if (!isFree) return undefined;
@@ -302,12 +302,12 @@ export class FastPathWrites {
   }
 
   #progress(set: FastPathWrite, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
-    if (set.isQuorum(set.counted)) {
+    if (set.isAcknowledged) {
       this.#settle(set);
       this.#circuitBreaker.succeeded(set.sentMs);
       const result = { kind: "written", id: set.id, outcome: true } as const;
       out.push({ kind: "settle", callId: set.input.callId, result, address: set.links[0]!.address });
-    } else if (!set.isQuorum(set.counted | set.waiting)) {
+    } else if (!set.maySucceed) {
       // After a rejection that every replica will repeat, await all replies. The caller's error can then say
       // that no replica stored the write.
       if (set.isDenied && set.waiting !== 0) return;
@@ -344,7 +344,7 @@ export class FastPathWrites {
   #endRound(set: FastPathWrite): void {
     this.#parts.table.delete(set.id);
     if (set.stored === set.all) return;
-    const isDone = set.isQuorum(set.counted);
+    const isDone = set.isAcknowledged;
     // Some replica may lack the write. Ask each replica that may have stored the write to send it to the
     // others. If a quorum has acknowledged the write, asking one replica of that quorum is enough.
     const holding = isDone ? set.stored : set.all & ~set.refused;
@@ -378,7 +378,9 @@ export class FastPathWrites {
   #resend(set: FastPathWrite, now: Now, out: ClientEffect[]): void {
     const links = this.#linksFor(slotOfKey(set.entry.key), set.bytes, now.monoMs);
     if (links === undefined) {
-      this.#giveUp(set, now, out);
+      // The link to a new replica may still be opening.
+      if (this.#mayResend(set, now)) this.#checkAt(set, now.monoMs + ASK_AGAIN_MS);
+      else this.#giveUp(set, now, out);
       return;
     }
     this.#parts.counts.retries++;

@@ -314,7 +314,8 @@ describe("ClientCore with sets of its own", () => {
 
   test.each([
     [[2], 0],
-    [[0], 1],
+    [[0], 0],
+    [[0, 1], 1],
     [[1, 2], 1],
   ])("set with the replicas %j still copying goes to %i coordinators", (warming, coordinators) => {
     const harness = connected();
@@ -327,6 +328,26 @@ describe("ClientCore with sets of its own", () => {
     harness.advance(20);
 
     expect(writesIn(harness)).toHaveLength(coordinators);
+  });
+
+  test.each([
+    ["succeeds when both others have it too", 0, 0, true],
+    ["waits for both others", 0, undefined, false],
+    ["waits for that replica", undefined, 0, false],
+  ])("set whose first replica is still copying the slot %s", (_, firstMs, thirdMs, isDone) => {
+    const harness = connected();
+    const [first, , third] = harness.replicasOf("k") as [ScriptedNode, ScriptedNode, ScriptedNode];
+    first.answer = ({ id }) =>
+      firstMs === undefined
+        ? undefined
+        : { kind: "replicated", id, status: "stored", counts: false, heldVersion: 0 };
+    third.answer = () => thirdMs;
+
+    const callId = harness.set("k");
+    harness.advance(20);
+
+    expect(harness.settled.has(callId)).toBe(isDone);
+    expect(writesIn(harness)).toEqual([]);
   });
 
   test("set returns to the fast path at once when a new ring explains a rejection", () => {
@@ -380,6 +401,26 @@ describe("ClientCore with sets of its own", () => {
 
     const [before, after] = requestsTo(first, "replicate");
     expect(after).toMatchObject({ entry: before!.entry, ringId: harness.topology().ringId });
+    expect(harness.result(callId)).toMatchObject({ kind: "written" });
+    expect(writesIn(harness)).toEqual([]);
+  });
+
+  test("set waits for the link to a new replica when it was refused for the old ring", () => {
+    const harness = connected({ nodes: 4 });
+    const [joining, second] = harness.replicasOf("k") as [ScriptedNode, ScriptedNode];
+    harness.nodes.splice(harness.nodes.indexOf(joining), 1);
+    harness.pushTopology(second);
+    harness.advance(1_000);
+    harness.nodes.push(joining);
+    joining.delayMs = 20;
+    second.answer = refuse("ring");
+    harness.pushTopology(second);
+    const callId = harness.set("k");
+    harness.advance(5);
+
+    second.answer = () => 0;
+    harness.advance(150);
+
     expect(harness.result(callId)).toMatchObject({ kind: "written" });
     expect(writesIn(harness)).toEqual([]);
   });
