@@ -199,8 +199,10 @@ export class FastPathWrites {
       const member = view.member(id);
       const link = member === undefined ? undefined : table.get(member.address);
       if (link?.phase !== "up" || !link.isResponsive || !link.can(DIRECT)) return undefined;
-      // A replica that is still copying stores the write, but the quorum must do without it.
-      const isSpare = member?.ringState === "warming" && member.liveness === "alive";
+      // A replica that is still copying stores the write, but the quorum must do without it. A first replica
+      // that has just restarted is slow, and a coordinator waits only briefly for it.
+      const isCopying = member?.ringState === "warming" && member.liveness === "alive";
+      const isSpare = isCopying && (index > 0 || this.#isRingChanging(nowMs));
       if (isSpare ? spare-- === 0 : !view.isHealthy(id)) return undefined;
       const isFree = index === 0 ? link.hasRoom(bytes) && !link.isEjected(nowMs) : link.hasRoomAside(bytes);
       if (!isFree) return undefined;
@@ -214,8 +216,8 @@ export class FastPathWrites {
   }
 
   /** Whether some nodes may still have another ring than this client. */
-  #isRingChanging(now: Now): boolean {
-    return now.monoMs - this.#ringChangedMs < FAST_PATH_MS;
+  #isRingChanging(nowMs: number): boolean {
+    return nowMs - this.#ringChangedMs < FAST_PATH_MS;
   }
 
   /** Updates the estimate of the cluster's wall clock from a heartbeat reply. */
@@ -247,7 +249,7 @@ export class FastPathWrites {
       set.refused |= bit;
       set.mayResend &&= message.status === "ring";
       if (message.status === "newer") this.#contest(set.entry.key, message.heldVersion, now);
-      else if (!this.#isRingChanging(now)) this.#circuitBreaker.failed(set.sentMs, now.monoMs);
+      else if (!this.#isRingChanging(now.monoMs)) this.#circuitBreaker.failed(set.sentMs, now.monoMs);
     }
     this.#answered(set, link, FAILED, now, out);
     return true;
@@ -320,7 +322,7 @@ export class FastPathWrites {
   #mayResend(set: FastPathWrite, now: Now): boolean {
     return (
       set.mayResend &&
-      this.#isRingChanging(now) &&
+      this.#isRingChanging(now.monoMs) &&
       now.monoMs - Math.max(set.sentMs, this.#ringChangedMs) < SILENCE_MS
     );
   }

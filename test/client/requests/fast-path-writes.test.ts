@@ -314,8 +314,7 @@ describe("ClientCore with sets of its own", () => {
 
   test.each([
     [[2], 0],
-    [[0], 0],
-    [[0, 1], 1],
+    [[0], 1],
     [[1, 2], 1],
   ])("set with the replicas %j still copying goes to %i coordinators", (warming, coordinators) => {
     const harness = connected();
@@ -410,15 +409,18 @@ describe("ClientCore with sets of its own", () => {
     const [joining, second] = harness.replicasOf("k") as [ScriptedNode, ScriptedNode];
     harness.nodes.splice(harness.nodes.indexOf(joining), 1);
     harness.pushTopology(second);
-    harness.advance(1_000);
+    harness.advance(5);
+    harness.disconnect(joining);
+    harness.advance(5_000);
+    for (const node of harness.nodes) node.answer = refuse("ring");
     harness.nodes.push(joining);
-    joining.delayMs = 20;
-    second.answer = refuse("ring");
+    joining.ringState = "warming";
+    joining.dialMs = 50;
     harness.pushTopology(second);
     const callId = harness.set("k");
     harness.advance(5);
 
-    second.answer = () => 0;
+    for (const node of harness.nodes) node.answer = () => 0;
     harness.advance(150);
 
     expect(harness.result(callId)).toMatchObject({ kind: "written" });
