@@ -75,6 +75,9 @@ const noCompression = replacing(
   'module.exports = { extensionName: "permessage-deflate" };',
 );
 
+/** Only the simulator listens to marks. */
+const noMarks = replacing(/base[\\/]marks\.ts$/, "export function mark() {}");
+
 const ADAPTERS = readdirSync(join(ROOT, "src", "adapters"))
   .filter((file) => file.endsWith(".ts"))
   .map((file) => `src/adapters/${file}`);
@@ -187,6 +190,7 @@ async function buildForNode(page: Page): Promise<void> {
     programFile(/worker-source\.ts$/, { name: "threadProgram", file: "lua-thread.cjs" }),
     programFile(/host-program\.ts$/, { name: "hostProgram", file: "local-cache.cjs" }),
     pageInPlace(page),
+    noMarks,
   ];
   const inMemory = { outdir: OUT, outExtension: { ".js": ".cjs" }, write: false } as const;
   const [library, thread] = await Promise.all([
@@ -289,7 +293,7 @@ async function buildSelfContained(page: Page): Promise<Metafile["inputs"]> {
   // The background process has no `node_modules`, so all dependencies are built in.
   const host = await build({
     ...{ ...program, entryPoints: [HOST_MAIN], external: [...WS_ADDONS, "msgpackr-extract"] },
-    plugins: [replacing(/worker-source\.ts$/, threadSource), pageInPlace(page)],
+    plugins: [replacing(/worker-source\.ts$/, threadSource), pageInPlace(page), noMarks],
   });
   const quality = { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } };
   const packedHost = brotliCompressSync(host.outputFiles[0]!.contents, quality).toString("base64");
@@ -301,6 +305,7 @@ export const hostProgram = () => brotliDecompressSync(Buffer.from("${packedHost}
       builtinImports,
       smallClient,
       noCompression,
+      noMarks,
       replacing(/worker-source\.ts$/, threadSource),
       replacing(/host-program\.ts$/, hostSource),
       pageInPlace(page),
