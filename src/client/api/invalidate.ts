@@ -7,10 +7,13 @@ import { tagChecksumOf } from "../../core/shared/entry-metadata.ts";
 import type { CallLimits, ClientDriver } from "../client-driver.ts";
 import { outcomeIn } from "../waiters.ts";
 
+/** A node refuses a version that is too old, or was chosen before its restart. A new one then helps. */
+const VERSIONS_MAX = 3;
+
 const encoder = new TextEncoder();
 
 export async function invalidate(
-  driver: ClientDriver,
+  driver: Pick<ClientDriver, "call" | "hashes" | "hold">,
   { tags, prefixes }: Readonly<Record<"tags" | "prefixes", readonly string[]>>,
   callLimits: CallLimits,
 ): Promise<void> {
@@ -20,13 +23,14 @@ export async function invalidate(
   const upTo = (version: number) => driver.call({ kind: "invalidateUpTo", ...rules, version }, limits);
   const release = driver.hold();
   try {
-    const version = Number(outcomeIn(await upTo(0)));
-    await driver.call({ kind: "invalidateTags", ...rules, checksums, version }, limits).catch((error) => {
-      if (!isUnsupported(error)) throw error;
-      return upTo(version);
-    });
-  } catch (error) {
-    if (!isUnsupported(error)) throw error;
+    for (let count = 0; count < VERSIONS_MAX; count++) {
+      const reply = await unlessUnsupported(upTo(0));
+      if (reply === undefined) break;
+      const version = Number(outcomeIn(reply));
+      const request = { kind: "invalidateTags", ...rules, checksums, version } as const;
+      if (await unlessUnsupported(driver.call(request, limits))) return;
+      if (await unlessUnsupported(upTo(version))) return;
+    }
     // Older nodes do not support the `invalidateUpTo` request, so fall back to a single `invalidateAll`.
     await driver.call({ kind: "invalidateAll", ...rules }, limits);
   } finally {
@@ -34,6 +38,9 @@ export async function invalidate(
   }
 }
 
-function isUnsupported(error: unknown): boolean {
-  return error instanceof CacheError && error.code === "ERR_UNSUPPORTED";
+function unlessUnsupported<Reply>(call: Promise<Reply>): Promise<Reply | undefined> {
+  return call.catch((error: unknown) => {
+    if (error instanceof CacheError && error.code === "ERR_UNSUPPORTED") return undefined;
+    throw error;
+  });
 }

@@ -69,7 +69,7 @@ export class BulkRemovals {
       return;
     }
     if (request.kind !== "invalidateAll" && !this.#isPlausible(request.version, now)) {
-      // After this error the client retries with `invalidateAll`, for which the node picks a valid version.
+      // After this error the client fetches another version, and at last sends `invalidateAll`.
       const message = "Cannot invalidate: the request's timestamp is too far ahead of this node's clock";
       this.#requestContext.replies.fail(replyTo, "ERR_UNSUPPORTED", message, { elsewhere: false });
       return;
