@@ -235,8 +235,12 @@ export function drawSettingsPlan(seed: number): SwarmPlan {
   ])!;
   const plan = draw(seed);
   const durationMs = 5_000 + chance.below(7_000);
-  // A longer outage would let both sides of a partition serve, which `split-brain` tests.
-  const endMs = settings.recover === "always" ? 7_000 : Number.POSITIVE_INFINITY;
+  // Quick evictions are for rings in which they cannot remove more copies than writes survive.
+  const membership = settings.replicas > 1 ? plan.membership : {};
+  // A longer outage would let both sides of a partition serve, which `split-brain` tests. Quick evictions
+  // shorten the membership lease, and so the wait for a recovery, by 3 s.
+  const outageMsMax = membership.deadGraceMs === undefined ? 7_000 : 4_000;
+  const endMs = settings.recover === "always" ? outageMsMax : Number.POSITIVE_INFINITY;
   // The run is short, so its faults come twice as often.
   const faults = drawFaults(seed, 2 * Math.min(durationMs, endMs)).map((fault) => ({
     ...fault,
@@ -247,8 +251,7 @@ export function drawSettingsPlan(seed: number): SwarmPlan {
     settings,
     // A ring may have fewer nodes than replicas.
     nodes: Math.max(2, settings.replicas + chance.pick([-1, 0, 0, 1, 2])!),
-    // Quick evictions are for rings in which they cannot remove more copies than writes survive.
-    membership: settings.replicas > 1 ? plan.membership : {},
+    membership,
     workload: {
       ...plan.workload,
       pauseMs: Math.max(plan.workload.pauseMs, plan.workload.burst > 0 ? 0 : 20),
