@@ -65,6 +65,8 @@ interface MissedWrite {
 
 interface Hint extends MissedWrite {
   readonly storedMs: number;
+  /** The key's replicas when the hint was stored or last sent. */
+  replicas: readonly MemberId[];
   /** When the hint was last sent; -Infinity when it is not in flight. */
   sentMs: number;
   /** When {@link HintedHandoff.sendBase} last sent the entry. */
@@ -159,7 +161,9 @@ export class HintedHandoff {
     const isOver = this.#bytes + bytes > 4 * hintBytesPerTargetMax;
     // Hints share the store's memory budget. `reserve` fails if they would take too large a part of it.
     if (isFull || isOver || !this.#parts.store.reserve(this.#bytes + bytes)) return false;
-    target.hints.set(hint.key, { storedMs: now.monoMs, sentMs: Number.NEGATIVE_INFINITY, ...hint, version });
+    const replicas = this.#parts.view.ring?.preferenceList(hint.slot) ?? [];
+    const sentMs = Number.NEGATIVE_INFINITY;
+    target.hints.set(hint.key, { storedMs: now.monoMs, replicas, sentMs, ...hint, version });
     target.bytes += bytes;
     this.#bytes += bytes;
     this.#parts.outbox.event({ type: "hintStored", target: member });
@@ -291,6 +295,7 @@ export class HintedHandoff {
     for (const hint of target.hints.values()) {
       if (target.inFlight.size >= inFlightMax) break;
       if (now.monoMs - hint.sentMs <= REPLAY_TIMEOUT_MS) continue;
+      this.#hintNewReplicas(hint, ring.preferenceList(hint.slot), now);
       const entry = this.#parts.store.peek(hint.slot, hint.key);
       if (entry === undefined || !ring.isReplica(hint.slot, member)) {
         this.#remove(target, hint.key);
@@ -303,6 +308,15 @@ export class HintedHandoff {
       this.#parts.outbox.peer(member, this.#messageWith(entry, { id, ringId: ring.id }));
     }
     this.#maybeForget(member, target);
+  }
+
+  /** A replica that was added since the write may have copied the slot only from members that missed it. */
+  #hintNewReplicas(hint: Hint, replicas: readonly MemberId[], now: Now): void {
+    const { key, slot, version, replicas: earlier } = hint;
+    hint.replicas = replicas;
+    for (const member of replicas)
+      if (member !== this.#parts.view.self && !earlier.includes(member))
+        this.add(member, { key, slot, version }, now);
   }
 
   #messageWith(entry: Entry, ids: Pick<Replicate, "id" | "ringId">): Replicate | Decide {

@@ -45,6 +45,19 @@ describe("Hints", () => {
     ]);
   });
 
+  test("replay also sends the key to a replica that was added since the write", () => {
+    const { hints, view, usable, outbox } = withHints(["k"]);
+    Object.assign(view, { ring: makeFixture(hashes, ["a", "b", "d"]).ring });
+    usable.add(TARGET).add("d");
+
+    hints.replay(at(20));
+
+    expect(sent(outbox.take())).toMatchObject([
+      [TARGET, { entry: { key: "k" } }],
+      ["d", { entry: { key: "k" } }],
+    ]);
+  });
+
   test("sends the operation IDs of a batched version, so that the target recognises their retries", () => {
     const { hints, usable, outbox, acceptor, store } = withHints([]);
     const operations = [1, 2].map((opSeq) => ({ opClient: 7, opSeq, attempt: 1, number: opSeq }));
