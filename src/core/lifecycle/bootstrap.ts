@@ -16,7 +16,7 @@ import { isInRing } from "../messages/members.ts";
 import type { NodeCoreOptions } from "../options.ts";
 import type { Probation } from "../rebalance/probation.ts";
 import { forgetSlot, forgettingVersion } from "../replica/clear-after-majority-loss.ts";
-import { RING_MEMBERS_MAX } from "../ring/ring.ts";
+import { RING_MEMBERS_MAX, type Ring } from "../ring/ring.ts";
 import type { DiscoveryResult, NodeIdentity, Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
 import { hasSeedMajority } from "./founding-rules.ts";
@@ -54,6 +54,8 @@ interface FormerCluster {
   readonly addresses: readonly string[];
   /** Until then this node waits for its previous cluster. Afterwards it may found or join another. */
   readonly awaitedUntilMs: number;
+  /** The ring that this node was about to join when it lost contact. */
+  joinedRing?: Ring | undefined;
 }
 
 /** Holds the cluster ID, and bootstraps a new cluster or abandons a dead one. */
@@ -128,6 +130,7 @@ export class Bootstrap {
     this.#id = id;
     this.#wasRefused = false;
     this.#parts.loaded.belongTo(id);
+    if (id === this.#former?.id) this.#parts.cluster.resumeJoin(this.#former.joinedRing);
     this.#emitBootstrapped(false);
   }
 
@@ -147,7 +150,7 @@ export class Bootstrap {
     }
     if (!cluster.membership.isClusterDead || now.monoMs < this.#mayLeaveAtMs) return;
     this.#mayLeaveAtMs = now.monoMs + OVER_SPACING_MS;
-    this.#noteFormer(this.#id, cluster.membership.possiblyLiveAddresses, now);
+    this.#noteFormer(this.#id, cluster.membership.possiblyLiveAddresses, now).joinedRing = cluster.ring;
     this.#id = "";
     outbox.effects.push({ kind: "unlink" });
     const seeds = [...options.seeds, ...cluster.membership.possiblyLiveAddresses];
@@ -266,12 +269,13 @@ export class Bootstrap {
     this.#parts.outbox.effects.push({ kind: "unlink", hasClients: true });
   }
 
-  #noteFormer(id: string, addresses: readonly string[], now: Now): void {
+  #noteFormer(id: string, addresses: readonly string[], now: Now): FormerCluster {
     const ringSize = this.#parts.cluster.ringMemberIds().length;
     const { loaded, options } = this.#parts;
     // The node that stopped last has the only data that can be kept, so it is worth a longer wait.
     const waitMs = loaded.stop === "outlived" ? options.membership.deadGraceMs : FORMER_MS_MAX;
     this.#former = { id, ringSize, addresses, awaitedUntilMs: now.monoMs + waitMs };
+    return this.#former;
   }
 
   /**

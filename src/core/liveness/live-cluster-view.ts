@@ -105,6 +105,8 @@ export class LiveClusterView implements ClusterView {
   #ring: Ring | undefined;
   #previousRing: Ring | undefined;
   #olderRingId: RingId | undefined;
+  /** Set by {@link resumeJoin}, until the next ring. */
+  #ringBeforeJoin: Ring | undefined;
   /** Whether to stay connected to members that just left. They may know if a retried write was applied. */
   #needsFormers = false;
   /** Members that restarted recently. Each stays here until some time after it has recopied its data. */
@@ -409,6 +411,14 @@ export class LiveClusterView implements ClusterView {
   }
 
   /**
+   * This node was joining `ring`, lost contact, and has found the same cluster again. If it was added
+   * meanwhile, it must copy its slots from their replicas in that ring, which a restarted member would not.
+   */
+  resumeJoin(ring: Ring | undefined): void {
+    this.#ringBeforeJoin = ring;
+  }
+
+  /**
    * Rejoins under a new generation (boot number), after an eviction or to change clusters: as the founder of
    * a new cluster, or by joining the one at `seed`. An evicted node keeps its data until it is back in the
    * ring, because it may hold the last copy of an acknowledged write.
@@ -453,6 +463,7 @@ export class LiveClusterView implements ClusterView {
     this.#forgetAnswers();
     this.#previousRing = undefined;
     this.#olderRingId = undefined;
+    this.#ringBeforeJoin = undefined;
     this.#seen = new Map();
     this.#listener.ringForgotten(now);
     this.#membership = this.#newMembership(boot, now);
@@ -504,7 +515,8 @@ export class LiveClusterView implements ClusterView {
     const ring = this.#ringOf(records.filter(({ ringState }) => isInRing(ringState)));
     if (ring === undefined || ring.id === this.#ring?.id) return;
     this.#olderRingId = this.#previousRing?.id === ring.id ? undefined : this.#previousRing?.id;
-    this.#previousRing = this.#ring;
+    this.#previousRing = this.#ring ?? (ring.has(this.self) ? this.#ringBeforeJoin : undefined);
+    this.#ringBeforeJoin = undefined;
     this.#needsFormers = true;
 
     this.#ring = ring;

@@ -15,7 +15,7 @@ import { hotKeys } from "./hot-keys.ts";
 import { INVALIDATION_SCENARIOS } from "./invalidation.ts";
 import { lateRetries } from "./late-retries.ts";
 import { LATE_SNAPSHOT_SCENARIOS } from "./late-snapshots.ts";
-import { evictedWhileCopying, joinAndLeave, stoppedTwin, twin } from "./membership.ts";
+import { cutOffWhileJoining, evictedWhileCopying, joinAndLeave, stoppedTwin, twin } from "./membership.ts";
 import { mixedVersions, recentVersions } from "./mixed-versions.ts";
 import { nearest } from "./nearest.ts";
 import { overlap } from "./overlap.ts";
@@ -80,6 +80,7 @@ export const SCENARIOS: readonly Scenario[] = [
   sleep,
   joinAndLeave,
   evictedWhileCopying,
+  cutOffWhileJoining,
   ringChanges,
   uneven,
   twin,

@@ -83,6 +83,32 @@ export const evictedWhileCopying: Scenario = {
   },
 };
 
+export const cutOffWhileJoining: Scenario = {
+  name: "cut-off-while-joining",
+  title:
+    "A new node is cut off just as it is added, and takes the cluster for dead: no key is lost, even with one replica.",
+  run(make, seed) {
+    const world = make({ node: { replicas: 1 + ((seed - 1) % 3) } });
+    world.bootCluster(3);
+    const reader = world.startClient("c1");
+    loadKeys(world, reader, KEYS);
+    world.startWorkload({ callers: 2 });
+    world.onEvent = (_, event) => {
+      if (event.type !== "memberRingState" || event.ringState !== "warming") return;
+      world.onEvent = () => {};
+      world.cut(["n4"], ["n1", "n2", "n3", "c1"]);
+    };
+    const joining = world.startNode("n4");
+
+    world.await("n4 to be added", () => world.node("n1").view?.ring?.members.length === 4, 60_000);
+    world.await("n4 to look for a cluster", () => joining.view?.ring === undefined, 60_000);
+    finish(world);
+
+    const [missing] = readLoadedKeys(world, reader, { count: KEYS, read: "one" });
+    if (missing !== undefined) throw new Violation("present keys are found", describeRecorded(missing));
+  },
+};
+
 export const twin: Scenario = {
   name: "twin",
   title:
