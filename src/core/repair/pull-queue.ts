@@ -25,21 +25,11 @@ const PAUSE_PER_DELAY = 2;
 /** A longer pause would answer a stall rather than load. */
 const PAUSE_MS_MAX = 100;
 
-/** The bounds on the work in one turn of the event loop. */
-export interface Pace {
-  /** The most pulls in flight, over all sources. A pull that a client waits for is exempt. */
-  readonly pullsMax: number;
-  readonly slotsMax: number;
-}
-
 /**
- * A pre-copy is the slowest, even for a dead member, because all nodes may copy and be copied from at once.
+ * The most pulls in flight, over all sources. A pull that a client waits for is exempt. A pre-copy is the
+ * slowest, even for a dead member, because all nodes may copy and be copied from at once.
  */
-export const PACES: Readonly<Record<"preCopy" | "serving" | "unthrottled", Pace>> = {
-  preCopy: { pullsMax: 1, slotsMax: SLOTS_MAX / 4 },
-  serving: { pullsMax: 3, slotsMax: SLOTS_MAX },
-  unthrottled: { pullsMax: Number.POSITIVE_INFINITY, slotsMax: SLOTS_MAX },
-};
+export const PULLS_MAX = Object.freeze({ preCopy: 1, serving: 3, unthrottled: Number.POSITIVE_INFINITY });
 
 /** The `SLOT_` constants give a slot's copy status at one source. `SLOT_UNKNOWN`: not requested yet. */
 export const SLOT_UNKNOWN = 0;
@@ -137,11 +127,11 @@ export class PullQueue {
    * clients are waiting for are never requested together with other slots. All returned slots stay queued
    * until {@link taken} removes them.
    */
-  next(slotsMax: number = SLOTS_MAX): readonly Slot[] {
+  next(): readonly Slot[] {
     // A reply ends when it is full, so other slots with much data would crowd out the awaited ones. But light
     // pulls stay whole: under steady load some slot is always awaited, and the others would never be reached.
     const front = this.isAwaited ? this.#bringForward() : 0;
-    const useful = Math.min(slotsMax, this.#slotsUseful);
+    const useful = Math.min(SLOTS_MAX, this.#slotsUseful);
     // The first pull is small, to measure the round-trip time.
     const wanted = this.#quickestMs === Number.POSITIVE_INFINITY ? SLOTS_MIN : useful;
     const sizeMax = front > 0 && this.#wasFull ? front : Math.max(front, wanted);

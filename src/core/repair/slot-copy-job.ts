@@ -34,9 +34,8 @@ import type { EntryHead, MergeResult } from "../store/store.ts";
 import { KeyFingerprints } from "./key-fingerprints.ts";
 import {
   type Asked,
-  PACES,
-  type Pace,
   type PartialSlot,
+  PULLS_MAX,
   PullQueue,
   SLOT_COPIED,
   SLOT_LATER,
@@ -195,7 +194,7 @@ export class SlotCopyJob {
   /** The idle slots that the last {@link advance} has yet to retry, the next one last. */
   #toRetry: Slot[] = [];
   /** Chosen anew after each reply. */
-  #pace: Pace = PACES.unthrottled;
+  #pullsMax: number = PULLS_MAX.unthrottled;
   /** A pre-copy pauses as a whole, or its other sources would fill each pause. */
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #askAgainMs = Number.NEGATIVE_INFINITY;
@@ -344,7 +343,7 @@ export class SlotCopyJob {
       const canBeAsked = source.asked === undefined && source.hasWork;
       if (canBeAsked && (next === undefined || source.nextMs < next.nextMs)) next = source;
     }
-    return inFlight < this.#pace.pullsMax || next?.isAwaited ? next : undefined;
+    return inFlight < this.#pullsMax || next?.isAwaited ? next : undefined;
   }
 
   /**
@@ -408,7 +407,7 @@ export class SlotCopyJob {
   #ask(source: PullQueue, now: Now): void {
     const { store, outbox, nextId } = this.#parts;
     const { ringId, isPreCopy, isOfLoaded, since } = this.#job;
-    const slots = source.next(this.#pace.slotsMax);
+    const slots = source.next();
     const id = nextId();
     // See `store/invalidation-table.ts`, point 4. A source of 0.5.0 or older then sends the whole slot.
     const isStrict = store.invalidations.retiredVersion > 0;
@@ -439,10 +438,10 @@ export class SlotCopyJob {
     const pauseMs = source.answered(asked, reply, now.monoMs);
     const isUrgent = isHurried || source.isAwaited || this.#job.isUrgent(asked.slots[0]!);
     const yields = !isUrgent && (reply.isBusy || this.#parts.isServing(now));
-    const throttled = this.#job.isPreCopy ? PACES.preCopy : PACES.serving;
-    this.#pace = yields ? throttled : PACES.unthrottled;
+    const throttled = this.#job.isPreCopy ? PULLS_MAX.preCopy : PULLS_MAX.serving;
+    this.#pullsMax = yields ? throttled : PULLS_MAX.unthrottled;
     source.nextMs = now.monoMs + (yields ? pauseMs : 0);
-    if (this.#pace === PACES.preCopy) this.#pausedUntilMs = source.nextMs;
+    if (yields && this.#job.isPreCopy) this.#pausedUntilMs = source.nextMs;
     // Ask before the merge, while a new slot is still empty.
     const differs = reply.isSame.map((isSame, index) => !isSame && this.#holdsAny(asked.slots[index]!));
     this.#merge(source, reply.entries, asked.sentMs, now);

@@ -401,7 +401,7 @@ describe("SlotCopyJob", () => {
   test.each([
     [3, 256, { isPlanned: false }],
     [3, 256, { isPlanned: true }],
-    [1, 64, { isPreCopy: true }],
+    [1, 256, { isPreCopy: true }],
   ])(
     "pulled keeps %i pulls of %i slots in flight when sources serve clients, with %j",
     (pulls, size, job) => {
