@@ -223,6 +223,20 @@ describe("NodeCore", () => {
     );
   });
 
+  test.each([false, true])("safety ignores a reply to an earlier process that says %s", (isInSync) => {
+    const cluster = started(NAMES.slice(0, 2));
+    const { core } = cluster.nodes.get("n1")!;
+    const message = { kind: "safetyReply", sentMs: 1e9, ringId: core.view.ring!.id, isInSync } as const;
+    cluster.input("n1", { kind: "peer", from: "n2" as MemberId, message });
+    const askedMs = cluster.now.monoMs;
+
+    cluster.input("n1", { kind: "checkSafety" });
+    expect(core.safety(askedMs, cluster.now)).toBeUndefined();
+    cluster.run(50);
+
+    expect(core.safety(askedMs, cluster.now)?.isSafe).toBe(true);
+  });
+
   test("status counts a joining node's slots as received before they are compared", () => {
     const cluster = started(NAMES.slice(0, 3));
     let replies = 0;

@@ -59,6 +59,8 @@ export class SafeToStopCheck {
   }
 
   replied(from: MemberId, reply: SafetyReply): void {
+    // A late reply to this node's previous process can bear a time that would outrank all further replies.
+    if (reply.sentMs > this.#sentMs) return;
     if (reply.sentMs >= (this.#replies.get(from)?.sentMs ?? 0)) this.#replies.set(from, reply);
   }
 
