@@ -45,7 +45,6 @@ export class ScriptedNode {
    */
   mode: "up" | "refusing" | "silent" = "up";
   delayMs = 1;
-  dialMs = 2;
   /** The node's clock minus the client's clock. */
   clockOffsetMs = 0;
   answer: Answer = () => 0;
@@ -267,7 +266,7 @@ export class Harness {
     this.dials.push({ atMs: this.nowMs, address });
     const node = this.nodes.find((candidate) => candidate.address === address);
     const epoch = node === undefined ? 0 : ++node.epoch;
-    this.#after(node?.dialMs ?? 2, () => {
+    this.#after(2, () => {
       if (node?.epoch !== epoch && node !== undefined) return;
       if (node === undefined || node.mode === "refusing") {
         this.feed({ kind: "link", address, isUp: false, reason: "connection refused" });

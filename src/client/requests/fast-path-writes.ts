@@ -380,9 +380,7 @@ export class FastPathWrites {
   #resend(set: FastPathWrite, now: Now, out: ClientEffect[]): void {
     const links = this.#linksFor(slotOfKey(set.entry.key), set.bytes, now.monoMs);
     if (links === undefined) {
-      // The link to a new replica may still be opening.
-      if (this.#mayResend(set, now)) this.#checkAt(set, now.monoMs + ASK_AGAIN_MS);
-      else this.#giveUp(set, now, out);
+      this.#giveUp(set, now, out);
       return;
     }
     this.#parts.counts.retries++;

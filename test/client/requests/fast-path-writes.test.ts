@@ -404,24 +404,16 @@ describe("ClientCore with sets of its own", () => {
     expect(writesIn(harness)).toEqual([]);
   });
 
-  test("set waits for the link to a new replica when it was refused for the old ring", () => {
-    const harness = connected({ nodes: 4 });
-    const [joining, second] = harness.replicasOf("k") as [ScriptedNode, ScriptedNode];
-    harness.nodes.splice(harness.nodes.indexOf(joining), 1);
-    harness.pushTopology(second);
-    harness.advance(5);
-    harness.disconnect(joining);
-    harness.advance(5_000);
-    for (const node of harness.nodes) node.answer = refuse("ring");
-    harness.nodes.push(joining);
-    joining.ringState = "warming";
-    joining.dialMs = 50;
-    harness.pushTopology(second);
-    const callId = harness.set("k");
+  test("set stays on the fast path when a new ring makes a copying member its first replica", () => {
+    const harness = connected();
+    const replicas = harness.replicasOf("k");
+    harness.nodes.find((node) => !replicas.includes(node))!.ringState = "left";
+    replicas[0]!.ringState = "warming";
+    harness.pushTopology(replicas[1]!);
     harness.advance(5);
 
-    for (const node of harness.nodes) node.answer = () => 0;
-    harness.advance(150);
+    const callId = harness.set("k");
+    harness.advance(20);
 
     expect(harness.result(callId)).toMatchObject({ kind: "written" });
     expect(writesIn(harness)).toEqual([]);
