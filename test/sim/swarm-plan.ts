@@ -238,8 +238,8 @@ export function drawSettingsPlan(seed: number): SwarmPlan {
   // Quick evictions are for rings in which they cannot remove more copies than writes survive.
   const membership = settings.replicas > 1 ? plan.membership : {};
   // A longer outage would let both sides of a partition serve, which `split-brain` tests. Quick evictions
-  // shorten the membership lease, and so the wait for a recovery, by 3 s.
-  const outageMsMax = membership.deadGraceMs === undefined ? 7_000 : 4_000;
+  // shorten the membership lease, and so the wait for a recovery, from 8 s to 3.2 s.
+  const outageMsMax = membership.deadGraceMs === undefined ? 7_000 : 2_200;
   const endMs = settings.recover === "always" ? outageMsMax : Number.POSITIVE_INFINITY;
   // The run is short, so its faults come twice as often.
   const faults = drawFaults(seed, 2 * Math.min(durationMs, endMs)).map((fault) => ({
