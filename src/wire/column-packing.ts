@@ -257,7 +257,8 @@ export class PackedWriter {
   #replace(bytesMin: number): void {
     const written = this.#bytes.subarray(this.#start, this.#end);
     const isOwnBlock = bytesMin > BLOCK_BYTES;
-    if (isOwnBlock) this.#shared ??= { bytes: this.#bytes, end: this.#start };
+    // Later frames skip what this one has written so far, because `writtenSince` may have handed it out.
+    if (isOwnBlock) this.#shared ??= { bytes: this.#bytes, end: this.#end };
     // Only large frames use the pool. A shared buffer is never reused: any of its frames may still be in use.
     this.#use((isOwnBlock ? this.#takeSpare(bytesMin) : undefined) ?? new Uint8Array(bytesMin));
     this.#bytes.set(written);

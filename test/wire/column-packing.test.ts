@@ -26,7 +26,7 @@ describe("PackedWriter", () => {
       expect(frame).toEqual(new Uint8Array([7, ...filled(sizes[index]!, index)]));
   });
 
-  test("writes small frames on where the last small one ended, behind whatever large ones came between", () => {
+  test("continues the shared block after a large frame, behind the byte that it left there", () => {
     const writer = new PackedWriter();
     const first = write(writer, filled(10, 1));
 
@@ -34,7 +34,21 @@ describe("PackedWriter", () => {
     const second = write(writer, filled(10, 3));
 
     expect(second.buffer).toBe(first.buffer);
-    expect(second.byteOffset).toBe(first.byteOffset + first.length);
+    expect(second.byteOffset).toBe(first.byteOffset + first.length + 1);
+  });
+
+  test("writtenSince returns bytes that later frames keep, when their own frame becomes large", () => {
+    const writer = new PackedWriter();
+    writer.begin();
+    writer.raw(filled(10, 1));
+    const kept = writer.writtenSince(0);
+    writer.raw(filled(LARGE, 2));
+    writer.finish();
+
+    writer.begin();
+    writer.raw(filled(10, 3));
+
+    expect(kept).toEqual(filled(10, 1));
   });
 
   test("writes texts that are not ASCII also where they need another block", () => {
