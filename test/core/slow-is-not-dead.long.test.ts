@@ -15,9 +15,10 @@ import { World } from "../sim/world.ts";
 const hashes = await loadHashes();
 const ALL = ["n1", "n2", "n3"];
 const PLAIN: PacedLoadOptions["mix"] = ["get", "get", "get", "set"];
+const WITH_INCREMENTS: PacedLoadOptions["mix"] = [...PLAIN, "increment"];
 
-function startCluster() {
-  const options = { seed: 1, hashes, codecEvery: 1_024, storeBytesMax: 64 << 20, hasDefaultReaders: false };
+function startCluster(seed = 1) {
+  const options = { seed, hashes, codecEvery: 1_024, storeBytesMax: 64 << 20, hasDefaultReaders: false };
   const world = new World({ ...options, createClient: createDirectClient, network: { tailChance: 0 } });
   world.bootCluster(3);
   const client = world.startClient("c1");
@@ -28,8 +29,8 @@ function startCluster() {
 /**
  * Stalls nodes under load. `work` is the messages per call from `recoveryMs` after the stall, against calm.
  */
-function stall(ids: readonly string[], { ms = 400, recoveryMs = 100, mix = PLAIN }) {
-  const { world, client } = startCluster();
+function stall(ids: readonly string[], { ms = 400, recoveryMs = 100, mix = PLAIN, seed = 1 }) {
+  const { world, client } = startCluster(seed);
   const processors = new Processors(world.queue, 2);
   world.connections.processors = processors;
   const load = new PacedLoad(world, client, { callsPerSecond: 2_000, mix });
@@ -59,7 +60,8 @@ describe("2,000 calls a second on two cores", () => {
   test.each([
     { ids: ALL, ms: 200, recoveryMs: 50, mix: PLAIN },
     { ids: ALL, ms: 400, recoveryMs: 50, mix: PLAIN },
-    { ids: ALL, ms: 300, recoveryMs: 300, mix: [...PLAIN, "increment" as const] },
+    // With these seeds, the nodes take over 100 ms to catch up.
+    ...[1, 4, 10].map((seed) => ({ ids: ALL, ms: 300, recoveryMs: 300, mix: WITH_INCREMENTS, seed })),
     { ids: ["n2"], ms: 200, recoveryMs: 400, mix: PLAIN },
     { ids: ["n2"], ms: 400, recoveryMs: 800, mix: PLAIN },
   ])(

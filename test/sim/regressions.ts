@@ -59,7 +59,7 @@ export const REGRESSIONS: Readonly<
   },
   "unknown outcome given up": {
     scenario: "loading",
-    seed: 31002,
+    seed: 31010,
     fault: "a set of unknown outcome waited until its timeout for a later write to settle it",
   },
 };

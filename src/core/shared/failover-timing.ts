@@ -15,14 +15,17 @@ export const FIRST_REPLICA_MS = 50;
 export const STALL_MS = 60;
 /** For this long after a replica coordinates a write, other replicas forward writes of that key to it. */
 export const ACTIVE_WRITER_MS = 100;
-/** How long default reads wait for a node to catch up after a stall, before they become quorum reads. */
-export const CATCH_UP_WAIT_MS = 100;
 /** A client fails over from a node that is silent for this long. No attempt is overdue sooner. */
 export const SILENCE_MS = 120;
 /** By default, a coordinator waits this long for a replica before it asks again. */
 export const REPLICA_TIMEOUT_MS = 150;
 /** It waits this many times as long while it is busy, and before a hint. Sending again would add load. */
 export const PATIENT_REPLICA_FACTOR = 3;
+/**
+ * How long default reads wait for a node to catch up after a stall, before they become quorum reads. Peers
+ * that stalled too first work off their own backlog, and quorum reads would add to it.
+ */
+export const CATCH_UP_WAIT_MS = 200;
 /** The interval of all heartbeats: a trade-off between idle traffic and how soon silence is noticed. */
 export const HEARTBEAT_MS = 250;
 /** How often a client reports finished fast-path writes, so that replicas can stop tracking them. */
@@ -49,7 +52,7 @@ assert(FAST_PATH_MS < PROMISE_MS, "a restarted replica's lost copy counts in no 
 assert(FAST_PATH_MS + CONFIRM_MS < CONFIRMED_MS_MAX, "a write that all replicas have causes no hints");
 assert(ACTIVE_WRITER_MS < SILENCE_MS, "a retry is not forwarded to the silent node");
 assert(Math.max(LAST_REPLICA_WAIT_MS, FIRST_REPLICA_MS) < STALL_MS, "waiting for one replica is no stall");
-assert(CATCH_UP_WAIT_MS < SILENCE_MS, "a node that catches up does not seem silent");
+assert(CATCH_UP_WAIT_MS + REPLICA_TIMEOUT_MS < PATIENCE_MS, "a deferred read ends before its client retries");
 assert(2 * PROGRESS_MS < STALL_MS, "a transfer is no stall");
 assert(2 * STALL_MS <= SILENCE_MS, "a stall of all nodes shows before one counts as silent");
 assert(2 * REPLICA_TIMEOUT_MS < PATIENCE_MS, "a coordinator resends before its client retries");
