@@ -100,7 +100,7 @@ export class ClockSkewMonitor {
 
   /**
    * The correction for this node's clock in ms; `undefined` if unknown. Normally this is the median skew of
-   * three or more clocks, because two clocks cannot show which one is wrong. One peer is enough in these cases:
+   * three or more clocks, because two clocks cannot show which one is wrong. One peer is enough if:
    * - The two clocks agree, and either the ring has two members or the wait for a third clock has timed out.
    * - This node's clock jumped forward, and the peer agrees with the time before or after the jump.
    * - This node is starting in a ring of two. It takes the earlier time, which expires nothing too soon.

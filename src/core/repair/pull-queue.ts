@@ -7,8 +7,8 @@
 // reply took beyond that was work or queueing on the two nodes, and the pause after it is a multiple of that
 // delay. So copying yields to a busy node, but is not slowed further by distance.
 //
-// Slots whose copies agree cost a digest each, so one pull settles hundreds. Such pulls pause too: without the
-// pause they settle sooner, but double the latency of calls. One digest for a range of slots would be
+// Slots whose copies agree cost a digest each, so one pull settles hundreds. Such pulls pause too: without
+// the pause they settle sooner, but double the latency of calls. One digest for a range of slots would be
 // smaller, but under load most ranges have a write in flight.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
