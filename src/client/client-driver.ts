@@ -51,7 +51,7 @@ export class ClientDriver {
   readonly firstConnection: FirstConnection;
   readonly #connections: Connections;
   readonly #calls: PendingCalls;
-  readonly #stepper: CoreRunner;
+  readonly #runner: CoreRunner;
   readonly #batches: Batches;
   readonly #scheduler: TickScheduler;
   #near: NearCache | undefined;
@@ -61,8 +61,8 @@ export class ClientDriver {
 
   constructor(options: ResolvedClientOptions, hashes: Hashes, dial: Dial = dialLink) {
     const connections = new Connections(options, dial, {
-      feed: (input) => this.#stepper.feed(input),
-      receive: (...frame) => this.#stepper.receive(...frame),
+      feed: (input) => this.#runner.feed(input),
+      receive: (...frame) => this.#runner.receive(...frame),
     });
     const distanceOf = distancesFrom({ zone: options.zone, nodeAddress: options.ownNode?.address ?? "" });
     const core = new ClientCore(
@@ -73,16 +73,16 @@ export class ClientDriver {
     const scheduler = new TickScheduler({
       nowMs: () => this.nowMs(),
       deadline: () => core.deadline(),
-      tick: (lateMs) => this.#stepper.tick(lateMs),
+      tick: (lateMs) => this.#runner.tick(lateMs),
     });
     if (options.isUnref) scheduler.keepAlive(false);
     const firstConnection = new FirstConnection(core, options, {
-      tick: () => this.#stepper.feed({ kind: "tick" }),
-      isOver: () => this.#stepper.isOver,
+      tick: () => this.#runner.feed({ kind: "tick" }),
+      isOver: () => this.#runner.isOver,
     });
     const calls = new PendingCalls(scheduler, firstConnection, options.isUnref);
-    const stepper = new CoreRunner(core, { connections, scheduler, calls, firstConnection });
-    const batches = new Batches(core, { stepper, calls, startWrite: (...call) => this.startWithin(...call) });
+    const runner = new CoreRunner(core, { connections, scheduler, calls, firstConnection });
+    const batches = new Batches(core, { runner, calls, startWrite: (...call) => this.startWithin(...call) });
 
     this.options = options;
     this.hashes = hashes;
@@ -90,7 +90,7 @@ export class ClientDriver {
     this.#connections = connections;
     this.firstConnection = firstConnection;
     this.#calls = calls;
-    this.#stepper = stepper;
+    this.#runner = runner;
     this.#batches = batches;
     this.#scheduler = scheduler;
     if (options.near !== undefined) this.startNear();
@@ -192,7 +192,7 @@ export class ClientDriver {
       near === undefined
         ? callers
         : callers.map((caller, index) => near.reading(gets.keys[index]!, gets.get, caller));
-    if (!this.#stepper.isOver) return this.#batches.enterGets({ ...gets, neverShed: true }, waiters);
+    if (!this.#runner.isOver) return this.#batches.enterGets({ ...gets, neverShed: true }, waiters);
     for (const waiter of waiters) this.#calls.refuse(waiter, closedError());
     return 0;
   }
@@ -204,7 +204,7 @@ export class ClientDriver {
   /** As {@link ClientDriver.start} with a deadline `timeoutMs` from now. */
   startWithin(request: CallRequest, timeoutMs: number, caller: Waiter): void {
     this.#batches.flush();
-    if (this.isClosed || this.#stepper.isStepping) {
+    if (this.isClosed || this.#runner.isStepping) {
       this.start(request, this.nowMs() + timeoutMs, caller);
       return;
     }
@@ -218,20 +218,20 @@ export class ClientDriver {
       return;
     }
     const callId = this.#calls.enter(waiter);
-    this.#stepper.run({ kind: "call", callId, request, deadlineMs, neverShed }, now);
+    this.#runner.run({ kind: "call", callId, request, deadlineMs, neverShed }, now);
   }
 
   /** Starts a call whose result goes to `caller`. Returns its ID, for {@link ClientDriver.cancel}. */
   start(request: CallRequest, deadlineMs: number, caller: Waiter): number {
     this.#batches.flush();
     const waiter = this.#near?.calling(request, caller) ?? caller;
-    if (this.#stepper.isOver || (this.isClosed && waiter.isSubCall !== true)) {
+    if (this.#runner.isOver || (this.isClosed && waiter.isSubCall !== true)) {
       const isRead = request.kind === "get" || request.kind === "scan" || request.kind === "count";
       this.#calls.refuse(waiter, isRead ? closedError() : closedError("no"));
       return this.#calls.skipId();
     }
     const callId = this.#calls.enter(waiter);
-    this.#stepper.feed({ kind: "call", callId, request, deadlineMs, neverShed: waiter.neverShed === true });
+    this.#runner.feed({ kind: "call", callId, request, deadlineMs, neverShed: waiter.neverShed === true });
     return callId;
   }
 
@@ -239,13 +239,13 @@ export class ClientDriver {
   cancel(callIds: readonly number[]): void {
     const open = this.#calls.cancel(callIds);
     if (open.length === 0) return;
-    this.#stepper.feed({ kind: "cancel", callIds: open });
+    this.#runner.feed({ kind: "cancel", callIds: open });
     this.#calls.maybeIdle();
   }
 
   /** Moves the deadline of calls. Ignores calls that have ended. */
   extend(callIds: readonly number[], deadlineMs: number): void {
-    this.#stepper.feed({ kind: "extend", callIds, deadlineMs });
+    this.#runner.feed({ kind: "extend", callIds, deadlineMs });
   }
 
   /**
@@ -262,7 +262,7 @@ export class ClientDriver {
 
   /** Installs the `StartGate`, which delays calls while a `watch` or `subscribe` is starting. */
   useGate(gate: StartGate): void {
-    this.#stepper.gate = gate;
+    this.#runner.gate = gate;
   }
 
   /** Registers a task that `close` runs and awaits. The task must mark its calls with `isSubCall`. */
@@ -285,13 +285,13 @@ export class ClientDriver {
     this.#batches.flush();
     await Promise.all(this.#closeTasks.map((task) => task()));
     if (!this.#calls.isIdle) await this.#calls.untilIdle();
-    this.#stepper.close();
+    this.#runner.close();
     this.#follower?.stop();
     this.#scheduler.stop();
     await this.#connections.gone();
   }
 
   feed(input: ClientInput, now?: Now): void {
-    this.#stepper.feed(input, now);
+    this.#runner.feed(input, now);
   }
 }

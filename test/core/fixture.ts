@@ -27,7 +27,10 @@ import { Ring, ringParameters } from "../../src/core/ring/ring.ts";
 import type { Effect, Now } from "../../src/core/state-machine.ts";
 import { isPrepared } from "../../src/core/store/entry.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
-import { CommitParticipant, type TransactionsParts } from "../../src/core/transactions/commit-participant.ts";
+import {
+  CommitParticipant,
+  type CommitParticipantParts,
+} from "../../src/core/transactions/commit-participant.ts";
 
 export const WALL_MS = 1_800_000_000_000;
 export const SELF = "a" as MemberId;
@@ -142,7 +145,7 @@ export function makeFixture(
   const askedToCompare: string[] = [];
   const promises = new PaxosPromises();
   /** Runs the requests that the node sends to itself. A complete node would route them. */
-  const own: { call: TransactionsParts["call"] } = { call: () => {} };
+  const own: { call: CommitParticipantParts["call"] } = { call: () => {} };
   const onStored = (stored: Entry, now: Now) => {
     if (isPrepared(stored)) transactions.prepared(stored, now);
   };

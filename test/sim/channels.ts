@@ -48,7 +48,7 @@ interface Channel {
   isRetrySet: boolean;
 }
 
-export interface ChannelsParts {
+export interface PubSubChannelsParts {
   readonly endpoint: Endpoint;
   readonly queue: EventQueue;
   readonly connections: Connections;
@@ -71,12 +71,12 @@ export interface ChannelsParts {
 
 /** The outgoing connections and send queues of one node process. A restart discards them. */
 export class Channels {
-  readonly #parts: ChannelsParts;
+  readonly #parts: PubSubChannelsParts;
   readonly #epoch: number;
   readonly #byName = new Map<string, Channel>();
   readonly #peers = new Map<number, Peer>();
 
-  constructor(parts: ChannelsParts) {
+  constructor(parts: PubSubChannelsParts) {
     this.#parts = parts;
     this.#epoch = parts.endpoint.epoch;
   }

@@ -24,8 +24,7 @@ export async function readMany(
     return (await getMany(driver, keys, get, limits)) as readonly GetReply[];
   } catch (error) {
     if (!isOutOfTime(error) || keys.length === 1) throw error;
-    const unread = keys.length === 1 ? "The key was not" : `Not all of ${keys.length} keys were`;
-    const text = `${unread} read ${timeOf(limits)}; the first failure: ${error.message}`;
+    const text = `Not all of ${keys.length} keys were read ${timeOf(limits)}; the first failure: ${error.message}`;
     throw amended(error, { message: text });
   }
 }

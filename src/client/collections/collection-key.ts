@@ -35,7 +35,7 @@ import type { Decode } from "../values/value-codec.ts";
 /** The TTL, tags and pinning of a collection. They apply only to the write that creates its key. */
 export type CollectionOptions = Omit<KeepOptions, "staleFor">;
 
-export interface CollectionPorts extends Pick<CollectionEdit, "ttlMs" | "terms"> {
+export interface CollectionKeyPorts extends Pick<CollectionEdit, "ttlMs" | "terms"> {
   readonly key: string;
   /** Returns the selected part of the collection, or its whole value. */
   read(select: Uint8Array, options: ReadOptions | undefined): Promise<GetReply>;
@@ -49,10 +49,10 @@ export interface CollectionPorts extends Pick<CollectionEdit, "ttlMs" | "terms">
 }
 
 export class CollectionKey {
-  readonly ports: CollectionPorts;
+  readonly ports: CollectionKeyPorts;
   readonly #kind: CollectionKind;
 
-  constructor(kind: CollectionKind, ports: CollectionPorts) {
+  constructor(kind: CollectionKind, ports: CollectionKeyPorts) {
     this.#kind = kind;
     this.ports = ports;
   }

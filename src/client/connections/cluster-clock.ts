@@ -1,6 +1,5 @@
 // A client's estimate of the cluster's wall time, which is the median of the nodes' clocks. Nodes compute it
-// in the same way (`core/liveness/heartbeats.ts`). A single wrong clock, even the client's own, has no
-// effect.
+// in the same way (`core/liveness/heartbeats.ts`). One wrong clock, even the client's own, has no effect.
 
 /** The assumed maximum drift between clocks, as a fraction of the time since a sample. */
 const DRIFT = 0.0005;

@@ -38,7 +38,7 @@ interface ReadBatch {
 export type ClientGets = Extract<ClientInput, { kind: "gets" }>;
 
 export interface BatchesPorts {
-  readonly stepper: CoreRunner;
+  readonly runner: CoreRunner;
   readonly calls: PendingCalls;
   /** Starts the single write into which several increments of one key were merged. */
   readonly startWrite: StartCall;
@@ -46,7 +46,7 @@ export interface BatchesPorts {
 
 export class Batches {
   readonly #core: ClientCore;
-  readonly #stepper: CoreRunner;
+  readonly #runner: CoreRunner;
   readonly #calls: PendingCalls;
   readonly #increments: IncrementCoalescer;
   #readBatch: ReadBatch | undefined;
@@ -54,7 +54,7 @@ export class Batches {
 
   constructor(core: ClientCore, ports: BatchesPorts) {
     this.#core = core;
-    this.#stepper = ports.stepper;
+    this.#runner = ports.runner;
     this.#calls = ports.calls;
     this.#increments = new IncrementCoalescer(ports.startWrite);
   }
@@ -109,14 +109,14 @@ export class Batches {
       blocked.set(timeoutMs, callIds);
     }
     for (const [timeoutMs, callIds] of blocked)
-      this.#stepper.feed({ kind: "extend", callIds, deadlineMs: monoMs + timeoutMs });
+      this.#runner.feed({ kind: "extend", callIds, deadlineMs: monoMs + timeoutMs });
   };
 
   /** Starts one read per key now, each with its own result callback. Returns the first of their call IDs. */
   enterGets(gets: Omit<ClientGets, "kind" | "callId">, waiters: readonly Waiter[], now?: Now): number {
     const callId = this.#calls.nextId;
     for (const waiter of waiters) this.#calls.enter(waiter);
-    this.#stepper.feed({ kind: "gets", callId, ...gets }, now);
+    this.#runner.feed({ kind: "gets", callId, ...gets }, now);
     return callId;
   }
 

@@ -27,7 +27,7 @@ const LATE_MS_MAX = 50;
 /** So long a gap between two inputs of one event loop turn means that the application blocked the loop. */
 const BLOCKED_MS = 5;
 
-export interface StepperPorts {
+export interface CoreRunnerPorts {
   readonly connections: Connections;
   readonly scheduler: TickScheduler;
   readonly calls: PendingCalls;
@@ -38,7 +38,7 @@ export class CoreRunner {
   /** Delays calls so that a starting `watch` or `subscribe` sees their events. Set on first use of either. */
   gate: StartGate | undefined;
   readonly #core: ClientCore;
-  readonly #ports: StepperPorts;
+  readonly #ports: CoreRunnerPorts;
   readonly #inputs: ClientInput[] = [];
   #isStepping = false;
   #lastInputMs = 0;
@@ -46,7 +46,7 @@ export class CoreRunner {
   #isLeaving = false;
   #isOver = false;
 
-  constructor(core: ClientCore, ports: StepperPorts) {
+  constructor(core: ClientCore, ports: CoreRunnerPorts) {
     this.#core = core;
     this.#ports = ports;
   }

@@ -24,7 +24,7 @@ import { RetryPolicy } from "./retry-policy.ts";
 import type { Router } from "./router.ts";
 import type { ClientTiming } from "./timeouts-and-limits.ts";
 
-export interface CallsParts {
+export interface CallTableParts {
   readonly clientId: number;
   readonly timing: ClientTiming;
   readonly view: TopologyView;
@@ -52,7 +52,7 @@ export class CallTable {
   #opSeq = 0;
   #isClosed = false;
 
-  constructor({ clientId, timing, view, links, router, prng, recentWrites }: CallsParts, now: Now) {
+  constructor({ clientId, timing, view, links, router, prng, recentWrites }: CallTableParts, now: Now) {
     const alarms = this.#alarms;
     const { counts } = this;
     this.#timing = timing;

@@ -70,7 +70,7 @@ export type FallbackReason =
   | { readonly kind: "failed" | "expired" }
   | { readonly kind: "overloaded"; readonly link: NodeLink; readonly retryAfterMs: number };
 
-export interface DirectSetsParts {
+export interface FastPathWritesParts {
   readonly counts: TroubleCounts;
   readonly clientId: number;
   readonly view: TopologyView;
@@ -89,7 +89,7 @@ export interface DirectSetsParts {
 
 /** Sends writes straight to all replicas, counts the acks, and reports finished writes to the replicas. */
 export class FastPathWrites {
-  readonly #parts: DirectSetsParts;
+  readonly #parts: FastPathWritesParts;
   readonly #origin: number;
   readonly #clock = new HybridClock(REPLICATION_DEFAULTS.clockSkewMsMax);
   readonly #time = new ClusterClock();
@@ -112,7 +112,7 @@ export class FastPathWrites {
   /** The under-replicated writes (as sequence numbers) that each replica will be asked to repair. */
   readonly #lacking = new Map<NodeLink, number[]>();
 
-  constructor(parts: DirectSetsParts) {
+  constructor(parts: FastPathWritesParts) {
     this.#parts = parts;
     this.#origin = originOfClient(parts.clientId);
   }

@@ -2,9 +2,8 @@
 //
 // A call goes to the first reachable replica of its key's slot. It fails over to the next candidate node
 // (router.ts) after a broken link, an error that another node might not return, or a delay that
-// overdue-attempts.ts judges too long. When all
-// candidates have been tried, a new round begins after a short backoff, until the deadline. The first
-// successful reply to any attempt settles the call.
+// overdue-attempts.ts judges too long. When all candidates have been tried, a new round begins after a short
+// backoff, until the deadline. The first successful reply to any attempt settles the call.
 //
 // Invariants:
 // 1. Every call is settled exactly once, at its deadline at the latest, unless it was cancelled.

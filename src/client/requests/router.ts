@@ -89,8 +89,7 @@ export class Router {
 
   /**
    * Whether `chosen` differs from the key's first connected replica. The router skips that replica if it is
-   * slow, silent or reported unhealthy. One whose connection was lost counts too: its peers may still reach
-   * it.
+   * slow, silent or reported unhealthy. One whose connection was lost counts too: peers may still reach it.
    */
   bypassesReplica(call: Call, chosen: NodeLink): boolean {
     for (const id of this.#view.preferenceList(call.slot)) {

@@ -53,7 +53,7 @@ import type { Now } from "../state-machine.ts";
 import { isLive, isPrepared, isRecordKey } from "../store/entry.ts";
 import { HEAD } from "../store/value-head.ts";
 import { CommitCoordinator } from "../transactions/commit-coordinator.ts";
-import type { CommitParticipant, TransactionsParts } from "../transactions/commit-participant.ts";
+import type { CommitParticipant, CommitParticipantParts } from "../transactions/commit-participant.ts";
 import { AllReplicasCheck, needsAllReplicasCheck } from "../write/all-replicas-check.ts";
 import { maybeWriteBlind } from "../write/blind-write.ts";
 import { InFlightWrites, type RunningWrite } from "../write/in-flight-writes.ts";
@@ -83,7 +83,7 @@ export interface WriteRouterParts {
   readonly forwards: RequestForwarding;
   readonly transactions: CommitParticipant;
   /** Runs the reads and writes that a transaction consists of. */
-  readonly call: TransactionsParts["call"];
+  readonly call: CommitParticipantParts["call"];
 }
 
 /** Validates writes, forwards or starts them, and replies. A retry waits for the attempt in flight. */

@@ -24,7 +24,7 @@ import type { Store } from "../store/store.ts";
 import type { OtherSlotHolders } from "./other-slot-holders.ts";
 import { forEachKey, PackedKeys } from "./packed-keys.ts";
 
-export interface AccessReportsParts {
+export interface KeyAccessReportsParts {
   readonly store: Store;
   readonly view: ClusterView;
   readonly slots: SlotStates;
@@ -34,10 +34,10 @@ export interface AccessReportsParts {
 
 /** Tells other replicas which keys were read or are close to eviction, in one batch per peer and tick. */
 export class KeyAccessReports {
-  readonly #parts: AccessReportsParts;
+  readonly #parts: KeyAccessReportsParts;
   readonly #pending = { used: new Map<MemberId, PackedKeys>(), idle: new Map<MemberId, PackedKeys>() };
 
-  constructor(parts: AccessReportsParts) {
+  constructor(parts: KeyAccessReportsParts) {
     this.#parts = parts;
   }
 

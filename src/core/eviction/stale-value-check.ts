@@ -29,7 +29,7 @@ import type { SlotWalkQueue } from "./slot-walk-queue.ts";
 const QUERIES_IN_FLIGHT_MAX = 256;
 const QUERY_TIMEOUT_MS = 1_000;
 
-export interface UnmatchedValuesParts {
+export interface StaleValueCheckParts {
   readonly store: Store;
   readonly view: ClusterView;
   readonly slots: SlotStates;
@@ -71,7 +71,7 @@ interface Query {
 
 /** Decides whether local values that the other replicas lack are stale, and discards those that are. */
 export class StaleValueCheck {
-  readonly #parts: UnmatchedValuesParts;
+  readonly #parts: StaleValueCheckParts;
   readonly #onResolved: OnResolved;
   readonly #walks: SlotWalkQueue;
   readonly #sources = new Map<Slot, SourceState[]>();
@@ -79,7 +79,7 @@ export class StaleValueCheck {
   readonly #inFlight = new Map<number, Query & { readonly sentMs: number }>();
   readonly #open = new Map<Slot, { queries: number; isSettled: boolean }>();
 
-  constructor(parts: UnmatchedValuesParts, walks: SlotWalkQueue, onResolved: OnResolved) {
+  constructor(parts: StaleValueCheckParts, walks: SlotWalkQueue, onResolved: OnResolved) {
     this.#walks = walks;
     this.#parts = parts;
     this.#onResolved = onResolved;

@@ -17,7 +17,7 @@ import type { SubscriberQueues } from "./subscriber-queues.ts";
 /** To drop duplicates, a node remembers between this many and twice as many pub/sub message IDs. */
 const RECENT_MAX = 32_768;
 
-export interface ChannelsParts {
+export interface PubSubChannelsParts {
   readonly view: ClusterView;
   readonly outbox: Outbox;
   readonly feeds: SubscriberQueues;
@@ -32,11 +32,11 @@ export interface Subscribers {
 }
 
 export class PubSubChannels implements Subscribers {
-  readonly #parts: ChannelsParts;
+  readonly #parts: PubSubChannelsParts;
   #recent = new Set<string>();
   #older = new Set<string>();
 
-  constructor(parts: ChannelsParts) {
+  constructor(parts: PubSubChannelsParts) {
     this.#parts = parts;
   }
 

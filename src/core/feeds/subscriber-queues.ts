@@ -66,7 +66,7 @@ export interface Feed {
   dueMs: number;
 }
 
-export interface FeedTableParts {
+export interface SubscriberQueuesParts {
   readonly view: ClusterView;
   readonly outbox: Outbox;
   /** Called when the first subscription to key changes opens, and when the last one closes. */
@@ -76,14 +76,14 @@ export interface FeedTableParts {
 /** Keeps a queue (feed) of events for each subscription on this node, and answers long polls. */
 export class SubscriberQueues {
   readonly index = new TopicIndex<Feed>();
-  readonly #parts: FeedTableParts;
+  readonly #parts: SubscriberQueuesParts;
   readonly #byReader = new Map<Reader, Map<number, Feed>>();
   /** The subscriber queues that have an item to deliver and a long poll waiting for it. */
   readonly #ready = new Set<Feed>();
   #bytes = 0;
   #reviewMs = 0;
 
-  constructor(parts: FeedTableParts) {
+  constructor(parts: SubscriberQueuesParts) {
     this.#parts = parts;
   }
 

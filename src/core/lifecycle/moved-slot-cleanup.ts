@@ -12,7 +12,7 @@ import type { Store } from "../store/store.ts";
 /** How many slots one cleanup pass checks. A pass runs every 50 ms. */
 const DROPS_PER_ROUND = 256;
 
-export interface ForeignSlotsParts {
+export interface MovedSlotCleanupParts {
   readonly cluster: LiveClusterView;
   readonly copyScheduler: CopyScheduler;
   readonly snapshotHandoff: SnapshotHandoff;
@@ -22,10 +22,10 @@ export interface ForeignSlotsParts {
 
 /** Drops the data of slots that this node no longer replicates. */
 export class MovedSlotCleanup {
-  readonly #parts: ForeignSlotsParts;
+  readonly #parts: MovedSlotCleanupParts;
   #cursor = SLOT_COUNT;
 
-  constructor(parts: ForeignSlotsParts) {
+  constructor(parts: MovedSlotCleanupParts) {
     this.#parts = parts;
   }
 

@@ -17,7 +17,7 @@ const SAFETY_TIMEOUT_MS = 750;
 /** /safez requests within this time share one round of queries, so a flood cannot load the cluster. */
 const ROUND_SPACING_MS = 20;
 
-export interface SafetyCheckParts {
+export interface SafeToStopCheckParts {
   readonly cluster: LiveClusterView;
   readonly heartbeats: Heartbeats;
   readonly outbox: Outbox;
@@ -31,12 +31,12 @@ export interface SafetyVerdict {
 
 /** Asks all ring members whether their replicas are in sync, for /safez. Times are monotonic. */
 export class SafeToStopCheck {
-  readonly #parts: SafetyCheckParts;
+  readonly #parts: SafeToStopCheckParts;
   readonly #replies = new Map<MemberId, SafetyReply>();
   #sentMs = Number.NEGATIVE_INFINITY;
   #isDue = false;
 
-  constructor(parts: SafetyCheckParts) {
+  constructor(parts: SafeToStopCheckParts) {
     this.#parts = parts;
   }
 

@@ -27,7 +27,7 @@ const COMPARISON_ROUNDS = 20;
 /** How many 50 ms checks to wait for a skew measurement if this clock is ahead of every peer's. */
 const CLOCK_AHEAD_ROUNDS = 200;
 
-export interface ClockWatchParts {
+export interface ClockSkewMonitorParts {
   readonly time: SkewCorrectedClock;
   readonly heartbeats: Heartbeats;
   readonly clock: HybridClock;
@@ -39,7 +39,7 @@ export interface ClockWatchParts {
 
 /** Corrects this node's time by its skew from the peers, and says whether it may serve reads and writes. */
 export class ClockSkewMonitor {
-  readonly #parts: ClockWatchParts;
+  readonly #parts: ClockSkewMonitorParts;
   #isOff = false;
   #isCompared = false;
   #rounds = 0;
@@ -48,7 +48,7 @@ export class ClockSkewMonitor {
   /** After a forward clock jump: how many 50 ms checks this node has waited for its only peer's time. */
   #unresolvedRounds = 0;
 
-  constructor(parts: ClockWatchParts) {
+  constructor(parts: ClockSkewMonitorParts) {
     this.#parts = parts;
   }
 

@@ -39,7 +39,7 @@ const CLEAR_SPREAD_MS = 10_000;
 const SEEDS_MAX = 16;
 const NO_MEMBERS: readonly MemberId[] = Object.freeze([]);
 
-export interface ClusterParts {
+export interface LiveClusterViewParts {
   readonly options: NodeCoreOptions;
   readonly hashes: Hashes;
   readonly prng: Prng;
@@ -95,7 +95,7 @@ interface Boot {
 /** Owns the membership, the current and planned rings, and the members' capabilities. */
 export class LiveClusterView implements ClusterView {
   readonly self: MemberId;
-  readonly #parts: ClusterParts;
+  readonly #parts: LiveClusterViewParts;
   readonly #listener: ClusterListener;
   #membership: Membership;
   /** The generation in this node's handshakes: that of its start, or of taking its name back. */
@@ -128,7 +128,7 @@ export class LiveClusterView implements ClusterView {
   readonly #lacking = new Map<string, readonly MemberId[]>();
   readonly #canAll = new Map<string, boolean>();
 
-  constructor(parts: ClusterParts, listener: ClusterListener, now: Now) {
+  constructor(parts: LiveClusterViewParts, listener: ClusterListener, now: Now) {
     const { id, generation, seeds } = parts.options;
     this.self = id;
     this.#linkGeneration = generation;

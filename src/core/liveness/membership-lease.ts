@@ -28,7 +28,7 @@
 import type { MemberId } from "../../base/ids.ts";
 import type { Now } from "../state-machine.ts";
 
-export interface ViewLeaseParts {
+export interface MembershipLeaseParts {
   readonly self: MemberId;
   readonly leaseMs: number;
   /** The members of this node's ring; empty while the node has no ring. */
@@ -39,11 +39,11 @@ export interface ViewLeaseParts {
 
 /** A lease to coordinate requests, held while half of the ring has recently answered a heartbeat. */
 export class MembershipLease {
-  readonly #parts: ViewLeaseParts;
+  readonly #parts: MembershipLeaseParts;
   /** When the lease expires. Cached, and recomputed only once that time has passed. */
   #endsMs = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: ViewLeaseParts) {
+  constructor(parts: MembershipLeaseParts) {
     this.#parts = parts;
   }
 

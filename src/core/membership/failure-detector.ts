@@ -18,7 +18,7 @@ const LATE_GRACE_MS = 20;
 /** A timer that fires later than this is treated as an event-loop stall, even if none was reported. */
 const STALL_MS_MIN = 1_000;
 
-export interface ProbingParts extends Pick<ProbeView, "areAllHeard"> {
+export interface FailureDetectorParts extends Pick<ProbeView, "areAllHeard"> {
   readonly options: MembershipOptions;
   readonly table: MemberTable;
   readonly messenger: GossipSender;
@@ -29,10 +29,10 @@ export interface ProbingParts extends Pick<ProbeView, "areAllHeard"> {
 
 /** Runs SWIM failure detection: sends the scheduled probes, and suspects members that do not answer. */
 export class FailureDetector {
-  readonly #parts: ProbingParts;
+  readonly #parts: FailureDetectorParts;
   readonly #members: ProbeView;
 
-  constructor(parts: ProbingParts) {
+  constructor(parts: FailureDetectorParts) {
     this.#parts = parts;
     this.#members = probeView(parts);
   }
@@ -150,7 +150,7 @@ export class FailureDetector {
   }
 }
 
-function probeView({ table, awareness, areAllHeard }: ProbingParts): ProbeView {
+function probeView({ table, awareness, areAllHeard }: FailureDetectorParts): ProbeView {
   return {
     areAllHeard,
     isProbeable: (id) => {

@@ -63,7 +63,7 @@ interface ReceivedRecord {
   readonly isSync: boolean;
 }
 
-interface ViewParts {
+interface GossipUpdateHandlerParts {
   readonly options: MembershipOptions;
   readonly table: MemberTable;
   readonly messenger: GossipSender;
@@ -77,7 +77,7 @@ interface ViewParts {
 
 /** Merges records into the member table, refutes accusations, and emits membership events. */
 export class GossipUpdateHandler {
-  readonly #parts: ViewParts;
+  readonly #parts: GossipUpdateHandlerParts;
   #duplicateAtMs = Number.NEGATIVE_INFINITY;
   /** The last boot number (generation) under which this node is known to have left or been evicted. */
   #outGeneration: number;
@@ -92,7 +92,7 @@ export class GossipUpdateHandler {
   /** While a message is being merged: the members whose place in the ring it has changed. */
   #moved: Set<Member> | undefined;
 
-  constructor(parts: ViewParts) {
+  constructor(parts: GossipUpdateHandlerParts) {
     this.#parts = parts;
     this.#outGeneration = parts.outGeneration;
   }

@@ -24,7 +24,7 @@ const ASKS_MAX = 3;
  */
 export type EvictionPace = "prompt" | "delayed" | "paused";
 
-export interface EvictorParts {
+export interface MemberEvictorParts {
   readonly options: MembershipOptions;
   readonly table: MemberTable;
   readonly messenger: GossipSender;
@@ -40,10 +40,10 @@ export interface EvictorParts {
 
 /** Periodically runs the eviction rules and gossips the result. */
 export class MemberEvictor {
-  readonly #parts: EvictorParts;
+  readonly #parts: MemberEvictorParts;
   #atMs: number;
 
-  constructor(parts: EvictorParts, nowMs: number) {
+  constructor(parts: MemberEvictorParts, nowMs: number) {
     this.#parts = parts;
     this.#atMs = nowMs;
   }

@@ -10,7 +10,7 @@ import type { MemberTable } from "./member-table.ts";
 /** The shortest time between full syncs with unknown senders. All such senders share this one limit. */
 const UNKNOWN_SPACING_MS = 100;
 
-export interface FullSyncsParts {
+export interface MemberTableSyncParts {
   readonly options: MembershipOptions;
   readonly table: MemberTable;
   readonly messenger: GossipSender;
@@ -20,11 +20,11 @@ export interface FullSyncsParts {
 
 /** Starts the full syncs (SWIM push/pull) that are due. */
 export class MemberTableSync {
-  readonly #parts: FullSyncsParts;
+  readonly #parts: MemberTableSyncParts;
   #atMs: number;
   #unknownAtMs: number;
 
-  constructor(parts: FullSyncsParts, nowMs: number) {
+  constructor(parts: MemberTableSyncParts, nowMs: number) {
     this.#parts = parts;
     this.#atMs = nowMs + parts.options.syncIntervalMs * parts.prng.float();
     this.#unknownAtMs = nowMs;

@@ -31,7 +31,7 @@ const REFUSED_IDS_MAX = 4_096;
 /** Background data copying is throttled for this long after the last client request. */
 const SERVING_MS = 50;
 
-export interface ClientsParts {
+export interface ClientDispatcherParts {
   readonly options: NodeCoreOptions;
   readonly cluster: LiveClusterView;
   readonly coordinator: Coordinator;
@@ -58,7 +58,7 @@ function isNeverShed(request: ClientRequest): boolean {
 
 /** Dispatches client requests and publishes the topology. */
 export class ClientDispatcher {
-  readonly #parts: ClientsParts;
+  readonly #parts: ClientDispatcherParts;
   readonly #admission = new AdmissionControl();
   /** The topology last sent to all clients; `undefined` until the first client connects. */
   #published: Topology | undefined;
@@ -67,7 +67,7 @@ export class ClientDispatcher {
   #isOverloaded = false;
   #servedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: ClientsParts) {
+  constructor(parts: ClientDispatcherParts) {
     this.#parts = parts;
   }
 

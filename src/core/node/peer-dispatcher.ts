@@ -41,7 +41,7 @@ import type { CommitParticipant } from "../transactions/commit-participant.ts";
 import type { ClientDispatcher } from "./client-dispatcher.ts";
 import { FaultyPeerQuarantine, hasForgedVersion, type Offence } from "./faulty-peer-quarantine.ts";
 
-export interface PeersParts {
+export interface PeerDispatcherParts {
   readonly cluster: LiveClusterView;
   readonly heartbeats: Heartbeats;
   readonly outbox: Outbox;
@@ -75,10 +75,10 @@ export interface PeersParts {
 
 /** Dispatches peer messages. `realNow` is the raw local clock; `now` is corrected for clock skew. */
 export class PeerDispatcher {
-  readonly #parts: PeersParts;
+  readonly #parts: PeerDispatcherParts;
   readonly #quarantine = new FaultyPeerQuarantine();
 
-  constructor(parts: PeersParts) {
+  constructor(parts: PeerDispatcherParts) {
     this.#parts = parts;
   }
 

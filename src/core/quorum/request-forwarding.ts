@@ -9,7 +9,7 @@ import { withoutWantsExpiry } from "../messages/values.ts";
 import type { Now } from "../state-machine.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
 
-export interface ForwardsParts {
+export interface RequestForwardingParts {
   readonly view: ClusterView;
   readonly outbox: Outbox;
   readonly replies: Replies;
@@ -26,11 +26,11 @@ interface Pending {
 
 /** Tracks the requests forwarded to other nodes. They count towards the limit on requests in flight. */
 export class RequestForwarding {
-  readonly #parts: ForwardsParts;
+  readonly #parts: RequestForwardingParts;
   /** Forwarded requests by message ID, oldest first. */
   readonly #pending = new Map<number, Pending>();
 
-  constructor(parts: ForwardsParts) {
+  constructor(parts: RequestForwardingParts) {
     this.#parts = parts;
   }
 

@@ -14,12 +14,12 @@ import { MERGE, RECOVERY } from "../messages/capabilities.ts";
 import type { Forget, ForgetSlots } from "../messages/node-info.ts";
 import { forgetSlot, forgettingVersion, isForgettingVersion } from "../replica/clear-after-majority-loss.ts";
 import type { ClusterStanding, NodeIdentity, Now } from "../state-machine.ts";
-import type { MajorityLossRecovery, RecoveryParts } from "./majority-loss-recovery.ts";
+import type { MajorityLossRecovery, MajorityLossRecoveryParts } from "./majority-loss-recovery.ts";
 import { canMerge, mustYield } from "./merge-rules.ts";
 
 const FORGET_RESEND_MS = 200;
 
-export interface ClusterMergeParts extends RecoveryParts {
+export interface ClusterMergeParts extends MajorityLossRecoveryParts {
   readonly recovery: MajorityLossRecovery;
   isTimeKnown(now: Now): boolean;
 }

@@ -39,7 +39,7 @@ const LOOK_MS = 1_000;
 /** How often a node reports that it lacks the evidence for a recovery. Replacements usually come sooner. */
 const REPORT_MS = 30_000;
 
-export interface RecoveryParts {
+export interface MajorityLossRecoveryParts {
   readonly options: NodeCoreOptions;
   readonly cluster: LiveClusterView;
   readonly bootstrap: Bootstrap;
@@ -55,7 +55,7 @@ export interface RecoveryParts {
 
 /** Founds a new cluster after the majority is lost. */
 export class MajorityLossRecovery {
-  readonly #parts: RecoveryParts;
+  readonly #parts: MajorityLossRecoveryParts;
   #lostSinceMs = Number.POSITIVE_INFINITY;
   /** Since when the `recover` option has allowed a recovery without a break. */
   #allowedSinceMs = Number.POSITIVE_INFINITY;
@@ -69,7 +69,7 @@ export class MajorityLossRecovery {
   /** The version of the member table that `#arrivals` has seen. */
   #viewVersion = -1;
 
-  constructor(parts: RecoveryParts) {
+  constructor(parts: MajorityLossRecoveryParts) {
     this.#parts = parts;
   }
 

@@ -14,7 +14,7 @@ import type { Now } from "../state-machine.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
 import { CopySourceCandidates } from "./copy-source-candidates.ts";
 import { PreCopy } from "./pre-copy.ts";
-import { ReplicaWarmUp, type WarmingParts } from "./replica-warm-up.ts";
+import { ReplicaWarmUp, type ReplicaWarmUpParts } from "./replica-warm-up.ts";
 import type { CopyProgress, SlotCopyJob } from "./slot-copy-job.ts";
 
 /**
@@ -25,7 +25,7 @@ const ADVANCE_MS = 100;
 const ADVANCE_MS_MAX = 1_600;
 
 export class CopyScheduler {
-  readonly #parts: WarmingParts;
+  readonly #parts: ReplicaWarmUpParts;
   readonly #holders: CopySourceCandidates;
   readonly #warming: ReplicaWarmUp;
   readonly #antiEntropy: AntiEntropy;
@@ -36,7 +36,7 @@ export class CopyScheduler {
   #pauseMs = ADVANCE_MS;
   #remaining = 0;
 
-  constructor(parts: WarmingParts) {
+  constructor(parts: ReplicaWarmUpParts) {
     const holders = new CopySourceCandidates(parts.view.self);
     this.#parts = parts;
     this.#holders = holders;

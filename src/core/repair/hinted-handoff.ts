@@ -96,7 +96,7 @@ interface Target {
   replayed: number;
 }
 
-export interface HintsParts {
+export interface HintedHandoffParts {
   readonly store: Store;
   readonly view: ClusterView;
   readonly outbox: Outbox;
@@ -114,11 +114,11 @@ export interface HintsParts {
 /** Stores the hints that this node keeps for unreachable replicas, and replays them. */
 export class HintedHandoff {
   readonly #targets = new Map<MemberId, Target>();
-  readonly #parts: HintsParts;
+  readonly #parts: HintedHandoffParts;
   #bytes = 0;
   #expiredCount = 0;
 
-  constructor(parts: HintsParts) {
+  constructor(parts: HintedHandoffParts) {
     this.#parts = parts;
   }
 

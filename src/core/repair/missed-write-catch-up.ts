@@ -29,7 +29,7 @@ interface Pending {
   askedMs: number;
 }
 
-export interface CatchUpParts {
+export interface MissedWriteCatchUpParts {
   readonly view: ClusterView;
   readonly outbox: Outbox;
   readonly nextId: () => number;
@@ -40,11 +40,11 @@ export interface CatchUpParts {
 
 /** Polls the other members until each has handed off all the writes that this node missed. */
 export class MissedWriteCatchUp {
-  readonly #parts: CatchUpParts;
+  readonly #parts: MissedWriteCatchUpParts;
   readonly #pending = new Map<MemberId, Pending>();
   #sinceMs = 0;
 
-  constructor(parts: CatchUpParts) {
+  constructor(parts: MissedWriteCatchUpParts) {
     this.#parts = parts;
   }
 

@@ -26,7 +26,7 @@ import type { Now } from "../state-machine.ts";
 import type { CopySourceCandidates } from "./copy-source-candidates.ts";
 import { type CopyParts, type CopyProgress, SlotCopyJob } from "./slot-copy-job.ts";
 
-export interface WarmingParts extends CopyParts {
+export interface ReplicaWarmUpParts extends CopyParts {
   /** Whether this node's clock can be trusted. Just after a start it cannot, and copying waits. */
   isTimeKnown(now: Now): boolean;
   /** How long to wait for an unreachable member that left in the last ring change. */
@@ -48,7 +48,7 @@ export interface WarmingParts extends CopyParts {
 
 /** Copies the slots that this node is a replica of but does not hold yet, until they are in sync. */
 export class ReplicaWarmUp {
-  readonly #parts: WarmingParts;
+  readonly #parts: ReplicaWarmUpParts;
   readonly #holders: CopySourceCandidates;
   /** The copy job in progress, if any. */
   copy: SlotCopyJob | undefined;
@@ -71,7 +71,7 @@ export class ReplicaWarmUp {
   #leftUntilMs = Number.NEGATIVE_INFINITY;
   #isLeftAwaited = false;
 
-  constructor(parts: WarmingParts, holders: CopySourceCandidates) {
+  constructor(parts: ReplicaWarmUpParts, holders: CopySourceCandidates) {
     this.#parts = parts;
     this.#holders = holders;
   }

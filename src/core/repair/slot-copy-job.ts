@@ -20,7 +20,7 @@ import { SlotWalkQueue, STEP_PAUSE_MS } from "../eviction/slot-walk-queue.ts";
 import {
   type SourceState,
   StaleValueCheck,
-  type UnmatchedValuesParts,
+  type StaleValueCheckParts,
 } from "../eviction/stale-value-check.ts";
 import type { AbsenceReply } from "../messages/eviction-notices.ts";
 import type { Pull, PullLoaded, PullNewer, PullReply } from "../messages/replicas.ts";
@@ -55,7 +55,7 @@ const PRESIZED_ENTRIES_MIN = 4;
 /** How many slots one step queues at their sources. All at once would stall clients for tens of ms. */
 const ASSIGNED_SLOTS_MAX = 512;
 
-export interface CopyParts extends UnmatchedValuesParts {
+export interface CopyParts extends StaleValueCheckParts {
   readonly clock: HybridClock;
   readonly purges: PurgeHistory;
   /** Whether this node is currently serving client requests. */

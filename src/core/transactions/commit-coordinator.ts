@@ -20,10 +20,10 @@ import type { Now } from "../state-machine.ts";
 import { FORGOTTEN, failure, type WriteResult } from "../write/write-result.ts";
 import type {
   CommitParticipant,
+  CommitParticipantParts,
   OwnOperation,
   OwnReply,
   OwnRequest,
-  TransactionsParts,
 } from "./commit-participant.ts";
 
 /** A commit that is not prepared by then is aborted, well before replicas give its first keys up as lost. */
@@ -34,9 +34,9 @@ const RETRY_PAUSE_MS = 100;
 
 type Prepare = Extract<OwnRequest, { kind: "write" }> & { readonly operation: OwnOperation };
 
-export interface CommitParts {
+export interface CommitCoordinatorParts {
   readonly transactions: CommitParticipant;
-  readonly call: TransactionsParts["call"];
+  readonly call: CommitParticipantParts["call"];
   readonly tasks: Pick<TaskContext, "register" | "wake" | "forget" | "nextOperation">;
   /** The records of this node's commits of several batches, until their decision begins. */
   readonly preparing: Set<string>;
@@ -60,7 +60,7 @@ export interface TransactionPlan {
 /** Prepares the keys of one transaction, records the decision and reports it. */
 export class CommitCoordinator implements Task {
   registration: Registration | undefined;
-  readonly #parts: CommitParts;
+  readonly #parts: CommitCoordinatorParts;
   readonly #transactions: CommitParticipant;
   readonly #plan: TransactionPlan;
   readonly #answer: (result: WriteResult, now: Now) => void;
@@ -76,7 +76,11 @@ export class CommitCoordinator implements Task {
   #nextBatch: ((now: Now) => void) | undefined;
 
   /** @param answer Called once, with outcome true if the transaction committed and false on a conflict. */
-  constructor(parts: CommitParts, plan: TransactionPlan, answer: (result: WriteResult, now: Now) => void) {
+  constructor(
+    parts: CommitCoordinatorParts,
+    plan: TransactionPlan,
+    answer: (result: WriteResult, now: Now) => void,
+  ) {
     this.#parts = parts;
     this.#transactions = parts.transactions;
     this.#plan = plan;

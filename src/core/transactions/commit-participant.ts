@@ -97,7 +97,7 @@ export type OwnReply = GetReply | WriteReply | Failure;
 /** Receives a transaction's outcome: `undefined` if it has no commit record, "unknown" if the read fails. */
 type OnRecord = (outcome: TransactionOutcome | undefined | "unknown", now: Now) => void;
 
-export interface TransactionsParts {
+export interface CommitParticipantParts {
   readonly store: Store;
   readonly view: ClusterView;
   readonly outbox: Outbox;
@@ -125,7 +125,7 @@ interface Open {
 
 /** Tracks this node's write intents and the outcomes of transactions, and aborts stalled transactions. */
 export class CommitParticipant implements PreparedValues {
-  readonly #parts: TransactionsParts;
+  readonly #parts: CommitParticipantParts;
   /** Decided (`#outcomes`) and undecided (`#open`) transactions by record key, each oldest first. */
   readonly #outcomes = new Map<string, TransactionOutcome>();
   readonly #open = new Map<string, Open>();
@@ -135,7 +135,7 @@ export class CommitParticipant implements PreparedValues {
    */
   readonly #oldestOutcomes = this.#outcomes.keys();
 
-  constructor(parts: TransactionsParts) {
+  constructor(parts: CommitParticipantParts) {
     this.#parts = parts;
   }
 

@@ -39,7 +39,7 @@ export const CHANNEL_LIMITS: ChannelLimits = Object.freeze({
   stableMsMin: 1_000,
 });
 
-export interface ChannelPorts {
+export interface PeerSendQueuePorts {
   /** Opens a connection and passes it to {@link PeerSendQueue.add}. Rejects with the reason on failure. */
   dial(address: string): Promise<unknown>;
   nowMs(): number;
@@ -59,7 +59,7 @@ interface QueuedMessage {
 
 /** Sends messages to one peer, queueing them and dialling with backoff while no link is open. */
 export class PeerSendQueue {
-  readonly #ports: ChannelPorts;
+  readonly #ports: PeerSendQueuePorts;
   readonly #limits: ChannelLimits;
   /** The open connections, oldest first. All lead to the same process: a peer's restart replaces them. */
   readonly #links: Link[] = [];
@@ -76,7 +76,7 @@ export class PeerSendQueue {
   #retryAtMs = 0;
   #retryTimer: NodeJS.Timeout | undefined;
 
-  constructor(ports: ChannelPorts, limits: ChannelLimits = CHANNEL_LIMITS) {
+  constructor(ports: PeerSendQueuePorts, limits: ChannelLimits = CHANNEL_LIMITS) {
     this.#ports = ports;
     this.#limits = limits;
   }
