@@ -48,7 +48,7 @@ interface Channel {
   isRetrySet: boolean;
 }
 
-export interface PubSubChannelsParts {
+export interface ChannelsParts {
   readonly endpoint: Endpoint;
   readonly queue: EventQueue;
   readonly connections: Connections;
@@ -71,12 +71,12 @@ export interface PubSubChannelsParts {
 
 /** The outgoing connections and send queues of one node process. A restart discards them. */
 export class Channels {
-  readonly #parts: PubSubChannelsParts;
+  readonly #parts: ChannelsParts;
   readonly #epoch: number;
   readonly #byName = new Map<string, Channel>();
   readonly #peers = new Map<number, Peer>();
 
-  constructor(parts: PubSubChannelsParts) {
+  constructor(parts: ChannelsParts) {
     this.#parts = parts;
     this.#epoch = parts.endpoint.epoch;
   }
