@@ -9,7 +9,7 @@ import { packageFolder } from "../src/local/package-folder.ts";
 const GROUPS = ["micro", "cluster", "compare", "abuse"] as const;
 /** Subcommands of `ringhold bench`, with what they measure. */
 const SHIPPED: Readonly<Record<string, string>> = {
-  load: "One type of call on one cluster, in a closed or open loop",
+  load: "One type of call or a mix on one cluster, in a closed or open loop",
   failover: "The effect on calls when a node is killed",
   rebalance: "The effect on calls when nodes are added and removed",
 };

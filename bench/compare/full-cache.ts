@@ -14,7 +14,7 @@ import { parseArgs } from "node:util";
 import { Prng } from "../../src/base/prng.ts";
 import { parsePositive } from "../../src/benchmarks/arguments.ts";
 import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/find-redis-server.ts";
-import { zipf } from "../lib/zipf.ts";
+import { zipf } from "../../src/benchmarks/traffic/zipf.ts";
 import { type Subject, startRedis, startRinghold } from "./full-cache/subjects.ts";
 
 const MEMORY_BYTES = 96 * 2 ** 20;

@@ -8,16 +8,15 @@
 //
 // Run with `npm run bench -- modes [--callers 8] [--rounds 10] [--round-trip 2]`.
 
-import { tmpdir } from "node:os";
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis6";
 import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
 import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/find-redis-server.ts";
-import { startRedisServers, startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
+import { startRingholdNodes } from "../../src/benchmarks/peers/start-servers.ts";
 import { type Cache, connect } from "../../src/index.ts";
-import { waitFor } from "../../src/local/wait.ts";
 import { startCluster } from "../../src/testing/index.ts";
 import { median } from "../lib/median.ts";
+import { startReplicatedRedis } from "../lib/replicated-redis.ts";
 
 const { values: args } = parseArgs({
   options: {
@@ -83,19 +82,10 @@ function workloadsOf(cache: Cache, pids: readonly number[]): Workload[] {
 }
 
 async function startBaseline(replicaCount: number): Promise<Workload[]> {
-  const primary = await startRedisServers(1, ["--repl-diskless-sync-delay", "0"]);
-  cleanups.push(() => primary.stop());
-  const address = primary.addresses[0]!;
-  const diskless = ["--dir", tmpdir(), "--repl-diskless-load", "swapdb"];
-  const replicas = await startRedisServers(replicaCount, [...diskless, "--replicaof", ...address.split(":")]);
-  cleanups.push(() => replicas.stop());
-  const redis = new Redis(`redis://${address}`, { enableAutoPipelining: true });
+  const { addresses, pids, stop } = await startReplicatedRedis(replicaCount);
+  cleanups.push(stop);
+  const redis = new Redis(`redis://${addresses[0]}`, { enableAutoPipelining: true });
   cleanups.push(() => redis.disconnect());
-  await waitFor(async () => (await redis.wait(replicaCount, 100)) === replicaCount, {
-    what: "the replicas to connect",
-    timeoutMs: 10_000,
-  });
-  const pids = [...primary.pids, ...replicas.pids];
   const name = `baseline with ${replicaCount} replicas`;
   return [
     { name: `set, ${name}`, pids, call: (key) => redis.set(`value:${key}`, VALUE) },

@@ -13,9 +13,10 @@ import { writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import type { ClientName, Operation, TargetSpec } from "../../src/benchmarks/load/client-interface.ts";
-import { runInChildProcess } from "../../src/benchmarks/load/client-process.ts";
 import { hasClient } from "../../src/benchmarks/load/clients.ts";
-import type { Measurement, Work } from "../../src/benchmarks/load/workload.ts";
+import { fillKeys, measureWork } from "../../src/benchmarks/load/fleet.ts";
+import type { Measurement } from "../../src/benchmarks/load/measurement.ts";
+import type { Work } from "../../src/benchmarks/load/workload.ts";
 import { findRedis, NO_REDIS } from "../../src/benchmarks/peers/find-redis-server.ts";
 import {
   type Servers,
@@ -26,6 +27,8 @@ import {
 } from "../../src/benchmarks/peers/start-servers.ts";
 import { drawChart } from "../lib/chart.ts";
 import { median } from "../lib/median.ts";
+
+type Figures = Omit<Measurement, "failures">;
 
 type SystemName = "ringhold" | "redis" | "redisReplicated" | "memcached" | "none";
 
@@ -146,7 +149,7 @@ const HELP = `Usage: npm run bench -- versus [options]
 interface Row {
   readonly comparison: string;
   readonly contender: string;
-  readonly runs: Measurement[];
+  readonly runs: Figures[];
 }
 
 async function main(): Promise<void> {
@@ -246,20 +249,21 @@ async function compare(
   const rows = comparison.contenders.map(({ name }) => ({
     comparison: comparison.name,
     contender: name,
-    runs: [] as Measurement[],
+    runs: [] as Figures[],
   }));
   for (const contender of comparison.contenders) {
     const key = `${contender.system}:${work.valueBytes}:${work.keys}`;
     if (filled.has(key) || contender.system === "none") continue;
     filled.add(key);
-    await runInChildProcess({ target: specOf(contender, systems), work, isFill: true });
+    await fillKeys({ target: specOf(contender, systems), work });
   }
   for (let round = 0; round < Number(values.rounds); round++) {
     for (const [index, contender] of comparison.contenders.entries()) {
       const isWait = contender.name.includes("WAIT");
       const target = specOf(contender, systems);
       rows[index]!.runs.push(
-        await runInChildProcess({ target, work: isWait ? { ...work, operation: "setAndWait" } : work }),
+        (await measureWork({ target, work: isWait ? { ...work, operation: "setAndWait" } : work }))
+          .measurement,
       );
     }
   }
@@ -332,8 +336,8 @@ function chartOf(comparisons: readonly Comparison[], rows: readonly Row[]): stri
 }
 
 /** Returns the median of each metric, taken separately over the row's runs. */
-function medianOf({ runs }: Row): Measurement {
-  const of = (read: (run: Measurement) => number) => median(runs.map(read));
+function medianOf({ runs }: Row): Figures {
+  const of = (read: (run: Figures) => number) => median(runs.map(read));
   return {
     operationsPerSecond: of((run) => run.operationsPerSecond),
     p50Ms: of((run) => run.p50Ms),

@@ -18,7 +18,9 @@ import { setFlagsFromString } from "node:v8";
 import type { MemberId } from "../../src/base/ids.ts";
 import { Prng } from "../../src/base/prng.ts";
 import type { Operation, Target } from "../../src/benchmarks/load/client-interface.ts";
-import { fill, type Measurement, measure } from "../../src/benchmarks/load/workload.ts";
+import { measure } from "../../src/benchmarks/load/load-run.ts";
+import type { Measurement } from "../../src/benchmarks/load/measurement.ts";
+import { fill } from "../../src/benchmarks/load/workload.ts";
 import { Cache } from "../../src/client/api/cache.ts";
 import { resolveClientOptions } from "../../src/client/api/options.ts";
 import { ClientDriver } from "../../src/client/client-driver.ts";
@@ -276,7 +278,7 @@ export async function measurePath(options: {
   const work = { valueBytes: 100, batch: 100, warmupMs: options.measureMs / 3, ...options };
   const target = await openLocalTarget(options.write);
   await fill(target, work);
-  const measurement = await measure(target, work, []);
+  const measurement = await measure(target, work);
   await target.close();
   return measurement;
 }

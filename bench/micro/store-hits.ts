@@ -14,9 +14,9 @@ import { parseArgs } from "node:util";
 import { LRUCache } from "lru-cache";
 import { slotOfKey } from "../../src/base/hash.ts";
 import { Prng } from "../../src/base/prng.ts";
+import { zipf } from "../../src/benchmarks/traffic/zipf.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
-import { zipf } from "../lib/zipf.ts";
 
 const { values: args } = parseArgs({ options: { seed: { type: "string", default: "42" } } });
 const SEED = Number(args.seed);

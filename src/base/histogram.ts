@@ -8,10 +8,28 @@ const LINEAR_MAX = SUB_BUCKETS * 2;
 const VALUE_MAX = 0xffff_ffff;
 const BUCKETS = bucketOf(VALUE_MAX) + 1;
 
+/** A histogram's contents, which can be sent to another process. */
+export interface HistogramData {
+  readonly counts: readonly number[];
+  readonly maxMs: number;
+}
+
 export class Histogram {
   readonly #counts = new Float64Array(BUCKETS);
   #count = 0;
   #maxMs = 0;
+
+  static from({ counts, maxMs }: HistogramData): Histogram {
+    const histogram = new Histogram();
+    histogram.#counts.set(counts);
+    histogram.#count = counts.reduce((sum, count) => sum + count, 0);
+    histogram.#maxMs = maxMs;
+    return histogram;
+  }
+
+  toData(): HistogramData {
+    return { counts: [...this.#counts], maxMs: this.#maxMs };
+  }
 
   /** Records a duration in milliseconds, which may be fractional. A negative duration counts as 0. */
   record(ms: number): void {

@@ -1,5 +1,5 @@
-// Throughput and latency benchmark. A separate client process makes one kind of call, in a closed loop (fixed
-// concurrency) or an open loop (fixed rate). Without `--server`, it runs on three new local nodes.
+// Throughput and latency benchmark. Separate client processes make one kind of call or a mix, in a closed
+// loop (fixed concurrency) or an open loop (fixed rate). Without `--server`, it starts three local nodes.
 //
 // Baseline: a third-party client, such as `--client ioredis+auto`, on the servers named by `--server`.
 // `--client null` uses no server, and shows the highest throughput that the benchmark itself can reach.
@@ -19,16 +19,25 @@ import {
   runBenchmark,
 } from "./arguments.ts";
 import { CLIENT_NAMES, type ClientName, OPERATIONS, type Operation } from "./load/client-interface.ts";
-import { clientMsMax, runInChildProcess } from "./load/client-process.ts";
+import { clientMsMax } from "./load/client-process.ts";
+import { fillKeys, measureWork } from "./load/fleet.ts";
+import { describeFailures } from "./load/measurement.ts";
+import { type Mix, operationsOf, parseMix } from "./load/mix.ts";
 import type { Work } from "./load/workload.ts";
 import { type Servers, startRingholdNodes } from "./peers/start-servers.ts";
 import { LOAD_USAGE } from "./usage.ts";
 
 /** The maximum number of nodes in a local cluster. */
 const NODES_MAX = 64;
+/** More client processes are refused: each takes memory, and all run on this machine. */
+const PROCESSES_MAX = 64;
 
 const OPTIONS = {
-  operation: { type: "string", default: "get" },
+  operation: { type: "string" },
+  mix: { type: "string" },
+  zipf: { type: "string", default: "0" },
+  processes: { type: "string", default: "1" },
+  timeout: { type: "string" },
   outstanding: { type: "string", default: "64" },
   rate: { type: "string" },
   "value-bytes": { type: "string" },
@@ -50,6 +59,7 @@ interface Settings {
   readonly client: ClientName;
   readonly work: Work;
   readonly write: "async" | "quorum" | "all";
+  readonly timeoutMs: number | undefined;
   readonly nodes: number;
   readonly replicas: number;
   /** `host:port` of each running server to use; `undefined` to start a new cluster. */
@@ -61,7 +71,9 @@ function readSettings(args: readonly string[]): Settings | undefined {
   const { values } = parseArgs({ args: [...args], options: OPTIONS });
   if (values.help) return undefined;
   const work = {
-    operation: oneOf<Operation>("operation", values.operation, OPERATIONS),
+    operation: readOperation(values),
+    zipf: parseZipf(values.zipf),
+    processes: parsePositiveInteger("processes", values.processes, PROCESSES_MAX),
     valueBytes: parseSize("value-bytes", values["value-bytes"] ?? values.bytes),
     keys: parsePositiveInteger("keys", values.keys),
     outstanding: parsePositiveInteger("outstanding", values.outstanding),
@@ -71,7 +83,11 @@ function readSettings(args: readonly string[]): Settings | undefined {
     measureMs: parseSecondsAsMs("seconds", values.seconds),
   };
   const client = oneOf<ClientName>("client", values.client, CLIENT_NAMES);
-  if (work.operation === "setAndWait" && !client.startsWith("ioredis")) {
+  if (work.rate === undefined && work.outstanding < work.processes)
+    throw new Error(
+      `--outstanding must be at least --processes, which share it, received ${work.outstanding}`,
+    );
+  if (operationsOf(work.operation).includes("setAndWait") && !client.startsWith("ioredis")) {
     throw new Error(
       `--operation setAndWait needs --client ioredis or ioredis+auto, received ${client}: for Ringhold, use --operation set with --write quorum or all`,
     );
@@ -82,11 +98,24 @@ function readSettings(args: readonly string[]): Settings | undefined {
     client,
     work,
     write: oneOf("write", values.write, ["async", "quorum", "all"] as const),
+    timeoutMs: values.timeout === undefined ? undefined : parseSecondsAsMs("timeout", values.timeout),
     nodes: parsePositiveInteger("nodes", values.nodes, NODES_MAX),
     replicas: parseReplicas(values.replicas),
     servers: readServers(client, values.server),
     isJson: values.json,
   };
+}
+
+function readOperation({ operation, mix }: { operation?: string; mix?: string }): Operation | Mix {
+  if (mix === undefined) return oneOf("operation", operation ?? "get", OPERATIONS);
+  if (operation !== undefined) throw new Error("Give either --operation or --mix, not both");
+  return parseMix(mix);
+}
+
+function parseZipf(given: string): number {
+  const exponent = Number(given.trim() || Number.NaN);
+  if (Number.isFinite(exponent) && exponent >= 0) return exponent;
+  throw new Error(`--zipf must be a number from 0 on, such as 1.2, received ${given}`);
 }
 
 /** Parses `--server`. Third-party clients need it, because the benchmark starts only Ringhold servers. */
@@ -110,6 +139,7 @@ async function measureLoad({
   client,
   work,
   write,
+  timeoutMs,
   nodes,
   replicas,
   servers,
@@ -120,13 +150,13 @@ async function measureLoad({
       ? await startRingholdNodes(nodes, ["--memory", "1gb", "--replicas", `${replicas}`])
       : { addresses: servers, pids: [], stop: async () => {} };
   try {
-    // On the user's servers, the keys outlast both client processes and then expire, even after a crash.
+    // On the user's servers, the keys outlast the fill and the load and then expire, even after a crash.
     const ttlMs = servers === undefined ? undefined : Math.ceil(2 * clientMsMax(work));
     const target = { client, addresses: running.addresses, pids: running.pids, write, ttlMs };
-    await runInChildProcess({ target, work, isFill: true });
-    const measurement = await runInChildProcess({ target, work });
+    await fillKeys({ target, work });
+    const { warmup, measurement } = await measureWork({ target: { ...target, timeoutMs }, work });
     if (isJson) {
-      process.stdout.write(`${JSON.stringify({ target: client, work, measurement })}\n`);
+      process.stdout.write(`${JSON.stringify({ target: client, work, measurement, warmup })}\n`);
       return;
     }
     const { operationsPerSecond, p50Ms, p99Ms, p999Ms, maxMs, clientCpuMicros, serverCpuMicros, wrong } =
@@ -137,6 +167,9 @@ async function measureLoad({
         `p50 ${ms[0]} ms, p99 ${ms[1]} ms, p99.9 ${ms[2]} ms, longest ${ms[3]} ms\n` +
         `CPU per operation: client ${clientCpuMicros.toFixed(2)} us, servers ${serverCpuMicros.toFixed(2)} us\n`,
     );
+    if (wrong > 0) process.stdout.write(`Wrong: ${describeFailures(measurement.failures)}\n`);
+    if (warmup.wrong > 0)
+      process.stdout.write(`Wrong in the warm-up: ${describeFailures(warmup.failures)}\n`);
   } finally {
     await running.stop();
   }

@@ -8,8 +8,14 @@ const UNITS = "Counts, sizes and times take units: 3k, 1kb, 500ms.";
 export const LOAD_USAGE = `Usage: ringhold bench load [options]
 
   --operation NAME     ${OPERATIONS.join(", ")} (default get)
+  --mix NAME:N,...     several operations by weight instead, such as get:65,delete:22,set:13.
+                       add sets a key only if it is absent; increment has keys of its own
+  --zipf X             skew of the keys' popularity, such as 1.2 (default 0: uniform)
   --outstanding N      number of concurrent calls (default 64)
   --rate R             make this many calls per second instead (open loop)
+  --processes N        client processes, which share --outstanding or --rate (default 1). Several schedule
+                       --rate at random (Poisson) and send every 4 ms, which counts as latency
+  --timeout S          time limit of a call, for ringhold (default 5; an application's is 1) and ioredis
   --value-bytes N      size of a value (default 100)      --keys N     different keys (default 100000)
   --batch N            keys per getMany and setMany (default 100)
   --write MODE         async, quorum or all               --nodes N    nodes of the fresh cluster (default 3)

@@ -5,7 +5,8 @@ import { measureFloor } from "../../bench/micro/floors.ts";
 import { measurePath } from "../../bench/micro/path.ts";
 import { hasClient, openTarget } from "../../src/benchmarks/load/clients.ts";
 import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
-import { fill, keyOf, measure } from "../../src/benchmarks/load/workload.ts";
+import { measure } from "../../src/benchmarks/load/load-run.ts";
+import { fill, keyOf } from "../../src/benchmarks/load/workload.ts";
 
 // A busy machine may complete no call in such a short run, so the tests repeat it until it counts some.
 const WORK = { valueBytes: 100, keys: 200, outstanding: 8, warmupMs: 20, measureMs: 60 } as const;
@@ -16,20 +17,19 @@ describe("measure", () => {
     await fill(target, WORK);
 
     const result = await vi.waitUntil(async () => {
-      const measured = await measure(target, { ...WORK, operation: "get" }, []);
+      const measured = await measure(target, { ...WORK, operation: "get" });
       return measured.operationsPerSecond > 0 && measured;
     }, 20_000);
 
     expect(result.wrong).toBe(0);
     expect(result.p50Ms).toBeLessThanOrEqual(result.p999Ms);
-    expect(result.serverCpuMicros).toBe(0);
   });
 
   test("counts values that are not what was stored", async () => {
     const target = await openTarget({ client: "null", addresses: [], pids: [] });
 
     await vi.waitFor(async () => {
-      const result = await measure(target, { ...WORK, operation: "getMany", batch: 10 }, []);
+      const result = await measure(target, { ...WORK, operation: "getMany", batch: 10 });
 
       expect(result.wrong).toBeGreaterThan(0);
     });
@@ -40,7 +40,7 @@ describe("measure", () => {
     await fill(target, WORK);
 
     await vi.waitFor(async () => {
-      const result = await measure(target, { ...WORK, operation: "get", rate: 2_000, measureMs: 300 }, []);
+      const result = await measure(target, { ...WORK, operation: "get", rate: 2_000, measureMs: 300 });
 
       expect(result.operationsPerSecond).toBeGreaterThan(1_000);
       expect(result.operationsPerSecond).toBeLessThan(4_000);

@@ -24,6 +24,41 @@ test.each(["set", "setMany"])(
   },
 );
 
+test("bench load --mix makes each call from several processes, and leaves only keys that expire", async () => {
+  await using node = await startNode({ listen: "127.0.0.1:0" });
+  const mix = "get:4,set:1,add:1,delete:2,increment:2";
+  const flags = `--mix ${mix} --zipf 1.2 --processes 2 --rate 400 --keys 20 --seconds 1 --warmup 0 --json`;
+
+  const { stdout } = await ringhold(["bench", "load", "--server", node.url, ...flags.split(" ")]);
+
+  expect(JSON.parse(stdout).measurement.failures).toEqual({});
+  const cache = node.cache({ timeout: 5_000 });
+  const entries = [];
+  for await (const key of cache.keys()) entries.push((await cache.getEntry(key))!);
+  expect(new Set(entries.map(({ value }) => typeof value))).toEqual(new Set(["string", "number"]));
+  for (const { expiresAt } of entries) expect(expiresAt).toBeLessThan(Date.now() + 125_000);
+});
+
+test.each([
+  ["--mix get:1 --operation set", /either --operation or --mix/],
+  ["--zipf 1,2", /--zipf must be/],
+  ["--processes 4 --outstanding 2", /at least --processes/],
+])("bench load exits 2 when given %s", async (flags, message) => {
+  const { code, stderr } = await ringhold(["bench", "load", ...flags.split(" ")]);
+
+  expect(stderr).toMatch(message);
+  expect(code).toBe(2);
+});
+
+test("bench load exits 1 with its client's error when the server refuses the client", async () => {
+  await using node = await startNode({ listen: "127.0.0.1:0", secret: "a secret that the client lacks" });
+
+  const { code, stderr } = await ringhold(["bench", "load", "--keys", "10", "--server", node.url]);
+
+  expect(stderr).toMatch(/exited with code 1: .*secret/);
+  expect(code).toBe(1);
+});
+
 test("bench rebalance prints a result with one replica, and ignores RINGHOLD_SECRET", async () => {
   const flags =
     "--keys 0.1k --replicas 1 --nodes 1 --steps add --rate 50 --quiet-seconds 100ms --only ringhold --json";

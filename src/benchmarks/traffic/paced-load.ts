@@ -13,6 +13,10 @@ export interface Pace {
   readonly signal?: AbortSignal | undefined;
   /** Whether to poll the clock, which occupies a core, because timers are up to 1 ms late. @default false */
   readonly isPrecise?: boolean;
+  /** Without `isPrecise`, the shortest pause before the next due calls are made. @default 1 */
+  readonly tickMs?: number;
+  /** Returns the gap after the call due `atMs` into the load, as a multiple of 1 / `rate`. @default 1 */
+  readonly gap?: (atMs: number) => number;
 }
 
 /** Makes one call. `dueMs` is its scheduled start by `performance.now()`, and `index` counts from 0. */
@@ -35,18 +39,20 @@ export class PacedLoad {
   }
 
   async #run(
-    { rate, count = Number.POSITIVE_INFINITY, signal, isPrecise }: Pace,
+    { rate, count = Number.POSITIVE_INFINITY, signal, isPrecise, tickMs = 1, gap }: Pace,
     call: PacedCall,
   ): Promise<void> {
     const startMs = performance.now();
-    const dueMs = (index: number): number => startMs + (index * 1_000) / rate;
+    let dueMs = startMs;
+    let gaps = 0;
     let index = 0;
     while (index < count && !this.#isStopped && !signal?.aborted) {
-      for (const nowMs = performance.now(); index < count && dueMs(index) <= nowMs; index++)
-        void this.#track(call(dueMs(index), index));
-      await (isPrecise
-        ? nextTurn()
-        : sleep(Math.max(1, Math.min(100, dueMs(index) - performance.now() - 1))));
+      for (const nowMs = performance.now(); index < count && dueMs <= nowMs; index++) {
+        void this.#track(call(dueMs, index));
+        gaps += gap?.(dueMs - startMs) ?? 1;
+        dueMs = startMs + (gaps * 1_000) / rate;
+      }
+      await (isPrecise ? nextTurn() : sleep(Math.max(tickMs, Math.min(100, dueMs - performance.now() - 1))));
     }
     while (this.#inFlight > 0) await sleep(2);
   }

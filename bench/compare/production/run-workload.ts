@@ -1,0 +1,76 @@
+// One run of a production workload on three new servers: a rising rate in cold code, a steady rate, and the
+// same rate after one server is killed.
+
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { TargetSpec } from "../../../src/benchmarks/load/client-interface.ts";
+import { cpuMicrosOf } from "../../../src/benchmarks/load/cpu-time.ts";
+import { fillKeys, measurePhases } from "../../../src/benchmarks/load/fleet.ts";
+import type { Measurement } from "../../../src/benchmarks/load/measurement.ts";
+import type { Work } from "../../../src/benchmarks/load/workload.ts";
+import { startRingholdNodes } from "../../../src/benchmarks/peers/start-servers.ts";
+import { startReplicatedRedis } from "../../lib/replicated-redis.ts";
+import type { Workload } from "./workloads.ts";
+
+export const PHASES = ["start", "steady", "kill"] as const;
+export type Phases = Readonly<Record<(typeof PHASES)[number], Measurement>>;
+
+export const PROCESSES = 4;
+/** The default of Ringhold's client. ioredis, which has none, gets the same. */
+const TIMEOUT_MS = 1_000;
+const TTL_MS = 3_600_000;
+/** The rate rises during this fraction of the start. */
+const RAMP_SHARE = 0.6;
+
+export interface RunSize {
+  readonly keys: number;
+  readonly startMs: number;
+  /** The length of each phase after the start. */
+  readonly phaseMs: number;
+}
+
+/** Runs the workload on the nodes and client of a built `checkout`, or on Valkey if there is none. */
+export async function runWorkload(
+  workload: Workload,
+  { keys, startMs, phaseMs }: RunSize,
+  checkout: string | undefined,
+): Promise<Phases> {
+  const work: Work = {
+    ...workload,
+    keys,
+    processes: PROCESSES,
+    outstanding: PROCESSES,
+    rampMs: RAMP_SHARE * startMs,
+    warmupMs: startMs,
+    measureMs: 2 * phaseMs,
+  };
+  const { addresses, pids, stop } = await (checkout === undefined
+    ? startReplicatedRedis(2)
+    : startRingholdNodes(3, ["--memory", "1gb"], commandOf(checkout)));
+  const target: TargetSpec =
+    checkout === undefined
+      ? { client: "ioredis+auto", isStandalone: true, addresses, pids, ttlMs: TTL_MS }
+      : { client: "ringhold", checkout, addresses, pids, ttlMs: TTL_MS };
+  // The system forgets the CPU time of a process that has ended.
+  let killedMicros = 0;
+  const kill = (): Promise<void> => {
+    killedMicros = cpuMicrosOf([pids[1]!]);
+    process.kill(pids[1]!, "SIGKILL");
+    return sleep(phaseMs);
+  };
+  try {
+    await fillKeys({ target, work });
+    return await measurePhases(
+      { target: { ...target, timeoutMs: TIMEOUT_MS }, work },
+      { start: () => sleep(startMs), steady: () => sleep(phaseMs), kill },
+      () => cpuMicrosOf(pids) + killedMicros,
+    );
+  } finally {
+    await stop();
+  }
+}
+
+/** Returns the path of a built checkout's `ringhold` command. */
+export function commandOf(checkout: string): string {
+  return join(checkout, "dist", "src", "cli", "main.js");
+}
