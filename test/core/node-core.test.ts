@@ -64,7 +64,7 @@ describe("NodeCore", () => {
     expect(ms).toBeLessThan(3_000);
   });
 
-  test("refuses clients' frames while its queue stands, answers heartbeats and other nodes, and says when it is over", () => {
+  test("sheds reads during overload, still answers pings and finishes loads, and reports its start and end", () => {
     const cluster = started(["n1"], { replicas: 1 });
     const read = (id: number) =>
       ({ kind: "get", id, key: "k", read: "one", want: "value", notAfter: 0 }) as const;
@@ -121,7 +121,7 @@ describe("NodeCore", () => {
     expect(new Set(cluster.replies.map(({ kind }) => kind))).toEqual(new Set(["got"]));
   });
 
-  test("any node takes a write and any node reads it", () => {
+  test("get on any node returns a value that was set on any other", () => {
     const cluster = started();
 
     for (const [index, writer] of NAMES.entries()) {
@@ -148,7 +148,7 @@ describe("NodeCore", () => {
     expect(holders).toHaveLength(3);
   });
 
-  test("one node lost: reads and writes go on at once, and it gets what it missed when it is back", () => {
+  test("get and set succeed right after a kill, and the restarted node returns the writes that it missed", () => {
     const cluster = started();
     for (let index = 0; index < 50; index++) cluster.answer(cluster.set("n1", `key${index}`, "before"));
 
@@ -180,7 +180,7 @@ describe("NodeCore", () => {
     }
   });
 
-  test("a join tells clients no more than what they route by: three times at most, and only who is new", () => {
+  test("a join sends clients at most three topology updates, which list only the new member", () => {
     const cluster = started();
     cluster.input("n1", { kind: "clientOpened", client: 1 });
 
@@ -264,7 +264,7 @@ describe("NodeCore", () => {
     expect(status().verdict).toBe("WAITING to join: this node is copying its slots in order to replace n3");
   });
 
-  test("a node that finds one that leaves dead before it hears that it has left copies nothing twice", () => {
+  test("a node copies no entry twice when it sees a leaving member as dead before it sees it as left", () => {
     const cluster = started(NAMES.slice(0, 4));
     for (let index = 0; index < 100; index++) cluster.answer(cluster.set("n1", `key${index}`, "v"));
     const status = (name: string) => cluster.nodes.get(name)!.core.status(cluster.now);
@@ -288,7 +288,7 @@ describe("NodeCore", () => {
     expect(copied.entriesTotal - before.copied.entriesTotal).toBe(gained);
   });
 
-  test("the copies of a node that is gone for good are made before the ring changes, so that no slot waits for them", () => {
+  test("a dead node's keys have three copies again before it is evicted", () => {
     const cluster = started(NAMES, { membership: { deadGraceMs: 2_000 } });
     const keys = Array.from({ length: 60 }, (_, index) => `key${index}`);
     for (const key of keys) cluster.answer(cluster.set("n1", key, "v"));
@@ -309,7 +309,7 @@ describe("NodeCore", () => {
     }
   });
 
-  test("a node that is gone is evicted although others wait for it to fill their slots, and the slots are served again", () => {
+  test("a dead node is evicted, and its slots accept writes again, although replicas wait to copy from it", () => {
     const cluster = started([...NAMES, "n6", "n7"], { membership: { deadGraceMs: 2_000 } });
     const first = cluster.nodes.get("n1")!.core;
     const key = keyOn(cluster, ["n6", "n7"]);
@@ -329,7 +329,7 @@ describe("NodeCore", () => {
     expect(cluster.get("n1", key, "quorum")).toBe("new");
   });
 
-  test("a node that had the only copies is evicted when its time has come: nobody waits for what it held", () => {
+  test("a dead node is evicted after the grace period even if it had the only copies", () => {
     const cluster = new MiniCluster(hashes);
     for (const name of NAMES) cluster.start(name, { replicas: 1, membership: { deadGraceMs: 2_000 } });
     const first = cluster.nodes.get("n1")!.core;
@@ -343,14 +343,14 @@ describe("NodeCore", () => {
     expect(cluster.answer(cluster.set("n1", key, "anew"))).toMatchObject({ kind: "written" });
   });
 
-  test("nodes that start at once join in few changes of the ring", () => {
+  test("nine nodes that start together join in at most six ring changes", () => {
     const cluster = started(Array.from({ length: 9 }, (_, index) => `n${index + 1}`));
 
     const rings = cluster.events.filter(({ node, event }) => node === "n1" && event.type === "ringChanged");
     expect(rings.length).toBeLessThanOrEqual(6);
   });
 
-  test("a node that was evicted before it could leave ends, and does not come back", () => {
+  test("a leaving node is released, and does not rejoin, when it was evicted during a partition", () => {
     const cluster = started();
     const stateOf = () =>
       cluster.nodes
@@ -368,7 +368,7 @@ describe("NodeCore", () => {
     expect(["evicted", "left"]).toContain(stateOf());
   });
 
-  test("what two leaving nodes acknowledge by themselves, cut off as they leave, is not missed by those who stay", () => {
+  test("a quorum read returns a write that only two leaving nodes acknowledged during a partition", () => {
     const { cluster, first, ring, key, isCut } = aboutToLeave();
     for (const name of ["n4", "n5"]) cluster.input(name, { kind: "leave" });
     cluster.run(2);
@@ -386,7 +386,7 @@ describe("NodeCore", () => {
     expect(cluster.get("n1", key, "quorum")).toBe("new");
   });
 
-  test("nodes that are found dead while they leave are not evicted while their leases may last", () => {
+  test("a write survives when two leaving nodes acknowledge it under their leases after being declared dead", () => {
     const { cluster, first, key, isAway, isCut } = aboutToLeave();
     // Delay the ring change by dropping the data that the remaining nodes copy for it.
     cluster.isLost = (_from, _to, kind) => kind === "pulled";
@@ -412,7 +412,7 @@ describe("NodeCore", () => {
     for (const name of ["n4", "n5"]) expect(isReleased(cluster, name)).toBe(true);
   });
 
-  test("nodes that held the others dead when they heard that they have left hand over before they go", () => {
+  test("leaving nodes deliver their hints before release, even if they had declared the others dead", () => {
     const { cluster, first, ring, key, isAway, isCut } = aboutToLeave();
     for (const name of ["n4", "n5"]) cluster.input(name, { kind: "leave" });
     cluster.run(2);
@@ -442,7 +442,7 @@ describe("NodeCore", () => {
     expect(first.view.isSettled).toBe(true);
   });
 
-  test("a node that leaves stays while it cannot reach one that lives and has missed a write", () => {
+  test("a leaving node is not released while it has a hint for a live but unreachable member", () => {
     const cluster = started();
     const { ring } = cluster.nodes.get("n1")!.core.view;
     const isApart = (key: string) => {
@@ -466,7 +466,7 @@ describe("NodeCore", () => {
     expect(new TextDecoder().decode(held?.value)).toBe("new");
   });
 
-  test("a node that leaves while another is dead does not wait for that one", () => {
+  test("a leaving node is released without waiting for a dead member", () => {
     const cluster = started();
     cluster.kill("n3");
     const liveness = () =>
@@ -495,7 +495,7 @@ describe("NodeCore", () => {
     expect(cluster.nodes.get("n1")!.store.count(slotOfKey("k"))).toBe(1);
   });
 
-  test("a minority acknowledges no quorum write and says that it is not done", () => {
+  test("a quorum write in a minority partition fails with applied: no unless two replicas are on that side", () => {
     const cluster = started();
     const minority = new Set(["n1", "n2"]);
     cluster.isLost = (from, to) => minority.has(from) !== minority.has(to);
@@ -519,7 +519,7 @@ describe("NodeCore", () => {
     expect(stored).toBe(reachable.length);
   });
 
-  test("members that are cut off by themselves answer no quorum operation after the lease, and again when they are back", () => {
+  test("a minority refuses quorum calls once its lease expires, and serves them after the partition heals", () => {
     const cluster = started([...NAMES, "n6"]);
     const pair = new Set(["n1", "n2"]);
     const holders = (key: string) =>
@@ -550,7 +550,7 @@ describe("NodeCore", () => {
     expect(cluster.get("n1", key, "quorum")).toBe("fourth");
   });
 
-  test("heartbeats of a member that is held dead are not answered", () => {
+  test("a ping from a member that was declared dead gets no pong", () => {
     const cluster = started(["n1", "n2", "n3"]);
     const isDead = () =>
       cluster.nodes
@@ -573,7 +573,7 @@ describe("NodeCore", () => {
     expect(ping()).toBe(false);
   });
 
-  test("a node that was taken for gone brings back what it holds", () => {
+  test("a node that was evicted while running rejoins with its entries", () => {
     const cluster = started();
     cluster.answer(cluster.set("n1", "key", "kept"));
     const slot = slotOfKey("key");
@@ -589,7 +589,7 @@ describe("NodeCore", () => {
     expect(cluster.get(victim, "key", "one")).toBe("kept");
   });
 
-  test("another weight and zone of a running node come as one planned change of the ring, and no key is missed", () => {
+  test("place changes a running node's weight and zone in one ring change, without a missed key", () => {
     const cluster = started();
     const keys = Array.from({ length: 40 }, (_, index) => `key${index}`);
     for (const key of keys) cluster.answer(cluster.set("n1", key, "v"));
@@ -620,7 +620,7 @@ describe("NodeCore", () => {
     for (const key of keys) expect(cluster.get("n3", key)).toBe("v");
   });
 
-  test("a node that restarts as it was started keeps the place that it was given, and takes another one in order", () => {
+  test("a restart keeps the weight set by place, unless the node's configured weight has changed", () => {
     const cluster = started();
     const status = () => cluster.nodes.get("n1")!.core.status(cluster.now);
     const place = () => status().members.find(({ id }) => id === "n2");
@@ -649,7 +649,7 @@ describe("NodeCore", () => {
     expect(rings()).toHaveLength(1);
   });
 
-  test("a member that missed a ring in which it lost a slot does not count for the slot when it gets it back", () => {
+  test("get returns no stale value on a member that lost and regained the slot while it was paused", () => {
     const cluster = started(NAMES.slice(0, 4));
     const sleeper = cluster.nodes.get("n3")!;
     const before = sleeper.core.view.ring!;
@@ -675,7 +675,7 @@ describe("NodeCore", () => {
     expect(cluster.get("n3", key)).toBe("new");
   });
 
-  test("a node that missed a change of the ring hears of it from those whom it asks about a repeated write", () => {
+  test("a retried write succeeds on a node with an outdated ring, which it updates from the replicas", () => {
     const cluster = started(NAMES.slice(0, 4));
     const [first, behind] = [cluster.nodes.get("n1")!.core, cluster.nodes.get("n3")!.core];
     const before = behind.view.ring!;
@@ -698,7 +698,7 @@ describe("NodeCore", () => {
     expect(cluster.answer(id, 50)).toMatchObject({ kind: "written" });
   });
 
-  test("what one of two who lost a slot holds is not lost when the ring changes again before it was copied", () => {
+  test("a write survives a second ring change when only a former replica holds it", () => {
     const cluster = started([...NAMES, "n6", "n7"]);
     const { ring } = cluster.nodes.get("n1")!.core.view;
     const names = [...cluster.nodes.keys()];
@@ -745,7 +745,7 @@ describe("NodeCore", () => {
     expect(cluster.get("n1", key, "quorum")).toBe("new");
   });
 
-  test("a ring that returns before the one between was settled is settled when its members hold their slots again", () => {
+  test("a ring restored by an aborted join is settled only after its members have copied their slots again", () => {
     const cluster = started(NAMES.slice(0, 4));
     const first = cluster.nodes.get("n1")!.core;
     const before = first.view.ring!;
@@ -766,7 +766,7 @@ describe("NodeCore", () => {
     cluster.runUntil(() => first.view.isSettled, 10_000);
   });
 
-  test("nodes that hear at once that a member died and was evicted doubt what they shared with that one", () => {
+  test("get returns a missed write on a node that learns of its coordinator's death and eviction together", () => {
     const cluster = started();
     const [sleeper, other] = [cluster.nodes.get("n3")!, cluster.nodes.get("n4")!];
     const first = cluster.nodes.get("n1")!.core;
@@ -797,7 +797,7 @@ describe("NodeCore", () => {
     expect(cluster.get("n3", key)).toBe("new");
   });
 
-  test("a clear that a node missed reaches it although who coordinated it is gone, and was no replica", () => {
+  test("a missed clear reaches a replica after the death of a coordinator that was no replica", () => {
     const cluster = started();
     const { ring, self } = cluster.nodes.get("n3")!.core.view;
     const gone = cluster.nodes.get("n2")!.core.view.self;
@@ -878,7 +878,7 @@ describe("NodeCore", () => {
     expect(core.getAlone(key, "one", cluster.now)).toBe(NOT_ALONE);
   });
 
-  test("a node that stood still answers no read from its old copy alone", () => {
+  test("get returns no stale value after a stall", () => {
     const cluster = started();
     const keys = Array.from({ length: 40 }, (_, index) => `key${index}`);
     for (const key of keys) cluster.answer(cluster.set("n1", key, "before"));
@@ -906,7 +906,7 @@ describe("NodeCore", () => {
     }
   });
 
-  test("a node whose clock leaps an hour ahead drops nothing, and answers nobody until it has asked the others", () => {
+  test("a node whose clock jumps an hour ahead expires nothing, and refuses reads until it has measured the skew", () => {
     const cluster = started();
     const key = keyOn(cluster, ["n2"]);
     const change = { type: "set", value: new Uint8Array([118]), format: 1, ttlMs: 60_000 } as const;

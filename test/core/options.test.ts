@@ -9,7 +9,7 @@ describe("resolveNodeCoreOptions", () => {
     { deadGraceMs: 10_000, leaseMs: 5_000 },
     { deadGraceMs: 4_000, leaseMs: 2_000 },
     { deadGraceMs: 1, leaseMs: 1 },
-  ])("makes leases of $leaseMs ms when the dead are kept for $deadGraceMs", ({ deadGraceMs, leaseMs }) => {
+  ])("sets leaseMs to $leaseMs when deadGraceMs is $deadGraceMs", ({ deadGraceMs, leaseMs }) => {
     expect(resolveNodeCoreOptions({ ...IDENTITY, membership: { deadGraceMs } }).membership).toEqual({
       ...MEMBERSHIP_DEFAULTS,
       deadGraceMs,
@@ -17,7 +17,7 @@ describe("resolveNodeCoreOptions", () => {
     });
   });
 
-  test("refuses a lease that outlives the grace", () => {
+  test("throws when leaseMs exceeds deadGraceMs", () => {
     const membership = { leaseMs: 10_001, deadGraceMs: 10_000 };
 
     expect(() => resolveNodeCoreOptions({ ...IDENTITY, membership })).toThrow("at most deadGraceMs");

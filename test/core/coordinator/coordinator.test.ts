@@ -37,7 +37,7 @@ function forwards(trio: Trio): { readonly to: MemberId; readonly message: Forwar
 }
 
 describe("Coordinator.get", () => {
-  test("answers alone as the first replica", () => {
+  test("answers from the local copy, without messages, on the first replica", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     trio.put("a", entry({ key, value: bytes("v"), format: 1 }));
@@ -52,7 +52,7 @@ describe("Coordinator.get", () => {
     "has a doubt about the slot",
     "is warming",
     "was asked for a quorum",
-  ])("asks the others when this node %s", (why) => {
+  ])("reads from the other replicas when this node %s", (why) => {
     const trio = new Trio(hashes);
     const key = why === "is not the first replica" ? trio.keyOf("b") : trio.keyOf("a");
     trio.put("a", entry({ key, value: bytes("old"), version: version(1) }));
@@ -87,7 +87,7 @@ describe("Coordinator.get", () => {
     expect(textOf(trio.reply(trio.get(key, "one")))).toBe("v");
   });
 
-  test("gives no answer alone before this node has compared its clock", () => {
+  test("does not answer locally before this node has measured its clock skew", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     trio.put("a", entry({ key }));
@@ -108,21 +108,24 @@ describe("Coordinator.get", () => {
     expect(trio.sent).toEqual([]);
   });
 
-  test.each(["is behind", "is warming"])("asks the others although any may answer when it %s", (why) => {
-    const trio = new Trio(hashes);
-    const key = trio.keyOf("b");
-    for (const member of ["b", "c"]) trio.put(member, entry({ key, value: bytes("new"), format: 1 }));
-    if (why === "is behind") trio.isBehind = true;
-    else {
-      trio.a.slots.reset();
-      trio.a.slots.adopt(trio.a.ring, trio.a.view.self, false);
-    }
+  test.each(["is behind", "is warming"])(
+    "reads from the other replicas in mode any when this node %s",
+    (why) => {
+      const trio = new Trio(hashes);
+      const key = trio.keyOf("b");
+      for (const member of ["b", "c"]) trio.put(member, entry({ key, value: bytes("new"), format: 1 }));
+      if (why === "is behind") trio.isBehind = true;
+      else {
+        trio.a.slots.reset();
+        trio.a.slots.adopt(trio.a.ring, trio.a.view.self, false);
+      }
 
-    const id = trio.get(key, "any");
-    trio.run(200);
+      const id = trio.get(key, "any");
+      trio.run(200);
 
-    expect(textOf(trio.reply(id))).toBe("new");
-  });
+      expect(textOf(trio.reply(id))).toBe("new");
+    },
+  );
 
   test("returns the one in-sync copy after the other replicas have been silent for 500 ms", () => {
     const trio = new Trio(hashes);
@@ -138,7 +141,7 @@ describe("Coordinator.get", () => {
     expect(textOf(trio.reply(id))).toBe("v");
   });
 
-  test("fails a quorum read without a majority by the time a request may take", () => {
+  test("fails a quorum read with ERR_NO_QUORUM at the request timeout when no majority answers", () => {
     const trio = new Trio(hashes);
     trio.lost.add("b").add("c");
 
@@ -151,7 +154,7 @@ describe("Coordinator.get", () => {
   });
 
   test.each(["one", "quorum", "any"] as const)(
-    "sends who reads by %s elsewhere while its clock may be wrong: what is there might pass for expired",
+    "redirects a read in mode %s while this node's clock may be wrong",
     (read) => {
       const trio = new Trio(hashes);
       trio.a.change.isTimeKnown = false;
@@ -188,7 +191,7 @@ describe("Coordinator.write", () => {
     },
   );
 
-  test("hands a write of others' keys to the first replica that can be reached, and on its answer", () => {
+  test("forwards to the first reachable replica, and relays its reply, when this node is no replica", () => {
     const trio = new Trio(hashes, FIVE);
     const key = foreignKey(trio);
     const [first, second] = trio.a.ring.preferenceList(slotOfKey(key));
@@ -208,25 +211,28 @@ describe("Coordinator.write", () => {
     expect(trio.coordinator.pending).toBe(0);
   });
 
-  test.each(["is lost", "never answers"])("is uncertain when the node it was handed to %s", (what) => {
-    const trio = new Trio(hashes, FIVE);
-    const key = foreignKey(trio);
-    const id = trio.write(key, setTo("v"));
-    const [forward] = forwards(trio);
+  test.each(["is lost", "never answers"])(
+    "fails with applied: maybe when the node that it forwarded to %s",
+    (what) => {
+      const trio = new Trio(hashes, FIVE);
+      const key = foreignKey(trio);
+      const id = trio.write(key, setTo("v"));
+      const [forward] = forwards(trio);
 
-    if (what === "is lost") trio.lose(forward!.to);
-    trio.run(2_100);
+      if (what === "is lost") trio.lose(forward!.to);
+      trio.run(2_100);
 
-    expect(trio.reply(id)).toMatchObject({
-      kind: "failed",
-      code: "ERR_TIMEOUT",
-      applied: "maybe",
-      elsewhere: true,
-    });
-    expect(trio.coordinator.pending).toBe(0);
-  });
+      expect(trio.reply(id)).toMatchObject({
+        kind: "failed",
+        code: "ERR_TIMEOUT",
+        applied: "maybe",
+        elsewhere: true,
+      });
+      expect(trio.coordinator.pending).toBe(0);
+    },
+  );
 
-  test("is handed on with its instants in the other node's clock", () => {
+  test("converts a forwarded request's times to the receiver's clock", () => {
     const trio = new Trio(hashes, FIVE);
     trio.a.change.peersAheadMs = 1_000;
 
@@ -250,7 +256,7 @@ describe("Coordinator.write", () => {
     expect(trio.coordinator.pending).toBe(0);
   });
 
-  test("is handed on once only", () => {
+  test("fails a forwarded request instead of forwarding it again", () => {
     const trio = new Trio(hashes, FIVE);
     const request: WriteRequest = {
       kind: "write",
@@ -354,7 +360,7 @@ describe("Coordinator.write", () => {
     expect(trio.reply(third)).toMatchObject({ kind: "written", outcome: 1 });
   });
 
-  test("does not set out on a write again that came twice, after it has answered that it did nothing", () => {
+  test("returns the same no-op result to a duplicate request, even after a later write of the key", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     const operation = { opClient: 7, opSeq: 900, attempt: 2 };
@@ -409,8 +415,8 @@ describe("Coordinator.write", () => {
   });
 });
 
-describe("Coordinator, out of touch with half of the ring,", () => {
-  test("begins no quorum operation", () => {
+describe("Coordinator without a membership lease", () => {
+  test("fails quorum reads, writes and clears with ERR_NO_QUORUM, and sends nothing", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     trio.hasLease = false;
@@ -447,7 +453,7 @@ describe("Coordinator, out of touch with half of the ring,", () => {
     expect(textOf(trio.reply(trio.get(key, "one")))).toBe("v");
   });
 
-  test("acknowledges nothing that it began before", () => {
+  test("fails the requests that were in flight when the lease ended", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     trio.held.add("b").add("c");
@@ -464,14 +470,14 @@ describe("Coordinator, out of touch with half of the ring,", () => {
   });
 });
 
-describe("Coordinator, for callers who have gone,", () => {
+describe("Coordinator with abandoned requests", () => {
   const readAt = (trio: Trio, key: string, notAfter: number) => {
     const request = { kind: "get", id: 5, key, read: "quorum", want: "value", notAfter } as const;
     trio.coordinator.reads.get(request, { type: "client", client: 1, id: 5 }, trio.now);
     trio.deliver();
   };
 
-  test("begins no read past its instant", () => {
+  test("fails a read with ERR_TIMEOUT, and sends nothing, when its deadline has passed", () => {
     const trio = new Trio(hashes);
 
     readAt(trio, trio.keyOf("a"), trio.now.monoMs - 1);
@@ -480,7 +486,7 @@ describe("Coordinator, for callers who have gone,", () => {
     expect(trio.sent).toEqual([]);
   });
 
-  test("gives a read up at its instant", () => {
+  test("drops a pending read at its deadline", () => {
     const trio = new Trio(hashes);
     trio.held.add("b").add("c");
 
@@ -491,7 +497,7 @@ describe("Coordinator, for callers who have gone,", () => {
     expect(trio.coordinator.pending).toBe(0);
   });
 
-  test("keeps no more than 64 repeats of one write", () => {
+  test("replies overloaded when more than 64 duplicates wait for one write", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     trio.held.add("b").add("c");
@@ -523,7 +529,7 @@ describe("Coordinator.scan", () => {
   }
 
   test.each(["is not the first replica", "may lack what was acknowledged", "cannot reach all others"])(
-    "is not answered alone where this node %s, and is beside others",
+    "refuses a single-replica scan, but joins a quorum scan, when this node %s",
     (why) => {
       const trio = new Trio(hashes);
       const key = why.startsWith("is") ? trio.keyOf("b") : trio.keyOf("a");
@@ -546,7 +552,7 @@ describe("Coordinator.scan", () => {
     expect(scan(trio, { prefix: "{k}2" })).toMatchObject({ keys: ["{k}2"], slotsDone: 1 });
   });
 
-  test("begins the next slot anew when a page ends with a slot", () => {
+  test("resets the key cursor when a page ends at the end of a slot", () => {
     const trio = new Trio(hashes);
     const slots = [slotOfKey("{k}"), slotOfKey("{m}")].sort((a, b) => a - b);
     const [first, second] = slots[0] === slotOfKey("{k}") ? ["{k}", "{m}"] : ["{m}", "{k}"];

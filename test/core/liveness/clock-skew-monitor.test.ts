@@ -37,7 +37,7 @@ function makeWatch(members = 3) {
 }
 
 describe("ClockSkewMonitor", () => {
-  test("gives no versions after a start before its clock was compared, and does as soon as it was", () => {
+  test("blocks writes after a start until the first skew measurement", () => {
     const { watch, measured } = makeWatch();
     expect(watch.heard()).toBe(false);
     expect(watch.writeObstacle(at(5))).toMatch("not yet measured");
@@ -51,7 +51,7 @@ describe("ClockSkewMonitor", () => {
     expect(watch.heard()).toBe(false);
   });
 
-  test("finds at once that its clock is off", () => {
+  test("blocks writes and emits clockOff when the first measured skew is too large", () => {
     const { watch, measured, outbox } = makeWatch();
 
     measured.skewMs = 3_165;
@@ -61,7 +61,7 @@ describe("ClockSkewMonitor", () => {
     expect(outbox.take()).toMatchObject([{ event: { type: "clockOff", skewMs: 3_165, isOff: true } }]);
   });
 
-  test("begins to wait for others when it knows its ring", () => {
+  test("does not count rounds towards its timeout before it knows a ring", () => {
     const { watch, cluster } = makeWatch(0);
     for (let round = 0; round < 1_000; round++) watch.review();
 
@@ -74,7 +74,7 @@ describe("ClockSkewMonitor", () => {
     [20, "one other clock shows the same", [30]],
     [200, "the only other clock is far behind", [-3_600_000]],
     [200, "nobody answers", []],
-  ])("waits %i rounds for a comparison when %s, and not for later silence", (rounds, _, skewsMs) => {
+  ])("blocks writes for %i rounds, and only after a start, when %s", (rounds, _, skewsMs) => {
     const { watch, measured } = makeWatch();
     measured.skewsMs = skewsMs;
     for (let round = 1; round < rounds; round++) watch.review();
@@ -91,7 +91,7 @@ describe("ClockSkewMonitor", () => {
     expect(watch.writeObstacle(at(500))).toBeUndefined();
   });
 
-  test("waits until others were measured anew when its clock was set before they were compared", () => {
+  test("reports the time as unknown for a second when the clock jumps before the first measurement", () => {
     const { watch, measured, time } = makeWatch();
     time.at({ ...at(100), wallMs: at(3_600_100).wallMs });
 
@@ -102,7 +102,7 @@ describe("ClockSkewMonitor", () => {
     expect(watch.isTimeKnown(at(1_100))).toBe(true);
   });
 
-  test("follows its clock when that was set and compared, although the others are gone a second later", () => {
+  test("accepts a clock jump that peers confirmed, even if they then become unreachable", () => {
     const { watch, measured, time } = makeWatch();
     const setBack = (ms: number) => ({ ...at(ms), wallMs: at(ms).wallMs - 5_000 });
     measured.skewMs = 0;
@@ -117,7 +117,7 @@ describe("ClockSkewMonitor", () => {
     expect(time.at(setBack(1_100))).toEqual(setBack(1_100));
   });
 
-  test("keeps its correction when its ring shrinks to two, and gives no versions until its clock is set", () => {
+  test("keeps its correction when the ring shrinks to two, and blocks writes until the clock is corrected", () => {
     const { watch, measured, time, cluster } = makeWatch();
     measured.skewMs = -3_600_000;
     watch.heard();
@@ -137,7 +137,7 @@ describe("ClockSkewMonitor", () => {
     expect(watch.writeObstacle(right(2_000))).toBeUndefined();
   });
 
-  test("goes by no clock that is suddenly far ahead before most of them are", () => {
+  test("follows peers' clocks that jump far ahead only when a majority agrees", () => {
     const { watch, measured, time } = makeWatch();
     measured.skewMs = 0;
     watch.heard();
@@ -171,7 +171,7 @@ describe("ClockSkewMonitor", () => {
     expect(time.at(at(100)).wallMs).toBe(at(100).wallMs + skewMs);
   });
 
-  describe("after its clock leapt forward by an hour", () => {
+  describe("after its clock jumps forward by an hour", () => {
     const HOUR_MS = 3_600_000;
     const leapt = (ms: number) => ({ ...at(ms), wallMs: at(ms).wallMs + HOUR_MS });
 
@@ -189,7 +189,7 @@ describe("ClockSkewMonitor", () => {
       return made;
     }
 
-    test("judges nothing by it until others were asked, however long that takes", () => {
+    test("blocks reads and writes without a time limit until the skew is measured", () => {
       const { watch } = afterLeap();
 
       expect(watch.readObstacle(leapt(60_000))).toMatch("not yet measured");
@@ -199,7 +199,7 @@ describe("ClockSkewMonitor", () => {
     test.each([
       ["the new time", 0, leapt(200)],
       ["the time from before", -HOUR_MS, at(200)],
-    ])("needs one other clock, which shows %s", (_, skewMs, expected) => {
+    ])("allows reads again when one peer's clock shows %s", (_, skewMs, expected) => {
       const { watch, measured, time } = afterLeap();
 
       measured.skewsMs = [skewMs];
@@ -209,7 +209,7 @@ describe("ClockSkewMonitor", () => {
       expect(time.at(leapt(200))).toEqual(expected);
     });
 
-    test("keeps the time from before when it has only ever had one other clock of three", () => {
+    test("keeps the old time and blocks writes when only one of two peers was ever measured", () => {
       const { watch, measured, time } = makeWatch();
       measured.skewsMs = [30];
       for (let round = 0; round < 20; round++) watch.review();
@@ -264,14 +264,14 @@ describe("ClockSkewMonitor", () => {
       return made;
     }
 
-    test("keeps the time from before in a ring that has always been of two", () => {
+    test("keeps the old time and blocks writes in a ring that has always had two members", () => {
       const { watch, time } = afterLeapInPair();
 
       expect(time.at(leapt(5_000))).toEqual(at(5_000));
       expect(watch.writeObstacle(leapt(5_000))).toMatch("too large");
     });
 
-    test("goes by it in a ring of two once the other clock was set as well", () => {
+    test("adopts the new time in a ring of two once the peer's clock has jumped too", () => {
       const { watch, measured, time } = afterLeapInPair();
 
       measured.skewsMs = [120];

@@ -73,7 +73,7 @@ describe("Heartbeats", () => {
     expect(heartbeats.heard(C, at(1))).toBe(false);
   });
 
-  test("loses a member that is silent for two pings and a half, and has it dialled anew, not too often", () => {
+  test("tick reports a member as lost after 2.5 silent intervals, and redials it every 500 ms", () => {
     const { heartbeats, kinds } = makeHeartbeats();
     heartbeats.link(B, true, at(0));
     heartbeats.heard(B, at(0));
@@ -90,7 +90,7 @@ describe("Heartbeats", () => {
     expect(redials).toEqual([750, 1_250, 1_750]);
   });
 
-  test("loses a member with its connection, once", () => {
+  test("link reports a member as lost only the first time that its connection closes", () => {
     const { heartbeats } = makeHeartbeats();
     heartbeats.heard(B, at(0));
 
@@ -98,7 +98,7 @@ describe("Heartbeats", () => {
     expect(heartbeats.link(B, false, at(2))).toBe(false);
   });
 
-  test("blames nobody for its own stall", () => {
+  test("tick reports no member as lost after this node's own stall", () => {
     const { heartbeats } = makeHeartbeats();
     heartbeats.heard(B, at(0));
 
@@ -108,7 +108,7 @@ describe("Heartbeats", () => {
     expect(heartbeats.isReachable(B)).toBe(true);
   });
 
-  test("knows when the latest ping was sent that a member answered, in whatever order the answers come", () => {
+  test("answeredMs returns the send time of the latest answered ping, even if pongs are reordered", () => {
     const { heartbeats } = makeHeartbeats();
     expect(heartbeats.answeredMs(B)).toBe(Number.NEGATIVE_INFINITY);
 
@@ -122,7 +122,7 @@ describe("Heartbeats", () => {
     expect(heartbeats.answeredMs(C)).toBe(Number.NEGATIVE_INFINITY);
   });
 
-  test("translates instants early, never late, and not at all while it does not know", () => {
+  test("toPeerMono errs on the early side, and returns 0 before the first pong", () => {
     const { heartbeats } = makeHeartbeats();
     expect(heartbeats.toPeerMono(B, 500)).toBe(0);
     heartbeats.pong(B, pong(100, 40, { monoMs: 7_000 }), at(140));
@@ -134,7 +134,7 @@ describe("Heartbeats", () => {
     expect(close).toBe(7_499);
   });
 
-  test("forgets the clock of a process that may be gone, and samples that are old", () => {
+  test("toPeerMono discards clock samples after a disconnect and when they are old", () => {
     const { heartbeats } = makeHeartbeats();
     heartbeats.pong(B, pong(0, 0, { monoMs: 7_000 }), at(0));
     heartbeats.link(B, false, at(10));
@@ -159,7 +159,7 @@ describe("Heartbeats", () => {
     expect(heartbeats.toPeerMono(B, 500)).toBe(0);
   });
 
-  test("takes the lower median of the cluster's clocks, this node's included, from three on", () => {
+  test("clusterSkewMs returns the median offset once three clocks are known, including this node's", () => {
     const { heartbeats } = makeHeartbeats([B, C]);
     heartbeats.heard(B, at(0));
     heartbeats.pong(B, pong(0, 0, { wallMs: 900 }), at(0));
@@ -171,7 +171,7 @@ describe("Heartbeats", () => {
     expect(heartbeats.clusterSkewMs()).toBe(800);
   });
 
-  test("forgets members that are tracked no more", () => {
+  test("track forgets the members that it is no longer given", () => {
     const { heartbeats } = makeHeartbeats([B, C]);
     heartbeats.heard(B, at(0));
 
@@ -230,7 +230,7 @@ describe("Heartbeats of a large cluster", () => {
     return { heartbeats, outbox, pings, lost, runTo };
   }
 
-  test("ask sixteen at a time, and everybody within a lease", () => {
+  test("ping sixteen members per interval, and every member within a lease", () => {
     const { pings, runTo } = settled();
 
     runTo(5_000, 10_000);
@@ -239,7 +239,7 @@ describe("Heartbeats of a large cluster", () => {
     expect(new Set(pings.map(({ to }) => to)).size).toBe(MEMBERS.length);
   });
 
-  test("show half of the ring to have answered within half a lease, also after all were asked at once", () => {
+  test("keep answers from half of the ring newer than half a lease, even after a stall", () => {
     const { heartbeats, runTo } = settled();
     heartbeats.stalled(2_000, at(5_000));
 
@@ -250,7 +250,7 @@ describe("Heartbeats of a large cluster", () => {
     }
   });
 
-  test("find out soon that who was sent something does not answer, and later that anybody else does not", () => {
+  test("detect a silent member sooner when a message was sent to it", () => {
     const silent = new Set<string>();
     const { heartbeats, outbox, lost, runTo } = settled((member) => !silent.has(member));
     const last = [...MEMBERS].sort((a, b) => heartbeats.answeredMs(b) - heartbeats.answeredMs(a));
@@ -279,7 +279,7 @@ describe("Heartbeats of a large cluster", () => {
     }
   });
 
-  test("ask back who asks when its turn is near, and not again before its turn", () => {
+  test("ping a member early, and only once, when it pings shortly before its turn", () => {
     const { heartbeats, outbox, pings, runTo } = settled();
     const [longAgo] = [...MEMBERS].sort((a, b) => heartbeats.answeredMs(a) - heartbeats.answeredMs(b));
 

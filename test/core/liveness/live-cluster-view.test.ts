@@ -12,7 +12,7 @@ beforeAll(async () => {
 });
 
 describe("LiveClusterView", () => {
-  test("names the members of the ring that have not said that they have a capability", () => {
+  test("lacking lists the members whose handshake omitted a capability", () => {
     const cluster = MiniCluster.settled(hashes, ["a", "b", "c"]);
     const { view } = cluster.nodes.get("a")!.core;
     const introduce = (capabilities: readonly string[]) => {

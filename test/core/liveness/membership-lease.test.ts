@@ -34,7 +34,7 @@ describe("MembershipLease", () => {
     { members: 6, others: 2 },
     { members: 7, others: 3 },
   ])(
-    "is held in a ring of $members when $others others answered, and by fewer not",
+    "is held in a ring of $members only when at least $others peers have answered",
     ({ members, others }) => {
       const answers = Array.from({ length: others }, () => 1_000);
 
@@ -43,7 +43,7 @@ describe("MembershipLease", () => {
     },
   );
 
-  test("ends so long after the heartbeat was sent that half of the ring has answered", () => {
+  test("expires one lease period after the last heartbeat that half of the ring answered", () => {
     const { lease } = makeLease(5, [9_000, 8_000, 2_000]);
 
     expect(lease.isHeld(at(9_000))).toBe(true);
@@ -51,7 +51,7 @@ describe("MembershipLease", () => {
     expect(lease.isHeld(at(13_000))).toBe(false);
   });
 
-  test("goes on while members answer, and comes back when they do again", () => {
+  test("is renewed by answers, even after it has expired", () => {
     const { lease, times, ring } = makeLease(3, [1_000]);
     expect(lease.isHeld(at(1_500))).toBe(true);
 

@@ -5,7 +5,7 @@ const WALL = 1_800_000_000_000;
 const now = (monoMs: number, errorMs = 0) => ({ monoMs, wallMs: WALL + monoMs + errorMs });
 
 describe("SkewCorrectedClock", () => {
-  test("is the own wall clock plus the correction", () => {
+  test("at returns the local wall time plus the correction", () => {
     const time = new SkewCorrectedClock(now(0));
     expect(time.at(now(10))).toEqual(now(10));
 
@@ -14,7 +14,7 @@ describe("SkewCorrectedClock", () => {
     expect(time.at(now(20))).toEqual(now(20, -70));
   });
 
-  test("does not follow a jump until the others' clocks were compared with it", () => {
+  test("ignores a clock jump that peers have not confirmed", () => {
     const time = new SkewCorrectedClock(now(0));
     time.correct(0);
     time.at(now(10));
@@ -58,7 +58,7 @@ describe("SkewCorrectedClock", () => {
     expect(time.skewMs).toBe(0);
   });
 
-  test("holds on to nothing that was never compared, and does not know the time for a second after a jump", () => {
+  test("follows a jump of a never-measured clock, and reports the time as unknown for a second", () => {
     const time = new SkewCorrectedClock(now(0, 3_600_000));
     expect(time.isKnown(now(10, 3_600_000))).toBe(true);
 
@@ -70,7 +70,7 @@ describe("SkewCorrectedClock", () => {
     expect(time.isKnown(now(1_020))).toBe(true);
   });
 
-  test("follows no jump, and keeps its correction, while there is nothing to compare it with", () => {
+  test("ignores a clock jump and keeps its correction while no measurement arrives", () => {
     const time = new SkewCorrectedClock(now(0));
     time.correct(-70);
     time.at(now(20, 5000));
@@ -81,7 +81,7 @@ describe("SkewCorrectedClock", () => {
     expect(time.at(now(60_100, 5000))).toEqual(now(60_100, -70));
   });
 
-  test("holds the time from before the first of several jumps", () => {
+  test("keeps the time from before the first jump when the clock jumps twice", () => {
     const time = new SkewCorrectedClock(now(0));
     time.correct(-70);
     time.at(now(20, 5000));
@@ -90,7 +90,7 @@ describe("SkewCorrectedClock", () => {
     expect(time.at(now(1400, -5000))).toEqual(now(1400, -70));
   });
 
-  describe("after a leap forward", () => {
+  describe("after a forward jump", () => {
     function leapt(ms = 3_600_000) {
       const leaps: number[] = [];
       const time = new SkewCorrectedClock(now(0), {
@@ -102,7 +102,7 @@ describe("SkewCorrectedClock", () => {
       return { time, leaps };
     }
 
-    test("does not know the time until the clock was compared, and drops nothing meanwhile", () => {
+    test("keeps the old time, and reports it as unknown, until the skew is measured", () => {
       const { time, leaps } = leapt();
 
       expect(leaps).toEqual([3_600_000]);
@@ -110,7 +110,7 @@ describe("SkewCorrectedClock", () => {
       expect(time.at(now(60_000, 3_600_000))).toEqual(now(60_000));
     });
 
-    test("follows it at once when the others' clocks show the same", () => {
+    test("adopts the new time at once when the peers' clocks agree with it", () => {
       const { time } = leapt();
       expect(time.addedMs).toBe(-3_600_000);
 
@@ -120,7 +120,7 @@ describe("SkewCorrectedClock", () => {
       expect(time.at(now(30, 3_600_000))).toEqual(now(30, 3_600_000));
     });
 
-    test("keeps the time from before it when the others' clocks do", () => {
+    test("keeps the old time when the peers' clocks have not jumped", () => {
       const { time, leaps } = leapt();
 
       time.correct(-3_600_000);
@@ -130,7 +130,7 @@ describe("SkewCorrectedClock", () => {
       expect(leaps).toHaveLength(1);
     });
 
-    test("knows the time all along when it was less than a second", () => {
+    test("reports the time as known when the jump is under a second", () => {
       const { time, leaps } = leapt(900);
 
       expect(leaps).toEqual([]);

@@ -33,7 +33,7 @@ describe("AdmissionControl", () => {
         index % 15 === 0 ? 3 : waitedMs,
       ]),
     ],
-  ])("takes %s", (_name, frames) => {
+  ])("consider admits %s", (_name, frames) => {
     expect(run(frames).every((retryAfterMs) => retryAfterMs === 0)).toBe(true);
   });
 
@@ -46,7 +46,7 @@ describe("AdmissionControl", () => {
     expect(results.slice(-4).map((each) => each > 0)).toEqual([true, true, false, true]);
   });
 
-  test("ends the overload when nothing waited for a while, with frames or without", () => {
+  test("review ends the overload after a period without delayed requests", () => {
     const admission = new AdmissionControl();
     for (const [atMs, waitedMs] of steady(0, STANDING_MS + 5, TARGET_MS)) admission.consider(waitedMs, atMs);
     expect(admission.isRefusing).toBe(true);
@@ -75,7 +75,7 @@ describe("AdmissionControl", () => {
     expect([admission.isBusy(0), admission.isBusy(CALM_MS)]).toEqual([true, false]);
   });
 
-  test("says that background work should give way as soon as a frame waited, and for a while after", () => {
+  test("isBusy is true for 250 ms after a request was delayed", () => {
     const admission = new AdmissionControl();
     expect(admission.isBusy(0)).toBe(false);
 

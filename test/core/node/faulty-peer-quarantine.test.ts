@@ -91,7 +91,7 @@ describe("FaultyPeerQuarantine", () => {
         ...{ entitled: [true], isSame: [false], after: "", isBusy: false },
       }),
     ],
-  ])("knows a version that no clock can have issued in %s", (_name, make) => {
+  ])("hasForgedVersion detects an impossibly high version in %s", (_name, make) => {
     const wallMs = 1_800_000_000_000;
 
     expect(hasForgedVersion(make(stampOf(wallMs + 3_600_000)), wallMs)).toBe(false);
@@ -268,7 +268,7 @@ describe("A member that holds the secret and forges", () => {
     expect(state(cluster)).toEqual(before);
   });
 
-  test("writes of slots that are not ours: refused, and counted against it", () => {
+  test("writes for slots that the receiver does not store is refused and quarantined", () => {
     const cluster = started();
     const { core, store } = cluster.nodes.get("n1")!;
     const { ringId } = core.status(cluster.now);

@@ -46,16 +46,19 @@ function repeat(trio: Trio, change = setTo("lost"), attempt = 2) {
   return trio.reply(id);
 }
 
-describe("a plain set that another plain write has replaced", () => {
-  test.each([[["a", "b"]], [["a"]], [["b"]]])("is done, and the other stays, which %j had", (holders) => {
-    const trio = lostRace();
-    for (const member of holders) write(trio, member, WINNER);
+describe("the retry of an unconditional set that another set has overwritten", () => {
+  test.each([[["a", "b"]], [["a"]], [["b"]]])(
+    "succeeds and keeps the newer value when %j hold it",
+    (holders) => {
+      const trio = lostRace();
+      for (const member of holders) write(trio, member, WINNER);
 
-    expect(repeat(trio)).toMatchObject({ kind: "written", outcome: true });
-    expect(textOf(trio.reply(trio.get("k")))).toBe("won");
-  });
+      expect(repeat(trio)).toMatchObject({ kind: "written", outcome: true });
+      expect(textOf(trio.reply(trio.get("k")))).toBe("won");
+    },
+  );
 
-  test("is done where the two have one version, and their origins decide", () => {
+  test("succeeds and keeps the other value when equal versions are ordered by origin", () => {
     const trio = lostRace();
     write(trio, "a", { ...WINNER, version: LOSER.version, origin: LOSER.origin + 1 });
 
@@ -63,7 +66,7 @@ describe("a plain set that another plain write has replaced", () => {
     expect(textOf(trio.reply(trio.get("k")))).toBe("won");
   });
 
-  test("is not written by a later attempt that asks those who never stored it", () => {
+  test("is not applied again by a third attempt on replicas that never stored it", () => {
     const trio = lostRace();
     for (const member of ["a", "b", "c"]) write(trio, member, WINNER);
     repeat(trio);
@@ -75,7 +78,7 @@ describe("a plain set that another plain write has replaced", () => {
     expect(textOf(trio.reply(trio.get("k")))).toBe("won");
   });
 
-  test("is not taken for done by a replica that has denied it since a reader brought the version", () => {
+  test("is not recorded as applied by a replica that has promised a newer version", () => {
     const trio = lostRace();
     for (const member of ["a", "b"]) write(trio, member, WINNER);
     repeat(trio);
@@ -115,7 +118,7 @@ describe("a conditional set that lost its race while the third replica was refil
   });
 });
 
-describe("nobody can tell what became of a set that lost its race", () => {
+describe("the retry of an overwritten set fails with applied: maybe", () => {
   test("when its replacement may have been built on an older value", () => {
     const trio = lostRace();
     for (const member of ["a", "b"]) trio.put(member, WINNER);
@@ -123,7 +126,7 @@ describe("nobody can tell what became of a set that lost its race", () => {
     expect(repeat(trio)).toMatchObject(MAYBE);
   });
 
-  test("when its client gave it its version: the other write may have been over before it began", () => {
+  test("when the client chose its version, so the other write may have finished first", () => {
     const trio = lostRace(NO_MEMBER);
     for (const member of ["a", "b"]) write(trio, member, WINNER);
 

@@ -29,7 +29,7 @@ const valued = (key: string, text: string, ms: number) =>
   entry({ key, value: new TextEncoder().encode(text), format: 1, version: version(ms) });
 
 describe("ReadRound", () => {
-  test("asks a replica of another ring again until it answers under this one", () => {
+  test("retries a replica that has another ring until it answers under the current one", () => {
     const trio = new Trio(hashes);
     trio.lost.add("c");
     const b = trio.node("b");
@@ -45,7 +45,7 @@ describe("ReadRound", () => {
     expect(reads(trio, "b")).toBeGreaterThan(1);
   });
 
-  test("asks again who has been silent for long: the question may be lost", () => {
+  test("resends the read to a replica that stays silent", () => {
     const trio = new Trio(hashes);
     trio.lost.add("b").add("c");
     const id = trio.get("k");
@@ -92,7 +92,7 @@ describe("ReadRound", () => {
     expect(textOf(trio.reply(later))).toBe("old");
   });
 
-  test("a read of one waits for who has not taken in the ring yet: the only other copy that counts may lack it", () => {
+  test("a default read waits for the only in-sync peer when that peer has not adopted the ring yet", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("b", "a", "c");
     const { slots, ring } = trio.node("b");
@@ -188,7 +188,7 @@ describe("ReadRound", () => {
     expect(textOf(trio.reply(id))).toBe("v");
   });
 
-  describe("of an operation, with two newcomers in the slot", () => {
+  describe("for a retried write whose slot has two new replicas", () => {
     /**
      * Simulates a ring change during an operation: the key's replicas were a, d and e, and are now a, b and
      * c.
@@ -300,7 +300,7 @@ describe("ReadRound", () => {
       },
     );
 
-    test("counts the coordinator that has just lost the slot as one who did", () => {
+    test("consults the coordinator's own record of the write when it has just lost the slot", () => {
       const trio = new Trio(hashes, ["a", "b", "c", "d", "e"]);
       const key = trio.keyOf("a", "b", "c");
       trio.run(1_000);
@@ -332,7 +332,7 @@ describe("ReadRound", () => {
       },
     );
 
-    test("shuts out its earlier attempts where the slot was lost", () => {
+    test("fences earlier attempts on the former replicas", () => {
       const { trio, key } = changedRing();
 
       trio.write(key, setTo("again"), again);
@@ -341,7 +341,7 @@ describe("ReadRound", () => {
     });
   });
 
-  test("goes without a member that is lost only in mode one", () => {
+  test("a default read finishes when both peers disconnect, but a quorum read keeps waiting", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("b");
     trio.held.add("b").add("c");
@@ -355,7 +355,7 @@ describe("ReadRound", () => {
     expect(trio.reply(quorum)).toBeUndefined();
   });
 
-  test("begins anew under another ring", () => {
+  test("restarts with a new request ID after a ring change", () => {
     const trio = new Trio(hashes);
     trio.held.add("b").add("c");
     trio.get("k");
@@ -387,14 +387,14 @@ describe("newestOf", () => {
     },
   });
 
-  test("is the newest by version and origin", () => {
+  test("returns the newest entry by version, then by origin", () => {
     const low = entry({ version: version(2), origin: 1 });
     const high = entry({ version: version(2), origin: 2 });
 
     expect(newestOf([answer({ entry: low }), answer({ entry: high }), answer({})])).toBe(high);
   });
 
-  test("is nothing when any replica knows it to be cleared", () => {
+  test("returns undefined when any replica has cleared the entry's version", () => {
     const old = entry({ version: version(2) });
 
     expect(newestOf([answer({ entry: old }), answer({ clearedVersion: version(2) })])).toBeUndefined();

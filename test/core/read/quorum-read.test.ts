@@ -21,7 +21,7 @@ const tombstone = (key: string, ms: number) =>
   entry({ key, value: undefined, format: 0, version: version(ms) });
 
 describe("QuorumRead", () => {
-  test("returns the newest of a majority and leaves it on a majority", () => {
+  test("returns a majority's newest entry, and writes it back to a stale replica", () => {
     const trio = new Trio(hashes);
     trio.put("a", valued("k", "old", 1));
     trio.put("b", valued("k", "new", 2));
@@ -33,7 +33,7 @@ describe("QuorumRead", () => {
     expect(trio.entryIn("a", "k")?.version).toBe(version(2));
   });
 
-  test("does not answer before the newest is on a majority", () => {
+  test("replies only after a majority has stored the newest entry", () => {
     const trio = new Trio(hashes);
     trio.put("a", valued("k", "new", 2));
     trio.lost.add("c");
@@ -48,7 +48,7 @@ describe("QuorumRead", () => {
     expect(trio.entryIn("b", "k")?.version).toBe(version(2));
   });
 
-  test("writes a tombstone back to replicas that hold nothing: a read that saw the delete must not be followed by the value", () => {
+  test("writes a tombstone back to a replica that has no entry", () => {
     const trio = new Trio(hashes);
     trio.put("a", tombstone("k", 2));
     trio.put("c", valued("k", "deleted", 1));
@@ -81,7 +81,7 @@ describe("QuorumRead", () => {
     expect(textOf(trio.reply(trio.get("k")))).toBe("new");
   });
 
-  test("takes a floor above a tombstone for the tombstone", () => {
+  test("counts a replica as holding a tombstone when its floor is above that version", () => {
     const trio = new Trio(hashes);
     trio.put("a", tombstone("k", 2));
     trio.node("b").store.raiseFloor(slotOfKey("k"), version(5));
@@ -217,7 +217,7 @@ describe("QuorumRead", () => {
     expect(textOf(trio.reply(id))).toBe("new");
   });
 
-  test("gives a value up that most replicas may have deleted", () => {
+  test("returns a miss when the value is below the floors of a majority", () => {
     const trio = new Trio(hashes);
     trio.put("a", valued("k", "deleted", 1));
     for (const member of ["b", "c"]) trio.node(member).store.raiseFloor(slotOfKey("k"), version(5));
@@ -262,7 +262,7 @@ describe("QuorumRead", () => {
       return trio;
     }
 
-    test.each(ENGINES)("writes what it hides again above it %j", (engine) => {
+    test.each(ENGINES)("returns the hidden value, and rewrites it with a higher version %j", (engine) => {
       const trio = withDeadVersion(engine);
       trio.lost.add("b");
 
@@ -274,7 +274,7 @@ describe("QuorumRead", () => {
     });
 
     test.each(ENGINES)(
-      "takes it for that although the completed version was told again as the first attempt's %j",
+      "returns the acknowledged value even after a late hint repeats the first attempt %j",
       (engine) => {
         const trio = new Trio(hashes, undefined, engine);
         const operation = { opClient: 4, opSeq: 2 } as const;
@@ -301,7 +301,7 @@ describe("QuorumRead", () => {
     );
 
     test.each(ENGINES)(
-      "writes what it hides again also when that is what an attempt before it left, completed by a later one %j",
+      "rewrites the hidden value when the first attempt stored it and the third completed it %j",
       (engine) => {
         const trio = new Trio(hashes, undefined, engine);
         const operation = { opClient: 4, opSeq: 2 } as const;
@@ -369,7 +369,7 @@ describe("QuorumRead", () => {
     });
 
     test.each(ENGINES)(
-      "spreads a write that came in between, although a later attempt of that asks who knows it %j",
+      "writes back a concurrent write even if that write's retry has set a fence %j",
       (engine) => {
         const trio = withDeadVersion(engine);
         trio.lost.add("b");
@@ -392,46 +392,40 @@ describe("QuorumRead", () => {
       },
     );
 
-    test.each(ENGINES)(
-      "does not take what it hides for dead as well when a later attempt of that asks who knows it %j",
-      (engine) => {
-        const trio = withDeadVersion(engine);
-        trio.lost.add("b");
-        const acked = entry({ ...valued("k", "acknowledged", 5), opClient: 5, opSeq: 1, opAttempt: 1 });
-        for (const member of ["a", "b"]) {
-          const { replica, replicate } = trio.node(member);
-          replica.replicate(replicate({ entry: acked }), SELF, trio.now);
-        }
-        trio.node("c").operations.fence(5, 1, 2);
+    test.each(ENGINES)("returns the hidden write when its retry has fenced one replica %j", (engine) => {
+      const trio = withDeadVersion(engine);
+      trio.lost.add("b");
+      const acked = entry({ ...valued("k", "acknowledged", 5), opClient: 5, opSeq: 1, opAttempt: 1 });
+      for (const member of ["a", "b"]) {
+        const { replica, replicate } = trio.node(member);
+        replica.replicate(replicate({ entry: acked }), SELF, trio.now);
+      }
+      trio.node("c").operations.fence(5, 1, 2);
 
-        const id = trio.get("k");
-        trio.run(1_000);
+      const id = trio.get("k");
+      trio.run(1_000);
 
-        expect(textOf(trio.reply(id))).toBe("acknowledged");
-      },
-    );
+      expect(textOf(trio.reply(id))).toBe("acknowledged");
+    });
 
-    test.each(ENGINES)(
-      "writes what it hides again although a later attempt of that has asked who knows it, and was told %j",
-      (engine) => {
-        const trio = withDeadVersion(engine);
-        trio.lost.add("b");
-        const acked = entry({ ...valued("k", "acknowledged", 5), opClient: 5, opSeq: 1, opAttempt: 1 });
-        for (const member of ["a", "b", "c"]) {
-          const { replica, replicate, operations } = trio.node(member);
-          if (member !== "c") replica.replicate(replicate({ entry: acked }), SELF, trio.now);
-          operations.fence(5, 1, 2);
-        }
+    test.each(ENGINES)("rewrites the hidden write when its retry has fenced all replicas %j", (engine) => {
+      const trio = withDeadVersion(engine);
+      trio.lost.add("b");
+      const acked = entry({ ...valued("k", "acknowledged", 5), opClient: 5, opSeq: 1, opAttempt: 1 });
+      for (const member of ["a", "b", "c"]) {
+        const { replica, replicate, operations } = trio.node(member);
+        if (member !== "c") replica.replicate(replicate({ entry: acked }), SELF, trio.now);
+        operations.fence(5, 1, 2);
+      }
 
-        const id = trio.get("k");
-        trio.run(1_000);
+      const id = trio.get("k");
+      trio.run(1_000);
 
-        expect(textOf(trio.reply(id))).toBe("acknowledged");
-        expect(trio.entryIn("c", "k")?.version).toBeGreaterThan(version(9));
-      },
-    );
+      expect(textOf(trio.reply(id))).toBe("acknowledged");
+      expect(trio.entryIn("c", "k")?.version).toBeGreaterThan(version(9));
+    });
 
-    test.each(ENGINES)("does not bring back what was cleared %j", (engine) => {
+    test.each(ENGINES)("does not restore a cleared value %j", (engine) => {
       const trio = withDeadVersion(engine);
       trio.put("b", entry({ key: "k", version: version(3), value: bytes("cleared"), format: 1 }));
       trio.a.store.clear(slotOfKey("k"), version(4));

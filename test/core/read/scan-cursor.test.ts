@@ -33,7 +33,7 @@ function walk(all: ScanPlanner, fails: (member: string, isAlone: boolean) => boo
 }
 
 describe("ScanCursor", () => {
-  test("gives each key once, also where a node fails halfway and two others are asked", () => {
+  test("returns each key once when a node fails within a slot and two others take over", () => {
     const walk = new ScanCursor(planner());
     const keys: string[] = [];
     const answer = (page: { keys: string[]; slotsDone: number; after: string }) => {
@@ -48,14 +48,14 @@ describe("ScanCursor", () => {
     expect(keys).toEqual(["in slot 0", "in slot 1", "on both", "on one"]);
   });
 
-  test("asks the first replica of each slot alone", () => {
+  test("asks only each slot's first replica when none fails", () => {
     const askedOf = walk(planner(), () => false);
 
     expect(askedOf.size).toBe(SLOT_COUNT);
     expect(new Set([...askedOf.values()].flat())).toEqual(new Set(["a alone"]));
   });
 
-  test("asks two others where the first may not answer alone", () => {
+  test("asks the two other replicas when the first refuses a single-replica scan", () => {
     const askedOf = walk(planner(), (_, isAlone) => isAlone);
 
     expect(askedOf.size).toBe(SLOT_COUNT);
@@ -79,7 +79,7 @@ describe("ScanCursor", () => {
     expect(new Set([...askedOf.values()].flat())).toEqual(new Set(["b", "c"]));
   });
 
-  test("never ends with one replica where two are needed", () => {
+  test("does not finish while only one of the two required replicas answers", () => {
     const all = new ScanCursor(planner(["c"]));
     for (let tries = 0; tries < 50 && all.question !== undefined; tries++) {
       const { member, slots, isAlone } = all.question;
@@ -90,7 +90,7 @@ describe("ScanCursor", () => {
     expect(all.question).toBeDefined();
   });
 
-  test("goes on behind the last key within a slot", () => {
+  test("resumes after the last key when a page ends within a slot", () => {
     const all = new ScanCursor(planner());
     const first = all.question!;
 

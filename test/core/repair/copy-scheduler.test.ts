@@ -108,7 +108,7 @@ function ringOf(members: readonly string[]): Ring {
   return Ring.build(places, ringParameters(3), hashes);
 }
 
-describe("Fill", () => {
+describe("CopyScheduler", () => {
   test("counts a warming slot in quorums once it is copied", () => {
     const { copyScheduler, slots, ring, store, node, run, now } = makeScheduler();
     slots.reset();
@@ -186,7 +186,7 @@ describe("Fill", () => {
     expect(store.head(SLOT, "k")?.version).toBe(version(10));
   });
 
-  test("copies nothing before the clock was compared", () => {
+  test("copies nothing before the clock skew is measured", () => {
     const { change, slots, store, node, run, now } = makeScheduler();
     lose({ slots, ring: node("a").ring, view: node("a").view });
     node("b").store.merge(SLOT, entry(), now().wallMs);
@@ -330,7 +330,7 @@ describe("Fill", () => {
     expect(store.peek(SLOT, "k")?.version).toBe(version(5));
   });
 
-  test("waits, after it has lost its memory, for those who gained a slot and ask who held it before", () => {
+  test("waits after a restart for a new replica that is still copying the slot", () => {
     const { copyScheduler, slots, store, node, run, now } = makeScheduler();
     // Node a knows no previous ring, so it cannot tell from which nodes c is copying.
     gain(node("c"));
@@ -347,7 +347,7 @@ describe("Fill", () => {
     expect(store.peek(SLOT, "k")).toBeDefined();
   });
 
-  test("waits for a former replica that left and cannot be reached as long as if it were dead, unless others are enough", () => {
+  test("waits a limited time for an unreachable replica that has left, unless the other sources suffice", () => {
     const { copyScheduler, slots, ring, usable, gone, left, node, run, now } = makeScheduler();
     lose(node("c"));
     usable.delete("d");
@@ -370,7 +370,7 @@ describe("Fill", () => {
     expect(slots.isInSync(SLOT)).toBe(true);
   });
 
-  test("asks those who held a slot before it was gained, although the ring has changed again", () => {
+  test("copies a gained slot from its former replicas even after a second ring change", () => {
     const { copyScheduler, slots, ring, store, usable, node, run, now } = makeScheduler();
     const first = ringOf(["b", "d"]);
     for (const id of ["b", "c"]) gain(node(id));
@@ -392,7 +392,7 @@ describe("Fill", () => {
     expect(store.peek(SLOT, "k")).toBeDefined();
   });
 
-  test("asks those who held a slot before a ring that was never settled, and waits no less for those who held it since", () => {
+  test("waits for the replicas of both earlier rings when the previous ring never settled", () => {
     const { copyScheduler, slots, ring, store, usable, change, node, run, now } = makeScheduler();
     const [first, second] = [ringOf(["b", "d"]), ringOf(["b", "c"])];
     gain(node("c"));

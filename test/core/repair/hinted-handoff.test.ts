@@ -26,7 +26,7 @@ function withHints(keys: readonly string[]) {
   return fixture;
 }
 
-describe("Hints", () => {
+describe("HintedHandoff", () => {
   test("replays the newest version of a key once the target is back", () => {
     const { hints, store, usable, outbox } = withHints(["k"]);
     store.merge(slotOfKey("k"), entry({ version: version(3) }), at(3).wallMs);
@@ -95,7 +95,7 @@ describe("Hints", () => {
     expect(sent(outbox.take())).toHaveLength(1);
   });
 
-  test("forgets a hint when the target has it, and not before", () => {
+  test("drops a hint only after the target acknowledges it", () => {
     const { hints, usable, outbox } = withHints(["k"]);
     usable.add(TARGET);
     hints.replay(at(20));
@@ -114,7 +114,7 @@ describe("Hints", () => {
     expect(hints.bytes).toBe(0);
   });
 
-  test("keeps a hint whose key was written again while it was on its way", () => {
+  test("resends a hint when its key was overwritten while the hint was in flight", () => {
     const { hints, store, usable, outbox } = withHints(["k"]);
     usable.add(TARGET);
     hints.replay(at(20));
@@ -142,7 +142,7 @@ describe("Hints", () => {
     expect(sent(outbox.take())).toHaveLength(1);
   });
 
-  test("marks the slot for a sync at the bound and never refuses", () => {
+  test("add flags the slot for repair instead of storing a hint at the limit", () => {
     const keys = ["1", "2", "3", "4", "5", "6", "7"];
     const { hints } = withHints(keys);
 
@@ -150,7 +150,7 @@ describe("Hints", () => {
     expect(hints.drain(TARGET).slots).toEqual([slotOfKey("6"), slotOfKey("7")].sort((a, b) => a - b));
   });
 
-  test("takes the room of hints from the budget for entries, gives it back, and takes no more than its share", () => {
+  test("reserves store memory for hints, flags the slot when there is none, and releases it on expiry", () => {
     const fixture = makeFixture(hashes);
     const reserved: number[] = [];
     fixture.store.reserve = (bytes) => {
@@ -170,7 +170,7 @@ describe("Hints", () => {
     expect(reserved.at(-1)).toBe(0);
   });
 
-  test("are merged into one per key, however often it is written", () => {
+  test("add keeps one hint for a key that is written repeatedly", () => {
     const { hints, outbox } = withHints(["k"]);
     const { bytes } = hints;
 
@@ -181,7 +181,7 @@ describe("Hints", () => {
     expect(outbox.take()).toEqual([]);
   });
 
-  test("turns hints past the window into a sync of their slot", () => {
+  test("replay replaces an expired hint with a repair of its slot", () => {
     const { hints } = withHints(["k"]);
 
     hints.replay(at(600_001));
@@ -190,7 +190,7 @@ describe("Hints", () => {
     expect(hints.drain(TARGET)).toEqual({ isDrained: true, slots: [slotOfKey("k")] });
   });
 
-  test("turns a hint whose key is no longer held here into a sync of its slot: it may have been deleted", () => {
+  test("replay replaces a hint with a repair of its slot when the key is no longer stored", () => {
     const { hints, store, usable } = withHints(["k"]);
     store.drop(slotOfKey("k"));
     store.raiseFloor(slotOfKey("k"), version(3));

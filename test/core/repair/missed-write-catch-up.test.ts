@@ -41,7 +41,7 @@ function makeCatchUp() {
 }
 
 describe("MissedWriteCatchUp", () => {
-  test("is behind until everybody but itself said that nothing is left", () => {
+  test("isBehind is true until every peer has reported its hints as drained", () => {
     const { catchUp, asked, reply } = makeCatchUp();
     catchUp.begin([SELF, B, C], at(0));
     const [b, c] = asked();
@@ -54,7 +54,7 @@ describe("MissedWriteCatchUp", () => {
     expect(catchUp.isBehind).toBe(false);
   });
 
-  test("asks again until a member has nothing left, 50 ms apart", () => {
+  test("asks a member every 50 ms until its hints are drained", () => {
     const { catchUp, asked, reply } = makeCatchUp();
     catchUp.begin([B], at(0));
     catchUp.replied(B, reply(asked()[0]!.id, { isDrained: false }), at(1));
@@ -67,7 +67,7 @@ describe("MissedWriteCatchUp", () => {
     expect(catchUp.isBehind).toBe(false);
   });
 
-  test("does not take an answer to an earlier question for one to the present", () => {
+  test("ignores a reply to a request of an earlier catch-up", () => {
     const { catchUp, asked, reply } = makeCatchUp();
     catchUp.begin([B], at(0));
     const early = asked()[0]!.id;
@@ -81,7 +81,7 @@ describe("MissedWriteCatchUp", () => {
     expect(catchUp.isBehind).toBe(false);
   });
 
-  test("takes the late answer to any question since it began", () => {
+  test("accepts a late reply to any request of the current catch-up", () => {
     const { catchUp, asked, reply } = makeCatchUp();
     catchUp.begin([B], at(0));
     const first = asked()[0]!.id;
@@ -105,7 +105,7 @@ describe("MissedWriteCatchUp", () => {
     expect(doubted).toEqual([B]);
   });
 
-  test("does not wait for who is no member any more", () => {
+  test("does not wait for a removed member", () => {
     const { catchUp, gone } = makeCatchUp();
     gone.add(B);
 

@@ -74,7 +74,7 @@ describe("PullQueue", () => {
     expect(source.next()).toEqual([2]);
   });
 
-  test("asks for urgent slots by themselves", () => {
+  test("next returns urgent slots first, in a separate pull", () => {
     const source = sourceWith([2, 9, 1, 5], (slot) => slot === 2 || slot === 9);
 
     expect(source.next()).toEqual([2, 9]);

@@ -187,7 +187,7 @@ describe("SlotCopyJob", () => {
     expect(copy.entriesReceived).toBe(0);
   });
 
-  test("is done when the sources have lost their memory too", () => {
+  test("finishes a slot when all sources have lost their data too", () => {
     const { node, done, advance } = makeCopy();
     forget(node("b"));
     forget(node("c"));
@@ -197,7 +197,7 @@ describe("SlotCopyJob", () => {
     expect(done).toEqual([[SLOT, 0]]);
   });
 
-  test("waits for a member that cannot be reached now, and not for one that is gone", () => {
+  test("waits for an unreachable source until it is removed", () => {
     const { usable, gone, done, advance } = makeCopy();
     usable.delete("c");
     advance(10);
@@ -284,7 +284,7 @@ describe("SlotCopyJob", () => {
     expect(store.digest(SLOT)).toEqual(source.digest(SLOT));
   });
 
-  test("takes the entries below the floor that this node's own purges have raised", () => {
+  test("stores copied entries even below the local purge floor", () => {
     const { node, store, advance } = makeCopy({ needed: () => 1 });
     node("b").store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
     store.raiseFloor(SLOT, version(5));

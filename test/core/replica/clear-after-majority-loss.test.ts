@@ -12,7 +12,7 @@ const plain = { format: 2, value: bytes } as const;
 const lock = { ...asPinned(plain), value: exempt, ttlMs };
 const forgotten = forgettingVersion(WALL_MS);
 
-describe("a forgotten slot", () => {
+describe("a slot that was cleared after the loss of a majority", () => {
   test("grants a lock only after one lease", () => {
     expect(mayBeHeldUnseen(forgotten, lock, WALL_MS + LEASE_MS - 1)).toBe(true);
     expect(mayBeHeldUnseen(forgotten, lock, WALL_MS + LEASE_MS)).toBe(false);
@@ -21,7 +21,7 @@ describe("a forgotten slot", () => {
   test.each([
     ["a plain value", plain],
     ["a pinned value", asPinned(plain)],
-  ])("takes %s at once", (_name, value) => {
+  ])("accepts %s at once", (_name, value) => {
     expect(mayBeHeldUnseen(forgotten, { ...value, ttlMs }, WALL_MS)).toBe(false);
   });
 

@@ -36,7 +36,7 @@ describe("decide", () => {
     set({ ttlMs: Number.MAX_SAFE_INTEGER }),
     { type: "touch", ttlMs: Number.MAX_SAFE_INTEGER },
     { type: "increment", by: 1, ttlMs: Number.MAX_SAFE_INTEGER },
-  ] satisfies Change[])("lets nothing live beyond the exact integers: %o", (change) => {
+  ] satisfies Change[])("caps the expiry at the largest safe integer for %o", (change) => {
     const current = change.type === "touch" ? entry() : undefined;
 
     expect(decide(change, current, NOW)).toMatchObject({ expiresAt: Number.MAX_SAFE_INTEGER });
@@ -64,11 +64,11 @@ describe("decide", () => {
     expect(decide(set(), undefined, NOW)).toHaveProperty("expiresAt", 0);
   });
 
-  test("set without a ttl ends an earlier one", () => {
+  test("set without a ttl removes the existing expiry", () => {
     expect(decide(set(), entry({ expiresAt: NOW + 5 }), NOW)).toHaveProperty("expiresAt", 0);
   });
 
-  test("delete writes a tombstone over a value and nothing over nothing", () => {
+  test("delete writes a tombstone only if the key has a value", () => {
     expect(decide({ type: "delete" }, entry(), NOW)).toMatchObject({
       type: "write",
       value: undefined,
@@ -120,7 +120,7 @@ describe("decide", () => {
     });
   });
 
-  test.each([1, 2] as const)("increment counts on from a number that was stored as format %d", (format) => {
+  test.each([1, 2] as const)("increment adds to a number that is stored in format %d", (format) => {
     const current = entry({ format, value: ascii("41") });
 
     expect(decide({ type: "increment", by: 1, ttlMs: 0 }, current, NOW)).toMatchObject({
@@ -130,14 +130,14 @@ describe("decide", () => {
     });
   });
 
-  test("increment with integersOnly refuses to count on from a fraction", () => {
+  test("increment with integersOnly refuses a stored fraction", () => {
     const change = { type: "increment", by: 1, ttlMs: 0, integersOnly: true } as const;
 
     expect(decide(change, entry({ format: 3, value: ascii("1.5") }), NOW)).toHaveProperty("type", "refuse");
     expect(decide(change, entry({ format: 3, value: ascii("1") }), NOW)).toHaveProperty("outcome", 2);
   });
 
-  test("put on a version is an edit: tags and the time past its end stay", () => {
+  test("put with a version condition keeps the entry's tags and stale period", () => {
     const terms = { staleMs: 100, loadMs: 3, tags: [{ hash: 1, text: BYTES }] };
     const current = {
       value: withMetadata(BYTES, 2, terms),

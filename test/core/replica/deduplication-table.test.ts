@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { DeduplicationTable, type KnownOperation } from "../../../src/core/replica/deduplication-table.ts";
 
 describe("DeduplicationTable", () => {
-  test("knows nothing of an operation it has not seen", () => {
+  test("find returns an empty record for an unknown operation", () => {
     expect(new DeduplicationTable(10).find(1, 1)).toEqual({
       fence: 0,
       version: 0,
@@ -41,7 +41,7 @@ describe("DeduplicationTable", () => {
     expect(table.find(1, 1)).toEqual({ fence: 3, version: 9, attempt: 3, number: 7, wasInSync: true });
   });
 
-  test("forgets the oldest at its bound", () => {
+  test("record drops the oldest operation when the table is full", () => {
     const table = new DeduplicationTable(2);
 
     for (const seq of [1, 2, 3])
@@ -52,7 +52,7 @@ describe("DeduplicationTable", () => {
     expect(table.find(1, 3).version).toBe(3);
   });
 
-  test("keeps nothing of writes without an operation", () => {
+  test("record ignores a write without an operation ID", () => {
     const table = new DeduplicationTable(2);
 
     table.record(0, 1, { version: 1, attempt: 1, number: 0, wasInSync: true });
@@ -62,7 +62,7 @@ describe("DeduplicationTable", () => {
 });
 
 describe("DeduplicationTable against a Map", () => {
-  test("agrees after any operations at any bound", () => {
+  test("returns the same results for random operations and capacities", () => {
     const step = fc.record({
       isFence: fc.boolean(),
       client: fc.constantFrom(1, 2, 2 ** 40, 2 ** 48 - 1),

@@ -7,7 +7,7 @@ const SLOT = 3 as Slot;
 const v = (version: number, origin = 1) => ({ version, origin });
 
 describe("PaxosPromises", () => {
-  it("takes nothing that is older than what was promised, and just that", () => {
+  it("mayStore allows only the promised version or a newer one", () => {
     const promises = new PaxosPromises();
     promises.make(SLOT, "k", v(10), 0);
 
@@ -20,7 +20,7 @@ describe("PaxosPromises", () => {
     expect(promises.mayStore(SLOT, "other", v(1))).toBe(true);
   });
 
-  it("is free of a promise once something at least as new is held", () => {
+  it("stored releases a promise when the version is at least the promised one", () => {
     const promises = new PaxosPromises();
     promises.make(SLOT, "k", v(10), 0);
 
@@ -31,7 +31,7 @@ describe("PaxosPromises", () => {
     expect([before, promises.of(SLOT, "k")]).toEqual([10, 0]);
   });
 
-  it("forgets what nobody can use any more", () => {
+  it("review drops expired promises", () => {
     const promises = new PaxosPromises();
     promises.make(SLOT, "old", v(20), 0);
     promises.make(SLOT, "new", v(30), 500);
@@ -41,7 +41,7 @@ describe("PaxosPromises", () => {
     expect([promises.of(SLOT, "old"), promises.of(SLOT, "new")]).toEqual([0, 30]);
   });
 
-  it("keeps its promises past the bound, for the slots of the oldest", () => {
+  it("make turns the oldest promises into a promise for their whole slot at the limit", () => {
     const promises = new PaxosPromises();
 
     for (let index = 0; index <= 10_000; index++) promises.make(SLOT, `k${index}`, v(100 + index), 0);

@@ -42,14 +42,14 @@ describe("Replica.replicate", () => {
     expect(tied).toMatchObject({ status: "newer", heldVersion: version(5) });
   });
 
-  test("takes the same write again as stored", () => {
+  test("replies stored to a duplicate write", () => {
     const { replica, replicate } = makeFixture(hashes);
     replica.replicate(replicate(), FROM, at(0));
 
     expect(replica.replicate(replicate(), FROM, at(0)).status).toBe("stored");
   });
 
-  test("takes a write again as stored that another operation has overwritten, and not one that another attempt's lies over (3)", () => {
+  test("replies stored to a retry that another operation overwrote, but newer if its own attempt did (3)", () => {
     const { replica, replicate, store } = makeFixture(hashes);
     const first = entry({ opClient: 7, opSeq: 1, opAttempt: 1, version: version(1) });
     const again = replicate({ entry: { ...first, opAttempt: 3 }, over: first.version });
@@ -89,7 +89,7 @@ describe("Replica.replicate", () => {
     expect(operations.find(7, 1).wasInSync).toBe(false);
   });
 
-  test("does not take another operation's write for the same one when a restarted node gave both the same stamp", () => {
+  test("replies newer to a different operation with the same version and origin", () => {
     const { replica, replicate, store } = makeFixture(hashes);
     const before = entry({ opClient: 7, opSeq: 1 });
     replica.replicate(replicate({ entry: before }), FROM, at(0));
@@ -101,7 +101,7 @@ describe("Replica.replicate", () => {
     expect(store.peek(SLOT, "k")).toEqual(before);
   });
 
-  test("refuses a conditional write when something was written since the value it was decided on", () => {
+  test("refuses a conditional write whose base version has been overwritten", () => {
     const { replica, replicate } = makeFixture(hashes);
     replica.replicate(replicate({ entry: entry({ version: version(5) }) }), FROM, at(10));
 
@@ -120,7 +120,7 @@ describe("Replica.replicate", () => {
     expect(current.status).toBe("stored");
   });
 
-  test("refuses a foreground write of another ring and merges a hint of any (2)", () => {
+  test("refuses a client's write from another ring, but stores a hint from it (2)", () => {
     const { replica, replicate } = makeFixture(hashes);
     const ringId = "0000000000000000" as RingId;
 
@@ -129,7 +129,7 @@ describe("Replica.replicate", () => {
   });
 
   test.each(["client", "hint", "repair"] as const)(
-    "takes in no value by a %s while its clock may be wrong: it would be expired there",
+    "refuses a %s write while this node's clock may be wrong",
     (purpose) => {
       const { replica, replicate, store, change } = makeFixture(hashes);
       change.isTimeKnown = false;
@@ -162,7 +162,7 @@ describe("Replica.replicate", () => {
     },
   );
 
-  test("refuses earlier attempts once a later one asked (3)", () => {
+  test("refuses an earlier attempt after a later attempt's read has set a fence (3)", () => {
     const { replica, replicate, ring } = makeFixture(hashes);
     const asked = {
       kind: "read",
@@ -184,7 +184,7 @@ describe("Replica.replicate", () => {
     );
   });
 
-  test("calls the version of an abandoned attempt dead once a later attempt completed (3)", () => {
+  test("refuses the repair of an abandoned attempt once a later attempt is stored (3)", () => {
     const { replica, replicate } = makeFixture(hashes);
     const done = entry({ opClient: 4, opSeq: 2, opAttempt: 2, version: version(1) });
     replica.replicate(replicate({ entry: done }), FROM, at(10));
@@ -195,7 +195,7 @@ describe("Replica.replicate", () => {
     );
   });
 
-  test("stores no later attempt under another version where an earlier one is stored (3)", () => {
+  test("refuses a retry with a new version when an earlier attempt was stored (3)", () => {
     const { replica, replicate } = makeFixture(hashes);
     const first = entry({ opClient: 4, opSeq: 2, opAttempt: 1, version: version(1) });
     replica.replicate(replicate({ entry: first, purpose: "repair" }), FROM, at(10));
@@ -212,7 +212,7 @@ describe("Replica.replicate", () => {
     );
   });
 
-  test("stores no other issue of a write where that came after the one that is stored was shown (3)", () => {
+  test("refuses a write's second round when its base is newer than the stored first round (3)", () => {
     const { replica, replicate } = makeFixture(hashes);
     const issue = entry({ opClient: 4, opSeq: 2, opAttempt: 1, version: version(1) });
     const again = { ...issue, version: version(4) };
@@ -229,7 +229,7 @@ describe("Replica.replicate", () => {
     });
   });
 
-  test("stores another issue of a write over the one that is held, when both follow the same version (3)", () => {
+  test("stores a write's second round when its base is older than the stored first round (3)", () => {
     const { replica, replicate } = makeFixture(hashes);
     const issue = entry({ opClient: 4, opSeq: 2, opAttempt: 1, version: version(2) });
     replica.replicate(replicate({ entry: issue }), FROM, at(10));
@@ -238,7 +238,7 @@ describe("Replica.replicate", () => {
     expect(replica.replicate(again, FROM, at(10)).status).toBe("stored");
   });
 
-  test("refuses clocks too far ahead and requests past their instant (4)", () => {
+  test("refuses a version too far in the future, and a request past its deadline (4)", () => {
     const { replica, replicate, store } = makeFixture(hashes);
 
     expect(
@@ -263,7 +263,7 @@ describe("Replica.replicate", () => {
     );
   });
 
-  test("takes a new write of an absent key that follows the slot's floor, however far ahead that is (5)", () => {
+  test("accepts the successor of the slot's floor for a missing key, however far ahead (5)", () => {
     const { replica, replicate, store } = makeFixture(hashes);
     store.raiseFloor(SLOT, version(3_600_000));
 
@@ -271,18 +271,15 @@ describe("Replica.replicate", () => {
     expect(replica.replicate(replicate({ entry: next }), FROM, at(0)).status).toBe("stored");
   });
 
-  test.each(["hint", "repair"] as const)(
-    "takes what others hold by a %s, however far ahead (5)",
-    (purpose) => {
-      const { replica, replicate, store } = makeFixture(hashes);
-      const held = entry({ version: version(3_600_000) });
+  test.each(["hint", "repair"] as const)("stores the version of a %s, however far ahead (5)", (purpose) => {
+    const { replica, replicate, store } = makeFixture(hashes);
+    const held = entry({ version: version(3_600_000) });
 
-      expect(replica.replicate(replicate({ entry: held, purpose }), FROM, at(0)).status).toBe("stored");
-      expect(store.peek(SLOT, "k")).toEqual(held);
-    },
-  );
+    expect(replica.replicate(replicate({ entry: held, purpose }), FROM, at(0)).status).toBe("stored");
+    expect(store.peek(SLOT, "k")).toEqual(held);
+  });
 
-  test("stores while warming, and does not count", () => {
+  test("stores a write while warming, but does not count towards the quorum", () => {
     const { replica, replicate, slots, ring } = makeFixture(hashes);
     slots.reset();
     slots.adopt(ring, "a" as MemberId, false);
@@ -313,7 +310,7 @@ describe("Replica.read", () => {
     expect(replica.read(asked)).toMatchObject({ known: { version: version(1), outcome: 42 }, counts: true });
   });
 
-  test("knows of a write that came with a copy, also when it was overwritten", () => {
+  test("recognises an operation that arrived in a slot copy and was then overwritten", () => {
     const { replica, store, ring } = makeFixture(hashes);
     const copied = entry({ opClient: 7, opSeq: 1, version: version(1) });
     const several = entry({ opClient: 9, opSeq: BATCH_SEQ_MIN, version: version(2) });
@@ -438,7 +435,7 @@ describe("Replica.clear", () => {
     { what: "a start", isChange: false },
     { what: "a change of the ring", isChange: true },
   ])(
-    "does not vouch that a clear is unknown that began before $what brought the slot (4)",
+    "does not count towards the quorum of a retry that began before $what brought the slot (4)",
     ({ isChange }) => {
       const { replica, slots, ring } = makeFixture(hashes);
       slots.reset();

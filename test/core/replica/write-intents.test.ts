@@ -22,7 +22,7 @@ function prepared(over: Partial<TransactionItem> = {}, before?: { readonly value
 }
 
 describe("a prepared value", () => {
-  it("says what was there, what is to be, and whose it is", () => {
+  it("readPrepared returns the old value, the new value and the transaction record", () => {
     const held = prepared({}, { value: OLD });
 
     expect(isPrepared(held)).toBe(true);
@@ -39,7 +39,7 @@ describe("a prepared value", () => {
     ["committed", { value: NEW, format: 2, expiresAt: 9 }],
     ["aborted", { value: OLD, format: 1, expiresAt: 7 }],
     ["lost", { value: undefined, format: 0, expiresAt: 0 }],
-  ] as const)("gives way to the outcome %s under the same version", (outcome, content) => {
+  ] as const)("settledEntry applies the outcome %s, and keeps the version", (outcome, content) => {
     const held = prepared({}, { value: OLD });
 
     const settled = settledEntry(held, outcome);
@@ -48,14 +48,14 @@ describe("a prepared value", () => {
     expect([isSettledFrom(settled, held), isSettledFrom(held, held)]).toEqual([true, false]);
   });
 
-  it("leaves what was only read as it was", () => {
+  it("settledEntry leaves a key unchanged that the transaction only read", () => {
     const [kept, absent] = [prepared({ isRead: true }, { value: OLD }), prepared({ isRead: true })];
 
     expect(settledEntry(kept, "committed")).toMatchObject({ value: OLD, format: 1, expiresAt: 7 });
     expect(settledEntry(absent, "committed").value).toBeUndefined();
   });
 
-  it("is lost when its bytes are broken", () => {
+  it("readPrepared returns no value for malformed bytes", () => {
     const broken = [undefined, new Uint8Array(3), new Uint8Array(100)].map((value) => readPrepared(value));
 
     expect(broken.map(({ preparedMs, after }) => [preparedMs, after.value])).toEqual(

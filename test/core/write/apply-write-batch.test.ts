@@ -45,7 +45,7 @@ describe("applyBatch", () => {
     expect(content).toMatchObject({ value: undefined });
   });
 
-  it("lets each change see those before it, and answers each", () => {
+  it("applies changes in order, and returns an outcome for each", () => {
     const changes = requests(
       increment,
       increment,
@@ -67,7 +67,7 @@ describe("applyBatch", () => {
     ]);
   });
 
-  it("takes a condition on a version for that of what was held, which is gone after the first write", () => {
+  it("fails a version condition after an earlier write in the same batch", () => {
     const held = entry({ version: version(5) });
     const onHeld = setTo("new", { condition: "version", ifVersion: held.version });
 
@@ -79,7 +79,7 @@ describe("applyBatch", () => {
     ]);
   });
 
-  it("refuses a change that is wrong, and goes on with the others", () => {
+  it("refuses an invalid increment, and still applies the other changes", () => {
     const held = entry({ value: new TextEncoder().encode("words"), format: 1 });
 
     const { outcomes, content } = applyBatch(requests(increment, setTo("5"), increment), held, AT);
@@ -89,7 +89,7 @@ describe("applyBatch", () => {
     expect(text(content?.value)).toBe("6");
   });
 
-  it("leaves a tombstone for a delete of nothing only where another replica may hold something", () => {
+  it("writes a tombstone for a missing key only with alwaysWritesTombstone", () => {
     const changes = requests({ type: "delete" });
 
     const plain = applyBatch(changes, undefined, AT);

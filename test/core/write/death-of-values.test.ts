@@ -31,7 +31,7 @@ function expire(trio: Trio, key: string): number {
 
 describe("outcomes of repeated attempts", () => {
   test.each([{ swept: [] }, { swept: ["a", "b", "c"] }])(
-    "an increment whose key expired before its repeat answers what it made: swept $swept",
+    "a retried increment returns its original result after the key has expired (swept: $swept)",
     ({ swept }) => {
       const trio = new Trio(hashes);
       const key = trio.keyOf("a");
@@ -114,8 +114,8 @@ describe("asynchronous deletes", () => {
   });
 });
 
-describe("clears", () => {
-  test("are not acknowledged before the first replica, which answers alone, was given a moment", () => {
+describe("while the first replica is briefly late", () => {
+  test("clear is not acknowledged as long as that replica would serve the old value", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("b");
     for (const member of ["a", "b", "c"]) trio.put(member, { ...valued("v", 1), key });
@@ -132,7 +132,7 @@ describe("clears", () => {
     expect({ isCleared, isShown }).not.toEqual({ isCleared: true, isShown: true });
   });
 
-  test("neither is a write", () => {
+  test("set is not acknowledged in the first 10 ms", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("b");
     for (const member of ["a", "b", "c"]) trio.put(member, { ...valued("v", 1), key });

@@ -41,7 +41,7 @@ function confirm(trio: Trio, upTo: number, lacking: readonly number[] = [], name
 }
 
 describe("FastPathHandler.take", () => {
-  test("stores the version as the client gave it", () => {
+  test("stores the entry with the client's version", () => {
     const trio = new Trio(hashes);
     const request = directWrite(trio);
 
@@ -53,7 +53,7 @@ describe("FastPathHandler.take", () => {
     ["is out of touch with half of the ring", (trio) => Object.assign(trio, { hasLease: false })],
     ["has members that do not know this way", (trio) => Object.assign(trio.a.change, { hasPaxos: false })],
     ["does not know the time", (trio) => Object.assign(trio.a.change, { isTimeKnown: false })],
-  ])("takes nothing while the node %s", (_, disturb) => {
+  ])("refuses a write while the node %s", (_, disturb) => {
     const trio = new Trio(hashes);
     const request = directWrite(trio);
     disturb(trio);
@@ -106,7 +106,7 @@ describe("FastPathHandler.take", () => {
     { version: version(0), expiresAt: 1, status: "stored" },
     { version: version(-1), expiresAt: 0, status: "stored" },
   ])(
-    "leaves what expires by a clock that is a second behind to a coordinator: $status",
+    "refuses only an expiring write whose version is a second old (status: $status)",
     ({ status, ...over }) => {
       const trio = new Trio(hashes);
 
@@ -114,7 +114,7 @@ describe("FastPathHandler.take", () => {
     },
   );
 
-  test("refuses a version that is ahead of the cluster's time, whatever is held", () => {
+  test("refuses a version ahead of the cluster's time, even if it follows the stored one", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     trio.put("a", entry({ key, version: version(3_600_000) }));
@@ -151,7 +151,7 @@ describe("FastPathHandler, for a client that is gone or slow", () => {
     expect(held(trio)).toEqual([]);
   });
 
-  test("keeps nothing for writes that are confirmed after all names have arrived", () => {
+  test("drops a confirmed write once all reports of incomplete writes have arrived", () => {
     const trio = new Trio(hashes);
     take(trio, directWrite(trio, { opSeq: 3 }));
 

@@ -92,7 +92,7 @@ describe("a write that the first replica has missed", () => {
   });
 });
 
-describe("a change that depends on what is there", () => {
+describe("a read-modify-write", () => {
   test("takes one round trip in a healthy cluster, whichever node wrote the current value", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
@@ -105,7 +105,7 @@ describe("a change that depends on what is there", () => {
     expect(["a", "b", "c"].map((member) => textIn(trio.entryIn(member, key)))).toEqual(["5", "5", "5"]);
   });
 
-  test("goes with all others that came with it, in one version, and each gets its own answer", () => {
+  test("is batched with concurrent changes into one version, and gets its own result", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     trio.isGathering = true;
@@ -133,7 +133,7 @@ describe("a change that depends on what is there", () => {
     expect(outcomeOf(trio.reply(together[0]!))).toBe(true);
   });
 
-  test("is not built on a copy that the others have gone beyond", () => {
+  test("uses the peers' newer value when the local copy is stale", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     trio.put("a", number("4", 1, { key }));
@@ -156,7 +156,7 @@ describe("a change that depends on what is there", () => {
     test.each([
       setTo("", { value, format: 0, condition: "present" }),
       { type: "put", value, format: 0, expiresAt: 0, condition: "version", ifVersion: version(1) } as const,
-    ])("gives it to an older value that did not have it, by a $type", (change) => {
+    ])("a $type can add the tag to an older, untagged value", (change) => {
       const trio = exactTrio();
       const key = trio.keyOf("a");
       for (const member of ["a", "b", "c"]) trio.put(member, number("4", 1, { key }));
@@ -168,7 +168,7 @@ describe("a change that depends on what is there", () => {
       expect(trio.entryIn("b", key)).toMatchObject(withDataVersion({ format: 0, value }, version(2) + 1));
     });
 
-    test("does not bring back a value that had it, although the node that decides has not heard", () => {
+    test("touch does not restore a tagged value, even if the proposer missed the invalidation", () => {
       const trio = exactTrio();
       const key = trio.keyOf("a");
       for (const member of ["a", "b", "c"]) trio.put(member, number("", 1, { key, value, format: 0 }));
@@ -197,7 +197,7 @@ describe("a change that depends on what is there", () => {
     expect(held!.version).toBeGreaterThan(version(1_200));
   });
 
-  test("leaves nothing here that no other replica took", () => {
+  test("stores nothing locally when no other replica accepts it", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     for (const member of ["a", "b", "c"]) trio.put(member, number("4", 1, { key }));
@@ -236,7 +236,7 @@ describe("a change that depends on what is there", () => {
     expect(textIn(trio.entryIn("a", key))).toBe("x");
   });
 
-  test("that went with others is applied once when another node repeats it", () => {
+  test("is applied once when it is retried after being batched", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     trio.isGathering = true;
@@ -323,7 +323,7 @@ describe("a change that depends on what is there", () => {
     expect(textIn(trio.entryIn("a", key))).toBe("new");
   });
 
-  test("follows a delete that only its own node has heard of, and that is not done again when repeated", () => {
+  test("builds on a delete that only the proposer stored, whose retry then deletes nothing", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     const removal = { opClient: 4, opSeq: 2 };
@@ -373,7 +373,7 @@ describe("a change that depends on what is there", () => {
     expect(textIn(trio.entryIn("c", key))).toBe("8");
   });
 
-  test("is asked about first where a key has more than three copies", () => {
+  test("runs a prepare phase when the key has more than three replicas", () => {
     const trio = exactTrio(["a", "b", "c", "d", "e"], 5);
     const key = trio.keyOf("a");
 
@@ -383,7 +383,7 @@ describe("a change that depends on what is there", () => {
     expect(rounds(trio)).toEqual(["promise", "decide"]);
   });
 
-  test("makes plain writes of its key wait for their turn with it", () => {
+  test("keeps its order with unconditional sets of the same key", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     trio.isGathering = true;
@@ -394,7 +394,7 @@ describe("a change that depends on what is there", () => {
     expect(ids.map((id) => outcomeOf(trio.reply(id)))).toEqual([1, true, 11]);
   });
 
-  test("is done the old way while a member of an earlier build is in the ring", () => {
+  test("uses plain replication while a member lacks Paxos", () => {
     const trio = exactTrio();
     trio.a.change.hasPaxos = false;
     const key = trio.keyOf("a");
@@ -427,7 +427,7 @@ function countedAfterRestart(restartMs: number) {
   return outcomeOf(trio.reply(id));
 }
 
-describe("what a change has stored on one replica alone is compared with the others", () => {
+describe("a failed proposal that only one replica stored flags its slot for repair", () => {
   /** Sets up a write that only `b` accepts. The reply of `b` and the messages to other replicas are lost. */
   function losing(holders: readonly string[]): { readonly trio: Trio; readonly key: string } {
     const trio = exactTrio();
@@ -441,7 +441,7 @@ describe("what a change has stored on one replica alone is compared with the oth
     return { trio, key };
   }
 
-  test("when its time is over before it could be stored by more", () => {
+  test("when it times out before reaching a majority", () => {
     const { trio, key } = losing(["a", "b", "c"]);
 
     const change = setTo("9", { condition: "absent" });
@@ -455,7 +455,7 @@ describe("what a change has stored on one replica alone is compared with the oth
     expect(trio.a.slots.needsRepair(slotOfKey(key))).toBe(true);
   });
 
-  test("when the write would have built on it", () => {
+  test("when it was the write-back of an increment's base value", () => {
     const { trio, key } = losing(["c"]);
 
     const id = trio.write(key, increment, { attempt: 2 });
@@ -467,7 +467,7 @@ describe("what a change has stored on one replica alone is compared with the oth
   });
 });
 
-describe("a change that another node has done before the ring changed", () => {
+describe("a change that another coordinator applied before a ring change", () => {
   /** Increments 901 and 902 are in flight. A retry of 902 has already succeeded on another coordinator. */
   const operations = [901, 902].map((opSeq) => ({ opClient: 7, opSeq, begunAt: 500 }));
 
@@ -505,7 +505,7 @@ describe("a change that another node has done before the ring changed", () => {
     };
   }
 
-  test("is not done again when it comes late, alone or with others", () => {
+  test("is not applied again when its first attempt arrives late in a batch", () => {
     const { trio, key, change } = trioBefore();
     change();
     trio.isGathering = true;
@@ -520,7 +520,7 @@ describe("a change that another node has done before the ring changed", () => {
   test.each([
     { what: "what the others hold", isBehind: true },
     { what: "their acknowledgements", isBehind: false },
-  ])("is not done again when it waits for $what meanwhile", ({ isBehind }) => {
+  ])("is not applied again when the ring changes while it waits for $what", ({ isBehind }) => {
     const { trio, key, change } = trioBefore();
     trio.lost.add("d").add("e");
     trio.isBehind = isBehind;
@@ -552,7 +552,7 @@ describe("a promise that was lost with a replica's memory", () => {
 });
 
 describe("a replica that has promised a version", () => {
-  test("takes nothing older, be it a write, a repair or a hint", () => {
+  test("refuses an older write, repair or hint", () => {
     const trio = exactTrio();
     const { b } = { b: trio.node("b") };
     const key = trio.keyOf("a");
@@ -570,7 +570,7 @@ describe("a replica that has promised a version", () => {
     expect(trio.entryIn("b", key)).toBeUndefined();
   });
 
-  test("is read like any other, and a version below the promise is agreed on again", () => {
+  test("serves a quorum read by rewriting the older value above the promise", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     trio.put("b", number("4", 1, { key }));

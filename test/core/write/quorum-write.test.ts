@@ -143,7 +143,7 @@ describe("An unconditional write", () => {
     expect(holders(trio, "k").length).toBeGreaterThanOrEqual(3);
   });
 
-  test("acknowledges nothing while there is no ring to count replicas of", () => {
+  test("is not acknowledged while the node has no ring", () => {
     const trio = new Trio(hashes);
     trio.lost.add("b").add("c");
     const id = trio.write("k", setTo("v"), { write: "all" });
@@ -155,7 +155,7 @@ describe("An unconditional write", () => {
     expect(trio.reply(id)).toBeUndefined();
   });
 
-  test("starts over under another ring: acknowledgements of the one before do not count", () => {
+  test("discards earlier acknowledgements after a ring change", () => {
     const trio = new Trio(hashes);
     trio.held.add("b");
     trio.lost.add("c");
@@ -174,8 +174,8 @@ describe("An unconditional write", () => {
 });
 
 describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPaxos)", ({ hasPaxos }) => {
-  describe("when it depends on what is there", () => {
-    test("is decided by the first replica alone, without asking", () => {
+  describe("that depends on the current value", () => {
+    test("needs no read round on the first replica", () => {
       const trio = new Trio(hashes, undefined, { hasPaxos });
       const key = trio.keyOf("a");
 
@@ -185,7 +185,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
       expect(trio.sent.some(({ message }) => message.kind === "read")).toBe(false);
     });
 
-    test("is decided anew when the first replica's copy turns out to be old", () => {
+    test("is recomputed when the first replica's copy is stale", () => {
       const trio = new Trio(hashes, undefined, { hasPaxos });
       const key = trio.keyOf("a");
       for (const member of ["b", "c"]) {
@@ -202,7 +202,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
       ["delete", DELETE, true],
       ["set if absent", setTo("w", { condition: "absent" }), false],
     ] as const)(
-      "does not answer %s without a write from a version that only this node holds",
+      "%s returns a result that agrees with a majority, not only with the local copy",
       (what, change, outcome) => {
         const trio = new Trio(hashes, undefined, { hasPaxos });
         const key = trio.keyOf("a");
@@ -225,7 +225,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
       },
     );
 
-    test("ten thousand increments of one key wait for each other and all count", () => {
+    test("returns distinct results for 10,000 concurrent increments of one key", () => {
       const trio = new Trio(hashes, undefined, { hasPaxos });
       const key = trio.keyOf("a");
       trio.held.add("b").add("c");
@@ -241,7 +241,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
       expect(trio.coordinator.pending).toBe(0);
     });
 
-    test("a long queue fails by the time a request may take, not after that time for each", () => {
+    test("fails all queued increments within one request timeout when no peer answers", () => {
       const trio = new Trio(hashes, undefined, { hasPaxos });
       const key = trio.keyOf("a");
       trio.lost.add("b").add("c");
@@ -295,7 +295,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
     });
   });
 
-  describe("when it is a repeated attempt", () => {
+  describe("that is retried", () => {
     test("is applied when no replica has seen it", () => {
       const trio = new Trio(hashes, undefined, { hasPaxos });
 
@@ -305,7 +305,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
       expect(holders(trio, "k")).toHaveLength(3);
     });
 
-    test("shuts out earlier attempts everywhere it asked", () => {
+    test("fences earlier attempts on every replica", () => {
       const trio = new Trio(hashes, undefined, { hasPaxos });
       trio.write("k", setTo("v"), again);
       const early = entry({ ...operation, opAttempt: 1, version: version(1_200) });
@@ -316,7 +316,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
       }
     });
 
-    test("is done when a majority stored it, though it was overwritten since", () => {
+    test("returns its original result when a majority stored it and it was then overwritten", () => {
       const trio = new Trio(hashes, undefined, { hasPaxos });
       for (const member of ["b", "c"]) {
         trio
@@ -332,7 +332,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
     });
 
     test.each(["cannot be asked", "lost its memory"] as const)(
-      "is uncertain when it depends on what was there, one replica knows it as overwritten and another %s",
+      "fails an increment with applied: maybe when one replica knows it as overwritten and another %s",
       (why) => {
         const trio = replaced(why, hasPaxos);
 
@@ -362,7 +362,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
 });
 
 describe("A write without Paxos", () => {
-  describe("when it depends on what is there", () => {
+  describe("that depends on the current value", () => {
     test("is decided from a majority's entries until all members have adopted the ring", () => {
       const trio = withoutPaxos();
       const key = trio.keyOf("a");
@@ -384,7 +384,7 @@ describe("A write without Paxos", () => {
     test.each([
       ["what was stored, when it is", 0, ["w"]],
       ["nothing when others held what forbids it", 900, []],
-    ] as const)("tells the next ring's newcomers %s", (_what, heldAt, told) => {
+    ] as const)("sends the next ring's new replicas %s", (_what, heldAt, told) => {
       const trio = new Trio(hashes, ["a", "b", "c", "d"], { hasPaxos: false });
       const key = trio.keyOf("a", "b", "c");
       trio.a.change.newcomers = ["d" as MemberId];
@@ -403,7 +403,7 @@ describe("A write without Paxos", () => {
       expect(rehearsed).toEqual(told);
     });
 
-    test("is not answered with no while a replica that is slow may store it", () => {
+    test("fails with applied: maybe while a slow replica may still store it", () => {
       const trio = withoutPaxos();
       const key = trio.keyOf("a", "b", "c");
       trio.put("b", entry({ key, format: 1, value: bytes("v"), version: version(900) }));
@@ -435,7 +435,7 @@ describe("A write without Paxos", () => {
       expect(trio.a.hints.drain("c" as MemberId).isDrained).toBe(false);
     });
 
-    test("leaves no later issue behind that lives when a reader completed an earlier one", () => {
+    test("does not let its second round hide a later write after read repair completed its first", () => {
       const trio = withoutPaxos();
       const { a, now } = trio;
       const key = trio.keyOf("a");
@@ -515,7 +515,7 @@ describe("A write without Paxos", () => {
       { write: "quorum", swept: ["a", "b"], silent: ["c"], isMarked: true },
       { write: "quorum", swept: ["a", "b", "c"], silent: [], isMarked: false },
     ] as const)(
-      "delete ($write) of what has expired by this node's clock leaves a tombstone while another's may disagree: $swept swept, $silent silent",
+      "delete ($write) of an expired entry leaves a tombstone unless all replicas swept it (swept: $swept, silent: $silent)",
       ({ write, swept, silent, isMarked }) => {
         const trio = withoutPaxos();
         const key = trio.keyOf("a");
@@ -554,7 +554,7 @@ describe("A write without Paxos", () => {
       expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe" });
     });
 
-    test("is not put above a newer write when the ring changes under it", () => {
+    test("does not overwrite a concurrent set when the ring changes during the write", () => {
       const trio = withoutPaxos();
       const key = trio.keyOf("a");
       trio.write(key, setTo("old"));
@@ -577,7 +577,7 @@ describe("A write without Paxos", () => {
     });
   });
 
-  describe("when it is a repeated attempt", () => {
+  describe("that is retried", () => {
     test("completes the first attempt under its own version when that is the newest", () => {
       const trio = withoutPaxos();
       const key = trio.keyOf("a", "b");
@@ -593,22 +593,19 @@ describe("A write without Paxos", () => {
     test.each([
       ["maybe when the reason came up during the call", 900, { kind: "failed", applied: "maybe" }],
       ["no when the reason is older than the call", -5_000, { kind: "written", outcome: false }],
-    ] as const)(
-      "with nothing to write, while who may have the first attempt is silent, is answered with %s",
-      (_what, heldAt, answer) => {
-        const trio = withoutPaxos();
-        const key = trio.keyOf("a", "b", "c");
-        const held = entry({ key, format: 1, value: bytes("v"), version: version(heldAt) });
-        for (const member of ["a", "b"]) trio.put(member, held);
-        trio.lost.add("c");
+    ] as const)("and writes nothing while a replica is silent reports %s", (_what, heldAt, answer) => {
+      const trio = withoutPaxos();
+      const key = trio.keyOf("a", "b", "c");
+      const held = entry({ key, format: 1, value: bytes("v"), version: version(heldAt) });
+      for (const member of ["a", "b"]) trio.put(member, held);
+      trio.lost.add("c");
 
-        const operation = { opSeq: 50, attempt: 2, begunAt: 800 };
-        const id = trio.write(key, setTo("w", { condition: "absent" }), operation);
-        trio.run(400);
+      const operation = { opSeq: 50, attempt: 2, begunAt: 800 };
+      const id = trio.write(key, setTo("w", { condition: "absent" }), operation);
+      trio.run(400);
 
-        expect(trio.reply(id)).toMatchObject(answer);
-      },
-    );
+      expect(trio.reply(id)).toMatchObject(answer);
+    });
 
     test.each([
       ["what it was decided on, under its own version", "5", [], "6"],
@@ -637,7 +634,7 @@ describe("A write without Paxos", () => {
     });
 
     test.each(["cannot be asked", "lost its memory"] as const)(
-      "is done when one replica knows it as overwritten, although another %s",
+      "succeeds as a set when one replica knows it as overwritten and another %s",
       (why) => {
         const trio = replaced(why, false);
 

@@ -77,13 +77,13 @@ const own = (n: number, value = FIVE): Entry => entry({ version: version(n), val
 const known = { version: version(5), outcome: 5 };
 
 describe("judgeEarlierAttempts", () => {
-  it("takes a write that nobody knows as a new one", () => {
+  it("returns notApplied when no replica knows the write", () => {
     const held = other(3);
 
     expect(judge([answer("a", { entry: held }), answer("b")])).toEqual({ type: "notApplied", newest: held });
   });
 
-  it("completes what is the newest anywhere, with the number that it made", () => {
+  it("returns complete, with the original result, when the write is the newest entry", () => {
     const stored = own(5);
 
     const verdict = judge([answer("a", { entry: stored }), answer("b", { entry: other(3) })]);
@@ -91,7 +91,7 @@ describe("judgeEarlierAttempts", () => {
     expect(verdict).toEqual({ type: "complete", entry: stored, outcome: 5 });
   });
 
-  it("decides anew when others hold something from which another number would follow", () => {
+  it("returns decideAnew when the other replicas' value would give a different result", () => {
     const answers = [
       answer("a", { entry: own(5, FOUR) }),
       answer("b", { entry: other(3) }),
@@ -101,13 +101,13 @@ describe("judgeEarlierAttempts", () => {
     expect(judge(answers)).toEqual({ type: "decideAnew", held: other(3) });
   });
 
-  it("is done with what a majority knows and something newer has replaced", () => {
+  it("returns done when a majority knows the write as overwritten", () => {
     const answers = [answer("a", { entry: other(6), known }), answer("b", { entry: other(6), known })];
 
     expect(judge(answers)).toEqual({ type: "done", outcome: 5 });
   });
 
-  it("asks everybody when only some know the write, and gives up when that does not help", () => {
+  it("returns askAll when a minority knows the write, and cannotTell once all were asked", () => {
     const answers = [answer("a", { entry: other(6), known }), answer("b", { entry: other(6) })];
 
     expect(judge(answers).type).toBe("askAll");
@@ -130,7 +130,7 @@ describe("judgeEarlierAttempts", () => {
       type: "askAll",
     },
   ])(
-    "of a $change.type that $name know as replaced returns $type",
+    "for an overwritten $change.type known to $name, returns $type",
     ({ known, by, replicas, change, type }) => {
       const answers = ["a", "b"].map((member, index) =>
         answer(member, {
@@ -143,7 +143,7 @@ describe("judgeEarlierAttempts", () => {
     },
   );
 
-  it("takes a set that only a replica which was being filled has stored as a new one, when the others do not know it", () => {
+  it("returns notApplied for a set that only a warming replica knows", () => {
     const filled = answer("a", { entry: other(6), known, counts: false });
     const answers = [filled, answer("b", { entry: other(6) }), answer("c", { entry: other(6) })];
 
@@ -154,7 +154,7 @@ describe("judgeEarlierAttempts", () => {
     expect(judge(answers).type).toBe("cannotTell");
   });
 
-  it("does not complete a version below one that this attempt may have left somewhere", () => {
+  it("returns cannotTell when this attempt may have stored a higher version", () => {
     const holders = new MemberSet();
     holders.add("c" as MemberId);
 
