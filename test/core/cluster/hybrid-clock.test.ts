@@ -39,7 +39,7 @@ describe("HybridClock", () => {
     expect(wallMsOf(stampOf(NOW + 5))).toBe(NOW + 5);
   });
 
-  test("does not follow a stamp that only a wrong clock can have issued", () => {
+  test("observe ignores a stamp that is implausibly far ahead", () => {
     const clock = new HybridClock(500);
 
     clock.observe(stampOf(NOW + 1501), NOW);
@@ -47,7 +47,7 @@ describe("HybridClock", () => {
     expect(clock.next(NOW)).toBe(stampOf(NOW));
   });
 
-  test("comes back to the cluster's time when its stamps have been beyond belief for a second", () => {
+  test("review resets the clock after its stamps have been implausibly far ahead for a second", () => {
     const clock = new HybridClock(500);
     clock.next(NOW + 3_600_000);
 
@@ -59,7 +59,7 @@ describe("HybridClock", () => {
     expect(clock.next(NOW + 1100)).toBe(stampOf(NOW + 1100) + 1);
   });
 
-  test("isTooFarAhead draws the line at the allowed skew", () => {
+  test("isTooFarAhead is true only beyond the allowed skew", () => {
     const clock = { wallMs: NOW, skewMsMax: 500, held: 0 };
     expect(isTooFarAhead(stampOf(NOW + 500), clock)).toBe(false);
     expect(isTooFarAhead(stampOf(NOW + 501), clock)).toBe(true);
@@ -72,7 +72,7 @@ describe("HybridClock", () => {
     expect(isTooFarAhead(stampOf(NOW + 3_600_501), clock)).toBe(true);
   });
 
-  test("goes above a version that is held, and does not follow it", () => {
+  test("next exceeds a stored future version without advancing the clock to it", () => {
     const clock = new HybridClock(500);
     const held = stampOf(NOW + 3_600_000);
 

@@ -7,7 +7,7 @@ import { MemberSet } from "../../../src/core/cluster/member-set.ts";
 
 const IDS = ["a", "b", "c", "d", "e", "f"] as MemberId[];
 
-test("MemberSet holds what a Set would after any calls", () => {
+test("MemberSet matches a Set after random calls", () => {
   const step = fc.tuple(fc.constantFrom("add", "delete", "clear"), fc.constantFrom(...IDS));
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {

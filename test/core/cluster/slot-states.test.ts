@@ -28,7 +28,7 @@ function slotWith(from: Ring, to: Ring, member: MemberId, before: boolean, after
 }
 
 describe("SlotStates", () => {
-  test("counts everything at once when the cluster is founded", () => {
+  test("adopt marks all slots as in sync when the cluster is founded", () => {
     const slots = new SlotStates();
 
     const gained = slots.adopt(ringOf("a"), SELF, true);
@@ -41,7 +41,7 @@ describe("SlotStates", () => {
   test.each([
     ["a start", false],
     ["a change of the ring", true],
-  ])("knows after %s since when a slot counts, and whether it was lost here: %s", (_, isChange) => {
+  ])("records when a slot came in sync after %s (isNewcomer: %s)", (_, isChange) => {
     const slots = new SlotStates();
     slots.adopt(ringOf("a", "b", "c"), SELF, false, isChange);
 
@@ -86,7 +86,7 @@ describe("SlotStates", () => {
     expect(slots.isCopySource(lost)).toBe(false);
   });
 
-  test("is no source for a slot that it gained and lost again before it counted", () => {
+  test("isCopySource is false for a slot that was gained and lost before it was in sync", () => {
     const [three, six] = [ringOf("a", "b", "c"), ringOf("a", "b", "c", "d", "e", "f")];
     const slots = new SlotStates();
     slots.adopt(three, SELF, false, true);

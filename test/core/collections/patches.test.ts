@@ -135,33 +135,36 @@ describe.each(COLLECTION_KINDS)("A %s", (kind) => {
     fc.assert(property, { numRuns: Number(process.env.FUZZ_RUNS ?? budget(500)) });
   });
 
-  test.each([false, true])("reads whole after each patch in a full store, pinned: %s", (isPinned) => {
-    const chance = new Prng(3);
-    const store = new SegmentStore({ bytesMax: 192 * 1024, segmentBytes: 2_048 }, hashes);
-    const placeholder = isPinned ? asPinned({ format: 0, value: NO_PAYLOAD }).value : NO_PAYLOAD;
-    const open = { placeholder, collection: filled(kind, 400) };
-    const at = (n: number, value: Uint8Array | undefined): Entry =>
-      entry({ format: 0, value, version: version(n) });
-    store.merge(SLOT, at(0, wholeValueOf(open)), WALL_MS);
+  test.each([false, true])(
+    "is read back intact after each patch in a full store (pinned: %s)",
+    (isPinned) => {
+      const chance = new Prng(3);
+      const store = new SegmentStore({ bytesMax: 192 * 1024, segmentBytes: 2_048 }, hashes);
+      const placeholder = isPinned ? asPinned({ format: 0, value: NO_PAYLOAD }).value : NO_PAYLOAD;
+      const open = { placeholder, collection: filled(kind, 400) };
+      const at = (n: number, value: Uint8Array | undefined): Entry =>
+        entry({ format: 0, value, version: version(n) });
+      store.merge(SLOT, at(0, wholeValueOf(open)), WALL_MS);
 
-    for (let round = 1; round < 500; round++) {
-      const patch = { base: at(round - 1, undefined), bytes: change(open.collection, chance) };
-      open.collection.commit();
-      expect(store.merge(SLOT, at(round, outlineOf(open)), WALL_MS, { patch }).status).toBe("stored");
-      const key = `filler${round}`;
-      store.merge(slotOfKey(key), { ...at(round, new Uint8Array(1_000)), key }, WALL_MS);
-      // Drops the decoded copy, so that the patches are replayed from the log.
-      if (round % 7 === 0) store.sweep(WALL_MS + round * 60_000, 10);
+      for (let round = 1; round < 500; round++) {
+        const patch = { base: at(round - 1, undefined), bytes: change(open.collection, chance) };
+        open.collection.commit();
+        expect(store.merge(SLOT, at(round, outlineOf(open)), WALL_MS, { patch }).status).toBe("stored");
+        const key = `filler${round}`;
+        store.merge(slotOfKey(key), { ...at(round, new Uint8Array(1_000)), key }, WALL_MS);
+        // Drops the decoded copy, so that the patches are replayed from the log.
+        if (round % 7 === 0) store.sweep(WALL_MS + round * 60_000, 10);
 
-      const whole = wholeValueOf(open);
-      expect([hex(store.peek(SLOT, "k")?.value), store.head(SLOT, "k")?.size]).toEqual([
-        hex(whole),
-        whole?.length,
-      ]);
-    }
-    expect(store.stats().evictionsTotal).toBeGreaterThan(100);
-    expect(store.stats().pinnedBytes).toBeLessThan(2 * open.collection.byteLength);
-  });
+        const whole = wholeValueOf(open);
+        expect([hex(store.peek(SLOT, "k")?.value), store.head(SLOT, "k")?.size]).toEqual([
+          hex(whole),
+          whole?.length,
+        ]);
+      }
+      expect(store.stats().evictionsTotal).toBeGreaterThan(100);
+      expect(store.stats().pinnedBytes).toBeLessThan(2 * open.collection.byteLength);
+    },
+  );
 });
 
 test("SegmentStore.merge refuses a patch of another version or with another result, and keeps the value", () => {

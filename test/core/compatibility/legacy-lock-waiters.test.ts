@@ -50,7 +50,7 @@ describe("LegacyLockWaiters", () => {
     expect(told()).toEqual([[BOB, true, 2, 2]]);
   });
 
-  test("answers at once when the turn has come before, or nothing is there", () => {
+  test("replies at once when the entry already names the waiter, or is missing", () => {
     wait(ADA, 7);
     held = undefined;
     wait(BOB, 8);
@@ -73,7 +73,7 @@ describe("LegacyLockWaiters", () => {
     ]);
   });
 
-  test("forgets who has gone", () => {
+  test("does not notify a waiter whose connection has closed", () => {
     wait(ADA, 8);
     turns.closed(ADA);
 

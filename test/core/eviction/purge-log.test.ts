@@ -51,7 +51,7 @@ describe("PurgeLog", () => {
     },
   );
 
-  test("knows the newest version of a key, and nothing of other keys and slots", () => {
+  test("newestOf returns the newest purged version of only the given key and slot", () => {
     const log = new PurgeLog();
     for (const each of [purged(12), purged(10), purged(99, 2), purged(98, 1, 8 as Slot)]) log.add(each, [B]);
 
@@ -72,7 +72,7 @@ describe("PurgeLog", () => {
     expect(log.takeOverflowed().size).toBe(0);
   });
 
-  test("does not cover a moment before the confirmation of a version that it has dropped", () => {
+  test("covers is false for times before the confirmation of a dropped version", () => {
     const log = new PurgeLog();
     log.add(purged(10), [B]);
     log.confirm(B, 1, 500);

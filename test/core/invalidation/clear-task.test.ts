@@ -14,7 +14,7 @@ beforeAll(async () => {
 });
 
 describe("ClearTask", () => {
-  test("answers when a majority of the replicas cleared, and leaves nothing on any", () => {
+  test("replies cleared, and removes the entry from every replica", () => {
     const trio = new Trio(hashes);
     trio.write("k", setTo("v"));
 
@@ -74,7 +74,7 @@ describe("ClearTask", () => {
     expect(trio.entryIn("b", "k")).toBeUndefined();
   });
 
-  test("hides nothing that was written after a later attempt completed, though its clock is ahead", () => {
+  test("keeps a write made after a retry finished, even if the first attempt's clock is ahead", () => {
     const trio = new Trio(hashes);
     const { a, now } = trio;
     a.clock.observe(version(now.monoMs + 200), now.wallMs);
@@ -97,7 +97,7 @@ describe("ClearTask", () => {
     expect(textOf(trio.reply(trio.get("k")))).toBeDefined();
   });
 
-  describe("when it ends before it hears that anybody cleared", () => {
+  describe("when it times out without an acknowledgement", () => {
     /**
      * Starts a clear whose coordinator is cut off and gives up. `meanwhile` runs before it gives up, and may
      * retry the clear on the other replicas.
@@ -120,7 +120,7 @@ describe("ClearTask", () => {
       }
     }
 
-    test("hides nothing that was written after a later attempt completed, though its clock is ahead", () => {
+    test("does not let its hints remove a write made after a retry finished, even with a fast clock", () => {
       const trio = new Trio(hashes);
       const { a, now } = trio;
       a.clock.observe(version(now.monoMs + 200), now.wallMs);
@@ -151,7 +151,7 @@ describe("ClearTask", () => {
       expect(trio.a.hints.count).toBe(0);
     });
 
-    test("brings an earlier clear to a replica that has missed it, although a later attempt shut this one out there", () => {
+    test("still delivers an earlier missed clear to a replica where a retry has fenced it", () => {
       const trio = new Trio(hashes);
       trio.write("k", setTo("v"));
       trio.lost.add("c");
@@ -280,27 +280,24 @@ describe("ClearTask", () => {
     });
   });
 
-  test.each(["increment", "set if absent", "touch after a set"])(
-    "does not stand in the way of %s",
-    (what) => {
-      const trio = new Trio(hashes);
-      const key = trio.keyOf("a");
-      trio.write(key, setTo("v"));
-      trio.clear(key);
+  test.each(["increment", "set if absent", "touch after a set"])("allows a subsequent %s", (what) => {
+    const trio = new Trio(hashes);
+    const key = trio.keyOf("a");
+    trio.write(key, setTo("v"));
+    trio.clear(key);
 
-      if (what === "touch after a set") trio.write(key, setTo("w"));
-      const id = trio.write(
-        key,
-        what === "increment"
-          ? { type: "increment", by: 2, ttlMs: 0 }
-          : what === "set if absent"
-            ? setTo("x", { condition: "absent" })
-            : { type: "touch", ttlMs: 1_000 },
-      );
-      trio.run(500);
+    if (what === "touch after a set") trio.write(key, setTo("w"));
+    const id = trio.write(
+      key,
+      what === "increment"
+        ? { type: "increment", by: 2, ttlMs: 0 }
+        : what === "set if absent"
+          ? setTo("x", { condition: "absent" })
+          : { type: "touch", ttlMs: 1_000 },
+    );
+    trio.run(500);
 
-      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: what === "increment" ? 2 : true });
-      expect(trio.a.store.count(slotOfKey(key))).toBe(1);
-    },
-  );
+    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: what === "increment" ? 2 : true });
+    expect(trio.a.store.count(slotOfKey(key))).toBe(1);
+  });
 });

@@ -53,7 +53,7 @@ describe("LoadLeases", () => {
     ["all waiters after a load that failed", 500, [2, 3], 101],
     ["the next waiter after a load that was abandoned", 1, [2], 101],
     ["the next waiter, with a new placeholder, after a store that failed", 0, [2], 102],
-  ])("gives the right to %s", (_, restMs, clients, placeholder) => {
+  ])("release passes the lease to %s", (_, restMs, clients, placeholder) => {
     for (const client of [1, 2, 3]) claim(client, 0);
     replies();
 
@@ -71,7 +71,7 @@ describe("LoadLeases", () => {
     expect([replies()[1], version]).toEqual([[2, "yours", false], 101]);
   });
 
-  test("leaves the right to a silent client while no other wants it", () => {
+  test("lets a silent client keep the lease while no other client waits", () => {
     claim(1, 0);
     loads.tick(at(5_000));
 
@@ -126,7 +126,7 @@ describe("LoadLeases", () => {
     ],
     ["is gone", () => loads.closed(1, at(10))],
     ["is too late, for something newer was stored", () => loads.stored("k", 105, at(10))],
-  ])("gives the right to the next one that waits when its holder %s", (_, end) => {
+  ])("grants the lease to the next waiter when its holder %s", (_, end) => {
     for (const client of [1, 2, 3]) claim(client, 0);
     outbox.take();
 
@@ -135,7 +135,7 @@ describe("LoadLeases", () => {
     expect(replies()).toEqual([[2, "yours", false]]);
   });
 
-  test("takes the right from a client that is silent for more than a second, and not from one that is heard", () => {
+  test("revokes the lease only when its holder has been silent for over a second", () => {
     claim(1, 0);
     claim(2, 0, { waitMs: 9_000 });
     outbox.take();
@@ -165,7 +165,7 @@ describe("LoadLeases", () => {
     ]);
   });
 
-  test("rests after a load that failed while something stale can be served, and not without", () => {
+  test("backs off after a failed load only while a stale value can be served", () => {
     held = STALE_LATER;
     claim(1, 200);
     loads.release(1, { kind: "release", id: 0, key: "k", version: 5, restMs: 300 }, at(210));

@@ -45,7 +45,7 @@ describe("BootstrapElection", () => {
     for (let look = 0; look < 9; look++) expect(formation.looked(sights, look * 60_000)).toBe("wait");
   });
 
-  test("starts again when another process answers than before", () => {
+  test("repeats discovery when a node has restarted between two rounds", () => {
     const formation = formationOf("a");
     formation.looked(sightsOf(B, C), 0);
 
@@ -58,7 +58,7 @@ describe("BootstrapElection", () => {
   test.each([
     ["a lower name", introductionOf("Z")],
     ["a member of a cluster", introductionOf("z", { genesisId: "g" })],
-  ])("starts again when %s has called", (_, caller) => {
+  ])("repeats discovery after being contacted by %s", (_, caller) => {
     const formation = formationOf("a");
     formation.looked(sightsOf(B, C), 0);
     formation.called(caller);
@@ -68,7 +68,7 @@ describe("BootstrapElection", () => {
     expect(formation.looked(sightsOf(B, C), 3)).toBe("found");
   });
 
-  test("does not leave it to nodes of earlier builds, which found none", () => {
+  test("does not defer to a node of an older release that cannot found a cluster", () => {
     const formation = formationOf("b");
     const old = introductionOf("a", { founds: false });
     formation.called(old);
@@ -79,7 +79,7 @@ describe("BootstrapElection", () => {
     expect(formation.looked(sightsOf(old, C), 1)).toBe("found");
   });
 
-  test("founds a cluster of one where only this node is named", () => {
+  test("founds a single-node cluster when this node is the only seed", () => {
     const formation = formationOf("a", ["a:1"]);
     const own = [{ at: "a:1", met: [], hasSelf: true, isWhole: true }];
 
@@ -88,7 +88,7 @@ describe("BootstrapElection", () => {
     expect(formation.looked(own, 10_000)).toBe("found");
   });
 
-  test("gives a name that shows this node five seconds to show others, and one that does not twenty", () => {
+  test("waits 5 s for more nodes when a DNS name lists this node, and 20 s when it does not", () => {
     const look = (hasSelf: boolean, ...met: NodeIdentity[]) => [
       { at: "cache:7400", met, hasSelf, isWhole: true },
     ];
@@ -143,11 +143,11 @@ describe("BootstrapElection in any order of events, while processes die and are 
     expect(firstViolation(budget(20_000), BootstrapElection)).toBeUndefined();
   });
 
-  test.each([Hasty, Superficial, Deaf])("founds one when a rule is left out: %o", (Kind) => {
+  test.each([Hasty, Superficial, Deaf])("founds a second cluster in the mutant %o", (Kind) => {
     expect(firstViolation(20_000, Kind)).toMatch(/founds beside/);
   });
 
-  test("founds one in the end", () => {
+  test("eventually founds exactly one cluster", () => {
     for (let seed = 1; seed <= 500; seed++) {
       const model = new FormationModel(new Prng(seed), (self, seeds) => new BootstrapElection(self, seeds));
       model.run(seed % 6);

@@ -31,7 +31,7 @@ function looksUntil(contacts: DiscoverySchedule, untilMs: number, isAlone: boole
 }
 
 describe("DiscoverySchedule", () => {
-  test("DiscoverySchedule looks at once, and then after pauses that grow with the time that passed in vain", () => {
+  test("DiscoverySchedule starts a round at once, and backs off while rounds find nothing", () => {
     const at = looksUntil(contactsOf("a:1"), 1_200_000, true);
     const gaps = at.slice(1).map((atMs, index) => atMs - at[index]!);
 
@@ -43,7 +43,7 @@ describe("DiscoverySchedule", () => {
     expect(gaps.at(-1)).toBeGreaterThanOrEqual(15_000);
   });
 
-  test("DiscoverySchedule comes to look once a minute at most for those who are missing", () => {
+  test("DiscoverySchedule backs off to one round a minute for missing seeds", () => {
     const at = looksUntil(contactsOf("a:1", "b:1"), 3_600_000, false);
 
     expect(at.length).toBeLessThan(100);
@@ -65,7 +65,7 @@ describe("DiscoverySchedule", () => {
     expect(contacts.lookDeadlineMs).toBeGreaterThan(60_000);
   });
 
-  test("DiscoverySchedule looks for who called as well, until it has met that one or heard nothing of it for long", () => {
+  test("discoveryAddresses includes a node that made contact, until it is discovered or 30 s pass", () => {
     const contacts = contactsOf("a:1", "a:1", "b:1");
     contacts.called(introductionOf("k"), 0);
 
@@ -113,7 +113,7 @@ describe("DiscoverySchedule", () => {
     expect(at).toEqual([2_000, 6_000, 14_000, 30_000, 62_000, 122_000, 182_000]);
   });
 
-  test("DiscoverySchedule tries one of the dead per interval, and in time each of them", () => {
+  test("healDue returns one dead member per interval, and eventually each of them", () => {
     const contacts = contactsOf();
     const tried = new Map<string, number>();
     for (let nowMs = 0; nowMs < 60_000; nowMs++) {

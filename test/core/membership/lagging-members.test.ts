@@ -23,7 +23,7 @@ function setUp(settledOnNew: readonly string[]) {
 }
 
 describe("LaggingMembers", () => {
-  test("asks who has not settled on the ring after two seconds, and then eight times as often as usual", () => {
+  test("queries a member every two seconds while it has not settled on the ring", () => {
     expect(setUp(["a", "c"]).asked(7_000)).toEqual(["2000 b", "4000 b", "6000 b"]);
   });
 

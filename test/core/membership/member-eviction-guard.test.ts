@@ -29,13 +29,13 @@ function dead(name: string, witnesses: string, patch: Partial<Candidate> = {}): 
 const guardOf = (self: string) => new MemberEvictionGuard(id(self), MEMBERSHIP_DEFAULTS, 3);
 
 describe("MemberEvictionGuard", () => {
-  test("MemberEvictionGuard evicts a member that has been dead for the grace and that three hold dead", () => {
+  test("MemberEvictionGuard evicts a member after the grace period when three members confirm its death", () => {
     const ring = [alive("a"), alive("b"), alive("c"), alive("d"), dead("e", "bc")];
 
     expect(guardOf("a").decide(ring, 0)).toEqual({ evict: ["e"], ask: [] });
   });
 
-  test("MemberEvictionGuard waits for the grace", () => {
+  test("MemberEvictionGuard evicts no member before the grace period ends", () => {
     const ring = [
       alive("a"),
       alive("b"),
@@ -53,7 +53,7 @@ describe("MemberEvictionGuard", () => {
     expect(guardOf("a").decide(ring, 0)).toEqual({ evict: [], ask: ["c", "d"] });
   });
 
-  test("MemberEvictionGuard is content with all that are alive where they are fewer than three", () => {
+  test("MemberEvictionGuard needs only all live members as witnesses when there are fewer than three", () => {
     const ring = [alive("a"), alive("b"), dead("c", "b")];
 
     expect(guardOf("a").decide(ring, 0).evict).toEqual(["c"]);
@@ -77,7 +77,7 @@ describe("MemberEvictionGuard", () => {
     }
   });
 
-  test("MemberEvictionGuard leaves it to the lowest active id, and takes over after 10 s per place in line", () => {
+  test("MemberEvictionGuard lets the lowest active ID evict at once, and the next one after 10 s", () => {
     const ring = [alive("a", { isActive: false }), alive("b"), alive("c"), alive("d"), dead("e", "abcd")];
     const first = guardOf("b");
     const second = guardOf("c");
@@ -156,7 +156,7 @@ describe("MemberEvictionGuard", () => {
     expect(guardOf("a0").decide(ring, 0).evict).toHaveLength(inZone);
   });
 
-  test("MemberEvictionGuard evicts the rest of a zone that died a moment later, and nobody of another one", () => {
+  test("MemberEvictionGuard exceeds the rate limit only for the rest of a zone that it began to evict", () => {
     const living = ["a", "b", "c", "d", "e", "f"].map((name, index) => alive(name, { zone: `${index % 2}` }));
     const guard = guardOf("a");
     for (let count = 0; count < 3; count++) guard.note({ weight: 1, zone: "lost" }, 0);
@@ -188,7 +188,7 @@ describe("MemberEvictionGuard", () => {
     expect(guard.decide([...ring, ...lost], 60_000).evict).toEqual(["x", "y"]);
   });
 
-  test("MemberEvictionGuard always may evict one, however heavy", () => {
+  test("MemberEvictionGuard evicts a single member even if its weight exceeds the rate limit", () => {
     const ring = [alive("a"), alive("b"), alive("c"), dead("x", "bc", { weight: 64 })];
 
     expect(guardOf("a").decide(ring, 0).evict).toEqual(["x"]);
@@ -213,7 +213,7 @@ describe("MemberEvictionGuard and newcomers", () => {
     dead(name, "bcd", { deadForMs: LEASE_MS, ...patch });
   const stopped = (name: string) => dead(name, "", { deadForMs: 0, isGone: true });
 
-  test("MemberEvictionGuard gives a dead member's place to a newcomer once its lease is over", () => {
+  test("MemberEvictionGuard replaces a dead member with a joining node once its lease has expired", () => {
     const early = [...others, crashed("x", { deadForMs: LEASE_MS - 1 })];
 
     expect(guardOf("a").decide(early, 0, 1).evict).toEqual([]);
@@ -225,7 +225,7 @@ describe("MemberEvictionGuard and newcomers", () => {
     expect(guardOf("a").decide([...others, stopped("x")], 0, 1)).toEqual({ evict: ["x"], ask: [] });
   });
 
-  test("MemberEvictionGuard gives no place away while there are fewer newcomers than dead members", () => {
+  test("MemberEvictionGuard replaces no member while fewer nodes are joining than are dead", () => {
     const ring = [...others, stopped("x"), stopped("y")];
 
     expect(guardOf("a").decide(ring, 0, 1).evict).toEqual([]);
@@ -261,7 +261,7 @@ describe("MemberEvictionGuard and newcomers", () => {
     expect(guardOf("a").decide([...filling, crashed("x")], 0, 1).evict).toEqual([]);
   });
 
-  test("MemberEvictionGuard counts a majority without those that are gone for certain", () => {
+  test("MemberEvictionGuard excludes certainly dead members when it counts a majority", () => {
     const ring = [alive("a"), stopped("x"), stopped("y")];
 
     expect(guardOf("a").decide(ring, 0, 2).evict).toEqual(["x", "y"]);
@@ -294,7 +294,7 @@ describe("a member that announced its shutdown", () => {
   const gone = (name: string, deadForMs: number) => dead(name, "", { isGone: true, deadForMs });
   const evicted = (ring: Candidate[], isPrompt = true) => guardOf("a").decide(ring, 0, 0, isPrompt).evict;
 
-  test("keeps its place while the others can spare it", () => {
+  test("is not evicted within the grace period while enough other members remain", () => {
     expect(evicted([alive("a"), alive("b"), gone("c", GRACE_MS - 1), alive("d")])).toEqual([]);
   });
 

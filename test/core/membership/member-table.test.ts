@@ -27,7 +27,7 @@ describe("MemberTable", () => {
     expect(table.clusterSize).toBe(3);
   });
 
-  test("MemberTable counts who is out right through boots and forgetting", () => {
+  test("MemberTable.clusterSize excludes departed members, across restarts and deletions", () => {
     const table = tableOf("a", "b");
     table.put(recordOf("a", { ringState: "evicted" }), 1);
     expect(table.clusterSize).toBe(2);

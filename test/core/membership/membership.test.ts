@@ -194,7 +194,7 @@ describe("Membership and its own record", () => {
     expect(node.membership.viewVersion).toBe(before);
   });
 
-  test("Membership reports another process with its id and does not fight it", () => {
+  test("Membership emits duplicateId once, and keeps its record, when another process has its ID", () => {
     const node = nodeWith("a");
     const before = node.membership.self;
 
@@ -209,7 +209,7 @@ describe("Membership and its own record", () => {
     expect(node.membership.self).toEqual(before);
   });
 
-  test("Membership takes a later boot at its own address for an earlier process whose clock was ahead", () => {
+  test("Membership raises its generation above a higher one that it finds at its own address on startup", () => {
     const node = new Node({ startsInRing: false, seeds: ["a:7400"] });
 
     const ahead = recordOf("me", { generation: GENERATION + 9_000, address: "me:7400", liveness: "dead" });
@@ -219,7 +219,7 @@ describe("Membership and its own record", () => {
     expect(node.membership.self).toMatchObject({ generation: GENERATION + 9_001, ringState: "warming" });
   });
 
-  test("Membership stands by for a later boot at its own address that appears after it joined", () => {
+  test("Membership disconnects when a higher generation appears at its own address after it has joined", () => {
     const node = nodeWith("a");
     const later = recordOf("me", { generation: GENERATION + 9, address: "me:7400" });
 
@@ -343,7 +343,7 @@ describe("Membership and its own record", () => {
 });
 
 describe("Membership of a node that starts", () => {
-  test("Membership asks its seeds without naming itself until it has seen another view", () => {
+  test("Membership withholds its own record from seeds until it has received a member table", () => {
     const node = new Node({ startsInRing: false, seeds: ["a:7400", "me:7400"] });
 
     const looked = node.run(0);
@@ -374,7 +374,7 @@ describe("Membership of a node that starts", () => {
     expect(told.map(({ record }) => record.ringState)).toEqual(["warming"]);
   });
 
-  test("Membership comes back in its place, and wishes for the one that it was started with", () => {
+  test("Membership keeps its old zone and weight after a restart, and requests the configured weight", () => {
     const node = new Node({ startsInRing: false, seeds: ["a:7400"], weight: 4 });
     node.run(0);
 
@@ -437,7 +437,7 @@ describe("Membership of a node that starts", () => {
     ]);
   });
 
-  test("Membership without seeds and without others has nothing to do", () => {
+  test("Membership has no deadline without seeds or peers", () => {
     expect(new Node().membership.deadline()).toBe(Number.POSITIVE_INFINITY);
   });
 
@@ -521,7 +521,7 @@ describe("Membership and others", () => {
     }
   });
 
-  test("Membership has the link to a silent dead member dialled anew before it tries it again", () => {
+  test("Membership redials a dead member before it sends it a sync", () => {
     const node = nodeWith("a", "b");
     node.gossip("b", recordOf("a", { liveness: "dead" }));
 
@@ -557,7 +557,7 @@ describe("Membership and others", () => {
     expect(node.livenessOf("b")).toBe("dead");
   });
 
-  test("Membership asks for a full sync when it hears of someone unknown from that one itself", () => {
+  test("Membership requests a full sync when an unknown node probes it", () => {
     const node = nodeWith("a");
 
     const effects = node.handle("stranger", { kind: "probe", seq: 1, target: id("me"), updates: [] });
@@ -592,7 +592,7 @@ describe("Membership and others", () => {
     expect(sends(again)).toEqual([]);
   });
 
-  test("Membership asks a member that it holds dead for a sync when a link to it opens", () => {
+  test("Membership requests a sync when a link to a dead member opens", () => {
     const node = nodeWith("a", "b");
     node.gossip("b", recordOf("a", { liveness: "dead" }));
 
@@ -600,7 +600,7 @@ describe("Membership and others", () => {
     expect(sends(node.link("b", true))).toEqual([]);
   });
 
-  test("Membership ignores a member that left until its next boot, and answers why", () => {
+  test("Membership answers a departed member only with its record, until it restarts", () => {
     const node = nodeWith("a", "b");
     node.gossip("a", recordOf("a", { ringState: "left", ringSeq: 1 }));
 
@@ -686,7 +686,7 @@ describe("Membership and others", () => {
     ]);
   });
 
-  test("Membership does not listen to a member that comes back after it was forgotten, but to its next boot", () => {
+  test("Membership ignores an evicted member after its record has expired, until it restarts", () => {
     const node = nodeWith("a", "b");
     node.gossip("a", recordOf("b", { ringState: "evicted" }));
     node.tickAfter(1_000_000);
@@ -750,7 +750,7 @@ describe("Membership and others", () => {
     expect(node.evict("unknown").done).toBe(false);
   });
 
-  test("Membership hands out records by id, and the same array until something changes", () => {
+  test("Membership.records returns the same sorted array until a record changes", () => {
     const node = nodeWith("z", "a");
     const records = node.membership.records();
 
@@ -761,7 +761,7 @@ describe("Membership and others", () => {
   });
 });
 
-describe("Membership after standing still", () => {
+describe("Membership after a stall", () => {
   /** Returns a node that suspects member `a`. The suspicion times out in 2 s. */
   function suspicious(): Node {
     const node = nodeWith("a", "b");

@@ -25,8 +25,8 @@ function start(peers: readonly MemberId[] = PEERS) {
 
 const take = (out: ProbeAction[]) => out.splice(0);
 
-describe("Prober in rounds", () => {
-  test("Prober probes every member once per round, in an order that differs from round to round", () => {
+describe("ProbeScheduler in rounds", () => {
+  test("ProbeScheduler probes every member once per round, in an order that differs from round to round", () => {
     const { prober, out, view, startMs } = start();
     const rounds: MemberId[][] = [];
 
@@ -47,7 +47,7 @@ describe("Prober in rounds", () => {
     expect(new Set(rounds.map((order) => order.join())).size).toBeGreaterThan(1);
   });
 
-  test("Prober asks helpers after the timeout and gives its verdict at the end of the interval", () => {
+  test("ProbeScheduler starts indirect probes after the timeout, and decides at the end of the interval", () => {
     const { prober, out, view, startMs } = start();
 
     prober.tickRound(view, startMs, out);
@@ -66,7 +66,7 @@ describe("Prober in rounds", () => {
     expect(take(out)).toMatchObject([{ do: "verdict", outcome: "silent", awarenessDelta: 3 }]);
   });
 
-  test("Prober stretches the interval, not the timeout, when this node is in bad health", () => {
+  test("ProbeScheduler lengthens the interval, but not the timeout, when local health is poor", () => {
     const { prober, out, startMs } = start();
     const ill = viewOf(PEERS, 2);
 
@@ -82,7 +82,7 @@ describe("Prober in rounds", () => {
     expect(take(out).map((action) => action.do)).toEqual(["verdict", "probe"]);
   });
 
-  test("Prober takes the preferred member next", () => {
+  test("ProbeScheduler probes the preferred member next", () => {
     const { prober, out, view, startMs } = start();
 
     prober.prefer(id("d"), startMs);
@@ -91,7 +91,7 @@ describe("Prober in rounds", () => {
     expect(out).toMatchObject([{ do: "probe", target: "d" }]);
   });
 
-  test("Prober skips members that cannot be probed, and is idle if none can", () => {
+  test("ProbeScheduler skips members that cannot be probed, and is idle if none can", () => {
     const { prober, out, startMs } = start();
 
     for (let turn = 0; turn < 10; turn++) prober.tickRound(viewOf([id("c")]), startMs + turn * 500, out);
@@ -103,8 +103,8 @@ describe("Prober in rounds", () => {
   });
 });
 
-describe("Prober and answers", () => {
-  test("Prober accepts an answer only from the target or from a helper that it asked", () => {
+describe("ProbeScheduler and answers", () => {
+  test("ProbeScheduler accepts an answer only from the target or from a helper that it asked", () => {
     const { prober, out, view, startMs } = start();
     prober.prefer(id("a"), startMs);
     prober.tickRound(view, startMs, out);
@@ -122,7 +122,7 @@ describe("Prober and answers", () => {
     ]);
   });
 
-  test("Prober counts helpers that gave no sign against its own health, not those that sent a nack", () => {
+  test("ProbeScheduler worsens local health for silent helpers, but not for those that sent a nack", () => {
     const { prober, out, view, startMs } = start();
     prober.tickRound(view, startMs, out);
     take(out);
@@ -138,7 +138,7 @@ describe("Prober and answers", () => {
     expect(take(out)).toMatchObject([{ outcome: "silent", awarenessDelta: 1 }]);
   });
 
-  test("Prober decides an urgent probe as soon as all helpers sent a nack", () => {
+  test("ProbeScheduler decides an urgent probe as soon as all helpers sent a nack", () => {
     const { prober, out, view } = start();
     prober.probeUrgently(id("a"), view, 1_000, out);
     const [probe, ...requests] = take(out);
@@ -152,7 +152,7 @@ describe("Prober and answers", () => {
     expect(take(out)).toMatchObject([{ do: "verdict", target: "a", outcome: "silent", awarenessDelta: 0 }]);
   });
 
-  test("Prober decides an urgent probe after 1.25 timeouts when no helper replies", () => {
+  test("ProbeScheduler decides an urgent probe after 1.25 timeouts when no helper replies", () => {
     const { prober, out, view } = start();
     prober.probeUrgently(id("a"), view, 1_000, out);
     take(out);
@@ -164,7 +164,7 @@ describe("Prober and answers", () => {
     expect(take(out)).toMatchObject([{ outcome: "silent", awarenessDelta: 3 }]);
   });
 
-  test("Prober cancels a member's probes in flight without a verdict", () => {
+  test("ProbeScheduler cancels a member's probes in flight without a verdict", () => {
     const { prober, out, view } = start();
     prober.probeUrgently(id("a"), view, 1_000, out);
     take(out);
@@ -175,7 +175,7 @@ describe("Prober and answers", () => {
     expect(take(out)).toEqual([]);
   });
 
-  test("Prober gives answers time to arrive after a stall, and puts a late verdict off once", () => {
+  test("ProbeScheduler extends deadlines after a stall, and postpones a late verdict only once", () => {
     const { prober, out, view } = start();
     prober.probeUrgently(id("a"), view, 1_000, out);
     take(out);
@@ -193,10 +193,10 @@ describe("Prober and answers", () => {
   });
 });
 
-describe("Prober as a helper", () => {
+describe("ProbeScheduler as a helper", () => {
   const request = { asker: id("z"), address: "z:1", seq: 77, target: id("a") };
 
-  test("Prober passes the target's ack on to the asker", () => {
+  test("ProbeScheduler passes the target's ack on to the asker", () => {
     const { prober, out } = start();
     prober.relay(request, 0, out);
     const [probe] = take(out);
@@ -207,7 +207,7 @@ describe("Prober as a helper", () => {
     expect(take(out)).toEqual([{ do: "ack", to: "z", address: "z:1", seq: 77 }]);
   });
 
-  test("Prober sends a nack at 80 % of the timeout, and nothing after it", () => {
+  test("ProbeScheduler sends a nack at 80 % of the timeout, and nothing after it", () => {
     const { prober, out, view } = start();
     prober.relay(request, 0, out);
     const [probe] = take(out);
@@ -222,7 +222,7 @@ describe("Prober as a helper", () => {
     expect(take(out)).toEqual([]);
   });
 
-  test("Prober ignores requests past its bound", () => {
+  test("ProbeScheduler ignores requests past its bound", () => {
     const { prober, out } = start();
 
     for (let seq = 0; seq < RELAYS_MAX + 5; seq++) prober.relay({ ...request, seq }, 0, out);

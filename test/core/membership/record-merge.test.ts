@@ -10,7 +10,7 @@ import type { MemberRecord } from "../../../src/core/messages/members.ts";
 import { anyRecord, GENERATION, recordOf } from "./records.ts";
 
 describe("mergeRecords is a join", () => {
-  test("mergeRecords gives the same whichever side comes first", () => {
+  test("mergeRecords is commutative", () => {
     fc.assert(
       fc.property(anyRecord, anyRecord, (a, b) => {
         expect(mergeRecords(a, b)).toEqual(mergeRecords(b, a));
@@ -19,7 +19,7 @@ describe("mergeRecords is a join", () => {
     );
   });
 
-  test("mergeRecords gives the same however three are grouped", () => {
+  test("mergeRecords is associative", () => {
     fc.assert(
       fc.property(anyRecord, anyRecord, anyRecord, (a, b, c) => {
         expect(mergeRecords(mergeRecords(a, b), c)).toEqual(mergeRecords(a, mergeRecords(b, c)));
@@ -68,7 +68,7 @@ describe("mergeRecords is a join", () => {
   });
 });
 
-describe("mergeRecords lets the greater win", () => {
+describe("mergeRecords precedence", () => {
   const cases: [string, Partial<MemberRecord>, Partial<MemberRecord>][] = [
     ["a suspicion over the same incarnation alive", { liveness: "suspect" }, { liveness: "alive" }],
     ["a death over the same incarnation suspected", { liveness: "dead" }, { liveness: "suspect" }],
@@ -94,7 +94,7 @@ describe("mergeRecords lets the greater win", () => {
     expect(mergeRecords(recordOf("m", lesser), winner)).toEqual(winner);
   });
 
-  test("mergeRecords joins a suspicion and a change of place that crossed", () => {
+  test("mergeRecords keeps both a suspicion and a concurrent change of ring state", () => {
     const suspected = recordOf("m", { liveness: "suspect" });
     const moved = recordOf("m", { ringSeq: 1, ringState: "leaving" });
 

@@ -63,7 +63,7 @@ describe("Suspicion", () => {
     expect(suspicion.deadlineMs).toBe(9_000);
   });
 
-  test("Suspicion gives back the time of a stall", () => {
+  test("Suspicion.shift extends the deadline by the length of a stall", () => {
     const suspicion = new Suspicion(timesOf(3), id("a"), 100);
 
     suspicion.shift(1_500);
@@ -71,7 +71,7 @@ describe("Suspicion", () => {
     expect(suspicion.deadlineMs).toBe(3_600);
   });
 
-  test("Suspicion can be put off once only", () => {
+  test("Suspicion.postpone moves the deadline only once", () => {
     const suspicion = new Suspicion(timesOf(3), id("a"), 0);
 
     suspicion.postpone(2_100);

@@ -170,7 +170,7 @@ describe("A healthy node", () => {
     },
   );
 
-  test("is not blamed when loss, stalls and a broken pair come together", { timeout: 60_000 }, () => {
+  test("is never declared dead when packet loss, stalls and a cut link coincide", { timeout: 60_000 }, () => {
     for (const seed of seedsTo(5)) {
       const sim = settledSim({ seed, nodes: 5, loss: 0.05 });
       stallAll(sim, 500, 6);
@@ -202,19 +202,25 @@ describe("A healthy node", () => {
 describe("Two halves of a partition", () => {
   const lengths = [5_000, 20_000, 120_000, 600_000];
 
-  test.each(lengths)("of 3 | 3 meet again after %i ms, nobody evicted", { timeout: 60_000 }, (lengthMs) => {
-    for (const seed of seedsTo(lengthMs > 100_000 ? 2 : 5)) {
-      const sim = settledSim({ seed, nodes: 6 });
-      sim.cut(sim.nodes.slice(0, 3), sim.nodes.slice(3));
-      sim.runFor(lengthMs);
-      sim.heal();
+  test.each(lengths)(
+    "of 3 | 3 converge without an eviction when it heals after %i ms",
+    { timeout: 60_000 },
+    (lengthMs) => {
+      for (const seed of seedsTo(lengthMs > 100_000 ? 2 : 5)) {
+        const sim = settledSim({ seed, nodes: 6 });
+        sim.cut(sim.nodes.slice(0, 3), sim.nodes.slice(3));
+        sim.runFor(lengthMs);
+        sim.heal();
 
-      expectConverges(sim, 10_000);
-      expect(sim.eventsOf("evicting")).toEqual([]);
-    }
-  });
+        expectConverges(sim, 10_000);
+        expect(sim.eventsOf("evicting")).toEqual([]);
+      }
+    },
+  );
 
-  test("of 2 | 3 meet again within the grace, nobody evicted", { timeout: 60_000 }, () => {
+  test("of 2 | 3 converge without an eviction when it heals within the grace period", {
+    timeout: 60_000,
+  }, () => {
     for (const seed of seedsTo(10)) {
       const sim = settledSim({ seed, nodes: 5 });
       sim.cut(sim.nodes.slice(0, 2), sim.nodes.slice(2));
@@ -226,7 +232,7 @@ describe("Two halves of a partition", () => {
     }
   });
 
-  test("meet even when both were started apart, by a seed that was not there before", () => {
+  test("converge through a seed even if they were partitioned from the start", () => {
     for (const seed of seedsTo(5)) {
       const sim = new SwimSim({ seed, nodes: 2 });
       const [first, second] = [sim.node(0), sim.node(1)];
@@ -243,7 +249,7 @@ describe("Two halves of a partition", () => {
 });
 
 describe("Eviction", () => {
-  test("takes out a dead node after the grace, once, by one member, and everybody agrees", {
+  test("removes a dead node once, after the grace period, and reaches every member", {
     timeout: 60_000,
   }, () => {
     for (const seed of seedsTo(5)) {
@@ -263,7 +269,7 @@ describe("Eviction", () => {
     }
   });
 
-  test("takes out a rack that died at once in one batch", () => {
+  test("removes nodes that crashed together in one batch", () => {
     const sim = settledSim({ seed: 1, nodes: 9 });
     const rack = sim.nodes.slice(6);
     for (const node of rack) sim.crash(node);
@@ -275,7 +281,7 @@ describe("Eviction", () => {
     expect(new Set(evictions.map(({ atMs }) => atMs)).size).toBe(1);
   });
 
-  test("is never done by a minority, and at most a third of the ring goes in ten minutes", {
+  test("is never started by a minority, and removes at most a third of the ring in ten minutes", {
     timeout: 60_000,
   }, () => {
     const sim = settledSim({ seed: 2, nodes: 5 });
@@ -292,7 +298,7 @@ describe("Eviction", () => {
     expect(evictions[0]!.atMs - startMs).toBeGreaterThan(60_000);
   });
 
-  test("waits for ten minutes before a second of five goes, also when the first was replaced", () => {
+  test("of a second node of five waits ten minutes, even if the first was replaced", () => {
     const sim = settledSim({ seed: 4, nodes: 5 });
     sim.crash(sim.node(4));
     sim.runFor(90_000);
@@ -312,7 +318,7 @@ describe("Eviction", () => {
     expect(evicted()).toEqual(new Set([first, second]));
   });
 
-  test("is learnt by the evicted, who is heard again after a restart", () => {
+  test("is reported to the evicted node, which can rejoin after a restart", () => {
     const sim = settledSim({ seed: 3, nodes: 5 });
     const victim = sim.node(4);
     sim.cut([victim], sim.nodes.slice(0, 4));
@@ -331,7 +337,9 @@ describe("Eviction", () => {
 });
 
 describe("Leaving", () => {
-  test("is known everywhere at once, final for that boot, and no death", { timeout: 60_000 }, () => {
+  test("reaches all members at once, is final for that generation, and is not reported as a death", {
+    timeout: 60_000,
+  }, () => {
     for (const seed of seedsTo(5)) {
       const sim = settledSim({ seed, nodes: 5 });
       const leaver = sim.node(seed % 5);
@@ -420,8 +428,8 @@ describe("In a cluster of 90, changes of the ring", () => {
   });
 });
 
-describe("Any storm of faults", () => {
-  test("ends in one view with everybody alive, nobody having raised another's incarnation", {
+describe("A random sequence of faults", () => {
+  test("ends with all members alive in one view, and no incarnation raised by another member", {
     timeout: 120_000,
   }, () => {
     for (const seed of seedsTo(25)) {

@@ -11,7 +11,7 @@ describe("MessageIds", () => {
     expect(new MessageIds(new Prng(2)).next()).not.toBe(first);
   });
 
-  test("goes on with 1 after the last number that the wire can carry", () => {
+  test("next wraps to 1 after the largest 32-bit ID", () => {
     const ids = new MessageIds({ uint32: () => 0xffff_fffd } as Prng);
 
     expect([ids.next(), ids.next(), ids.next(), ids.next()]).toEqual([0xffff_fffe, 0xffff_ffff, 1, 2]);

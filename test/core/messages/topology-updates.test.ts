@@ -40,7 +40,7 @@ describe("updateOf", () => {
     expect(updateOf(topologyOf(TEN), topologyOf(TEN.map((each) => ({ ...each }))))).toBeUndefined();
   });
 
-  test("names a member that joins, and nobody else", () => {
+  test("lists only the new member after a join", () => {
     const joined = member("n10", { ringState: "warming" });
 
     expect(updateOf(topologyOf(TEN), topologyOf([...TEN, joined], "next"))).toEqual({
@@ -53,7 +53,7 @@ describe("updateOf", () => {
     });
   });
 
-  test("names all who are not well whenever something changed", () => {
+  test("lists all suspect and dead members after any change", () => {
     const before = [member("a", { liveness: "dead" }), ...TEN];
     const after = [...before.slice(0, -1), member("n9", { liveness: "suspect" })];
 
@@ -64,7 +64,7 @@ describe("updateOf", () => {
     });
   });
 
-  test("is the whole topology where that is hardly longer, and where there was no ring", () => {
+  test("returns the whole topology when most members are new, or there was no ring", () => {
     const half = topologyOf(TEN.slice(0, 3));
     const whole = topologyOf(TEN, "next");
 
@@ -72,7 +72,7 @@ describe("updateOf", () => {
     expect(updateOf(topologyOf([], ""), whole)).toBe(whole);
   });
 
-  test("leads from any members to any others", () => {
+  test("returns an update from which withUpdate reproduces any new member list", () => {
     fc.assert(
       fc.property(members, members, (before, after) => {
         const news = updateOf(topologyOf(before, "1"), topologyOf(after, "2"));
@@ -85,7 +85,7 @@ describe("updateOf", () => {
 });
 
 describe("withUpdate", () => {
-  test("is the same list after a full update from another node", () => {
+  test("returns the same array when the update is already applied", () => {
     const news = updateOf(topologyOf(TEN.slice(1)), topologyOf(TEN, "next"));
     if (news?.kind !== "topologyUpdate") throw new Error("expected news");
 

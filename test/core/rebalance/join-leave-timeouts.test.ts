@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { JoinTimeout, LeaveTimeout } from "../../../src/core/rebalance/join-leave-timeouts.ts";
 
 describe("JoinTimeout", () => {
-  test("withdraws a joiner after a minute without progress, and not one that gets somewhere", () => {
+  test("nextAction returns withdraw only after a minute without progress", () => {
     const patience = new JoinTimeout();
 
     for (let second = 0; second <= 59; second++)
@@ -38,7 +38,7 @@ describe("JoinTimeout", () => {
 });
 
 describe("LeaveTimeout", () => {
-  test("is over after two minutes without a break", () => {
+  test("isOver is true after two minutes without a reset", () => {
     const patience = new LeaveTimeout();
 
     expect(patience.isOver(false, 0)).toBe(false);

@@ -38,7 +38,7 @@ function inputOf(records: readonly MemberRecord[], over: Partial<ChangeStatusInp
 }
 
 describe("changeStatus", () => {
-  test("is none when nobody comes or goes and everybody is settled", () => {
+  test("reports the phase none when all members are settled and none joins or leaves", () => {
     const status = changeStatus(inputOf([member("a"), member("b")]));
 
     expect(status).toMatchObject({
@@ -51,7 +51,7 @@ describe("changeStatus", () => {
     });
   });
 
-  test("names who enters, who goes and who has not rehearsed it, and how far this node is", () => {
+  test("lists joining, leaving and unprepared members, and the progress of the local pre-copy", () => {
     const records = [
       member("a", { preparedRingId: NEXT }),
       member("b", { ringState: "leaving" }),
@@ -76,14 +76,14 @@ describe("changeStatus", () => {
     });
   });
 
-  test("names who gets another place, whatever its state", () => {
+  test("lists members that request a new placement as moving, even while they are warming", () => {
     const wanted = { seq: 1, zone: "", weight: 2 };
     const records = [member("a"), member("b", { wanted }), member("c", { wanted, ringState: "warming" })];
 
     expect(changeStatus(inputOf(records))).toMatchObject({ entering: [], going: [], moving: ["b", "c"] });
   });
 
-  test("is settling while a living member of the ring is not settled, also when the next change is planned", () => {
+  test("reports settling while a live member is unsettled, even if the next change is planned", () => {
     const records = [
       member("a"),
       member("b", { settledRingId: NEXT, ringState: "warming" }),
@@ -96,7 +96,7 @@ describe("changeStatus", () => {
     expect(status).toMatchObject({ phase: "settling", waitingFor: ["b"], slotsDone: 0, slotsTotal: 0 });
   });
 
-  test("tells of its own warming slots while it settles", () => {
+  test("reports the progress of local warming slots while settling", () => {
     const warming = { slotsDone: 1, slotsReceived: 1, slotsTotal: 4, sinceMs: 4_990 };
 
     const status = changeStatus(inputOf([member("a"), member("b")], { warming }));
@@ -104,7 +104,7 @@ describe("changeStatus", () => {
     expect(status).toMatchObject({ phase: "settling", slotsDone: 1, slotsTotal: 4, elapsedMs: 10 });
   });
 
-  test("is none before there is a ring", () => {
+  test("reports the phase none before there is a ring", () => {
     expect(changeStatus(inputOf([member("a")], { ringId: "" })).phase).toBe("none");
   });
 });

@@ -265,14 +265,14 @@ describe("changesToEnact", () => {
 });
 
 describe("ownNextState", () => {
-  test("is active once all slots of a warming node count", () => {
+  test("returns active once a warming node has copied all its slots", () => {
     const records = [...RING, member("d", { ringState: "warming" })];
 
     expect(ownNextState(viewOf("d", records, { isFilled: false }))).toBeUndefined();
     expect(ownNextState(viewOf("d", records))).toBe("active");
   });
 
-  test("is left for the last one that leaves, and for nobody else", () => {
+  test("returns left only when the leaving node is the last member", () => {
     const last = member("b", LEAVING);
 
     expect(ownNextState(viewOf("b", [member("a", { ringState: "left" }), last]))).toBe("left");

@@ -5,7 +5,7 @@ import type { NodeIdentity } from "../../../src/core/state-machine.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture, SELF, sent } from "../fixture.ts";
 
-test("ClusterMerge lists the changed slots in ascending order after it has given way twice", async () => {
+test("ClusterMerge lists the changed slots in ascending order after yielding to another cluster twice", async () => {
   const { store, slots, outbox, ring, options } = makeFixture(await loadHashes(), ["a", "b"]);
   const membership = { hasSaidGoodbye: () => false, get: () => undefined };
   const merge = new ClusterMerge({

@@ -112,7 +112,7 @@ describe("a change of the ring", () => {
     expect([...lost]).toEqual([]);
   });
 
-  test("a node that is gone is evicted although all others have restarted since, and the slots are served again", () => {
+  test("a dead node is evicted, and writes succeed again, even after all other nodes have restarted", () => {
     const cluster = started(["n1", "n2", "n3"], { membership: { deadGraceMs: 20_000 } });
     const over = { membership: { deadGraceMs: 20_000 } };
     cluster.kill("n3");

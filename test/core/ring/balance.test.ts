@@ -110,7 +110,7 @@ describe("A ring of unequal members", () => {
     expect(Math.min(...ratios)).toBeGreaterThan(0.92);
   });
 
-  test("gives members the part of the slots that their weight is of all weights", () => {
+  test("gives each member an ideal share proportional to its weight", () => {
     const ring = build([1, 1, 1, 1, 2].map((weight, index) => member(`node-${index}`, weight)));
 
     for (const { id, weight } of ring.members) expect(ring.idealShare(id)).toBeCloseTo(weight / 6, 12);
@@ -144,7 +144,7 @@ describe("A ring of three equal zones", () => {
     expect(peak / ((3 * SLOT_COUNT) / count)).toBeLessThanOrEqual(1.15);
   });
 
-  test("does not drown a lone member of a small zone", () => {
+  test("gives the only member of a small zone under 1.5 times the mean of copies", () => {
     const zones = ["a", "a", "a", "a", "b", "b", "b", "b", "c"];
     const ring = build(zones.map((zone, index) => member(`n${index}`, 1, zone)));
 

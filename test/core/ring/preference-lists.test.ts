@@ -29,13 +29,13 @@ describe("computeZoneRule", () => {
     ["zones of 4, 4 and 1 members", "aaaabbbbc", 3, "preferred"],
     ["one small zone among many", "aaabbbcccdddee", 3, "distinct"],
     ["one tiny zone among many", "aaabbbcccddde", 3, "preferred"],
-  ])("sees %s", (_, zones, copies, expected) => {
+  ])("returns the rule for %s", (_, zones, copies, expected) => {
     const members = [...zones].map((zone) => member(zone));
 
     expect(computeZoneRule(members, copies)).toBe(expected);
   });
 
-  test("goes by the weight of zones and not by the number of their members", () => {
+  test("compares zones by weight, not by member count", () => {
     expect(computeZoneRule([member("a", 8), member("b", 8), member("c", 1)], 3)).toBe("preferred");
     expect(computeZoneRule([member("a"), member("a"), member("a"), member("b", 3), member("c", 2)], 3)).toBe(
       "distinct",
@@ -49,7 +49,7 @@ describe("computePreferenceLists", () => {
     expect(replicasOf(6, [0, 0, 1, 0, 1, 2, 3, 0], "zzzz")).toEqual([3, 0, 1]);
   });
 
-  test("goes on at slot 0 when the walk passes the last slot", () => {
+  test("wraps around to slot 0 after the last slot", () => {
     expect(replicasOf(SLOT_COUNT - 1, [0, 1, 2, 3], "zzzz")).toEqual([3, 0, 1]);
   });
 
@@ -63,11 +63,11 @@ describe("computePreferenceLists", () => {
     expect(replicasOf(2, [0, 1, 2, 3], "aaab")).toEqual([2, 3, 0]);
   });
 
-  test("has the owner alone when one copy is kept, whatever the zones", () => {
+  test("lists only the owner when there is one replica, whatever the zones", () => {
     expect(replicasOf(0, [0, 1], "ab", 1)).toEqual([0]);
   });
 
-  test("does without a zone whose members own no slots", () => {
+  test("ignores a zone whose members own no slots", () => {
     expect(replicasOf(0, [0, 1, 2], "aaab")).toEqual([0, 1, 2]);
   });
 

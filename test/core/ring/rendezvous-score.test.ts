@@ -44,7 +44,7 @@ describe("score", () => {
     }
   });
 
-  test("has one slot of each 128th of its range in every block when the weight is 1", () => {
+  test("spreads each block's slots over all 128 strata of its range when the weight is 1", () => {
     for (const seed of SEEDS) {
       for (let start = 0; start < SLOT_COUNT; start += BLOCK_SIZE) {
         const strata = Array.from(

@@ -85,7 +85,7 @@ describe("idealMovedShare and idealMovedCopiesShare", () => {
     expect(idealMovedCopiesShare(six, five)).toBeCloseTo(1 / 6, 12);
   });
 
-  test("ask for no copies when every member keeps everything before and after", () => {
+  test("count no moved copies when every member stores every slot before and after", () => {
     const three = build(plainMembers(3));
     const two = build(plainMembers(2));
 

@@ -36,7 +36,7 @@ describe("Ring.build", () => {
     expect(() => Ring.build(plainMembers(3), { replicas: 3, capPercent: 99 }, hashes)).toThrow("cap");
   });
 
-  test("keeps the given list and its members when they are changed afterwards", () => {
+  test("keeps a frozen copy of the members, unaffected by changes to the given list", () => {
     const members = [...plainMembers(3)];
     const ring = build(members);
 
@@ -161,11 +161,11 @@ describe("computeRingId", () => {
     ["a zone differs", [member("a", 1, "y"), ...members.slice(1)], PARAMETERS],
     ["replicas differs", members, ringParameters(2)],
     ["the cap differs", members, { replicas: 3, capPercent: 105 }],
-  ])("is another one when %s", (_, others, parameters) => {
+  ])("changes when %s", (_, others, parameters) => {
     expect(computeRingId(others, parameters, hashes)).not.toBe(id);
   });
 
-  test("is another one when text moves from one field to the next", () => {
+  test("changes when text moves from one field to the next", () => {
     const ids = [member("a", 1, "1b"), member("a1", 1, "b"), member("a", 11, "b")].map((each) =>
       computeRingId([each], PARAMETERS, hashes),
     );

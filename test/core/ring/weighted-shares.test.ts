@@ -27,7 +27,7 @@ describe("computeShares", () => {
 
   const anyWeights = fc.array(fc.integer({ min: 1, max: 64 }), { minLength: 1, maxLength: 50 });
 
-  test("adds up to 1, exceeds 1/copies for nobody, and is never less for more weight", () => {
+  test("returns shares that add up to 1, are at most 1/copies, and never fall as weight rises", () => {
     fc.assert(
       fc.property(anyWeights, fc.integer({ min: 1, max: 7 }), (weights, wanted) => {
         const copies = Math.min(wanted, weights.length);
@@ -56,7 +56,7 @@ describe("computeShares", () => {
 });
 
 describe("computeCaps", () => {
-  test("rounds up, and not beyond a whole number", () => {
+  test("rounds a fractional cap up, and leaves a whole one unchanged", () => {
     expect(computeCaps(computeShares([1, 1], 1), 100, 104)).toEqual([52, 52]);
     expect(computeCaps(computeShares([1, 1, 1], 1), 16_384, 104)).toEqual([5680, 5680, 5680]);
   });

@@ -31,8 +31,8 @@ const terms: fc.Arbitrary<Metadata> = fc.record({
   }),
 });
 
-describe("The terms of a value", () => {
-  test("come back as they were, and leave the value as it was", () => {
+describe("Entry metadata", () => {
+  test("withMetadata round-trips both the metadata and the value", () => {
     fc.assert(
       fc.property(bytes(300), format, terms, (value, inner, given) => {
         const wrapped = withMetadata(value, inner, given);
@@ -48,7 +48,7 @@ describe("The terms of a value", () => {
     );
   });
 
-  test("are in no value that msgpack makes, and in none of another format", () => {
+  test("hasMetadata is false for plain msgpack values and for other formats", () => {
     fc.assert(
       fc.property(fc.anything({ maxDepth: 2 }), (value) => {
         expect(hasMetadata(0, pack(value))).toBe(false);
@@ -60,13 +60,13 @@ describe("The terms of a value", () => {
     expect(hasMetadata(0, undefined)).toBe(false);
   });
 
-  test("are refused whole by a decoder that does not know them", () => {
+  test("makes a plain msgpack decoder throw", () => {
     const wrapped = withMetadata(new Uint8Array([1, 2]), 2, { staleMs: 1, loadMs: 1, tags: [] });
 
     expect(() => unpack(wrapped)).toThrow(/extension/);
   });
 
-  test("stay when another value takes the place of the one before", () => {
+  test("withMetadataOf carries the metadata over to a new value", () => {
     const tags = [{ hash: 9, text: new Uint8Array([65]) }];
     const before = {
       format: 0 as ValueFormat,
@@ -81,7 +81,7 @@ describe("The terms of a value", () => {
     expect(withMetadataOf({ format: 2, value: new Uint8Array(1) }, next)).toBe(next);
   });
 
-  test("end the fresh time before the entry's own end, and only where it has one", () => {
+  test("freshUntil subtracts the stale period from the expiry, if the entry has both", () => {
     const value = withMetadata(new Uint8Array(2), 3, { staleMs: 50, loadMs: 1, tags: [] });
 
     expect(freshUntil({ expiresAt: 1_000, format: 0, value })).toBe(950);
@@ -89,7 +89,7 @@ describe("The terms of a value", () => {
     expect(freshUntil({ expiresAt: 1_000, format: 2, value: new Uint8Array(9) })).toBe(1_000);
   });
 
-  describe("where they are not known", () => {
+  describe("for a node without metadata support", () => {
     const tags = [{ hash: 1, text: new Uint8Array([116]) }];
     const value = new Uint8Array([1, 2]);
     const kept = (over: Partial<Metadata>) => ({
@@ -111,14 +111,14 @@ describe("The terms of a value", () => {
       };
     };
 
-    test("leave a plain value for as long as it is fresh, unless it would outlive its tags", () => {
+    test("withoutMetadata keeps only the fresh TTL, and returns undefined for tagged or negative entries", () => {
       expect(withoutMetadata(kept({}))).toEqual({ format: 2, value, ttlMs: 50 });
       expect(withoutMetadata(kept({ tags }))).toBeUndefined();
       expect(withoutMetadata(kept({ isNegative: true }))).toBeUndefined();
       expect(withoutMetadata({ format: 1, value, ttlMs: 0 })).toEqual({ format: 1, value, ttlMs: 0 });
     });
 
-    test("leave an entry of the same version", () => {
+    test("asHeldWithoutMetadata keeps the entry's version", () => {
       expect(asHeldWithoutMetadata(entry({ tags }))).toMatchObject({
         version: 9,
         format: 2,

@@ -18,7 +18,7 @@ function entry(key: string, over: Partial<Entry> = {}): Entry {
   return { key, ...plain, opClient: 0, opSeq: 0, opAttempt: 1, ...over };
 }
 
-it("SegmentStore never evicts what locks and transactions go by, and counts no records", () => {
+it("SegmentStore never evicts locks, prepared values or transaction records, and count omits the records", () => {
   const store = new SegmentStore({ bytesMax: 256 * 1024 }, hashes);
   const lock = withMetadata(new Uint8Array(10), 2, {
     staleMs: 0,

@@ -39,7 +39,7 @@ test("The stored forms of keys, which snapshots contain, do not change", () => {
   expect(describeKey(long)).toBe(`(db 3) ${"k".repeat(249)}...(${long.slice(-7)})`);
 });
 
-test("InvalidationTable keep databases and transaction records out of other rules, also when the table is full", () => {
+test("InvalidationTable applies no rule to other databases or to transaction records, even when it is full", () => {
   const rules = new InvalidationTable();
   rules.add(rule("", 11));
   rules.add(rule(databasePrefix(1), 5));

@@ -40,7 +40,7 @@ describe("isTombstone, isExpired and isLive", () => {
       { isGone: false, hasExpired: true, lives: false },
     ],
     ["a tombstone", tombstone("k", 1), { isGone: true, hasExpired: false, lives: false }],
-  ])("tell %s", (_, entry, { isGone, hasExpired, lives }) => {
+  ])("classify %s", (_, entry, { isGone, hasExpired, lives }) => {
     expect([isTombstone(entry), isExpired(entry, T0), isLive(entry, T0)]).toEqual([
       isGone,
       hasExpired,

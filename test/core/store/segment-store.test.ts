@@ -188,8 +188,8 @@ function expectEqual(actual: unknown, expected: unknown): void {
   if (!isDeepStrictEqual(actual, expected)) expect(actual).toEqual(expected);
 }
 
-describe("SegmentStore against the obvious store", () => {
-  test("answers alike after any sequence of calls while nothing has to be evicted, whatever is cleaned", () => {
+describe("SegmentStore compared with a model store", () => {
+  test("returns the same results for random calls that cause no eviction", () => {
     fc.assert(
       fc.property(fc.array(command, { maxLength: 150 }), (steps) => {
         const options = { bytesMax: 2_000_000, tombstoneShare: 0.5, tombstoneTtlMs: 1e9 };
@@ -219,7 +219,7 @@ describe("SegmentStore against the obvious store", () => {
     );
   });
 
-  test("finds the tags of a value wherever its first piece ends", () => {
+  test("invalidates a tagged value wherever a segment boundary splits it", () => {
     const tags = Array.from({ length: 8 }, (_, hash) => ({ hash, text: new Uint8Array([97]) }));
     const value = withMetadata(new Uint8Array(600), 0, { staleMs: 0, loadMs: 0, tags });
     const blank = { format: 0, expiresAt: 0, origin: 1, opClient: 0, opSeq: 0, opAttempt: 0 } as const;
@@ -304,7 +304,7 @@ describe("SegmentStore", () => {
       (store: SegmentStore) => store.invalidate({ tags: [[1, 6]], prefixes: [], taggedVersion: 0 }),
     ],
     ["its slot is cleared", (store: SegmentStore) => store.clear(SLOT, 6)],
-  ])("ends a loaded value when %s after its load began, whichever comes first", (_, end) => {
+  ])("hides a loaded value when %s after its load began, whether it is stored before or after", (_, end) => {
     const terms = { staleMs: 0, loadMs: 1, since: 5, tags: [{ hash: 1, text: new Uint8Array(1) }] };
     const loaded = value("k", 9, { format: 0, value: withMetadata(new Uint8Array(1), 2, terms) });
     const [before, after, later] = [tiny(40_000), tiny(40_000), tiny(40_000)];
@@ -386,7 +386,7 @@ describe("SegmentStore", () => {
     expect(store.stats().bytes).toBe(0);
   });
 
-  test("refuses keys whose hashes are all alike when there are too many, and goes on", () => {
+  test("merge returns full after too many hash collisions, and reads and deletes still work", () => {
     const hashes = { ...TEST_HASHES, hash32: () => 7 };
     const store = new SegmentStore({ bytesMax: 4 * 1024 * 1024 }, hashes);
     const statuses = Array.from(
@@ -437,7 +437,7 @@ describe("SegmentStore", () => {
     expect(fill(6_000)).toBeGreaterThan(90_000);
   });
 
-  test("evicts where the system gives no more memory, and grows again once it does", () => {
+  test("evicts while allocation fails, and grows again once it succeeds", () => {
     const giver = new Giver(2 * ARENA_BYTES);
     const options = { bytesMax: 10 * ARENA_BYTES, segmentBytes: 512 };
     const store = new SegmentStore(options, TEST_HASHES, undefined, giver.give);
@@ -519,7 +519,7 @@ describe("RecordTable", () => {
     ["a value", value("some key", 2 ** 40 + 5, { expiresAt: T0 }), 11],
     ["a tombstone", tombstone("some key", 2 ** 40 + 5), 9],
     ["a value in chunks", value("some key", 7, { value: bytesOf(1, 3_000), opSeq: 2 ** 50 }), 13],
-  ])("asserts that the header of %s is whole: no bit of it can change unnoticed", (_, entry, headerWords) => {
+  ])("find throws when any checked bit in the header of %s is flipped", (_, entry, headerWords) => {
     const pool = new SegmentPool(1024, 16);
     const recordTable = new RecordTable(pool);
     const key = new KeyBuffer(TEST_HASHES);

@@ -14,7 +14,7 @@ function lent(lender: ValueBuffers, length: number): Uint8Array {
 }
 
 describe("ValueBuffers", () => {
-  test("copy hands out bytes that stay as they are when the source changes", () => {
+  test("copy returns bytes that later changes of the source do not alter", () => {
     const lender = new ValueBuffers();
     const words = Int32Array.of(1, 2, 3);
 
@@ -24,7 +24,7 @@ describe("ValueBuffers", () => {
     expect([...copy]).toEqual([2, 0, 0, 0, 3]);
   });
 
-  test("copy uses the memory of a large value again that was lent and given back", () => {
+  test("copy reuses a large buffer after giveBack", () => {
     const lender = new ValueBuffers();
     const first = lent(lender, LARGE);
 

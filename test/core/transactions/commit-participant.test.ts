@@ -156,7 +156,7 @@ describe("a transaction", () => {
     expect(textOf(trio.reply(trio.get(keys[0]!)))).toBe("newer");
   });
 
-  it("is aborted by the attempt after one that nobody has decided", () => {
+  it("is aborted by its retry when the first attempt was left undecided", () => {
     makeTrio();
     leavePrepared();
 
@@ -171,8 +171,8 @@ describe("a transaction", () => {
   });
 });
 
-describe("what is prepared and not decided", () => {
-  it("is to readers what was there before", () => {
+describe("a prepared, undecided write", () => {
+  it("leaves the old value visible to reads", () => {
     makeTrio();
     leavePrepared();
 
@@ -190,7 +190,7 @@ describe("what is prepared and not decided", () => {
     ["a plain write", setTo("mine"), "mine"],
     ["a condition", setTo("mine", { condition: "present" }), "mine"],
     ["a delete", { type: "delete" }, undefined],
-  ] as const)("holds up %s, which aborts it in the end", (_, change, left) => {
+  ] as const)("delays %s, which eventually aborts it", (_, change, left) => {
     makeTrio();
     leavePrepared();
 
@@ -204,7 +204,7 @@ describe("what is prepared and not decided", () => {
     expect(keys.map((key) => textOf(trio.reply(trio.get(key))))).toEqual([left, "old"]);
   });
 
-  it("is compared among its replicas once it was given up, for one may hold it under a later version", () => {
+  it("has its keys repaired after it times out", () => {
     makeTrio();
     leavePrepared();
     const { transactions } = trio.a;
@@ -215,7 +215,7 @@ describe("what is prepared and not decided", () => {
     expect([...new Set(trio.a.repaired)].sort()).toEqual([...keys].sort());
   });
 
-  it("tells another transaction of a conflict at once", () => {
+  it("makes another transaction on its key report a conflict at once", () => {
     makeTrio();
     leavePrepared();
 
@@ -224,7 +224,7 @@ describe("what is prepared and not decided", () => {
     expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: false });
   });
 
-  it("is not replaced by what a hint or a copy brings", () => {
+  it("is not overwritten by a repair", () => {
     makeTrio();
     leavePrepared();
     const stray = entry({ key: keys[0]!, version: version(950) });
