@@ -18,7 +18,7 @@ const GRANTS = { classes: ["read"], prefixes: [""] } as const;
 const ADA: User = { name: "ada", keys: [deriveUserKey("ada", "secret of ada")], grants: GRANTS };
 
 describe("proveSecrets and secretsProved", () => {
-  test("find all secrets that both sides have, in the order of the side that checks", () => {
+  test("return the shared secrets in the verifier's order", () => {
     const proof = proveSecrets(["b", "a", "x"], INPUT);
 
     expect(secretsProved(["a", "b", "c"], INPUT, proof)).toEqual(["a", "b"]);
@@ -30,7 +30,7 @@ describe("proveSecrets and secretsProved", () => {
     ["half a proof", proveSecrets(["a"], INPUT).slice(0, 16)],
     ["a proof and a byte", Buffer.concat([proveSecrets(["a"], INPUT), Uint8Array.of(0)])],
     ["more proofs than there may be", new Uint8Array(PROOF_BYTES * (SECRETS_MAX + 1))],
-  ])("take %s for no proof", (_name, proof) => {
+  ])("accept no secret when given %s", (_name, proof) => {
     expect(secretsProved(["a"], INPUT, proof)).toEqual([]);
   });
 });
@@ -44,7 +44,7 @@ describe("proveUser and userKeyProved", () => {
     expect(isNodeOfUser("ada", ["secret of bob"], INPUT, proveNode(key!, INPUT))).toBe(false);
   });
 
-  test("make no proof out of what a node keeps", () => {
+  test("reject a proof made from the keys that a node stores", () => {
     const [key] = ADA.keys;
     for (const stolen of [key!.stored, key!.server])
       expect(userKeyProved(ADA, INPUT, proveUser("ada", [stolen], INPUT))).toBeUndefined();

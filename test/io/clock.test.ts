@@ -11,7 +11,7 @@ test("readNow reads a clock that does not go back, and the wall clock", () => {
   expect(second.wallMs).toBeLessThanOrEqual(Date.now());
 });
 
-test("fastMonotonicMs goes on while a program computes without a pause", () => {
+test("fastMonotonicMs advances while the event loop is blocked", () => {
   const before = fastMonotonicMs();
   const startMs = performance.now();
   while (performance.now() - startMs < 5);

@@ -21,7 +21,7 @@ function begin(secrets: { readonly dialer: string; readonly acceptor: string }) 
 const SAME = { dialer: "sesame", acceptor: "sesame" };
 
 describe("the handshake with a secret", () => {
-  test("ends with both sides knowing each other", () => {
+  test("gives each side the other's identity", () => {
     const { dialer, acceptor, proof } = begin(SAME);
 
     const accepted = acceptor.receive(proof);
@@ -31,7 +31,7 @@ describe("the handshake with a secret", () => {
     expect(ready).toMatchObject({ kind: "done", remote: { id: "n1" } });
   });
 
-  test("ends in the same refusal for every proof that is wrong", () => {
+  test("returns the same refusal for every wrong proof", () => {
     const refusals = [
       (proof: Uint8Array) => proof.map((byte, index) => (index === proof.length - 1 ? byte ^ 1 : byte)),
       (proof: Uint8Array) => proof.map((byte, index) => (index === proof.length - 32 ? byte ^ 1 : byte)),
@@ -62,7 +62,7 @@ describe("the handshake with a secret", () => {
     expect(elsewhere.receive(frameOf(crossed))).toMatchObject({ kind: "refused", code: "ERR_UNAUTHORIZED" });
   });
 
-  test("accepts no answer of an acceptor that knows another secret or changed what it said", () => {
+  test("refuses an acceptor's reply that was altered or replayed", () => {
     const { dialer, acceptor, proof } = begin(SAME);
     const ready = frameOf(acceptor.receive(proof));
     const forged = new Uint8Array(ready);
@@ -74,7 +74,7 @@ describe("the handshake with a secret", () => {
     expect(begin(SAME).dialer.receive(ready)).toMatchObject({ kind: "refused", code: "ERR_UNAUTHORIZED" });
   });
 
-  test("is not skipped by an acceptor that has none, nor by one that leaves the challenge out", () => {
+  test("refuses an acceptor that sends no challenge", () => {
     const open = new AcceptorHandshake(NODE, "client");
     const unsecured = new DialerHandshake(CLIENT, "client");
     const ready = frameOf(open.receive(unsecured.hello));
@@ -85,7 +85,7 @@ describe("the handshake with a secret", () => {
     });
   });
 
-  test("tells a dialer of the wrong cluster so only after the proof", () => {
+  test("reports a cluster mismatch only after the proof, without revealing the acceptor's identity", () => {
     const dialer = new DialerHandshake({ ...OTHER_NODE, clusterName: "other" }, "peer", { secret: "sesame" });
     const acceptor = new AcceptorHandshake(NODE, "peer", { secret: "sesame" });
 
@@ -127,7 +127,7 @@ describe("the handshake without a secret", () => {
     expect(dialer.receive(frameOf(accepted))).toMatchObject({ kind: "done", remote: { id: "n1" } });
   });
 
-  test("answers no challenge", () => {
+  test("refuses a challenge with ERR_PROTOCOL", () => {
     const dialer = new DialerHandshake(CLIENT, "client");
 
     expect(dialer.receive(begin(SAME).challenge)).toMatchObject({ kind: "refused", code: "ERR_PROTOCOL" });
@@ -204,7 +204,7 @@ describe("the handshake of a user", () => {
     });
   });
 
-  test("takes any of the user's secrets", () => {
+  test("succeeds when one of the client's secrets is the user's", () => {
     expect(meet("api", ["next", "hers"]).ready.kind).toBe("done");
   });
 
@@ -224,11 +224,11 @@ describe("the handshake of a user", () => {
     });
   });
 
-  test("is not that of a node, even with the right secret", () => {
+  test("is refused on the peer path, even with the right secret", () => {
     expect(meet("api", "hers", "peer").accepted).toMatchObject({ kind: "refused", code: "ERR_UNAUTHORIZED" });
   });
 
-  test("accepts no node that does not know the user", () => {
+  test("refuses a node's reply that belongs to another handshake", () => {
     const { dialer } = meet("api", "hers");
     const impostor = new AcceptorHandshake(NODE, "client", { secret: "sesame", findUser });
     const other = new DialerHandshake(CLIENT, "client", { user: "api", secret: "hers" });

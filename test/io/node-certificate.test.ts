@@ -50,7 +50,7 @@ describe("nodeCertificateFault", () => {
     ["for servers and clients", {}],
     ["for servers only", SERVER_ONLY],
     ["for anything", { usages: [] }],
-  ])("finds none with a certificate %s", async (_name, subject) => {
+  ])("returns undefined for a certificate %s", async (_name, subject) => {
     expect(await faultOf(authority, subject)).toBeUndefined();
   });
 
@@ -58,7 +58,7 @@ describe("nodeCertificateFault", () => {
     ["for clients only", { usages: ["clientAuth"] }, "usage"],
     ["for e-mail", { usages: ["emailProtection"] }, "usage"],
     ["for servers that has expired", { ...SERVER_ONLY, days: -1 }, "date"],
-  ])("names what is wrong with one %s", async (_name, subject, fault) => {
+  ])("returns the fault of a certificate %s", async (_name, subject, fault) => {
     expect(await faultOf(authority, subject)).toBe(fault);
   });
 
@@ -72,7 +72,7 @@ describe("nodeCertificateFault", () => {
     }
   });
 
-  test("follows authorities that sign for the trusted one, where they are shown", async () => {
+  test("accepts intermediate CAs only when the peer sends the whole chain", async () => {
     const middle = new Authority(folder, "middle", authority, SERVER_ONLY);
     const low = new Authority(folder, "low", middle, SERVER_ONLY);
 
@@ -87,7 +87,7 @@ describe("nodeCertificateFault", () => {
     ["may sign for clients only", { usages: ["clientAuth"] }],
     ["has expired", { days: -1 }],
     ["may sign for other names only", { extensions: ["nameConstraints=permitted;DNS:other.example"] }],
-  ])("does not follow one that %s", async (name, subject) => {
+  ])("rejects an intermediate CA that %s", async (name, subject) => {
     const middle = new Authority(folder, name.replaceAll(" ", "-"), authority, subject);
 
     expect(await faultOf(middle, SERVER_ONLY, [middle])).toMatch(/untrusted|date/);

@@ -40,7 +40,7 @@ describe("processState", () => {
   });
 });
 
-test("residentBytesOf sees what a process holds, and nothing of one that is not there", {
+test("residentBytesOf grows when a process allocates, and is 0 for a missing process", {
   tags: "linux",
 }, async () => {
   // Measure a child process, because this one may free other tests' memory during the measurement.

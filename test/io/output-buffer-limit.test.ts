@@ -31,7 +31,7 @@ describe("OutputBufferLimit", () => {
     expect(unread.isFull()).toBe(false);
   });
 
-  test("cuts who has taken nothing for the longest, and nobody else, once it had two seconds", () => {
+  test("isFull disconnects only the longest-stalled reader, after two seconds", () => {
     const { clock, unread, readers, cut } = make(3);
     for (const reader of readers) {
       unread.setBuffered(reader, 45);
@@ -46,7 +46,7 @@ describe("OutputBufferLimit", () => {
     expect(readers[0]!.cutFor).toBe("slow reader");
   });
 
-  test("cuts nobody while there is room, however long they take", () => {
+  test("isFull disconnects no reader within the limit, however long it stalls", () => {
     const { clock, unread, readers, cut } = make(2);
     for (const reader of readers) unread.setBuffered(reader, 50);
 
@@ -55,7 +55,7 @@ describe("OutputBufferLimit", () => {
     expect([unread.isFull(), cut()]).toEqual([false, []]);
   });
 
-  test("takes reading for a sign of life, and being given more for none", () => {
+  test("counts only a shrinking buffer as a reader's progress", () => {
     const { clock, unread, readers, cut } = make(2);
     unread.setBuffered(readers[0]!, 60);
     unread.setBuffered(readers[1]!, 60);

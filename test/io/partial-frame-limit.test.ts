@@ -28,14 +28,14 @@ function make(...kibibytes: readonly number[]) {
 }
 
 describe("PartialFrameLimit", () => {
-  test("cuts nobody below the bound, however long a frame takes", () => {
+  test("disconnects no writer within the limit, however long a frame takes", () => {
     const { look } = make(60, 40);
 
     expect(look(0)).toEqual([]);
     expect(look(60_000)).toEqual([]);
   });
 
-  test("cuts who has been at a frame for longest, as far as needed, once it had a second", () => {
+  test("disconnects the writers of the oldest frames after a second, until the rest fit the limit", () => {
     const { writers, look } = make(0, 50, 60);
     expect(look(0)).toEqual([]);
     writers[0]!.unfinished = { bytes: 90 * KIB, since: 0 };
@@ -47,7 +47,7 @@ describe("PartialFrameLimit", () => {
     expect(look(9_000)).toEqual([1, 2]);
   });
 
-  test("begins anew with each frame", () => {
+  test("restarts a writer's time with each new frame", () => {
     const { writers, look } = make(200);
     look(0);
     writers[0]!.unfinished = { bytes: 200 * KIB, since: 7 };

@@ -49,7 +49,7 @@ describe("The time of a refusal", () => {
   const spoiled = (bytes: Uint8Array, index: number) =>
     bytes.map((byte, at) => (at === index ? byte ^ 1 : byte));
 
-  test("tells neither which byte was wrong nor whether the user exists", () => {
+  test("reveals neither which byte was wrong nor whether the user exists", () => {
     const right = proveUser("ada", ["secret of ada"], INPUT);
     const [first, last] = [spoiled(right, 0), spoiled(right, right.length - 1)];
     const cluster = proveSecrets(["a"], INPUT);
@@ -87,7 +87,7 @@ describe("The time of a refusal", () => {
     });
   });
 
-  test("would be told by a comparison that stops at the first difference", () => {
+  test("differs measurably for a comparison that stops at the first wrong byte", () => {
     const secret = Buffer.alloc(4096, 7);
     const leaky = (guess: Uint8Array) => secret.every((byte, index) => byte === guess[index]);
     const [first, last] = [spoiled(secret, 0), spoiled(secret, 4095)];

@@ -5,7 +5,7 @@ const LARGE = 1024 * 1024;
 const turn = () => new Promise(setImmediate);
 
 describe("RoundRobinScheduler", () => {
-  test("lets one go on with a large answer in each turn, first come, first served", async () => {
+  test("runs one step with large output per event loop turn, in order of arrival", async () => {
     const turns = new RoundRobinScheduler();
     const order: string[] = [];
     const stepOf = (name: string) => () => {
@@ -24,7 +24,7 @@ describe("RoundRobinScheduler", () => {
     expect(order).toEqual(["a", "b", "c"]);
   });
 
-  test("lets all go on whose answers are small", async () => {
+  test("runs all steps in one turn when their output is small", async () => {
     const turns = new RoundRobinScheduler();
     let steps = 0;
 
@@ -38,7 +38,7 @@ describe("RoundRobinScheduler", () => {
     expect(steps).toBe(50);
   });
 
-  test("puts who asks again behind the others", async () => {
+  test("queues a rescheduled step behind the others", async () => {
     const turns = new RoundRobinScheduler();
     const order: string[] = [];
     const greedy = () => {
@@ -56,7 +56,7 @@ describe("RoundRobinScheduler", () => {
     expect(order.slice(0, 3)).toEqual(["greedy", "modest", "greedy"]);
   });
 
-  test("takes no step that has left, and bounds those of one turn that make nothing", async () => {
+  test("skips a removed step, and runs at most 64 steps without output per turn", async () => {
     const turns = new RoundRobinScheduler();
     let steps = 0;
     const idle = () => {

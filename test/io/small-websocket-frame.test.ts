@@ -12,7 +12,7 @@ import { connectPlain } from "../../src/io/tcp-connect.ts";
 test.each([
   ["dialled", true],
   ["was dialled", false],
-])("shortFrame of every length arrives whole from the side that %s, and stays so", async (_, isDialler) => {
+])("shortFrame of every length is received intact from the side that %s", async (_, isDialler) => {
   const server = new WebSocketServer({ host: "127.0.0.1", port: 0 });
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;

@@ -35,7 +35,7 @@ afterEach(() => {
 });
 
 describe("TickScheduler", () => {
-  test("ticks at the machine's deadline, and sooner when that moves", () => {
+  test("ticks at the new deadline when arm finds an earlier one", () => {
     const { scheduler, machine, ticks } = setUp();
     scheduler.arm(performance.now());
     machine.deadlineMs -= 60;
@@ -58,7 +58,7 @@ describe("TickScheduler", () => {
     expect(ticks).toEqual([0.5]);
   });
 
-  test("holds ticks back for two turns after the latest stall, then has one", () => {
+  test("hold delays the tick until two turns after the latest call", () => {
     const { scheduler, ticks } = setUp();
     scheduler.hold();
     endTurn();
@@ -74,7 +74,7 @@ describe("TickScheduler", () => {
     expect(scheduler.isHolding).toBe(false);
   });
 
-  test("ticks no more when it was stopped", () => {
+  test("stop cancels all pending ticks", () => {
     const { scheduler, ticks } = setUp();
     scheduler.arm(performance.now());
     scheduler.hold();
