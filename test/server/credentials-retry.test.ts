@@ -21,7 +21,7 @@ vi.mock("node:fs", async (original) => {
 const folder = mkdtempSync(join(tmpdir(), "ringhold-credentials-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-test("takes in a changed file also when no descriptor was left at the first try", async () => {
+test("Credentials reloads a changed file after running out of file descriptors", async () => {
   const secretFile = join(folder, "secret");
   writeFileSync(secretFile, "the old secret of the cluster\n");
   const nothing = () => {};

@@ -9,11 +9,14 @@ describe("nameByAddress", () => {
     [LOOPBACK, undefined, "node-127.0.0.1-7400"],
     [{ host: "0.0.0.0", port: 7400 }, { host: "Cache-1.Example", port: 0 }, "node-cache-1.example-7400"],
     [{ host: "::1", port: 7401 }, undefined, "node---1-7401"],
-  ])("names a node by where others reach it: %j, %j", (listen, advertise, name) => {
-    expect(nameByAddress(listen, advertise)).toBe(name);
-  });
+  ])(
+    "derives the name from the listen address %j and the advertised address %j",
+    (listen, advertise, name) => {
+      expect(nameByAddress(listen, advertise)).toBe(name);
+    },
+  );
 
-  test("makes a name of an address that is too long for one, and the same again", () => {
+  test("returns a valid, stable name for an overlong address", () => {
     const address = { host: "a".repeat(200), port: 7400 };
     const name = nameByAddress(LOOPBACK, address);
 
@@ -22,7 +25,7 @@ describe("nameByAddress", () => {
     expect(nameByAddress(LOOPBACK, { ...address, port: 7401 })).not.toBe(name);
   });
 
-  test("takes a new name each time where the port is new each time", () => {
+  test("returns a different name on each call when the port is 0", () => {
     const names = [1, 2].map(() => nameByAddress({ host: "127.0.0.1", port: 0 }, undefined));
 
     expect(new Set(names).size).toBe(2);

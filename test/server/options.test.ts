@@ -24,7 +24,7 @@ function refusal(options: unknown): CacheError {
 }
 
 describe("resolveNodeOptions", () => {
-  test("makes a founder on loopback of no options at all", () => {
+  test("defaults to founding a cluster on loopback", () => {
     expect(resolve()).toMatchObject({
       name: "node-1",
       listen: { host: "127.0.0.1", port: 7400 },
@@ -45,7 +45,7 @@ describe("resolveNodeOptions", () => {
     });
   });
 
-  test("takes an option that is undefined for one that is not given", () => {
+  test("treats an undefined option as omitted", () => {
     const names = Object.keys(resolve()).filter((name) => name !== "isFounder");
     const nothing = Object.fromEntries(
       ["join", "memory", "logger", "tls", ...names]
@@ -56,7 +56,7 @@ describe("resolveNodeOptions", () => {
     expect(resolve(nothing)).toEqual(resolve());
   });
 
-  test("reads texts as people write them", () => {
+  test("parses addresses, sizes and durations from strings", () => {
     const options = resolve({
       listen: "[::1]:0",
       join: "ringhold://a,b:7401",
@@ -179,7 +179,7 @@ describe("resolveNodeOptions", () => {
     ["listn", "did you mean listen?"],
     ["reads", "did you mean read?"],
     ["zzzzzz", "known are name, listen,"],
-  ])("answers the unknown name %s with %s", (name, hint) => {
+  ])("rejects the unknown option %s with the hint %s", (name, hint) => {
     expect(refusal({ [name]: 1 }).message).toContain(hint);
   });
 

@@ -37,13 +37,13 @@ describe("A secret file", () => {
     expect(readSecretFile(saved(bytes)).ring()).toEqual(SECRETS);
   });
 
-  test("is refused when a secret has letters of an old code page, which others would type differently", () => {
+  test("is refused when a secret has Latin-1 letters", () => {
     const file = saved(Buffer.from(SECRET_FILE, "latin1"));
 
     expect(() => readSecretFile(file)).toThrow(`${file} has a secret that is neither UTF-8 nor UTF-16`);
   });
 
-  test("may have such letters in its comments", () => {
+  test("is accepted when only a comment has Latin-1 letters", () => {
     const file = saved(Buffer.from(`# für alle\n${SECRETS[1]}\n`, "latin1"));
 
     expect(readSecretFile(file).ring()).toEqual([SECRETS[1]]);
@@ -57,7 +57,7 @@ describe("A users file", () => {
     expect(users.get("ada")?.grants.prefixes).toEqual(["straße:"]);
   });
 
-  test("is refused in an old code page, where a prefix would be another one", () => {
+  test("is refused when it is encoded as Latin-1", () => {
     const file = saved(Buffer.from(USERS_FILE, "latin1"));
 
     expect(() => readUsersFile(file)).toThrow(`${file}: it is neither UTF-8 nor UTF-16: save it as UTF-8`);
@@ -73,7 +73,7 @@ describe("A users file", () => {
 describe("Certificates", () => {
   const forms = Object.keys(savedForms(""));
 
-  test.each(forms)("serve with %s", (form) => {
+  test.each(forms)("are accepted from files with %s", (form) => {
     const file = (text: string, name: string) => saved(savedForms(text)[form]!, name);
     const files = {
       certFile: file(NODE_CERTIFICATE, "cert"),
@@ -88,13 +88,13 @@ describe("Certificates", () => {
     ["indented, as in a template string", (pem: string) => pem.replaceAll(/^/gm, "    ")],
     ["on one line, as in an environment variable", (pem: string) => pem.replaceAll("\n", "\\n")],
     ["as the bytes of a UTF-16 file", (pem: string) => Buffer.from(`\u{feff}${pem}`, "utf16le")],
-  ])("serve when a program gives them %s", (_how, form) => {
+  ])("are accepted when they are passed %s", (_how, form) => {
     const tls = { cert: form(NODE_CERTIFICATE), key: form(NODE_KEY), ca: form(AUTHORITY) };
 
     expect(checkTls(tls)).toBe(tls);
   });
 
-  test("in the binary form are refused with the way to convert them", () => {
+  test("in DER format are refused with a message that asks for PEM", () => {
     const binary = new X509Certificate(AUTHORITY).raw;
     const caFile = saved(binary, "ca.cer");
     const files = { certFile: saved(NODE_CERTIFICATE, "cert"), keyFile: saved(NODE_KEY, "key"), caFile };

@@ -91,7 +91,7 @@ describe("Driver", () => {
     ]);
   });
 
-  test("feeds what an effect causes after the effects of its step", () => {
+  test("queues an input caused by an effect until the step's other effects have run", () => {
     const { core, driver, ports, log } = setUp();
     ports.onReleased = () => {
       log.push("released");
@@ -152,7 +152,7 @@ describe("Driver", () => {
     driver.stop();
   });
 
-  test("tells the core of a stall once when the late beat follows the request", () => {
+  test("reports a stall once when both a request and the timer detect it", () => {
     const { core, driver, jump } = setUp();
     driver.start();
 
@@ -164,7 +164,7 @@ describe("Driver", () => {
     driver.stop();
   });
 
-  test("lets waiting input in between a stall that the beat notices and the overdue tick", () => {
+  test("handles waiting input before the overdue tick when its timer detects a stall", () => {
     const { core, driver, jump } = setUp();
     core.nextDeadlineMs = 95;
     driver.start();
@@ -211,7 +211,7 @@ describe("Driver", () => {
     driver.stop();
   });
 
-  test("holds ticks back anew when another stall follows", () => {
+  test("delays ticks again after a second stall", () => {
     const { core, driver, jump } = setUp();
     core.nextDeadlineMs = 10;
     driver.start();
@@ -261,7 +261,7 @@ describe("Driver", () => {
     expect(log).toEqual([]);
   });
 
-  test("treats a bug in the handling of a stall like any other", () => {
+  test("reports a fatal error and stops when the core throws on a stall", () => {
     const { core, driver, fatal, jump } = setUp();
     core.respond = ({ kind }) => {
       if (kind === "stall") throw new Error("bug");
@@ -276,7 +276,7 @@ describe("Driver", () => {
     expect(core.kinds).toEqual(["stall"]);
   });
 
-  test("ends when effects cause inputs without end", () => {
+  test("reports a fatal error when effects and inputs form an endless loop", () => {
     const { core, driver, ports, fatal } = setUp();
     ports.onEvent = () => {
       driver.feed(PING);

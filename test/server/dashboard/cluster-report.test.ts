@@ -60,7 +60,7 @@ function answer(name = "n2"): void {
 }
 
 describe("ClusterReports", () => {
-  test("asks who lives once for all pages that are open, and nobody before there is one", async () => {
+  test("since queries each live member once for concurrent requests, and none before the first", async () => {
     expect(asked).toEqual([]);
 
     const pages = [since(0), since(0), since(0)];
@@ -100,7 +100,7 @@ describe("ClusterReports", () => {
     expect(Object.values(lacking).reduce((sum, slots) => sum + slots)).toBe(gained);
   });
 
-  test("asks for what is new, and gives each page what it has not seen", async () => {
+  test("since fetches and returns only the samples after the given round", async () => {
     const first = since(0);
     answer();
     const { round } = await first;
@@ -117,7 +117,7 @@ describe("ClusterReports", () => {
     expect(await since(99)).toMatchObject({ isWhole: true });
   });
 
-  test("answers a page that has seen all as soon as there is more", async () => {
+  test("since waits for a change when the caller is up to date", async () => {
     const first = since(0);
     answer();
     const { round } = await first;
@@ -136,14 +136,14 @@ describe("ClusterReports", () => {
     expect((await next).members[1]?.liveness).toBe("suspect");
   });
 
-  test("shows a node under the name that it proved", async () => {
+  test("since lists a report under its sender's authenticated name", async () => {
     const report = since(0);
     answer("n1");
 
     expect((await report).nodes.map(({ id }) => id)).toEqual(["n1", "n2"]);
   });
 
-  test("goes on without a node that does not answer, and takes a late answer once", async () => {
+  test("since omits a silent node, and counts its late reply once", async () => {
     const { nodes } = await since(0);
     expect(nodes.map(({ id }) => id)).toEqual(["n1"]);
     nowMs += 1_000;
@@ -158,7 +158,7 @@ describe("ClusterReports", () => {
     ]);
   });
 
-  test("shows what a busy node said last, for a moment", async () => {
+  test("since keeps a silent node's last report for two rounds", async () => {
     const first = since(0);
     answer();
     await first;
@@ -171,7 +171,7 @@ describe("ClusterReports", () => {
     expect(seen).toEqual([true, true, false]);
   });
 
-  test("tells another node's page of this node", () => {
+  test("onPeerMessage answers askReport with this node's report", () => {
     reports.onPeerMessage(IDS[1]!, { kind: "askReport", sinceMs: 5 });
 
     expect(asked.map(({ to, message }) => [to, message.kind])).toEqual([["n2", "report"]]);

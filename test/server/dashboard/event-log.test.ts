@@ -6,7 +6,7 @@ import { EventLog } from "../../../src/server/dashboard/event-log.ts";
 const member = "n2" as MemberId;
 
 describe("EventLog", () => {
-  test("has what people want to know, in order, and nothing that happens with each call", () => {
+  test("since returns membership and overload events in order, without per-request events", () => {
     const journal = new EventLog();
     journal.note({ type: "memberLiveness", member, liveness: "alive", incarnation: 1, by: "" }, 0.5);
     journal.note({ type: "memberRingState", member, ringState: "active" }, 0.5);
@@ -24,7 +24,7 @@ describe("EventLog", () => {
     ]);
   });
 
-  test("tells of an outage, and of what the recovery from it lost", () => {
+  test("records an outage, and the data that its recovery lost", () => {
     const journal = new EventLog();
 
     journal.note({ type: "availability", isAvailable: false, slots: 16_384 }, 1);
@@ -62,7 +62,7 @@ describe("EventLog", () => {
     expect(journal.since(0).map(({ atMs }) => atMs)).toEqual([1, 60_001, 120_001]);
   });
 
-  test("forgets the oldest", () => {
+  test("drops the oldest events at its limit", () => {
     const journal = new EventLog();
     for (let ms = 0; ms <= JOURNAL_MAX + 5; ms++)
       journal.note({ type: "memberRingState", member, ringState: "active" }, ms);

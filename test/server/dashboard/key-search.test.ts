@@ -66,7 +66,7 @@ describe("KeySearch", () => {
     expect(asked.length).toBeLessThan(10);
   });
 
-  test("lists what is left, and says so, when some slots have no replica", async () => {
+  test("lists the reachable keys and reports a problem when some slots have no replica", async () => {
     const dead = ["n1", "n2", "n3"];
 
     const { keys, problem } = await searchOf({ dead }).search.find("few:");

@@ -24,7 +24,7 @@ function storeOf(slots: readonly (readonly (readonly [key: string, size: number 
   return found;
 }
 
-test("sampleKeyStats counts keys by how they begin, and leaves out what is deleted", () => {
+test("sampleKeyStats groups keys by prefix, and omits deleted keys", () => {
   const { store, owned } = storeOf([
     [
       ["user:1", 10],
@@ -52,7 +52,7 @@ test("sampleKeyStats counts keys by how they begin, and leaves out what is delet
   });
 });
 
-test("sampleKeyStats looks at a part of what is full, and tells of the whole", () => {
+test("sampleKeyStats extrapolates from a sample when the store is large", () => {
   const slots = Array.from({ length: 20 }, (_, slot) =>
     Array.from({ length: 10_000 }, (_, index) => [`user:${slot}.${index}`, 10] as const),
   );
@@ -64,6 +64,6 @@ test("sampleKeyStats looks at a part of what is full, and tells of the whole", (
   expect(found.looked).toBeLessThan(5_000);
 });
 
-test("sampleKeyStats finds nothing where a node owns nothing", () => {
+test("sampleKeyStats returns empty lists when the node owns no slots", () => {
   expect(sampleKeyStats([], storeOf([]).store, () => 0.5)).toEqual({ prefixes: [], largest: [] });
 });

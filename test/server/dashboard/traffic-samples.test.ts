@@ -9,7 +9,7 @@ const readings = (metrics: RequestMetrics): Readings => ({
 });
 
 describe("Samples", () => {
-  test("have what happened between two readings, to the call", () => {
+  test("count exactly the calls between two readings", () => {
     const [samples, metrics] = [new Samples(), new RequestMetrics()];
     metrics.observe("get", "ok", 0.2);
     samples.add(0, readings(metrics));
@@ -27,7 +27,7 @@ describe("Samples", () => {
     expect(samples.traffic.p99Ms).toBeGreaterThan(500);
   });
 
-  test("call no node slow at which clients wait for a lock, or for what another one loads", () => {
+  test("exclude waits for locks and loads from the latencies", () => {
     const [samples, metrics] = [new Samples(), new RequestMetrics()];
     samples.add(0, readings(metrics));
     metrics.observe("get", "ok", 0.2);
@@ -39,7 +39,7 @@ describe("Samples", () => {
     expect(samples.traffic.p99Ms).toBeLessThan(1);
   });
 
-  test("end when the clock has gone a step further, so that all nodes' samples end together", () => {
+  test("are due at multiples of the sample interval", () => {
     const [samples, metrics] = [new Samples(), new RequestMetrics()];
     expect(samples.isDue(SAMPLE_MS - 1)).toBe(true);
     samples.add(SAMPLE_MS - 1, readings(metrics));
@@ -47,7 +47,7 @@ describe("Samples", () => {
     expect([samples.isDue(SAMPLE_MS), samples.isDue(SAMPLE_MS - 0.5)]).toEqual([true, false]);
   });
 
-  test("of a quarter of an hour are kept", () => {
+  test("are dropped, oldest first, beyond SAMPLES_MAX", () => {
     const [samples, metrics] = [new Samples(), new RequestMetrics()];
     for (let step = 0; step < 2 * SAMPLES_MAX; step++) samples.add(step * SAMPLE_MS, readings(metrics));
 

@@ -64,7 +64,7 @@ function setUp() {
 }
 
 describe("ClientLinks", () => {
-  test("tells the core when a client comes, what it asks, and when it goes", () => {
+  test("passes a client's connection, requests and disconnection to the core", () => {
     const { inputs, open } = setUp();
 
     const link = open();
@@ -78,7 +78,7 @@ describe("ClientLinks", () => {
     ]);
   });
 
-  test("sends replies to the client they are for, and to nobody once it has gone", () => {
+  test("reply sends to the addressed client, and drops the reply after it disconnects", () => {
     const { clients, open } = setUp();
     const links = [open(), open()];
 
@@ -109,7 +109,7 @@ describe("ClientLinks", () => {
     expect(links.map(({ sent }) => sent)).toEqual([[news], [topology]]);
   });
 
-  test("gives values back that were written out", () => {
+  test("returns the buffers of large values for reuse once they are written", () => {
     const { clients, givenBack } = setUp();
     const handlers = clients.accept(new FakeLink("client", {}));
     const value = new Uint8Array(10_000);
@@ -120,7 +120,7 @@ describe("ClientLinks", () => {
     expect(givenBack).toEqual([value]);
   });
 
-  test("times a request from its arrival to its answer and counts how it ended", () => {
+  test("records each request's duration and outcome", () => {
     const { clients, open, passTime, page } = setUp();
     open().receive(get(1), get(2));
 
@@ -136,7 +136,7 @@ describe("ClientLinks", () => {
     expect(page()).toContain('ringhold_request_seconds_sum{kind="get"} 0.08\n');
   });
 
-  test("counts what is answered at once by what was asked, and not what a client only confirms", () => {
+  test("counts synchronous replies by request kind, and omits confirmations", () => {
     const { clients, core, open, page } = setUp();
     const link = open();
     core.feed = () => {
@@ -153,7 +153,7 @@ describe("ClientLinks", () => {
     expect(counted.map(([, kind]) => kind)).toEqual(["release", "invalidateAll"]);
   });
 
-  test("counts a write once that its client sends to all replicas, and takes none in another client's name", () => {
+  test("counts a fast-path write once, and refuses one with another client's ID", () => {
     const { clients, inputs, open, page } = setUp();
     const entry = {
       key: "k",
@@ -184,7 +184,7 @@ describe("ClientLinks", () => {
     expect(clients.inFlightCount).toBe(0);
   });
 
-  test("counts the reads that found something, and those that did not", () => {
+  test("counts read hits and misses", () => {
     const { clients, open, page } = setUp();
     open().receive(get(1), get(2), get(3));
     const got = { kind: "got", format: 1, value: new Uint8Array(0), version: 0, expiresAt: 0 } as const;
@@ -244,7 +244,7 @@ describe("ClientLinks", () => {
     expect(link.sent).toMatchObject([{ kind: "failed", id: 3, code: "ERR_TOO_LARGE", elsewhere: false }]);
   });
 
-  test("tells a client that knows it in one message that its requests were refused, and another one by one", () => {
+  test("sends one overloaded reply to a client that supports it, and separate failures to others", () => {
     const { clients, open, page } = setUp();
     const links = [open(["overloaded"]), open()];
 
@@ -260,7 +260,7 @@ describe("ClientLinks", () => {
     expect(page()).toContain('ringhold_requests_total{kind="get",outcome="ERR_OVERLOADED"} 4\n');
   });
 
-  test("refuses what would give one connection more than its share of unanswered requests, heartbeats excepted", () => {
+  test("refuses requests, except pings, at a connection's in-flight limit", () => {
     const { clients, inputs, open } = setUp();
     const link = open(["overloaded"]);
     for (let id = 0; id < CONNECTION_PENDING_MAX; id += 1_024)
@@ -274,7 +274,7 @@ describe("ClientLinks", () => {
     expect(clients.inFlightCount).toBe(CONNECTION_PENDING_MAX);
   });
 
-  test("keeps a connection to its share also when all its requests bear one id", () => {
+  test("enforces the in-flight limit even when all requests have the same ID", () => {
     const { inputs, open } = setUp();
     const link = open(["overloaded"]);
 

@@ -120,7 +120,7 @@ describe("PeerLinks", () => {
     expect(dials).toEqual([]);
   });
 
-  test("takes messages as said by the member that proved its identity on the link", () => {
+  test("attributes messages to the link's authenticated member", () => {
     const { accept, inputs } = setUp();
 
     accept(new FakeLink("peer", { id: "n3" })).receive(PING);
@@ -154,7 +154,7 @@ describe("PeerLinks", () => {
     expect(inputs.at(-1)).toEqual(down("n2"));
   });
 
-  test("cuts a silent member's links and dials again at once", async () => {
+  test("redial closes a member's links and dials again at once", async () => {
     const { links, accept, inputs, dials, ping } = setUp();
     ping();
     const link = new FakeLink("peer");
@@ -168,7 +168,7 @@ describe("PeerLinks", () => {
     expect(dials.map(({ address }) => address)).toEqual(["b:2", "b:2"]);
   });
 
-  test("has gossip go along on the link for data, both ways", () => {
+  test("sends and receives gossip on the data link", () => {
     const { accept, dials, gossip, inputs } = setUp();
     const link = accept(new FakeLink("peer"));
 
@@ -187,7 +187,7 @@ describe("PeerLinks", () => {
   test.each([
     ["data waits on the other", CAPABILITIES, 100_000],
     ["the other side is of an earlier build", [], 0],
-  ])("gives gossip a link of its own when %s", (_when, capabilities, bufferedBytes) => {
+  ])("dials a separate gossip link when %s", (_when, capabilities, bufferedBytes) => {
     const { accept, dials, gossip } = setUp();
     const link = accept(new FakeLink("peer", { capabilities }));
     link.bufferedBytes = bufferedBytes;
@@ -198,7 +198,7 @@ describe("PeerLinks", () => {
     expect(dials).toMatchObject([{ address: "b:2", path: "gossip" }]);
   });
 
-  test("gives gossip a link of its own when the member is silent, and cuts none", async () => {
+  test("redial opens a separate gossip link, and keeps the data link open", async () => {
     const { accept, dials, gossip, links } = setUp();
     const data = accept(new FakeLink("peer"));
 
@@ -232,7 +232,7 @@ describe("PeerLinks", () => {
   test.each([
     ["without a notice", []],
     ["with a notice", [GOSSIP]],
-  ])("turns an older process of a member away %s while a newer one is connected", (_, notices) => {
+  ])("rejects a member's older process %s while a newer one is connected", (_, notices) => {
     const { accept, inputs } = setUp("g1", notices[0]);
     accept(new FakeLink("peer", { generation: 2 }));
 
@@ -275,7 +275,7 @@ describe("PeerLinks", () => {
     expect(inputs).toEqual([up("n2", "gossip")]);
   });
 
-  test("belongs to the cluster of the member that first tells it its table, and hears nothing before", async () => {
+  test("adopts the cluster ID with a seed's first member table, and ignores earlier gossip", async () => {
     const { dials, inputs, links } = setUp("");
     const link = new FakeLink("gossip", { genesisId: "g7" });
     void links.dialSeed("s:1", "10.0.0.1");
@@ -291,7 +291,7 @@ describe("PeerLinks", () => {
     ]);
   });
 
-  test("cuts who turns out to be of another cluster", async () => {
+  test("closes a seed's link when this node has joined another cluster meanwhile", async () => {
     const { dials, inputs, links, self } = setUp("");
     const link = new FakeLink("gossip", { genesisId: "g7" });
     void links.dialSeed("s:1", "10.0.0.1");
@@ -315,7 +315,7 @@ describe("PeerLinks", () => {
     expect(inputs).toEqual([{ kind: "called", by }]);
   });
 
-  test("lets a node that does not know its cluster yet in", () => {
+  test("accepts a node that has no cluster ID yet", () => {
     const { accept } = setUp();
 
     const link = accept(new FakeLink("gossip", { genesisId: "" }));
@@ -343,7 +343,7 @@ describe("PeerLinks", () => {
     expect(inputs).toEqual([]);
   });
 
-  test("meets a node without a cluster, and opens no link to it", async () => {
+  test("dialSeed returns the identity of a node without a cluster, and closes the link", async () => {
     const { dials, links, inputs } = setUp("");
     const link = new FakeLink("gossip", { genesisId: "", capabilities: [] });
 
@@ -355,7 +355,7 @@ describe("PeerLinks", () => {
     expect(inputs).toEqual([]);
   });
 
-  test("leaves a cluster with all its links, and without what waited for them", async () => {
+  test("unlink closes all links and drops queued messages", async () => {
     const { accept, dials, inputs, links, ping } = setUp();
     const open = [accept(new FakeLink("peer", { id: "n3" })), accept(new FakeLink("gossip", { id: "n3" }))];
     ping();
@@ -411,7 +411,7 @@ describe("PeerLinks", () => {
     expect(inputs.slice(1)).toEqual([{ kind: "peer", from: "n2", message: PING }]);
   });
 
-  test("tells a member only what its version knows, and only on an open link", () => {
+  test("tell sends only on an open link to a member that supports the message", () => {
     const { accept, links } = setUp();
     const message = { kind: "redisAddress", address: "d:1" } as const;
     expect(links.tell(N2, message)).toBe(false);
@@ -428,7 +428,7 @@ describe("PeerLinks", () => {
   test.each<[string, Change]>([
     ["a put", { type: "put", value: undefined, format: 0, expiresAt: 0, condition: "none", ifVersion: 0 }],
     ["an increment of integers only", { type: "increment", by: 1, ttlMs: 0, integersOnly: true }],
-  ])("sends %s back that the member's version does not know", (_name, change) => {
+  ])("send fails the forwarding of %s when the member does not support it", (_name, change) => {
     const { accept, links, inputs } = setUp();
     const old = accept(new FakeLink("peer", { capabilities: [] }));
     const rest = {

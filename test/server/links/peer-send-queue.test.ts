@@ -62,7 +62,7 @@ afterEach(() => {
 });
 
 describe("PeerSendQueue", () => {
-  test("dials once for the first send and sends what waited when the link is there", async () => {
+  test("send dials once, and delivers queued messages when the link opens", async () => {
     const { channel, dials } = setUp();
     const link = new FakeLink("peer");
 
@@ -76,7 +76,7 @@ describe("PeerSendQueue", () => {
     expect(link.sent).toEqual([ping(1), ping(2)]);
   });
 
-  test("tells a node of an earlier build the plain value", () => {
+  test("send strips entry metadata for a node of an older release", () => {
     const { channel } = setUp();
     const [earlier, present] = [new FakeLink("peer", { capabilities: [] }), new FakeLink("peer")];
     const message = replicate(0);
@@ -103,7 +103,7 @@ describe("PeerSendQueue", () => {
     expect(dials).toHaveLength(0);
   });
 
-  test("pauses from 50 ms to 2 s between attempts that fail, while something waits", async () => {
+  test("doubles the delay between failed dials from 50 ms to 1 s while messages are queued", async () => {
     const { channel, dials } = setUp();
     const attemptsAt: number[] = [];
     const start = performance.now();
@@ -122,7 +122,7 @@ describe("PeerSendQueue", () => {
     expect(pauses.slice(5).every((pause) => pause === 1_000)).toBe(true);
   });
 
-  test("dials to the address it was told last", async () => {
+  test("redials the most recently given address", async () => {
     const { channel, dials } = setUp();
 
     channel.send(ping(1), "a:1");
@@ -136,34 +136,37 @@ describe("PeerSendQueue", () => {
   test.each([
     [1_000, "lasted", 51],
     [999, "was lost at once", 801],
-  ])("after a link that was open for %d ms (%s) pauses %d ms", async (openMs, _verdict, pauseMs) => {
-    const { channel, dials } = setUp();
-    channel.send(ping(1), "a:1");
-    for (let attempt = 0; attempt < 4; attempt++) {
-      dials.at(-1)!.fail(new Error("refused"));
-      await vi.advanceTimersByTimeAsync(401);
-    }
-    expect(dials).toHaveLength(5);
-    const link = new FakeLink("peer");
-    channel.add(link);
-    dials.at(-1)!.succeed();
-    await vi.advanceTimersByTimeAsync(openMs);
+  ])(
+    "after a link that was open for %d ms (%s), waits %d ms to redial",
+    async (openMs, _verdict, pauseMs) => {
+      const { channel, dials } = setUp();
+      channel.send(ping(1), "a:1");
+      for (let attempt = 0; attempt < 4; attempt++) {
+        dials.at(-1)!.fail(new Error("refused"));
+        await vi.advanceTimersByTimeAsync(401);
+      }
+      expect(dials).toHaveLength(5);
+      const link = new FakeLink("peer");
+      channel.add(link);
+      dials.at(-1)!.succeed();
+      await vi.advanceTimersByTimeAsync(openMs);
 
-    channel.remove(link);
-    channel.send(ping(2), "a:1");
-    if (openMs >= 1_000) {
-      expect(dials).toHaveLength(6);
-      dials.at(-1)!.fail(new Error("refused"));
-    }
-    const countBefore = dials.length;
-    await vi.advanceTimersByTimeAsync(pauseMs - 2);
-    expect(dials).toHaveLength(countBefore);
-    await vi.advanceTimersByTimeAsync(2);
+      channel.remove(link);
+      channel.send(ping(2), "a:1");
+      if (openMs >= 1_000) {
+        expect(dials).toHaveLength(6);
+        dials.at(-1)!.fail(new Error("refused"));
+      }
+      const countBefore = dials.length;
+      await vi.advanceTimersByTimeAsync(pauseMs - 2);
+      expect(dials).toHaveLength(countBefore);
+      await vi.advanceTimersByTimeAsync(2);
 
-    expect(dials).toHaveLength(countBefore + 1);
-  });
+      expect(dials).toHaveLength(countBefore + 1);
+    },
+  );
 
-  test("drops what waited for two seconds and stops dialling for it", async () => {
+  test("drops a message that was queued for two seconds, and stops dialling", async () => {
     const { channel, dials, droppedCount } = setUp();
     channel.send(ping(1), "a:1");
 
@@ -177,7 +180,7 @@ describe("PeerSendQueue", () => {
     expect(dials.length).toBe(6);
   });
 
-  test("drops the oldest messages beyond its count", async () => {
+  test("drops the oldest messages at the count limit", async () => {
     const { channel, droppedCount } = setUp();
     const link = new FakeLink("peer");
 
@@ -190,7 +193,7 @@ describe("PeerSendQueue", () => {
     expect(link.sent[0]).toEqual(ping(2));
   });
 
-  test("drops the oldest messages beyond its bytes, but keeps a single large one", () => {
+  test("drops the oldest messages at the byte limit, but keeps a single large one", () => {
     const { channel, droppedCount } = setUp();
     const link = new FakeLink("peer");
     const large = replicate(CHANNEL_LIMITS.bytesMax + 1);
@@ -207,7 +210,7 @@ describe("PeerSendQueue", () => {
     expect(link.sent).toEqual([large]);
   });
 
-  test("dials at once when told to, but not twice at a time", async () => {
+  test("dialNow skips the back-off, but starts no second concurrent dial", async () => {
     const { channel, dials } = setUp();
     channel.send(ping(1), "a:1");
     dials[0]!.fail(new Error("refused"));
@@ -219,7 +222,7 @@ describe("PeerSendQueue", () => {
     expect(dials).toHaveLength(2);
   });
 
-  test("counts a dial after which no link is there as failed", async () => {
+  test("redials when a successful dial left no open link", async () => {
     const { channel, dials } = setUp();
 
     channel.send(ping(1), "a:1");
@@ -230,7 +233,7 @@ describe("PeerSendQueue", () => {
     expect(dials).toHaveLength(2);
   });
 
-  test("gives up what waits and dials no more once closed", async () => {
+  test("close drops queued messages and stops dialling", async () => {
     const { channel, dials, droppedCount } = setUp();
     channel.send(ping(1), "a:1");
 

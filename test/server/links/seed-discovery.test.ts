@@ -83,13 +83,13 @@ describe("SeedDiscovery", () => {
     expect(seedDiscovery.problems.get("later:7400")?.message).toBe("later: no address is known");
   });
 
-  test("is content with one kind of address where the node listens on one only", async () => {
+  test("treats a dual-stack name as answered when its node listens on only one address family", async () => {
     const { look } = setUp({ "10.0.0.2:7400": B });
 
     expect(await look("both:7400")).toEqual([{ at: "both:7400", met: [B], hasSelf: false, isWhole: true }]);
   });
 
-  test("calls an address once that several names have", async () => {
+  test("dials an address once when several seeds resolve to it", async () => {
     const { look, called } = setUp({ "10.0.0.1:7401": B });
 
     await look("first:7401", "10.0.0.1:7401");
@@ -97,7 +97,7 @@ describe("SeedDiscovery", () => {
     expect(called).toEqual(["10.0.0.1:7401"]);
   });
 
-  test("knows itself by its address and by the name of its machine, without a call", async () => {
+  test("recognises its own address and host name without dialling", async () => {
     const { look, called } = setUp();
 
     const sights = await look("10.0.0.1:7400", `${hostname()}:7400`);
@@ -109,7 +109,7 @@ describe("SeedDiscovery", () => {
     expect(called).toEqual([]);
   });
 
-  test("does not call members that it is in touch with", async () => {
+  test("does not dial known live members", async () => {
     const live = new Map([["10.0.0.2:7400", introductionOf("b", "g")]]);
     const { look, called } = setUp(
       { "10.0.0.3:7400": introductionOf("c", "g"), "10.0.0.1:7400": undefined },

@@ -35,7 +35,7 @@ describe("describe", () => {
     },
   );
 
-  test("names different counters with different help, so that no metric has two heads", () => {
+  test("gives events that share a counter the same help text", () => {
     const helps = new Map<string, string>();
     for (const event of Object.values(ONE_EVENT_OF_EACH_TYPE)) {
       const { counter, help } = describeEvent(event);
@@ -75,7 +75,7 @@ describe("describe", () => {
 });
 
 describe("EventRecorder", () => {
-  test("logs an event's fields as facts, counts it and tells the listener", () => {
+  test("record logs the event's fields, counts it and notifies the listener", () => {
     const { logger, lines } = recordingLogger();
     const told: NodeEvent[] = [];
     const fold = new EventRecorder(logger, (event) => told.push(event));
@@ -89,7 +89,7 @@ describe("EventRecorder", () => {
     expect(counters(fold)).toContain('ringhold_hints_dropped_total{reason="overflow"} 8\n');
   });
 
-  test("adds facts that the core does not know to the log line only", () => {
+  test("record adds extra fields to the log line", () => {
     const { logger, lines } = recordingLogger();
 
     new EventRecorder(logger).record(ONE_EVENT_OF_EACH_TYPE.waitingForSeeds, {
@@ -142,7 +142,7 @@ describe("metricsPage", () => {
     loopLateMsMax: 12,
   };
 
-  test("is well-formed: one head per metric, right before its samples, and numbers only", () => {
+  test("writes one header per metric, directly before its numeric samples", () => {
     const events = new EventRecorder(recordingLogger().logger);
     for (const event of Object.values(ONE_EVENT_OF_EACH_TYPE)) events.record(event);
     const requests = new RequestMetrics();
@@ -163,7 +163,7 @@ describe("metricsPage", () => {
     }
   });
 
-  test("shows the status, the shell's counts and the process", () => {
+  test("includes status, connection and process metrics", () => {
     const events = new EventRecorder(recordingLogger().logger);
     const page = metricsPage({ events, requests: new RequestMetrics() }, aStatus({ isSafe: false }), shell);
 

@@ -4,7 +4,7 @@ import { HotKeys } from "../../../src/server/observability/hot-keys.ts";
 import { MetricWriter } from "../../../src/server/observability/metric-writer.ts";
 
 describe("HotKeys", () => {
-  test("finds the keys that many reads go to, among any number of others", () => {
+  test("top returns the most-read keys and their shares among 100,000 others", () => {
     const keys = new HotKeys();
     const prng = new Prng(1);
     for (let read = 0; read < 1_000_000; read++) {
@@ -20,7 +20,7 @@ describe("HotKeys", () => {
     expect(others).toEqual([]);
   });
 
-  test("forgets what was busy once", () => {
+  test("top drops a key that is no longer read", () => {
     const keys = new HotKeys();
     for (let read = 0; read < 100_000; read++) keys.read("before");
     for (let read = 0; read < 5_000_000; read++) keys.read("now");
@@ -28,7 +28,7 @@ describe("HotKeys", () => {
     expect(keys.top().map(([key]) => key)).toEqual(["now"]);
   });
 
-  test("shows keys as text, whatever is in them", () => {
+  test("write escapes quotes and line breaks in keys", () => {
     const keys = new HotKeys();
     const writer = new MetricWriter();
     for (let read = 0; read < 64; read++) keys.read('a"b\n');

@@ -149,7 +149,7 @@ describe("servePages", () => {
     expect(await ask(port, "/status", { method: "POST" })).toMatchObject({ status: 405 });
   });
 
-  test("asks for the secret where there is one, but for the three probes", async () => {
+  test("requires the secret on every path except the three health probes", async () => {
     const port = await listen({ secret: SECRET });
 
     for (const path of ["/healthz", "/readyz", "/safez"]) {
@@ -170,7 +170,7 @@ describe("servePages", () => {
     ["more than the secret", `Bearer ${Buffer.from(`${SECRET}x`).toString("latin1")}`, 401],
     ["nothing", "Bearer ", 401],
     ["another scheme", "Basic YTpi", 401],
-  ])("takes %s for what it is", async (_what, authorization, status) => {
+  ])("authorizes only the exact secret when given %s", async (_what, authorization, status) => {
     const port = await listen({ secret: SECRET });
 
     expect((await ask(port, "/status", { headers: { authorization } })).status).toBe(status);
@@ -203,7 +203,7 @@ describe("servePages", () => {
     ["http://localhost/client", 404],
     ["http://example.com/status", 403],
     ["http://example.com/healthz", 200],
-  ])("answers a request that names %s as a proxy's clients do with %d", async (path, status) => {
+  ])("answers the absolute request target %s with %d", async (path, status) => {
     const port = await listen();
 
     expect((await ask(port, path)).status).toBe(status);
@@ -236,7 +236,7 @@ describe("servePages", () => {
     expect(sockets.map(({ timeout }) => timeout)).toEqual([2_500]);
   });
 
-  test("refuses large headers and garbage, and goes on", async () => {
+  test("refuses oversized headers and malformed requests, and keeps serving", async () => {
     const port = await listen();
 
     expect(await converse(port, `GET / HTTP/1.1\r\nhost: a\r\nx: ${"y".repeat(9_000)}\r\n\r\n`)).toContain(
@@ -319,34 +319,31 @@ describe("createHttpServer", () => {
     ["/status", "GET"],
     ["/healthz", "GET"],
     ["/status", "POST"],
-  ])(
-    "counts a wrong secret that comes with %s (%s), where the answer tells whether it was right",
-    async (path, method) => {
-      let wrong = 0;
-      const port = await listen({ secret: SECRET, onWrong: () => wrong++ });
-      const bearer = (text: string) => ({ authorization: `Bearer ${Buffer.from(text).toString("latin1")}` });
+  ])("counts a wrong secret on %s (%s), and closes the connection", async (path, method) => {
+    let wrong = 0;
+    const port = await listen({ secret: SECRET, onWrong: () => wrong++ });
+    const bearer = (text: string) => ({ authorization: `Bearer ${Buffer.from(text).toString("latin1")}` });
 
-      const right = await ask(port, path, {
-        method,
-        headers: { ...bearer(SECRET), connection: "keep-alive" },
-      });
-      const guessed = await ask(port, path, {
-        method,
-        headers: { ...bearer("a guess"), connection: "keep-alive" },
-      });
+    const right = await ask(port, path, {
+      method,
+      headers: { ...bearer(SECRET), connection: "keep-alive" },
+    });
+    const guessed = await ask(port, path, {
+      method,
+      headers: { ...bearer("a guess"), connection: "keep-alive" },
+    });
 
-      expect([right, guessed].map(({ headers }) => headers.connection)).toEqual(["keep-alive", "close"]);
-      expect(wrong).toBe(1);
-    },
-  );
+    expect([right, guessed].map(({ headers }) => headers.connection)).toEqual(["keep-alive", "close"]);
+    expect(wrong).toBe(1);
+  });
 
-  test("refuses requests that name an origin, as the links do", async () => {
+  test("returns 403 for a request with an Origin header", async () => {
     const port = await listen();
 
     expect((await ask(port, "/status", { headers: { origin: "https://example.com" } })).status).toBe(403);
   });
 
-  test("shows what it knows without a secret to who names this machine only, and that it lives to everybody", async () => {
+  test("without a secret, returns 403 for a foreign Host header, except on /healthz", async () => {
     const port = await listen();
     const statusFor = async (path: string, host: string) =>
       (await ask(port, path, { headers: { host } })).status;
@@ -359,7 +356,7 @@ describe("createHttpServer", () => {
   });
 });
 
-describe("The page for browsers", () => {
+describe("The dashboard", () => {
   const sources: PageSources = {
     cluster: async (round) => JSON.stringify({ round }),
     key: async (key) => ({ key, slot: 1, replicas: ["n1"], outcome: "absent" }),
@@ -367,7 +364,7 @@ describe("The page for browsers", () => {
   };
   const pages = { browser: (request: PageRequest) => pageAnswer(request, sources) };
 
-  test("is one file that may ask its own node, and nobody else", async () => {
+  test("is one self-contained page whose content security policy allows only its own node", async () => {
     const { status, headers, body } = await ask(await listen({ pages }), "/");
 
     expect(status).toBe(200);
@@ -381,7 +378,7 @@ describe("The page for browsers", () => {
     expect(body).not.toMatch(/(?:src|href)="(?!data:)/);
   });
 
-  test("gets its answers", async () => {
+  test("serves cluster, key and search data, and returns 400 for invalid parameters", async () => {
     const port = await listen({ pages });
 
     expect(await ask(port, "/page/cluster?since=7")).toMatchObject({ status: 200, body: '{"round":7}\n' });
@@ -404,7 +401,7 @@ describe("The page for browsers", () => {
     expect((await ask(port, "/", { headers: { host: "somewhere.example" } })).status).toBe(403);
   });
 
-  test("asks for the secret where there is one", async () => {
+  test("returns 401 without the secret when the node has one", async () => {
     const port = await listen({ pages, secret: SECRET });
     const login = `Basic ${Buffer.from(`:${SECRET}`).toString("base64")}`;
 

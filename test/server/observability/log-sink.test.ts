@@ -41,7 +41,7 @@ describe("LogSink", () => {
     expect(file.text).toBe("one\n");
   });
 
-  test("keeps the order and the whole of lines that were taken in part", () => {
+  test("keeps lines complete and in order after partial writes", () => {
     const { file, sink } = newSink();
     file.room = 6;
     for (const line of ["one\n", "two\n", "three\n"]) sink.write(line);
@@ -55,7 +55,7 @@ describe("LogSink", () => {
     expect(file.text).toBe("one\ntwo\nthree\nfour\nfive\n");
   });
 
-  test("goes on within a second when there are no new lines", () => {
+  test("retries a blocked line within a second, even without new lines", () => {
     const { file, sink } = newSink();
     file.room = 0;
     sink.write("last\n");
@@ -91,7 +91,7 @@ describe("LogSink", () => {
     expect(file.text.slice(60_000)).toBe("2 missing\n");
   });
 
-  test("writes a line that is longer than all that may wait", () => {
+  test("writes a line that is longer than its buffer", () => {
     const { file, sink } = newSink();
 
     sink.write("x".repeat(100_000));

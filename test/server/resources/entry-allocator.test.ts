@@ -30,7 +30,7 @@ function limitsOn(files: Readonly<Record<string, string>>): readonly MemoryLimit
 const MACHINE = { of: "machine", bytes: 8_192_000, usedBytes: 2_048_000 };
 
 describe("memoryLimits", () => {
-  test("is the machine's where nothing else is limited, and nothing where there are no such files", () => {
+  test("returns the machine's memory when there is no other limit, and nothing without /proc", () => {
     expect(limitsOn({})).toEqual([MACHINE]);
     expect(memoryLimits(() => "")).toEqual([]);
   });
@@ -68,7 +68,7 @@ describe("memoryLimits", () => {
     expect(limitsOn(files)).toEqual([{ of: "container", bytes: 1_000_000, usedBytes: 450_000 }, MACHINE]);
   });
 
-  test("takes the largest number of version 1 for no limit", () => {
+  test("treats the maximum value of cgroup v1 as unlimited", () => {
     const files = {
       "/proc/self/cgroup": "4:memory:/\n",
       "/sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
@@ -132,7 +132,7 @@ describe("entryAllocator", () => {
     expect(warnings).toEqual([{ limit: container(512, 435)[0] }]);
   });
 
-  test("gives none where the system refuses it without a limit that it tells of", () => {
+  test("returns undefined and warns when allocation fails without a known limit", () => {
     const { logger, warnings } = recordingLogger();
 
     expect(

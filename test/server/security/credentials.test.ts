@@ -13,7 +13,7 @@ afterEach(() => {
 });
 
 describe("Credentials", () => {
-  test("take in a file that changes between their making and their start", async () => {
+  test("reloads a file that changed between construction and start", async () => {
     const secretFile = join(folder, "secret");
     writeFileSync(secretFile, "the first secret of all\n");
     const sources = { secret: undefined, secretFile, usersFile: undefined, tls: undefined };

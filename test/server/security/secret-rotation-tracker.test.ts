@@ -13,7 +13,7 @@ function sharingOf(told: Readonly<Record<string, readonly string[]>>): SecretRot
 }
 
 describe("SecretRotationTracker", () => {
-  test("names nobody while all have the same secrets", () => {
+  test("status lists no member as behind when all have the same secrets", () => {
     expect(sharingOf({ n2: ["a", "b"], n3: ["a", "b"] }).status(["a", "b"], MEMBERS)).toEqual({
       inUse: "a",
       accepted: ["a", "b"],
@@ -25,25 +25,25 @@ describe("SecretRotationTracker", () => {
     ["has not installed the new one", ["old"], ["old", "new"], "does not accept new"],
     ["does not use the new one", ["old", "new"], ["new", "old"], "uses old and not new"],
     ["has not removed the old one", ["new", "old"], ["new"], "still accepts old"],
-  ])("names the member that %s", (_name, laggard, others, difference) => {
+  ])("status lists a member as behind that %s", (_name, laggard, others, difference) => {
     const { behind } = sharingOf({ n2: others, n3: laggard }).status(others, MEMBERS);
 
     expect(behind).toEqual([{ member: "n3", difference }]);
   });
 
-  test("names the node itself when it is the one that is behind", () => {
+  test("status lists this node when it differs from the majority", () => {
     const { behind } = sharingOf({ n2: ["new"], n3: ["new"] }).status(["old"], MEMBERS);
 
     expect(behind).toEqual([{ member: "n1", difference: "does not accept new" }]);
   });
 
-  test("names those that differ from itself when there is no majority", () => {
+  test("status lists the members that differ from this node when there is no majority", () => {
     const { behind } = sharingOf({ n2: ["b"] }).status(["a"], alive("n1", "n2"));
 
     expect(behind.map(({ member }) => member)).toEqual(["n2"]);
   });
 
-  test("forgets what members said that are gone", () => {
+  test("status forgets the secrets of a dead member", () => {
     const sharing = sharingOf({ n2: ["a"], n3: ["b"] });
 
     const dead = { id: ID("n3"), liveness: "dead" } as const;
@@ -51,7 +51,7 @@ describe("SecretRotationTracker", () => {
     expect(sharing.status(["a"], MEMBERS).behind).toEqual([]);
   });
 
-  test("goes on naming a member that lags after it was suspected for a moment", () => {
+  test("status still lists a lagging member after it was briefly suspected", () => {
     const sharing = sharingOf({ n2: ["new"], n3: ["old"] });
     const ids = () => sharing.status(["new"], MEMBERS).behind.map(({ member }) => member);
     expect(ids()).toEqual(["n3"]);
