@@ -5,7 +5,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Cache, connect } from "../src/index.ts";
-import { LocalCluster, type LocalClusterOptions } from "../src/local/local-cluster.ts";
+import type { LocalClusterOptions } from "../src/local/cluster-options.ts";
+import { LocalCluster } from "../src/local/local-cluster.ts";
 
 /** Options for the client that connects to the temporary cluster. */
 export interface SessionClientOptions {

@@ -5,7 +5,7 @@
 
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
-import type { AssignedPorts, LocalNetwork } from "../local/local-cluster.ts";
+import type { AssignedPorts, LocalNetwork } from "../local/cluster-options.ts";
 import { DelayLine } from "./delay-line.ts";
 import { dialerName } from "./dialer-name.ts";
 import { CLIENT, NetworkFaults } from "./network-faults.ts";

@@ -2,7 +2,8 @@
 
 import { CacheError } from "../base/errors.ts";
 import type { NodeStatus } from "../core/status.ts";
-import { LocalCluster, type LocalNode } from "../local/local-cluster.ts";
+import type { LocalNode } from "../local/cluster-record.ts";
+import { LocalCluster } from "../local/local-cluster.ts";
 import type { ProcessTable } from "../local/process-table.ts";
 import type { StateDirectory } from "../local/state-directory.ts";
 import type { IsolatedFrom } from "./network-faults.ts";
