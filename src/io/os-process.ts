@@ -36,10 +36,12 @@ export async function processStateAsync(identity: ProcessIdentity): Promise<Proc
   return stateFrom(identity, await reader.readAsync(identity.pid));
 }
 
-function stateFrom(identity: ProcessIdentity, info: ProcessInfo | undefined): ProcessState {
+/** The state of the identified process, given what the system reports about its PID. */
+export function stateFrom(identity: ProcessIdentity, info: ProcessInfo | undefined): ProcessState {
   if (info === undefined) return "gone";
-  if (identity.startTime !== "" && info.startTime !== identity.startTime) return "gone";
-  return info.state;
+  // A failed lookup is no evidence that the PID was reused.
+  const areKnown = identity.startTime !== "" && info.startTime !== "";
+  return areKnown && info.startTime !== identity.startTime ? "gone" : info.state;
 }
 
 /** Signals the process unless its PID has been reused. Returns whether it was signalled. */

@@ -15,6 +15,7 @@ const RUN_MS_MAX = 15_000;
 export type ProcessState = "running" | "paused" | "gone";
 
 export interface ProcessInfo {
+  /** "" if the lookup failed. */
   readonly startTime: string;
   readonly state: ProcessState;
 }
@@ -69,7 +70,7 @@ export function processReader(system: OperatingSystem): ProcessReader {
 
 function lookupOn(system: OperatingSystem): (pid: number) => Lookup {
   if (system.platform === "linux") return readLinuxInfo;
-  return system.platform === "win32" ? windowsLookup(system) : psLookup;
+  return system.platform === "win32" ? windowsLookup(system) : (pid) => psLookup(pid, system);
 }
 
 /** Parses /proc/PID/stat (proc(5)), counting fields from the last ")": the name may contain anything. */
@@ -85,15 +86,17 @@ function readLinuxInfo(pid: number): ProcessInfo | undefined {
   }
 }
 
-function psLookup(pid: number): Lookup {
+function psLookup(pid: number, system: OperatingSystem): Lookup {
   const args = ["-o", "state=", "-o", "lstart=", "-p", String(pid)];
+  const parse = (line: string): ProcessInfo | undefined =>
+    line === "" && !system.exists(pid) ? undefined : parsePsLine(line);
   // `ps` prints the start time in the caller's time zone and language, which differ between terminals.
-  return { program: "ps", args, variables: { TZ: "UTC", LC_ALL: "C" }, parse: parsePsLine };
+  return { program: "ps", args, variables: { TZ: "UTC", LC_ALL: "C" }, parse };
 }
 
-function parsePsLine(line: string): ProcessInfo | undefined {
+function parsePsLine(line: string): ProcessInfo {
   const [letters = "", ...start] = line.split(/\s+/);
-  return line === "" ? undefined : { startTime: start.join(" "), state: stateOfLetter(letters[0] ?? "") };
+  return { startTime: start.join(" "), state: stateOfLetter(letters[0] ?? "") };
 }
 
 /** Remembers the start time of a process while it is being polled, because PowerShell is slow to start. */
@@ -102,8 +105,9 @@ function windowsLookup(system: OperatingSystem): (pid: number) => Lookup {
   return (pid) => {
     for (const [each, { startTime, seenMs }] of known) {
       const isSame = system.nowMs() - seenMs <= SAME_PROCESS_MS && system.exists(each);
-      if (isSame) known.set(each, { startTime, seenMs: system.nowMs() });
-      else known.delete(each);
+      if (!isSame) known.delete(each);
+      // A failed lookup expires, and is then repeated.
+      else if (startTime !== "") known.set(each, { startTime, seenMs: system.nowMs() });
     }
     // The PID may come from a file, and becomes part of a script.
     if (!Number.isInteger(pid) || !system.exists(pid)) return undefined;
@@ -112,8 +116,9 @@ function windowsLookup(system: OperatingSystem): (pid: number) => Lookup {
       return { startTime, state: "running" };
     };
     const remembered = known.get(pid);
-    if (remembered !== undefined) return parse(remembered.startTime);
-    const script = `(Get-Process -Id ${pid}).StartTime.ToFileTimeUtc()`;
+    if (remembered !== undefined) return { startTime: remembered.startTime, state: "running" };
+    // A system process that has reused the PID hides its start time, which must not look like a failure.
+    const script = `Get-Process -Id ${pid} | % { if ($_.StartTime) { $_.StartTime.ToFileTimeUtc() } else { 'hidden' } }`;
     return { program: "powershell.exe", args: ["-NoProfile", "-NonInteractive", "-Command", script], parse };
   };
 }

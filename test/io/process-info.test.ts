@@ -1,6 +1,7 @@
 // The macOS and Windows ways to identify a process, with the operating system injected.
 
 import { expect, onTestFinished, test, vi } from "vitest";
+import { stateFrom } from "../../src/io/os-process.ts";
 import { processReader, THIS_SYSTEM } from "../../src/io/process-info.ts";
 
 function windows() {
@@ -68,4 +69,23 @@ test("readAsync on macOS agrees with read, and lets the event loop run", {
 
   expect(onTurn).toHaveBeenCalled();
   expect(found).toEqual([{ state: "running", startTime: read(process.pid)!.startTime }, undefined]);
+});
+
+test.each(["win32", "darwin"] as const)(
+  "stateFrom on %s reports a live process as running when the lookup fails",
+  (platform) => {
+    const { read } = processReader({ ...THIS_SYSTEM, platform, run: () => "" });
+
+    expect(stateFrom({ pid: process.pid, startTime: "100" }, read(process.pid))).toBe("running");
+  },
+);
+
+test("processReader on Windows repeats a failed lookup while the process is polled", () => {
+  const { machine, run, read } = windows();
+  run.mockReturnValueOnce("");
+
+  for (; machine.nowMs < 60_000; machine.nowMs += 500) read(7);
+
+  expect(read(7)?.startTime).toBe("100");
+  expect(run).toHaveBeenCalledTimes(2);
 });
