@@ -2,6 +2,7 @@
 
 import { constants } from "node:os";
 import { monotonicMs } from "../../io/clock.ts";
+import { exitBySignal } from "../../io/exit-by-signal.ts";
 import { QuietExit } from "../errors.ts";
 
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
@@ -70,7 +71,7 @@ export async function withInterruptHandler<T>(work: () => Promise<T>, handler: (
   const stopListening = onSignals(STOP_SIGNALS, (name) => {
     handler();
     stopListening();
-    process.kill(process.pid, name);
+    exitBySignal(name);
   });
   try {
     return await work();

@@ -3,8 +3,8 @@
 // caches stay open meanwhile and fail over to other nodes. An application that handles the signal must call
 // `cache.close()` itself.
 
-import { constants } from "node:os";
 import { monotonicMs } from "../../io/clock.ts";
+import { exitBySignal } from "../../io/exit-by-signal.ts";
 import type { RunningServer } from "../../server/node.ts";
 
 const SIGNALS = ["SIGTERM", "SIGINT"] as const;
@@ -49,7 +49,6 @@ export async function stopAndExit(
 
 function raise(signal: NodeJS.Signals): void {
   // A process that a signal ends emits no `exit`.
-  process.removeAllListeners("exit").removeAllListeners(signal).kill(process.pid, signal);
-  // The signal just sent normally ends the process. But PID 1 in a container ignores it, so exit explicitly.
-  process.exit(128 + constants.signals[signal]);
+  process.removeAllListeners("exit").removeAllListeners(signal);
+  exitBySignal(signal);
 }
