@@ -1,4 +1,6 @@
 // Tests the election of the process that hosts a local cache. All candidates run in this process.
+// Windows has no Unix socket paths, and elects with a named pipe.
+// @module-tag posix
 
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { createServer, type Server } from "node:net";

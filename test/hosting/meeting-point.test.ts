@@ -2,7 +2,7 @@
 // Windows pipe is a socket file in the working directory.
 // @module-tag linux
 
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
@@ -53,6 +53,19 @@ describe.each(["linux", "darwin", "win32"] as const)("On %s", (platform) => {
     expect(readdirSync(".").some((name) => name.startsWith("\\\\.\\pipe\\ringhold-"))).toBe(
       platform === "win32",
     );
+  });
+
+  test("waitUntil names ENOSPC when the temp folder is full", async () => {
+    const { secretFile } = newPoint();
+    // Reading /dev/full never ends.
+    const read = vi.spyOn(MeetingPoint.prototype, "readSecret").mockReturnValue("");
+    onTestFinished(() => read.mockRestore());
+    for (const file of [secretFile, `${secretFile}.${process.pid}`]) symlinkSync("/dev/full", file);
+
+    const problem = await attach().waitUntil("ready", 20_000);
+    rmSync(secretFile);
+
+    expect(String(problem)).toContain(`Cannot write to ${dirname(secretFile)} (ENOSPC)`);
   });
 
   test("the host answers no challenge that is longer than 4 KiB", async () => {

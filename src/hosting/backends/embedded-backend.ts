@@ -20,6 +20,7 @@ import {
   START_MS_MAX,
 } from "../backend.ts";
 import { applicationOf, isTestRun } from "../channel/application-identity.ts";
+import { absolutePath } from "../channel/canonical-path.ts";
 import { credentialsOf } from "../channel/host-keys.ts";
 import { ApplicationLog } from "../user/application-log.ts";
 import { HostAttachment } from "../user/host-attachment.ts";
@@ -145,7 +146,7 @@ function portable({ logger: _logger, logLevel: _level, ...options }: NodeOptions
   const { data, secretFile, usersFile, tls } = options;
   return {
     ...options,
-    data: data && resolve(data),
+    data: data && absolutePath(data),
     secretFile: secretFile && resolve(secretFile),
     usersFile: usersFile && resolve(usersFile),
     tls:

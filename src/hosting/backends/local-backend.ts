@@ -1,13 +1,13 @@
 // The local cache: one node on loopback that all processes of an application share. It lives in a background
 // process, so that its keys survive a restart of the application.
 
-import { resolve } from "node:path";
 import { CacheError } from "../../base/errors.ts";
 import { type CacheOptions, resolveClientOptions } from "../../client/api/options.ts";
 import { dialLink } from "../../io/link-dial.ts";
 import { type NodeOptions, resolveNodeOptions } from "../../server/options.ts";
 import { type Backend, type BackendPlan, ownClientOptions, START_MS_MAX } from "../backend.ts";
 import { applicationOf, isTestRun } from "../channel/application-identity.ts";
+import { absolutePath } from "../channel/canonical-path.ts";
 import { newSecret } from "../channel/host-keys.ts";
 import { ApplicationLog } from "../user/application-log.ts";
 import { stopWhenIdle } from "../user/exit-hooks.ts";
@@ -71,7 +71,7 @@ function applicableOptions(options: NodeOptions): NodeOptions {
     memory,
     eviction,
     valueBytesMax,
-    data: data && resolve(data),
+    data: data && absolutePath(data),
     snapshotEvery,
     write,
     read,

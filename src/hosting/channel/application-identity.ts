@@ -1,7 +1,8 @@
 // Application identity: decides which processes of a machine share a local cache.
 
-import { existsSync, realpathSync, statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join, sep } from "node:path";
+import { canonicalPath } from "./canonical-path.ts";
 
 /** The facts about a process that identify its application. */
 export type ProcessFacts = Pick<NodeJS.Process, "argv" | "env" | "cwd"> & {
@@ -27,10 +28,10 @@ export function isTestRun({ env, execArgv = [] }: ProcessFacts): boolean {
  * in node_modules, such as `next`, belongs to the package of the working directory if there is one.
  */
 function applicationFolder(facts: ProcessFacts): string {
-  const entry = entryFolder(facts) ?? realpathSync(facts.cwd());
+  const entry = entryFolder(facts) ?? canonicalPath(facts.cwd());
   const isInstalled = entry.split(sep).includes("node_modules");
   if (!isInstalled) return packageAbove(entry) ?? entry;
-  const working = realpathSync(facts.cwd());
+  const working = canonicalPath(facts.cwd());
   return packageAbove(working) ?? `${packageAbove(entry) ?? entry} in ${working}`;
 }
 
@@ -49,6 +50,6 @@ function entryFolder({ argv: [, script], env }: ProcessFacts): string | undefine
   // The path may not exist: `node app` runs app.js. It may also be a folder, as with `node .`.
   const existing = [entry, dirname(entry)].find((path) => existsSync(path));
   if (existing === undefined) return undefined;
-  const real = realpathSync(existing);
+  const real = canonicalPath(existing);
   return statSync(real).isDirectory() ? real : dirname(real);
 }

@@ -8,7 +8,7 @@
 
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { ignoreError } from "../../io/ignore-socket-error.ts";
@@ -25,6 +25,7 @@ const SECRET_FILE = "secret";
 export class MeetingPoint {
   readonly #folder: () => string;
   readonly #name: string | undefined;
+  readonly #isLocal: boolean;
   #electsInFolder: boolean;
   #onChannel: ((channel: HostChannel) => void) | undefined;
   #namedServer: Server | undefined;
@@ -35,6 +36,7 @@ export class MeetingPoint {
   /** @throws {Error} when it needs the temp folder, and cannot use it */
   constructor({ topic, places }: Pick<HostPlan, "topic" | "places">, system: Platform = process) {
     const isLocal = places === undefined;
+    this.#isLocal = isLocal;
     this.#folder = () => rendezvousFolder(topic, system);
     this.#name = socketName(isLocal ? `${namespaceOf("mnt")} ${this.#folder()}` : topic, system);
     this.#electsInFolder = this.#name === undefined || (isLocal && system.platform !== "win32");
@@ -109,6 +111,21 @@ export class MeetingPoint {
 
   publishSecret(secret: string): void {
     if (this.readSecret() !== secret) writeFileSync(this.secretFile, secret, { mode: 0o600 });
+  }
+
+  /** Returns why no host can publish its secret, such as ENOSPC; `undefined` if that is not the problem. */
+  publishProblem(): string | undefined {
+    if (!this.#isLocal) return undefined;
+    const probe = `${this.secretFile}.${process.pid}`;
+    try {
+      writeFileSync(probe, "probe");
+      return undefined;
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      return `Cannot write to ${this.#folder()} (${code}): free some space, or set TMPDIR to another folder`;
+    } finally {
+      if (existsSync(probe)) rmSync(probe, { force: true });
+    }
   }
 
   async #claimFolder(): Promise<boolean> {

@@ -5,7 +5,8 @@
 import { createHash } from "node:crypto";
 import { lstatSync, mkdirSync, readlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
+import { absolutePath } from "./canonical-path.ts";
 
 /** The longest usable temp folder path. Unix socket paths inside it must fit macOS's limit of 103 bytes. */
 const TEMP_PATH_BYTES_MAX = 50;
@@ -21,7 +22,7 @@ export type Platform = Pick<NodeJS.Process, "platform" | "versions" | "getuid">;
  */
 export function rendezvousFolder(topic: string, system: Platform = process): string {
   const uid = system.getuid?.();
-  const given = resolve(tmpdir());
+  const given = absolutePath(tmpdir());
   const temp =
     system.platform === "win32" || Buffer.byteLength(given) <= TEMP_PATH_BYTES_MAX ? given : "/tmp";
   const own = join(temp, `ringhold-${uid ?? "user"}`);

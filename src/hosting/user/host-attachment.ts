@@ -159,7 +159,11 @@ export class HostAttachment implements Departure {
       this.#awaitGreeting();
       return undefined;
     }
-    throw new CacheError("ERR_UNREACHABLE", "The process that runs the cache's node keeps stopping");
+    const problem = this.#ports.point.publishProblem();
+    throw new CacheError(
+      "ERR_UNREACHABLE",
+      problem ?? "The process that runs the cache's node keeps stopping",
+    );
   }
 
   #onGreeting(greeting: Greeting): void {
