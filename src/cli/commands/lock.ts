@@ -8,7 +8,7 @@ import { type ConnectionOptions, withCache } from "../connection.ts";
 import { QuietExit } from "../errors.ts";
 import { lifetime, option, timeout, withOptions } from "../options.ts";
 import { printMessage } from "../output/output.ts";
-import { ProcessGroup } from "../process/process-group.ts";
+import type { ProcessGroup } from "../process/process-group.ts";
 import { exitCodeOfSignal, FATAL_SIGNALS, onSignals, untilInterrupted } from "../process/signals.ts";
 import { clientCommand, withoutUndefined } from "./client-command.ts";
 
@@ -55,8 +55,13 @@ ended, and the exit code is the command's. When the lock is lost or ringhold is 
 
 Example:  ringhold lock nightly-report -- node report.js`;
 
-function runLocked(name: string, command: readonly string[], options: LockCommandOptions): Promise<void> {
+async function runLocked(
+  name: string,
+  command: readonly string[],
+  options: LockCommandOptions,
+): Promise<void> {
   const { wait, lease, killAfter = (lease ?? LEASE_MS_DEFAULT) * KILL_AFTER_SHARE } = options;
+  const { ProcessGroup } = await import("../process/process-group.ts");
   let group: ProcessGroup | undefined;
   const run = (stop: AbortSignal): Promise<void> =>
     withCache(options, async (cache) => {

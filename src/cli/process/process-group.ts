@@ -2,11 +2,13 @@
 //
 // Node.js can create a process group only by starting a new session. Signals sent to the parent's group then
 // do not reach the command. So a watchdog shell script kills the command's group if the parent dies. Windows
-// has no process groups, so there only the command itself is controlled.
+// has no process groups, so there only the command itself is awaited, and any signal kills its process tree.
 
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import spawnCommand from "cross-spawn";
 import { ignoreError } from "../../io/ignore-socket-error.ts";
 import { identifyProcess } from "../../io/os-process.ts";
 import { sleep } from "../../io/real-timers.ts";
@@ -15,6 +17,8 @@ import { exitCodeOfSignal } from "./signals.ts";
 const HAS_GROUPS = process.platform !== "win32";
 /** Polling interval for the exit of descendants: the OS notifies a process only about its direct children. */
 const POLL_MS = 25;
+/** If `taskkill` takes longer or fails, only the command itself is killed. */
+const TASKKILL_MS_MAX = 5_000;
 
 /**
  * Shell script that kills process group $1 when this process dies (`read` then sees EOF). It waits $2 seconds
@@ -41,9 +45,11 @@ export class ProcessGroup {
   readonly #child: ChildProcess;
   /** The group's id; `undefined` on Windows, and when the command could not be started. */
   readonly #group: number | undefined;
+  #treeKilled: Promise<void> | undefined;
 
   constructor(file: string, args: readonly string[], { env, killAfterMs }: ProcessGroupOptions) {
-    this.#child = spawn(file, args, { stdio: "inherit", env, detached: HAS_GROUPS });
+    // On Windows, commands such as npm are .cmd files, which need a shell and escaped arguments.
+    this.#child = spawnCommand(file, args, { stdio: "inherit", env, detached: HAS_GROUPS });
     const group = HAS_GROUPS ? this.#child.pid : undefined;
     this.#group = group;
     const watchdog = group === undefined ? undefined : startWatchdog(group, killAfterMs);
@@ -52,7 +58,7 @@ export class ProcessGroup {
 
   signal(name: NodeJS.Signals): void {
     const group = this.#group;
-    if (group === undefined) this.#child.kill(name);
+    if (group === undefined) this.#treeKilled ??= killTree(this.#child);
     else signalGroup(group, name);
   }
 
@@ -66,8 +72,18 @@ export class ProcessGroup {
     const [code, signal] = (await once(this.#child, "exit")) as [number, null] | [null, NodeJS.Signals];
     const group = this.#group;
     if (group !== undefined) await untilEmpty(group);
+    await this.#treeKilled;
     return signal === null ? code : exitCodeOfSignal(signal);
   }
+}
+
+/** Kills a process on Windows with its descendants: the program of a .cmd file would outlive its shell. */
+async function killTree(child: ChildProcess): Promise<void> {
+  if (child.pid === undefined) return;
+  const taskkill = join(process.env.SystemRoot ?? "C:\\Windows", "System32", "taskkill.exe");
+  const args = ["/f", "/t", "/pid", String(child.pid)];
+  await new Promise((resolve) => execFile(taskkill, args, { timeout: TASKKILL_MS_MAX }, resolve));
+  child.kill();
 }
 
 function startWatchdog(group: number, killAfterMs: number): ChildProcess {
