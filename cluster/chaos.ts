@@ -1,5 +1,5 @@
-// `npm run chaos` injects faults into real node processes, and prints a table of results. It exits with 0
-// only if every check passed. Every mode accepts `--json`.
+// `npm run chaos` injects faults into real node processes, and prints a table of results. It exits with 1
+// for a broken promise, and with `--strict` also for a missed latency goal. Every mode accepts `--json`.
 //
 //   [--rounds N] [--keys N] [--only NAME,...]
 //       The standard scenarios (scenarios.ts, aging.ts). They take about ten minutes.
@@ -13,6 +13,7 @@
 
 import { parseArgs, styleText } from "node:util";
 import { formatCount, renderTable } from "../src/base/text-table.ts";
+import { endWithNpmScript } from "../src/local/parent-exit.ts";
 import { deletesWhileAway, expiryThroughFailover } from "./aging.ts";
 import { type ChaosResult, type ChaosRow, FAULT_NAMES, isRowKept, runChaos } from "./chaos-run.ts";
 import { LIFECYCLES } from "./lifecycles/lifecycles.ts";
@@ -27,7 +28,7 @@ import {
   type ScenarioOptions,
   type ScenarioResult,
 } from "./scenarios.ts";
-import { verdictLines } from "./verdict.ts";
+import { hasPassed, verdictLines } from "./verdict.ts";
 import { liveInZones } from "./zones.ts";
 
 type Scenarios = Readonly<Record<string, (options: ScenarioOptions) => Promise<ScenarioResult>>>;
@@ -52,6 +53,7 @@ async function main(): Promise<number> {
       keys: { type: "string" },
       only: { type: "string" },
       json: { type: "boolean", default: false },
+      strict: { type: "boolean", default: false },
       nodes: { type: "string" },
       zones: { type: "string" },
       rate: { type: "string" },
@@ -69,7 +71,7 @@ async function main(): Promise<number> {
   const [rounds, keys] = [countOf(values.rounds), countOf(values.keys)];
   if (unknown !== undefined || rounds === 0 || keys === 0) {
     process.stderr.write(
-      `usage: chaos [--rounds COUNT] [--keys COUNT] [--only ${Object.keys(SCENARIOS).join(",")},lifecycles] [--json]\n`,
+      `usage: chaos [--rounds COUNT] [--keys COUNT] [--only ${Object.keys(SCENARIOS).join(",")},lifecycles] [--strict] [--json]\n`,
     );
     return 2;
   }
@@ -83,12 +85,15 @@ async function main(): Promise<number> {
       }),
     );
   }
-  return report(results, values.json);
+  return report(results, values);
 }
 
-function report(results: readonly ScenarioResult[], isJson: boolean): number {
-  process.stdout.write(isJson ? `${JSON.stringify(results)}\n` : `${renderResults(results).join("\n")}\n`);
-  return results.every((result) => result.checks.every((check) => check.isKept)) ? 0 : 1;
+function report(
+  results: readonly ScenarioResult[],
+  { json, strict }: { readonly json: boolean; readonly strict: boolean },
+): number {
+  process.stdout.write(json ? `${JSON.stringify(results)}\n` : `${renderResults(results).join("\n")}\n`);
+  return hasPassed(results, { isStrict: strict }) ? 0 : 1;
 }
 
 async function zones(values: {
@@ -96,6 +101,7 @@ async function zones(values: {
   readonly zones?: string | undefined;
   readonly rate?: string | undefined;
   readonly keys?: string | undefined;
+  readonly strict: boolean;
   readonly json: boolean;
 }): Promise<number> {
   const [nodes, zones, rate, keys] = [values.nodes, values.zones ?? "3", values.rate, values.keys].map(
@@ -103,7 +109,7 @@ async function zones(values: {
   );
   if (!nodes || !zones || zones < 3 || nodes < 2 * zones || nodes > 64 || rate === 0 || keys === 0) {
     process.stderr.write(
-      "usage: chaos --nodes COUNT [--zones COUNT] [--rate COUNT] [--keys COUNT] [--json], with 3 zones or more, two nodes or more for each, and 64 nodes at most\n",
+      "usage: chaos --nodes COUNT [--zones COUNT] [--rate COUNT] [--keys COUNT] [--strict] [--json], with 3 zones or more, two nodes or more for each, and 64 nodes at most\n",
     );
     return 2;
   }
@@ -113,7 +119,7 @@ async function zones(values: {
     ...(keys === undefined ? {} : { keys }),
     onProgress: (line) => process.stderr.write(`${line}\n`),
   });
-  return report([result], values.json);
+  return report([result], values);
 }
 
 /** Parses a flag as a positive integer. Returns 0 if it is invalid, and `undefined` if it is absent. */
@@ -238,6 +244,7 @@ function checkRow(scenario: string, { what, seen, limit, isKept }: Check): strin
   ];
 }
 
+endWithNpmScript("chaos");
 try {
   process.exitCode = await main();
 } catch (error) {

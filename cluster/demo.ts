@@ -8,6 +8,7 @@ import { LoadGenerator, type LoadResult, type Verdict } from "../src/benchmarks/
 import { type MovedKeys, movedByJoin } from "../src/benchmarks/traffic/moved-keys.ts";
 import { formatMs, loadReportRows, movedKeysRow } from "../src/benchmarks/traffic/report.ts";
 import type { Cache } from "../src/index.ts";
+import { endWithNpmScript } from "../src/local/parent-exit.ts";
 import { waitFor } from "../src/local/wait.ts";
 import { startCluster, type TestCluster } from "../src/testing/index.ts";
 import { loadTarget } from "./load-target.ts";
@@ -147,6 +148,7 @@ function say(text: string): void {
   process.stdout.write(`${styleText("dim", `${seconds} s`)}  ${text}\n`);
 }
 
+endWithNpmScript("demo");
 try {
   process.exitCode = (await runDemo()) ? 0 : 1;
 } catch (error) {

@@ -1,4 +1,4 @@
-// The last lines of a chaos run. A slow machine can miss a latency goal, but must not break a promise.
+// The verdict of a chaos run. A slow machine can miss a latency goal, but must not break a promise.
 
 import type { ScenarioResult } from "./scenarios.ts";
 
@@ -19,4 +19,14 @@ export function verdictLines(results: readonly Pick<ScenarioResult, "scenario" |
       ? "Every latency goal was met."
       : `Missed latency goals, which depend on the machine: ${goals}.`,
   ];
+}
+
+/** Whether every promise was kept and, with `isStrict`, every latency goal was met. */
+export function hasPassed(
+  results: readonly Pick<ScenarioResult, "checks">[],
+  { isStrict }: { readonly isStrict: boolean },
+): boolean {
+  return results
+    .flatMap(({ checks }) => checks)
+    .every(({ isKept, isLatencyGoal }) => isKept || (isLatencyGoal === true && !isStrict));
 }

@@ -2,10 +2,7 @@
 // shell, and a signal to npx ends only that shell. The node would keep running and hold its port. Nodes
 // started with `--detach` are not affected: `nodeEnvironment` removes the variables that identify npx.
 
-import { clearInterval, setInterval } from "../../io/real-timers.ts";
-
-/** Interval for checking whether the shell in which npx started this process has exited. */
-const POLL_MS = 250;
+import { onParentExit } from "../../local/parent-exit.ts";
 
 /** If npx started this process, calls `onEnd` when npx's shell exits. Does not keep the process alive. */
 export function whenNpxEnds(onEnd: () => void, environment: NodeJS.ProcessEnv = process.env): void {
@@ -13,11 +10,5 @@ export function whenNpxEnds(onEnd: () => void, environment: NodeJS.ProcessEnv = 
   // Act only if npx ran `ringhold` directly. Checking `npm_lifecycle_event` is not enough: if npx ran another
   // program that started `ringhold`, this process inherits the value "npx" too.
   if (event !== "npx" || script?.replaceAll("'", "") !== "ringhold") return;
-  const shell = process.ppid;
-  const timer = setInterval(() => {
-    if (process.ppid === shell) return;
-    clearInterval(timer);
-    onEnd();
-  }, POLL_MS);
-  timer.unref();
+  onParentExit(onEnd);
 }
