@@ -2,8 +2,9 @@
 // that reads it sees either the old or the new contents.
 
 import { randomBytes } from "node:crypto";
-import { chmodSync, chownSync, existsSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, existsSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { renameFile } from "../local/rename-file.ts";
 import { UsageError } from "./errors.ts";
 
 /** Generates a secret: 256 random bits in hexadecimal. */
@@ -20,7 +21,7 @@ export function replaceFile(file: string, text: string): void {
   try {
     writeFileSync(temporary, text, { mode: 0o600, flag: "wx" });
     if (existsSync(file)) copyPermissions(file, temporary);
-    renameSync(temporary, file);
+    renameFile({ source: temporary, target: file });
   } catch (error) {
     if (existsSync(temporary)) rmSync(temporary);
     throw new UsageError(

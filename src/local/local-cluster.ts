@@ -208,7 +208,7 @@ export class LocalCluster {
     this.#control.signal(name, "SIGCONT");
   }
 
-  /** Stops the node with SIGTERM, then SIGKILL after a timeout. The node can be restarted later. */
+  /** Stops the node gracefully, or kills it after a timeout. The node can be restarted later. */
   stopNode(name: string): Promise<void> {
     return this.#control.stop((node) => node.name === name);
   }
@@ -220,6 +220,8 @@ export class LocalCluster {
    * @returns "" if the node is ready. If it is blocked by nodes that are down, what it is waiting for
    */
   async restart(name: string, options: JoinOptions & { readonly command?: string } = {}): Promise<string> {
+    // On a full disk, fail while the node still runs.
+    this.#record.update((state) => state);
     await this.stopNode(name);
     const known = this.#record.entry(name);
     const entry = { ...known, command: options.command ?? known.command };

@@ -3,6 +3,7 @@
 
 import type { ClusterRecord } from "./cluster-record.ts";
 import { spawnNode } from "./node-process.ts";
+import { CAN_PAUSE } from "./process-table.ts";
 import { advertisedAddressOf, LocalClusterError, livingNodes, type NodeEntry } from "./state-directory.ts";
 import { stopMsMax, stopProcesses } from "./stop-processes.ts";
 
@@ -38,14 +39,20 @@ export class NodeControl {
       logFile: this.#record.directory.logFile(entry.name),
     });
     const process = this.#record.processes.add(child);
-    this.#record.update((now) => ({
-      ...now,
-      nodes: now.nodes.map((node) => (node.name === entry.name ? { ...entry, process } : node)),
-    }));
+    try {
+      this.#record.update((now) => ({
+        ...now,
+        nodes: now.nodes.map((node) => (node.name === entry.name ? { ...entry, process } : node)),
+      }));
+    } catch (error) {
+      // No later command could find this process.
+      child.kill("SIGKILL");
+      throw error;
+    }
   }
 
   signal(name: string, signal: NodeJS.Signals): void {
-    if (process.platform === "win32" && (signal === "SIGSTOP" || signal === "SIGCONT"))
+    if (!CAN_PAUSE && (signal === "SIGSTOP" || signal === "SIGCONT"))
       throw new LocalClusterError("Windows cannot pause or resume a node: use `ringhold cluster kill`");
     const { pid } = this.#record.node(name);
     if (pid === undefined || !this.#record.processes.signal(pid, signal)) {

@@ -28,7 +28,8 @@ export function spawnNode(entry: NodeEntry, options: SpawnOptions): ChildProcess
     const [program, ...words] = [...launcher, process.execPath];
     const child = spawn(program!, [...words, ...nodeArguments(entry, options)], {
       stdio: ["ignore", log, log],
-      detached: options.state.owner === undefined,
+      // Windows kills attached children with their parent, before they can write a final snapshot.
+      detached: options.state.owner === undefined || process.platform === "win32",
       windowsHide: true,
       env: { ...nodeEnvironment(), ...environment },
     });

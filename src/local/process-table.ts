@@ -4,6 +4,9 @@ import type { ChildProcess } from "node:child_process";
 import { identifyProcess, type ProcessIdentity, processState, sendSignal } from "../io/os-process.ts";
 import type { ProcessState } from "../io/process-info.ts";
 
+/** Whether the system has SIGSTOP and SIGCONT. */
+export const CAN_PAUSE: boolean = process.platform !== "win32";
+
 export interface ProcessTable {
   /** Returns the identity of a process that was just spawned; `undefined` if it did not start. */
   add(child: ChildProcess): ProcessIdentity | undefined;

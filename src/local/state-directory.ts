@@ -2,11 +2,12 @@
 // The file is the single source of truth. Every command reads it, changes it and replaces it atomically, so a
 // reader never sees a partial file.
 
-import { existsSync, mkdirSync, renameSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { ProcessIdentity } from "../io/os-process.ts";
 import { readText } from "../io/text-file.ts";
 import { type ProcessTable, SYSTEM_PROCESSES } from "./process-table.ts";
+import { renameFile } from "./rename-file.ts";
 
 /** The default state directory, relative to the working directory. */
 export const STATE_DIRECTORY = ".ringhold";
@@ -103,16 +104,16 @@ export class StateDirectory {
 
   /** Replaces `cluster.json` atomically, creating the directory if needed. */
   write(state: ClusterState): void {
+    const next = `${this.#file()}.${process.pid}.tmp`;
     try {
       makeDirectory(join(this.path, "logs"));
-      const next = `${this.#file()}.${process.pid}.tmp`;
       writeFileSync(next, `${JSON.stringify(state, undefined, 2)}\n`);
-      renameSync(next, this.#file());
+      renameFile({ source: next, target: this.#file() });
     } catch (error) {
       const code = (error as NodeJS.ErrnoException).code;
-      throw new LocalClusterError(
-        `Cannot write to the state directory ${this.path} (${code}): name another with --state`,
-      );
+      if (existsSync(next)) rmSync(next);
+      const advice = code === "ENOSPC" ? "free some space on its disk" : "name another with --state";
+      throw new LocalClusterError(`Cannot write to the state directory ${this.path} (${code}): ${advice}`);
     }
   }
 

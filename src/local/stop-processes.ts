@@ -1,9 +1,10 @@
-// Stops node processes together: SIGTERM, and SIGKILL for those that exceed the time limit of their shutdown.
+// Stops node processes together, and kills those that exceed the time limit of their shutdown.
 
 import { parseDurationSetting } from "../base/units.ts";
 import type { ProcessIdentity } from "../io/os-process.ts";
 import { resolveNodeOptions } from "../server/options.ts";
-import type { ProcessTable } from "./process-table.ts";
+import { CAN_PAUSE, type ProcessTable } from "./process-table.ts";
+import { requestStop } from "./stop-request.ts";
 import { waitFor } from "./wait.ts";
 
 /** Time allowed for a stopping node to finish its calls and close its connections. It needs 1 to 2 s. */
@@ -24,7 +25,7 @@ export function stopMsMax(nodeArguments: readonly string[], hasData: boolean): n
 }
 
 /**
- * Stops the node processes, and resolves when all have exited. All are signalled at the same moment, because
+ * Stops the node processes, and resolves when all have exited. All are asked at the same moment, because
  * a node that stops before the others would needlessly transfer its data to them.
  */
 export async function stopProcesses(
@@ -34,9 +35,9 @@ export async function stopProcesses(
 ): Promise<void> {
   const isLiving = (each: ProcessIdentity): boolean => table.state(each) !== "gone";
   const living = processes.filter(isLiving);
-  // A paused process handles SIGTERM only after it is resumed.
-  for (const signal of ["SIGTERM", "SIGCONT"] as const)
-    for (const { pid } of living) table.signal(pid, signal);
+  for (const { pid } of living) requestStop(pid, () => table.signal(pid, "SIGTERM"));
+  // A paused process handles the request only after it is resumed.
+  if (CAN_PAUSE) for (const { pid } of living) table.signal(pid, "SIGCONT");
   const areGone = () => !living.some(isLiving);
   try {
     await waitFor(areGone, { what: "the nodes to stop", timeoutMs, intervalMs: 10 });

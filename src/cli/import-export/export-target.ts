@@ -3,10 +3,11 @@
 
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, linkSync, lstatSync, renameSync, rmSync, statSync } from "node:fs";
+import { existsSync, linkSync, lstatSync, rmSync, statSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { openDurable } from "../../io/durable-file.ts";
+import { renameFile } from "../../local/rename-file.ts";
 import { UsageError } from "../errors.ts";
 import { withCleanUp } from "../process/signals.ts";
 
@@ -68,7 +69,7 @@ function publish(part: string, file: string): void {
   } catch {
     if (existsSync(file)) throw unwritable(file, { code: "EEXIST" });
     try {
-      renameSync(part, file);
+      renameFile({ source: part, target: file });
     } catch (error) {
       throw unwritable(file, error);
     }

@@ -1,4 +1,4 @@
-// Runs one node until a signal, a `leave` command, the exit of its owner process or a bug stops it.
+// Runs one node until a signal, a stop request, a `leave` command, the exit of its owner or a bug stops it.
 //
 // The first SIGTERM, SIGINT or SIGHUP starts a graceful shutdown; a second signal exits at once with code 1.
 // A node of a local cluster ignores Ctrl-C: its owner (the process that started the cluster) gets the same
@@ -9,6 +9,7 @@ import type { NodeEvent } from "../../core/events.ts";
 import { readNow } from "../../io/clock.ts";
 import { identifyProcessAsync, processStateAsync } from "../../io/os-process.ts";
 import { clearTimeout, setTimeout } from "../../io/real-timers.ts";
+import { onStopRequest } from "../../local/stop-request.ts";
 import { openServer, type RunningServer } from "../../server/node.ts";
 import { cpuQuota } from "../../server/resources/cpu-quota.ts";
 import { type NodeFlags, nodeOptions, toUsageError } from "../node-options.ts";
@@ -41,6 +42,7 @@ export async function runNode(flags: NodeFlags): Promise<void> {
       .catch((error: unknown) => printMessage(error instanceof Error ? error.message : String(error)));
     return true;
   };
+  onStopRequest(stop);
   const forget = [stopOnSignals(stop, flags), stopWithOwner(server, flags.ownerPid)];
   if (flags.supervised) {
     forget.push(onSupervisorExit(stop));

@@ -4,13 +4,14 @@
 // - A node that an operator has removed from the ring is not restarted.
 // - If a node fails before it has ever listened, its configuration is wrong: all nodes are stopped.
 // - A signal stops all nodes together, and a second signal kills them. If the supervisor itself is killed,
-//   the nodes notice (`supervisor-channel.ts`) and stop gracefully.
+//   the nodes notice (`supervisor-channel.ts`) and stop gracefully. Windows kills them with it.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { monotonicMs } from "../../io/clock.ts";
 import { setTimeout, sleep } from "../../io/real-timers.ts";
 import { commandFile, nodeEnvironment } from "../../local/node-process.ts";
 import { stopMsMax } from "../../local/stop-processes.ts";
+import { requestStop } from "../../local/stop-request.ts";
 import { createLogger, type NodeLogger } from "../../server/observability/logger.ts";
 import { EXIT } from "../errors.ts";
 import { checkNodeFlags, type NodeFlags, nodeArguments } from "../node-options.ts";
@@ -142,7 +143,8 @@ class Supervisor {
   #stop(): void {
     if (this.#stopping.signal.aborted) return;
     this.#stopping.abort();
-    for (const child of this.#running.keys()) child.kill("SIGTERM");
+    for (const child of this.#running.keys())
+      if (child.pid !== undefined) requestStop(child.pid, () => child.kill("SIGTERM"));
     setTimeout(() => this.kill(), Math.min(this.#stopMsMax, TIMEOUT_MS_MAX)).unref();
   }
 }
