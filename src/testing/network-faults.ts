@@ -1,5 +1,5 @@
 // The faults of a test cluster's network: isolations, one partition, and delays. They are independent, and
-// belong to a node's name, so they outlast its restart. Pure.
+// belong to a node's name, so they outlast its restart. A hold stands in for a pause on Windows. Pure.
 
 /** Stands for any client where a node's name is expected. */
 export const CLIENT = "";
@@ -9,6 +9,7 @@ export type IsolatedFrom = "clients" | "nodes";
 /** Decides which connections are cut, and how long the others delay their bytes. */
 export class NetworkFaults {
   readonly #isolated = { clients: new Set<string>(), nodes: new Set<string>() };
+  readonly #held = new Set<string>();
   readonly #delaysMs = new Map<string, number>();
   /** The nodes outside the partition's largest group: each one's group, or "none" if it reaches all. */
   readonly #groups = new Map<string, number | "none">();
@@ -34,6 +35,15 @@ export class NetworkFaults {
     this.#delaysMs.set(name, ms);
   }
 
+  /** Holds all the node's traffic until {@link release}. Like a pause, this outlasts {@link heal}. */
+  hold(name: string): void {
+    this.#held.add(name);
+  }
+
+  release(name: string): void {
+    this.#held.delete(name);
+  }
+
   /** Drops the faults of a removed node, so that a new node with its name starts without them. */
   forget(name: string): void {
     for (const table of this.#tables()) table.delete(name);
@@ -45,11 +55,14 @@ export class NetworkFaults {
 
   /** Whether the node is isolated from the other nodes, or is in a smaller group of the partition. */
   isCutOff(name: string): boolean {
-    return this.#isolated.nodes.has(name) || typeof this.#groups.get(name) === "number";
+    return (
+      this.#held.has(name) || this.#isolated.nodes.has(name) || typeof this.#groups.get(name) === "number"
+    );
   }
 
   /** Whether nothing passes between two nodes, or between a node and {@link CLIENT}. */
   isCut(ends: readonly [string, string]): boolean {
+    if (ends.some((end) => this.#held.has(end))) return true;
     if (ends.includes(CLIENT)) return ends.some((end) => this.#isolated.clients.has(end));
     if (ends.some((end) => this.#isolated.nodes.has(end))) return true;
     const [first, second] = ends.map((end) => this.#groups.get(end));
@@ -58,7 +71,7 @@ export class NetworkFaults {
 
   /** Whether the node is isolated from both clients and other nodes. */
   isFullyIsolated(name: string): boolean {
-    return this.#isolated.clients.has(name) && this.#isolated.nodes.has(name);
+    return this.#held.has(name) || (this.#isolated.clients.has(name) && this.#isolated.nodes.has(name));
   }
 
   delayMsOf(sender: string): number {

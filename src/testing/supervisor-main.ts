@@ -41,6 +41,6 @@ async function end(): Promise<void> {
     for (const pid of children.pids()) children.signal(pid, "SIGKILL");
     await sleep(KILL_POLL_MS);
   }
-  rmSync(directory.path, { recursive: true, force: true });
+  rmSync(directory.path, { recursive: true, force: true, maxRetries: 5 });
   process.exit();
 }

@@ -4,7 +4,7 @@ import { CacheError } from "../base/errors.ts";
 import type { NodeStatus } from "../core/status.ts";
 import type { LocalNode } from "../local/cluster-record.ts";
 import { LocalCluster } from "../local/local-cluster.ts";
-import type { ProcessTable } from "../local/process-table.ts";
+import { CAN_PAUSE, type ProcessTable } from "../local/process-table.ts";
 import type { StateDirectory } from "../local/state-directory.ts";
 import type { IsolatedFrom } from "./network-faults.ts";
 import type { ClusterPlan } from "./options.ts";
@@ -57,17 +57,28 @@ export class Supervisor {
   }
 
   async kill(name: string, signal: "SIGKILL" | "SIGTERM"): Promise<void> {
+    // A paused node must be able to hand over its keys.
+    if (signal === "SIGTERM") this.#release(name);
     if (this.#find(name).state !== "gone")
       await (signal === "SIGTERM" ? this.#cluster.stopNode(name) : this.#cluster.kill(name));
     this.#network.closeRelays(name);
+    this.#release(name);
   }
 
   pause(name: string): void {
-    this.#cluster.pause(this.#findLiving(name).name);
+    this.#findLiving(name);
+    if (CAN_PAUSE) {
+      this.#cluster.pause(name);
+      return;
+    }
+    this.#checkRelayed([name], "pause nodes on Windows");
+    this.#network.change((faults) => faults.hold(name));
   }
 
   resume(name: string): void {
-    this.#cluster.resume(this.#findLiving(name).name);
+    this.#findLiving(name);
+    if (CAN_PAUSE) this.#cluster.resume(name);
+    else this.#release(name);
   }
 
   async restart(name: string): Promise<void> {
@@ -81,6 +92,7 @@ export class Supervisor {
   }
 
   async remove(name: string): Promise<void> {
+    this.#release(name);
     // A node that is cut off cannot transfer its slots.
     if (this.#network.isCutOff(this.#find(name).name)) await this.kill(name, "SIGKILL");
     await this.#cluster.remove(name);
@@ -140,6 +152,10 @@ export class Supervisor {
     }
   }
 
+  #release(name: string): void {
+    this.#network.change((faults) => faults.release(name));
+  }
+
   #names(): string[] {
     return this.#cluster.nodes().map(({ name }) => name);
   }
@@ -157,12 +173,9 @@ export class Supervisor {
     throw new CacheError("ERR_UNREACHABLE", `Node ${name} is not running: call restart("${name}") first`);
   }
 
-  #checkRelayed(names: readonly string[]): void {
+  #checkRelayed(names: readonly string[], action = "isolate, partition or delay nodes"): void {
     for (const name of names) this.#find(name);
     if (this.#plan.hasRelays) return;
-    throw new CacheError(
-      "ERR_UNSUPPORTED",
-      "Cannot isolate, partition or delay nodes: start the cluster without relays: false",
-    );
+    throw new CacheError("ERR_UNSUPPORTED", `Cannot ${action}: start the cluster without relays: false`);
   }
 }

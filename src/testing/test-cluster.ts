@@ -19,7 +19,7 @@ export interface TestCluster {
   connect(options?: CacheOptions): Promise<Cache>;
   /** Ends the node's process if it runs: as a crash, or gracefully with "SIGTERM". */
   kill(name: string, signal?: "SIGKILL" | "SIGTERM"): Promise<void>;
-  /** Freezes the node's process. Its connections stay open. Not available on Windows. */
+  /** Freezes the node's process, or on Windows holds its traffic. Its connections stay open. */
   pause(name: string): Promise<void>;
   resume(name: string): Promise<void>;
   /**

@@ -66,3 +66,15 @@ test.each(["clients", null, { from: "client" }, { form: "nodes" }])(
     expect(() => checkedIsolation(options)).toThrow('must be { from: "clients" } or { from: "nodes" }');
   },
 );
+
+test("hold cuts all of a node's connections until release, whatever heal and isolate do", () => {
+  const faults = new NetworkFaults();
+
+  faults.hold("a");
+  faults.heal();
+  expect(cuts(faults)).toEqual(["a", "ab", "ac"]);
+
+  faults.isolate("a", "clients");
+  faults.release("a");
+  expect(cuts(faults)).toEqual(["a"]);
+});
