@@ -1,7 +1,7 @@
 // A certificate authority for TLS tests, created with the openssl command when a test begins. It issues
 // elliptic curve certificates, which take some 20 ms each.
 
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -24,7 +24,17 @@ export interface Certificate {
   readonly caFile: string;
 }
 
-const KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"];
+const DAY_MS = 86_400_000;
+/** Without `named_curve`, the LibreSSL of macOS writes keys that TLS refuses. */
+const KEY = [
+  "-newkey",
+  "ec",
+  "-pkeyopt",
+  "ec_paramgen_curve:prime256v1",
+  "-pkeyopt",
+  "ec_param_enc:named_curve",
+  "-nodes",
+];
 
 /** A certificate authority. It keeps its files in the given folder, prefixed with its name. */
 export class Authority {
@@ -46,6 +56,7 @@ export class Authority {
     openssl(
       "req",
       "-x509",
+      "-sha256",
       ...KEY,
       "-days",
       "30",
@@ -79,22 +90,29 @@ export class Authority {
     const lines = [`subjectAltName=${names.join(",")}`, ...further];
     if (usage !== "") lines.push(`extendedKeyUsage=${usage}`);
     writeFileSync(extensions, `${lines.join("\n")}\n`);
-    const signed = ["-CA", this.caFile, "-CAkey", this.#path("key"), "-set_serial", String(++this.#serial)];
-    openssl(
-      "x509",
-      "-req",
-      "-in",
-      request,
-      ...signed,
-      ...validity(days),
-      "-extfile",
-      extensions,
-      "-out",
-      certFile,
-    );
+    this.#sign(["-in", request, "-extfile", extensions, "-out", certFile], days);
     // Write the key last, so that a file watcher briefly sees a mismatched pair, as in a real renewal.
     writeFileSync(keyFile, readFileSync(`${keyFile}.new`));
     return { certFile, keyFile, caFile: this.caFile };
+  }
+
+  /** Uses `openssl ca`, the only command that takes dates in LibreSSL and in every version of OpenSSL. */
+  #sign(files: readonly string[], days: number): void {
+    const [config, database, serial] = [this.#path("cnf"), this.#path("index"), this.#path("serial")];
+    const quoted = (path: string): string => `"${path.replaceAll("\\", "/")}"`;
+    writeFileSync(
+      config,
+      `[own]\ndatabase=${quoted(database)}\nserial=${quoted(serial)}\n[names]\ncommonName=supplied\n`,
+    );
+    writeFileSync(database, "");
+    writeFileSync(serial, `${(0x1000 + ++this.#serial).toString(16)}\n`);
+    const nowMs = Date.now();
+    const endMs = nowMs + days * DAY_MS;
+    openssl(
+      ...["ca", "-batch", "-notext", "-md", "sha256", "-config", config, "-name", "own", "-policy", "names"],
+      ...["-cert", this.caFile, "-keyfile", this.#path("key"), "-outdir", this.#folder, ...files],
+      ...["-startdate", utcTime(days < 0 ? endMs - DAY_MS : nowMs), "-enddate", utcTime(endMs)],
+    );
   }
 
   #path(suffix: string): string {
@@ -108,11 +126,9 @@ export function pemOf({ certFile, keyFile, caFile }: Certificate): { cert: strin
   return { cert: text(certFile), key: text(keyFile), ca: text(caFile) };
 }
 
-/** The flags for a certificate's lifetime. OpenSSL 3.4 refuses negative days, and takes dates instead. */
-function validity(days: number): readonly string[] {
-  const takesDates = () => String(spawnSync("openssl", ["x509", "-help"]).output).includes("-not_after");
-  if (days >= 0 || !takesDates()) return ["-days", String(days)];
-  return ["-not_before", "20200101000000Z", "-not_after", "20200102000000Z"];
+/** Formats a time as YYMMDDHHMMSSZ. */
+function utcTime(ms: number): string {
+  return new Date(ms).toISOString().replace(/^\d\d|[-:T]|\.\d+/g, "");
 }
 
 function openssl(...args: readonly string[]): void {
