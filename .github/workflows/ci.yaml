@@ -41,7 +41,7 @@ jobs:
           include-hidden-files: true
 
   lts:
-    name: npm test on the current LTS, ${{ matrix.os }}
+    name: Smoke test and npm test on the current LTS, ${{ matrix.os }}
     strategy:
       fail-fast: false
       matrix:
@@ -51,8 +51,6 @@ jobs:
     continue-on-error: ${{ matrix.os != 'ubuntu-latest' }}
     timeout-minutes: 30
     steps:
-      # Tests compare the manual and recorded replies byte for byte.
-      - run: git config --global core.autocrlf false
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
@@ -66,7 +64,9 @@ jobs:
           RINGHOLD_DETACH=1 npm start
           node dist/src/cli/main.js set greeting hello
           node dist/src/cli/main.js cluster stop
+      - run: npm run test:smoke
       - run: npm test
+        if: ${{ !cancelled() }}
 
   image:
     name: Image

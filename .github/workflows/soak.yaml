@@ -1,4 +1,4 @@
-# What is too long for CI: simulator seeds that have never run, and the soak tier.
+# What is too long for CI: simulator seeds that have never run, the soak tier, and the smoke test under Wine.
 name: Soak
 
 on:
@@ -46,3 +46,22 @@ jobs:
       - name: Test the adapters with the preceding major versions of their libraries
         if: ${{ !cancelled() }}
         run: npm run test:adapters -- --project previous
+
+  wine:
+    name: Smoke test under Wine
+    runs-on: ubuntu-latest
+    container:
+      image: node:22-bookworm
+      options: --init
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: apt-get update && apt-get install -y --no-install-recommends wine wine64
+      - run: npm ci
+      - run: |
+          build=node-$(node --version)-win-x64
+          curl --fail --silent --show-error --output /tmp/node.zip "https://nodejs.org/dist/$(node --version)/$build.zip"
+          unzip -q /tmp/node.zip -d /tmp
+          test/smoke/wine.sh "/tmp/$build"
