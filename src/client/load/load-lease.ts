@@ -16,7 +16,7 @@ const WAIT_MS_MIN = 50;
 const WAIT_MS_MAX = 400;
 /**
  * The pauses between requests for the right to load a key, after a node has refused such a request outright.
- * A node does that when it has no write quorum, for example.
+ * A node does that when it is overloaded, for example.
  */
 const REFUSAL_PAUSES_MS = [10, 30, 90];
 const LATE_MS = 1_000;
@@ -29,7 +29,7 @@ export function waitLimitOf({ loadTimeoutMs }: LoadPlan): number {
 /** Asks a node for a key's value, or else the right to load it. A `CacheError` is returned, not thrown. */
 export async function claimOnce(
   ports: LoaderPorts,
-  { key, timeoutMs }: LoadPlan,
+  { key, timeoutMs }: Pick<LoadPlan, "key" | "timeoutMs">,
   { isEarly, waitMs }: Pick<ClaimRequest, "isEarly" | "waitMs">,
 ): Promise<Claimed | CacheError> {
   try {
@@ -61,23 +61,29 @@ export async function claimUntilDecided(
   const { nowMs } = ports;
   let waitMs = WAIT_MS_MIN;
   let refusals = 0;
-  let servedMs = nowMs();
-  while (!signal.aborted) {
+  // Only a wait for another client's load restarts the timeout.
+  let timeoutMs = plan.timeoutMs - (plan.spentMs ?? 0);
+  while (!signal.aborted && timeoutMs > 0) {
     const askedMs = nowMs();
     const isTakeover = askedMs >= untilMs;
     onAsking();
-    const claimed = await claimOnce(ports, plan, { isEarly: isTakeover, waitMs: isTakeover ? 1 : waitMs });
+    const claimed = await claimOnce(
+      ports,
+      { key: plan.key, timeoutMs },
+      { isEarly: isTakeover, waitMs: isTakeover ? 1 : waitMs },
+    );
     if (claimed instanceof CacheError || claimed.status !== "taken" || claimed.found) return claimed;
     if (isTakeover) break;
     const tookMs = nowMs() - askedMs;
     if (tookMs >= waitMs / 2 && tookMs < waitMs + LATE_MS) {
       waitMs = Math.min(WAIT_MS_MAX, 2 * waitMs);
       refusals = 0;
-      servedMs = nowMs();
+      timeoutMs = plan.timeoutMs;
       continue;
     }
     const pauseMs = REFUSAL_PAUSES_MS[refusals++];
-    if (pauseMs === undefined || nowMs() + pauseMs - servedMs >= plan.timeoutMs) break;
+    if (pauseMs === undefined || tookMs + pauseMs >= timeoutMs) break;
+    timeoutMs -= tookMs + pauseMs;
     await new Promise<void>((resolve) => ports.after(pauseMs, resolve));
   }
   return undefined;

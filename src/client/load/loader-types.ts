@@ -38,8 +38,8 @@ export interface LoadPlan {
   readonly timeoutMs: number;
   /** The time limit of the `load` function; 0 for no limit. */
   readonly loadTimeoutMs: number;
-  /** True if the cache read has just timed out. The value is then loaded without asking the cache again. */
-  readonly isCacheSilent?: boolean;
+  /** How much of `timeoutMs` the call has used up. With all, the cache is not asked again. @default 0 */
+  readonly spentMs?: number;
   /** Runs the application's `load` function, and adds the call's storage options to its result. */
   load(context: LoadContext<unknown>): Promise<LoadedValue>;
   /** Called when a background refresh fails. Never throws. */

@@ -50,7 +50,8 @@ export class Loader {
    *
    * @throws {CacheError} ERR_INVALID_ARGUMENT when called by the load of the same key
    */
-  async fetch(plan: LoadPlan, signal?: AbortSignal): Promise<unknown> {
+  async fetch(given: LoadPlan, signal?: AbortSignal): Promise<unknown> {
+    let plan = given;
     if (this.#runner.stack.includes(plan.key)) throw recursionError(plan.key);
     const sinceMs = this.#ports.nowMs();
     for (;;) {
@@ -61,7 +62,12 @@ export class Loader {
       if (shared === undefined) this.#start(flight, sinceMs + waitLimitOf(plan));
       else this.#share(flight, plan);
       const copy = await joined;
-      if (copy === undefined || !(flight.askedMs >= sinceMs || (await flight.isCurrent))) continue;
+      if (copy === undefined) continue;
+      const loadedMs = this.#ports.nowMs();
+      if (flight.askedMs < sinceMs && !(await flight.isCurrent)) {
+        plan = { ...plan, spentMs: this.#ports.nowMs() - loadedMs };
+        continue;
+      }
       if (plan.read !== undefined) {
         this.#ports.stats.read(flight.isHit);
         if (flight.isHit) plan.onHit?.();
@@ -89,8 +95,7 @@ export class Loader {
       flight.askedMs = this.#ports.nowMs();
     };
     const claimant = { signal: abort.signal, untilMs, onAsking };
-    const claimed =
-      plan.isCacheSilent === true ? undefined : await claimUntilDecided(this.#ports, plan, claimant);
+    const claimed = await claimUntilDecided(this.#ports, plan, claimant);
     if (claimed instanceof CacheError) return this.#afterError(flight, claimed);
     if (claimed === undefined) return this.#loadAlone(flight);
     const held = this.#ports.copyOf(claimed);

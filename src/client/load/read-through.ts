@@ -103,12 +103,13 @@ export class ReadThrough {
     try {
       if (near === undefined && !isQuorum && this.#expectsMiss(key) && !this.#loader.isFetching(key))
         return await this.#loader.fetch({ read, ...plan }, signal);
+      const askedMs = near === undefined ? this.#driver.nowMs() : 0;
       const reply = near ?? (await unlessAborted(this.#read(plan, get), signal));
       const isFound = !(reply instanceof CacheError) && reply.found;
       this.stats.read(isFound);
       if (!isFound) {
-        const isCacheSilent = reply instanceof CacheError && NO_ANSWER_CODES.includes(reply.code);
-        const missed = { ...plan, isCacheSilent, ...(isQuorum && { confirm: read }) };
+        const tookMs = near === undefined ? this.#driver.nowMs() - askedMs : 0;
+        const missed = { ...plan, spentMs: spentOn(reply, tookMs, plan), ...(isQuorum && { confirm: read }) };
         return await this.#loader.fetch(missed, signal);
       }
       plan.onHit?.();
@@ -184,6 +185,12 @@ export class ReadThrough {
     const leftMs = freshUntil(reply) - this.#driver.wallMs();
     return leftMs < -Math.log(Math.random()) * loadMsOf(reply.value);
   }
+}
+
+/** A read that was answered leaves half of the timeout, because this process may have caused its delay. */
+function spentOn(reply: unknown, tookMs: number, { timeoutMs }: LoadPlan): number {
+  if (!(reply instanceof CacheError)) return Math.min(tookMs, timeoutMs / 2);
+  return NO_ANSWER_CODES.includes(reply.code) ? timeoutMs : tookMs;
 }
 
 function cancelling(timer: NodeJS.Timeout): () => void {

@@ -5,6 +5,7 @@
 
 import type { MemberId } from "../../base/ids.ts";
 import { BulkRemovals } from "../invalidation/bulk-removals.ts";
+import type { PlaceholderResult } from "../loading/load-leases.ts";
 import type { AbsenceReply } from "../messages/eviction-notices.ts";
 import type { Forward, Forwarded, ForwardedRequest, SlotQuery } from "../messages/forwarding.ts";
 import type {
@@ -107,7 +108,7 @@ export class Coordinator {
     this.write(request, replyTo, false, now);
   }
 
-  writePlaceholder(key: string, now: Now, then: (version: number | undefined, now: Now) => void): void {
+  writePlaceholder(key: string, now: Now, then: (result: PlaceholderResult, now: Now) => void): void {
     writeLoadPlaceholder({ requestContext: this.#requestContext, writes: this.#writes }, key, now, then);
   }
 

@@ -3,6 +3,8 @@
 // compare, so the node first stores a placeholder under the key.
 
 import { slotOfKey } from "../../base/hash.ts";
+import { majorityOf } from "../cluster/cluster-view.ts";
+import type { PlaceholderResult } from "../loading/load-leases.ts";
 import type { RequestContext } from "../quorum/request-context.ts";
 import { loadPlaceholder } from "../shared/entry-metadata.ts";
 import type { Now } from "../state-machine.ts";
@@ -16,18 +18,18 @@ const LOAD_MS_MAX = 600_000;
 
 /**
  * Stores a placeholder under a missing key while a client loads its value. Calls `then` with the
- * placeholder's version, or with `undefined` if the key now has a value or the quorum write fails.
+ * placeholder's version, or with the reason why there is none.
  */
 export function writeLoadPlaceholder(
   { requestContext, writes }: { readonly requestContext: RequestContext; readonly writes: WriteRouter },
   key: string,
   now: Now,
-  then: (version: number | undefined, now: Now) => void,
+  then: (result: PlaceholderResult, now: Now) => void,
 ): void {
   const { store, options, view } = requestContext.context;
   const isPossible = view.ring !== undefined && requestContext.state.writeObstacle(now) === undefined;
-  if (!isPossible || !requestContext.state.hasLease(now) || requestContext.total >= options.pendingMax) {
-    then(undefined, now);
+  if (!isPossible || requestContext.total >= options.pendingMax) {
+    then("refused", now);
     return;
   }
   const slot = slotOfKey(key);
@@ -41,9 +43,13 @@ export function writeLoadPlaceholder(
     requestContext.pending--;
     const held = result.status === "ok" ? store.peek(slot, key) : undefined;
     const isStored = held !== undefined && isSameValue(held.value, value);
-    then(isStored ? held.version : undefined, at);
+    then(isStored ? held.version : "refused", at);
   };
   const deadlineMs = now.monoMs + options.requestMsMax;
   const local = { ...request, notAfter: 0, isDecidedHere: true };
-  writes.run({ request: local, slot, deadlineMs, notAfter: 0, wasSent: false, answer }, now);
+  const list = view.ring.preferenceList(slot);
+  const reachable = list.filter((member) => member === view.self || view.isUsable(member));
+  if (reachable.length < majorityOf(list.length) || !requestContext.state.hasLease(now))
+    then("noQuorum", now);
+  else writes.run({ request: local, slot, deadlineMs, notAfter: 0, wasSent: false, answer }, now);
 }

@@ -39,13 +39,13 @@ const WAIT_MS_MAX = 10_000;
  */
 const ABANDONED_MS = 10_000;
 
+/** The version of a stored placeholder. `refused`: the key has a value by now, or the write has failed. */
+export type PlaceholderResult = number | "refused" | "noQuorum";
+
 export interface LoadLeasesParts {
   readonly outbox: Outbox;
-  /**
-   * Writes a load placeholder for a missing key and reports its version; `undefined` if the key has a value
-   * by now, or the write fails.
-   */
-  writePlaceholder(key: string, now: Now, then: (version: number | undefined, now: Now) => void): void;
+  /** Writes a load placeholder for a missing key. */
+  writePlaceholder(key: string, now: Now, then: (result: PlaceholderResult, now: Now) => void): void;
   /** Reads the key from one replica, even if its value is stale. `then` gets `undefined` on failure. */
   find(key: string, now: Now, then: (found: Found | undefined, now: Now) => void): void;
 }
@@ -152,11 +152,13 @@ export class LoadLeases {
       this.#answer(client, request, "yours", entry, load.version);
       return;
     }
-    this.#parts.writePlaceholder(key, now, (version, at) => {
+    this.#parts.writePlaceholder(key, now, (result, at) => {
+      const version = typeof result === "number" ? result : undefined;
       const isHeld = load.holder === holder;
       if (isHeld && version !== undefined) load.version = version;
-      // If the placeholder could not be stored, reply "taken", which makes the client ask again later.
-      this.#answer(client, request, version === undefined ? "taken" : "yours", undefined, version);
+      // After "taken" the client asks again. After a failure it runs its loader at once.
+      if (result === "noQuorum") this.#parts.outbox.reply(client, { ...NO_QUORUM, id: request.id });
+      else this.#answer(client, request, version === undefined ? "taken" : "yours", undefined, version);
       if (isHeld && version === undefined) this.#end(key, load, at);
     });
   }
@@ -257,6 +259,8 @@ export class LoadLeases {
       const isDue =
         load.waiters.length > 0 || (load.holder === undefined && load.backoffUntilMs <= now.monoMs);
       if (isDue && !this.#isHeld(load, now)) this.#end(key, load, now);
+      // No load has begun yet. "taken" would hide from the waiters that the cache is not answering.
+      if (load.holder !== undefined && load.version === 0) continue;
       while (load.waiters[0] !== undefined && load.waiters[0].untilMs <= now.monoMs) {
         const { client, request } = load.waiters.shift()!;
         this.#waiterCount--;
@@ -265,5 +269,13 @@ export class LoadLeases {
     }
   }
 }
+
+const NO_QUORUM = Object.freeze({
+  kind: "failed",
+  code: "ERR_NO_QUORUM",
+  message: "Too few replicas of the key can be reached to store a loaded value",
+  applied: "no",
+  elsewhere: false,
+} as const);
 
 const NO_BYTES = new Uint8Array(0);
